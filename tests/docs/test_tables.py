@@ -7,7 +7,7 @@ import msgspec
 import pytest
 from pages import PAGES, ROOT, links
 
-from straybit.check.judge import TABLE
+from straybit.check.judge import ENDINGS
 from straybit_faults.toxics import TOXICS
 from straybit_faults.toxics.content import Content
 
@@ -31,7 +31,7 @@ def test_the_endings_of_a_check_are_explained_as_in_its_report():
     """In the same words and order, since the first row that applies decides."""
     (table,) = re.findall(r"^\| result \| meaning .*\n\|[-|]+\n((?:\|.*\n)+)", (DOCS / "check.md").read_text(), re.M)
     rows = [line.split(" | ")[:2] for line in table.splitlines()]
-    assert rows == [[f"| {row.name}", row.meaning] for row in TABLE]
+    assert rows == [[f"| {row.name}", row.meaning] for row in ENDINGS]
 
 
 def test_every_fault_is_listed_with_its_attributes():

@@ -16,16 +16,16 @@ from hashlib import blake2b
 import msgspec
 
 from straybit.check.logins import UNKNOWN
-from straybit.check.names import spoken
-from straybit.check.plan import Target
+from straybit.check.names import display_name
+from straybit.check.plan import Candidate
 from straybit.check.reading import Exchange, Sent
 from straybit.check.recording import Recording
 from straybit_faults.wire import Direction
 
-Conversation = tuple[str, int]
+_ConnectionKey = tuple[str, int]
 """A link, and the number of a connection among those that a test uses there, in the order of their first messages."""
 
-Answers = Mapping[Conversation, Sequence[bytes]]
+Answers = Mapping[_ConnectionKey, Sequence[bytes]]
 
 
 def answers_in(exchange: Exchange) -> Answers:
@@ -53,7 +53,7 @@ def without_logins(recordings: Mapping[str, Recording], earlier: Mapping[str, An
     return {test: _free(recording, usual[test], given) for test, recording in recordings.items()}
 
 
-def _constant(runs: Sequence[Answers]) -> dict[Conversation, dict[int, bytes]]:
+def _constant(runs: Sequence[Answers]) -> dict[_ConnectionKey, dict[int, bytes]]:
     """Return the answers that are the same in all runs of a test, by their number in the conversation."""
     first, *others = runs
     return {
@@ -68,7 +68,7 @@ def _constant(runs: Sequence[Answers]) -> dict[Conversation, dict[int, bytes]]:
 
 def _free(
     recording: Recording,
-    usual: Mapping[Conversation, Mapping[int, bytes]],
+    usual: Mapping[_ConnectionKey, Mapping[int, bytes]],
     given: Mapping[tuple[str, int], Collection[bytes]],
 ) -> Recording:
     """Remove targets that precede the first answer that depends on the test."""
@@ -80,11 +80,11 @@ def _free(
     kept = tuple(
         one for one in recording.targets if one.sent.wire != UNKNOWN or all(_place(one) in run for run in free)
     )
-    lost = {f"{one.kind} ({spoken(one.sent.link)})" for one in recording.targets if one not in kept}
+    lost = {f"{one.kind} ({display_name(one.sent.link)})" for one in recording.targets if one not in kept}
     return msgspec.structs.replace(recording, targets=kept, not_reached=tuple(sorted({*recording.not_reached, *lost})))
 
 
-def _after(exchange: Exchange, first: Mapping[Conversation, int | None]) -> set[tuple[str, Direction, int]]:
+def _after(exchange: Exchange, first: Mapping[_ConnectionKey, int | None]) -> set[tuple[str, Direction, int]]:
     """Return the places of messages that do not precede that answer; `first` has its number in each conversation."""
     free = set()
     for key, messages in _conversations(exchange).items():
@@ -104,14 +104,14 @@ def _after(exchange: Exchange, first: Mapping[Conversation, int | None]) -> set[
     return found
 
 
-def _place(target: Target) -> tuple[str, Direction, int]:
+def _place(target: Candidate) -> tuple[str, Direction, int]:
     return target.sent.link, target.sent.direction, target.ordinal
 
 
-def _conversations(exchange: Exchange) -> dict[Conversation, list[Sent]]:
-    numbers: dict[tuple[str, int], Conversation] = {}
+def _conversations(exchange: Exchange) -> dict[_ConnectionKey, list[Sent]]:
+    numbers: dict[tuple[str, int], _ConnectionKey] = {}
     count: dict[str, int] = defaultdict(int)
-    found: dict[Conversation, list[Sent]] = defaultdict(list)
+    found: dict[_ConnectionKey, list[Sent]] = defaultdict(list)
     for sent in exchange.messages:
         if sent.wire == UNKNOWN:
             if (sent.link, sent.connection) not in numbers:

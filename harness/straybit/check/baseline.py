@@ -7,8 +7,8 @@ from pathlib import Path
 
 import msgspec
 
-from straybit.check.plan import Target, ValueKey, value_at
-from straybit.check.values import Judged, Verdict
+from straybit.check.plan import Candidate, ValueKey, value_at
+from straybit.check.values import JudgedValue, Protection
 from straybit.released.baselines import Kept as KeptFlip
 from straybit.released.baselines import read_flips
 from straybit_faults.wire import Direction
@@ -16,7 +16,7 @@ from straybit_faults.wire import Direction
 SCHEMA = 2
 
 
-class Kept(msgspec.Struct, frozen=True, order=True):
+class BaselineValue(msgspec.Struct, frozen=True, order=True):
     """A protected value. The test and the port are left out, because they change more often than the product."""
 
     message: str
@@ -34,24 +34,24 @@ class Kept(msgspec.Struct, frozen=True, order=True):
 class Baseline(msgspec.Struct, frozen=True):
     """The content of the file."""
 
-    values: tuple[Kept, ...]
+    values: tuple[BaselineValue, ...]
     schema: int = SCHEMA
 
 
 class Compared(msgspec.Struct, frozen=True):
     """Values that are no longer protected, and kept ones that were not found again."""
 
-    lost: tuple[Judged, ...]
-    missing: tuple[Kept, ...]
+    lost: tuple[JudgedValue, ...]
+    missing: tuple[BaselineValue, ...]
 
 
 _BASELINE = msgspec.json.Decoder(Baseline)
 
-Reader = Callable[[Sequence[Target]], tuple[Kept, ...]]
+BaselineReader = Callable[[Sequence[Candidate]], tuple[BaselineValue, ...]]
 """Returns the kept values. An old file names bits instead, which are looked up in the messages of this run."""
 
 
-def read_baseline(path: Path) -> Reader | None:
+def read_baseline(path: Path) -> BaselineReader | None:
     """Return a function that returns the kept values; None if there is no such file. Raises ValueError."""
     try:
         data = path.read_bytes()
@@ -68,7 +68,7 @@ def read_baseline(path: Path) -> Reader | None:
     return lambda _: found.values
 
 
-def _values_of(flips: Iterable[KeptFlip], targets: Sequence[Target]) -> tuple[Kept, ...]:
+def _values_of(flips: Iterable[KeptFlip], targets: Sequence[Candidate]) -> tuple[BaselineValue, ...]:
     """Return the values that hold these bits. A bit of anything else, such as the name of a command, is left out."""
     found: dict[tuple[str, Direction, str], str] = {}
     for flip in flips:
@@ -77,27 +77,27 @@ def _values_of(flips: Iterable[KeptFlip], targets: Sequence[Target]) -> tuple[Ke
         for name in {value_at(one.sent, shot.field, shot.bit, one.values) for one in same} if same else {shot.field}:
             if name:
                 found.setdefault((shot.kind, shot.direction, name), flip.noticed_by)
-    return tuple(Kept(*key, noticed_by) for key, noticed_by in sorted(found.items()))
+    return tuple(BaselineValue(*key, noticed_by) for key, noticed_by in sorted(found.items()))
 
 
-def write_baseline(path: Path, values: Iterable[Judged]) -> int:
+def write_baseline(path: Path, values: Iterable[JudgedValue]) -> int:
     """Store the protected values; return their number. Without any, write no file."""
     kept = {
         (one.shot.kind, one.shot.direction, one.name): one.noticed_by
         for one in values
-        if one.verdict is Verdict.PROTECTED
+        if one.verdict is Protection.PROTECTED
     }
     if kept:
         path.parent.mkdir(parents=True, exist_ok=True)
-        content = Baseline(tuple(sorted(Kept(*key, noticed_by) for key, noticed_by in kept.items())))
+        content = Baseline(tuple(sorted(BaselineValue(*key, noticed_by) for key, noticed_by in kept.items())))
         path.write_bytes(msgspec.json.format(msgspec.json.encode(content), indent=1) + b"\n")
     return len(kept)
 
 
-def compare(baseline: Sequence[Kept], values: Sequence[Judged]) -> Compared:
+def compare(baseline: Sequence[BaselineValue], values: Sequence[JudgedValue]) -> Compared:
     """Find each kept value again: by message and name, else in a message with another key that no kept value has."""
     known = {(one.message, one.direction) for one in baseline}
-    lost: dict[ValueKey, Judged] = {}
+    lost: dict[ValueKey, JudgedValue] = {}
     missing = []
     for kept in baseline:
         same = [one for one in values if kept.matches(one.shot.value_key)]
@@ -105,6 +105,6 @@ def compare(baseline: Sequence[Kept], values: Sequence[Judged]) -> Compared:
         found = exact or [one for one in same if (one.shot.kind, one.shot.direction) not in known]
         if not found:
             missing.append(kept)
-        elif not any(one.verdict is Verdict.PROTECTED for one in found):
+        elif not any(one.verdict is Protection.PROTECTED for one in found):
             lost |= {one.shot.value_key: one for one in found}
     return Compared(tuple(lost.values()), tuple(missing))

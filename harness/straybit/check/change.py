@@ -11,7 +11,7 @@ from straybit_faults.values import is_text
 from straybit_faults.wire import Field, FieldClass
 
 
-class Change(msgspec.Struct, frozen=True, kw_only=True):
+class ChangedValue(msgspec.Struct, frozen=True, kw_only=True):
     """A value before and after the flip; `about` is the identity of the message that carried it."""
 
     about: str
@@ -20,7 +20,7 @@ class Change(msgspec.Struct, frozen=True, kw_only=True):
     cls: FieldClass = FieldClass.PAYLOAD
 
 
-def change_of(shot: Shot, sent: Sent) -> Change | None:
+def changed_value(shot: Shot, sent: Sent) -> ChangedValue | None:
     """Return the smallest readable value around the flipped bit of `sent`; None if `sent` has no such bit."""
     field = next((field for field in sent.fields if field.name == shot.field), None)
     if field is None:
@@ -38,7 +38,7 @@ def change_of(shot: Shot, sent: Sent) -> Change | None:
         start, stop = _own_part(sent, field, value, byte)
         numbers = readable(value[start:stop], flipped[start:stop], byte - start)
     before, after = numbers
-    return Change(about=sent.identity, before=before, after=after, cls=field.cls)
+    return ChangedValue(about=sent.identity, before=before, after=after, cls=field.cls)
 
 
 def _own_part(sent: Sent, field: Field, content: bytes, byte: int) -> tuple[int, int]:

@@ -14,7 +14,7 @@ import pytest
 from straybit.check.options import SEED
 from straybit.check.steps import TestSteps
 
-Step = tuple[str, tuple[Any, ...]]
+StepCall = tuple[str, tuple[Any, ...]]
 """A method of `TestSteps`, and its arguments."""
 
 

@@ -21,7 +21,7 @@ import msgspec
 from straybit.check.judge import Failure
 from straybit.check.session import UNHARMED_RUNS
 from straybit.check.sources import source_of
-from straybit.check.state import Difference, Expected, State, expect, near
+from straybit.check.state import Difference, StoredFacts, UsualFacts, expect, near
 from straybit.check.state import compare as differ
 from straybit.check.suites import first_failure
 
@@ -64,15 +64,15 @@ class Output(msgspec.Struct, frozen=True):
     errors: tuple[str, ...] = ()
 
 
-class Model(msgspec.Struct, frozen=True):
+class UsualOutput(msgspec.Struct, frozen=True):
     """What unharmed runs have in common. `errors` are their lines on standard error, with `*` for numbers."""
 
     code: int
-    printed: Expected
+    printed: UsualFacts
     errors: frozenset[str]
 
     @classmethod
-    def of(cls, outputs: Sequence[Output]) -> Model:
+    def of(cls, outputs: Sequence[Output]) -> UsualOutput:
         """Compare unharmed runs, at least one."""
         printed = expect([{PRINTED: output.text} for output in outputs])
         assert printed is not None
@@ -97,7 +97,7 @@ class CommandRunner:
         *,
         environment: Mapping[str, str] | None = None,
         ignore: Sequence[re.Pattern[str]] = (),
-        state: Callable[[], State] | None = None,
+        state: Callable[[], StoredFacts] | None = None,
         folder: Path | None = None,
         is_test: bool = False,
         limit_s: float | None = None,
@@ -115,7 +115,7 @@ class CommandRunner:
         self.runs = 0
         self.unharmed = UNHARMED_RUNS + bool(self.sources)
         self.outputs: list[Output] = []
-        self.model: Model | None = None
+        self.model: UsualOutput | None = None
 
     def prepare(self, subject: str) -> Failure | None:
         """Empty the folder, and wait for the next second of the clock.
@@ -144,8 +144,8 @@ class CommandRunner:
         if is_unharmed:
             self.usual_s = max(self.usual_s, time.monotonic() - began)
             self.outputs.append(output)
-            self.model = Model.of(self.outputs)
-            return None if output.code == 0 else compare(Model.of([Output(0)]), output)
+            self.model = UsualOutput.of(self.outputs)
+            return None if output.code == 0 else compare(UsualOutput.of([Output(0)]), output)
         assert self.model is not None
         return compare(self.model, output, is_test=self.is_test)
 
@@ -155,11 +155,11 @@ class CommandRunner:
         return not self.is_test
 
     @property
-    def printed(self) -> Expected | None:
+    def printed(self) -> UsualFacts | None:
         """What unharmed runs printed; None for tests, of whose output nothing is compared."""
         return None if self.is_test or self.model is None else self.model.printed
 
-    def state(self) -> State | None:
+    def state(self) -> StoredFacts | None:
         """Return what the command left behind. Raises StateError."""
         if not self.sources:
             return None
@@ -221,7 +221,7 @@ class CommandRunner:
         return text
 
 
-def compare(model: Model, output: Output, *, is_test: bool = False) -> Failure | None:
+def compare(model: UsualOutput, output: Output, *, is_test: bool = False) -> Failure | None:
     """Return how `output` differs from unharmed runs.
 
     The command noticed the corruption if it ends with another exit code or reports an error that they do not report.
@@ -249,7 +249,7 @@ def _failed(output: Output) -> Failure:
     return Failure(what=f"{what}{f': {first.why}' if first.why else ''}", notices=not first.compared)
 
 
-def _complaint(model: Model, output: Output) -> str:
+def _complaint(model: UsualOutput, output: Output) -> str:
     """Return the most telling error message that unharmed runs do not print; an empty string if there is none.
 
     If they print something on standard error, such as progress, only lines that speak of an error count.

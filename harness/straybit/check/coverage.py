@@ -8,16 +8,16 @@ from collections.abc import Iterable, Iterator, Sequence
 import msgspec
 
 from straybit.check.judge import Ending
-from straybit.check.names import spoken
+from straybit.check.names import display_name
 from straybit.check.plan import Shot
 from straybit.check.repetition import Repetition
 from straybit.check.result import Result
-from straybit.check.values import Judged, Verdict, judge_values
+from straybit.check.values import JudgedValue, Protection, judge_values
 from straybit.journal.records import Expectation
 from straybit_faults.wire import Direction
 
 
-class Row(msgspec.Struct, frozen=True, kw_only=True):
+class MessageCoverage(msgspec.Struct, frozen=True, kw_only=True):
     """Delivered flips in one kind of message, by ending, and its values.
 
     `by_check` counts flips that were noticed without luck, and `protected` the values in which a check noticed all.
@@ -53,19 +53,19 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
 class Coverage(msgspec.Struct, frozen=True, kw_only=True):
     """One row for each kind of message, lowest coverage first, the total, and all values."""
 
-    rows: tuple[Row, ...]
-    total: Row
-    values: tuple[Judged, ...] = ()
+    rows: tuple[MessageCoverage, ...]
+    total: MessageCoverage
+    values: tuple[JudgedValue, ...] = ()
 
-    def count(self, verdict: Verdict) -> int:
+    def count(self, verdict: Protection) -> int:
         """Return the number of values with this verdict."""
         return sum(one.verdict is verdict for one in self.values)
 
 
 MEANING = {
-    Verdict.PROTECTED: "protected",
-    Verdict.THROUGH: "let damage through",
-    Verdict.UNCLEAR: "unclear",
+    Protection.PROTECTED: "protected",
+    Protection.THROUGH: "let damage through",
+    Protection.UNCLEAR: "unclear",
 }
 """Verdicts in words, for several values."""
 
@@ -80,21 +80,21 @@ def headline(result: Result, coverage: Coverage) -> str:
     if not total:
         harmless = sum(one.evidence.is_harmless for one in result.repetitions)
         return f"None of {harmless} flips changed the result." if harmless else "No value was flipped."
-    through, unclear = coverage.count(Verdict.THROUGH), coverage.count(Verdict.UNCLEAR)
+    through, unclear = coverage.count(Protection.THROUGH), coverage.count(Protection.UNCLEAR)
     rest = [f"{through} {'lets' if through == 1 else 'let'} damage through"] if through else []
     rest += [f"{unclear} {'is' if unclear == 1 else 'are'} unclear"] if unclear else []
     values = "1 value is" if total == 1 else f"{total} values are"
     more = f" {', '.join(rest)}." if rest else ""
-    return f"{coverage.count(Verdict.PROTECTED)} of {values} protected.{more}"
+    return f"{coverage.count(Protection.PROTECTED)} of {values} protected.{more}"
 
 
-def names_of(coverage: Coverage, verdict: Verdict) -> Iterator[str]:
+def names_of(coverage: Coverage, verdict: Protection) -> Iterator[str]:
     """Yield the values with this verdict by message: `price, note in GET order:* (reply)`."""
     found: dict[str, dict[str, None]] = {}
     several = len({one.shot.link for one in coverage.values}) > 1
     for one in coverage.values:
         if one.verdict is verdict:
-            by = f" (refused by {one.noticed_by})" if verdict is Verdict.UNCLEAR else ""
+            by = f" (refused by {one.noticed_by})" if verdict is Protection.UNCLEAR else ""
             found.setdefault(f"{row_name(one.shot, several_links=several)}{by}", {})[one.name] = None
     yield from (f"{', '.join(names)} in {message}" for message, names in found.items())
 
@@ -107,7 +107,7 @@ def coverage_of(repetitions: Sequence[Repetition]) -> Coverage:
     kinds: dict[str, list[Repetition]] = defaultdict(list)
     for one in delivered:
         kinds[row_name(one.shot, several_links=several)].append(one)
-    held: dict[str, list[Judged]] = defaultdict(list)
+    held: dict[str, list[JudgedValue]] = defaultdict(list)
     for value in values:
         held[row_name(value.shot, several_links=several)].append(value)
     rows = (_row(name, one, held[name]) for name, one in kinds.items())
@@ -133,14 +133,14 @@ def coverage_gate(coverage: Coverage, limit: float) -> Expectation:
 def row_name(shot: Shot, *, several_links: bool = False) -> str:
     """Return the name of a kind of message in the report, such as `GET order:* (reply)`."""
     reply = " (reply)" if shot.direction is Direction.DOWN else ""
-    place = f" at {spoken(shot.link).removeprefix('127.0.0.1').strip()}" if several_links else ""
+    place = f" at {display_name(shot.link).removeprefix('127.0.0.1').strip()}" if several_links else ""
     return f"{shot.kind}{reply}{place}"
 
 
-def _row(name: str, repetitions: Iterable[Repetition], values: Sequence[Judged]) -> Row:
+def _row(name: str, repetitions: Iterable[Repetition], values: Sequence[JudgedValue]) -> MessageCoverage:
     endings = Counter(one.ending for one in repetitions)
     by_check = sum(one.ending is Ending.NOTICED and one.evidence.by_check for one in repetitions)
-    return Row(
+    return MessageCoverage(
         name=name,
         flips=endings.total(),
         by_check=by_check,
@@ -150,5 +150,5 @@ def _row(name: str, repetitions: Iterable[Repetition], values: Sequence[Judged])
         hung=endings[Ending.HUNG],
         passed=endings[Ending.PASSED],
         values=len(values),
-        protected=sum(value.verdict is Verdict.PROTECTED for value in values),
+        protected=sum(value.verdict is Protection.PROTECTED for value in values),
     )

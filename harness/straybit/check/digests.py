@@ -75,7 +75,7 @@ Libraries are wrapped only if they are installed.
 """
 
 
-class Damage(msgspec.Struct, frozen=True):
+class FlippedBytes(msgspec.Struct, frozen=True):
     """The bytes around a flipped bit, before and after the flip; `at` is the place of the flipped byte in both."""
 
     before: bytes
@@ -83,12 +83,12 @@ class Damage(msgspec.Struct, frozen=True):
     at: int
 
 
-def damage_in(data: bytes, byte: int, bit: int) -> Damage:
+def damage_in(data: bytes, byte: int, bit: int) -> FlippedBytes:
     """Return what flipping that bit does to its surroundings."""
     start = max(0, byte - CONTEXT)
     before = data[start : byte + CONTEXT + 1]
     at = byte - start
-    return Damage(before, before[:at] + bytes([before[at] ^ 1 << bit]) + before[at + 1 :], at)
+    return FlippedBytes(before, before[:at] + bytes([before[at] ^ 1 << bit]) + before[at + 1 :], at)
 
 
 def find_damage(data: memoryview, near: bytes, at: int) -> int:
@@ -162,7 +162,7 @@ def _pieces(data: memoryview, place: int, byte: int) -> Iterator[bytes]:
         yield bytes(piece)
 
 
-class Origin(IntEnum):
+class DigestOf(IntEnum):
     """What a checksum was computed of: anything, data with the original value, or data whose damage was undone."""
 
     OTHER = 0
@@ -170,7 +170,7 @@ class Origin(IntEnum):
     BELIEVED = 2
 
 
-class Noted(msgspec.Struct, frozen=True, kw_only=True):
+class Digests(msgspec.Struct, frozen=True, kw_only=True):
     """What the checksum functions did while a damaged value was watched.
 
     `saw_damage` says whether one of them was given the damage.
@@ -184,7 +184,7 @@ class Noted(msgspec.Struct, frozen=True, kw_only=True):
     believed: frozenset[bytes] = frozenset()
 
 
-class Watch:
+class ChecksumWatch:
     """Follows one damaged value through the checksum functions of this process."""
 
     def __init__(self) -> None:
@@ -192,53 +192,53 @@ class Watch:
         self.begin(None)
         self.is_on = False
 
-    def begin(self, damage: Damage | None, *, believes: bool = False) -> None:
+    def begin(self, damage: FlippedBytes | None, *, believes: bool = False) -> None:
         """Note checksums and this damage from now on. With `believes`, compute checksums as if there were none."""
         self.is_on = True
         self._damage, self._believes, self._saw_damage = damage, believes, False
-        self._made: dict[Origin, set[bytes]] = {origin: set() for origin in Origin}
+        self._made: dict[DigestOf, set[bytes]] = {origin: set() for origin in DigestOf}
 
-    def noted(self) -> Noted:
+    def noted(self) -> Digests:
         """Return what happened since `begin`."""
-        return Noted(
+        return Digests(
             saw_damage=self._saw_damage,
             made=frozenset().union(*self._made.values()),
-            of_original=frozenset(self._made[Origin.ORIGINAL]),
-            believed=frozenset(self._made[Origin.BELIEVED]),
+            of_original=frozenset(self._made[DigestOf.ORIGINAL]),
+            believed=frozenset(self._made[DigestOf.BELIEVED]),
         )
 
-    def read(self, data: Any) -> tuple[Iterable[Any], Origin]:  # noqa: ANN401 - any buffer
+    def read(self, data: Any) -> tuple[Iterable[Any], DigestOf]:  # noqa: ANN401 - any buffer
         """Return the data that a checksum is computed of, in one or more pieces, and what it is."""
         if self._damage is None:
-            return (data,), Origin.OTHER
+            return (data,), DigestOf.OTHER
         given = memoryview(data).cast("B")
         if len(given) <= PIECE:
             content = bytes(given)
-            for origin in (Origin.BELIEVED, Origin.ORIGINAL):  # a checksum of checksums, such as an HMAC
+            for origin in (DigestOf.BELIEVED, DigestOf.ORIGINAL):  # a checksum of checksums, such as an HMAC
                 if any(digest in content for digest in self._made[origin]):
                     return (data,), origin
         place = find_damage(given, self._damage.after, self._damage.at)
         if place < 0:
             has_original = find_damage(given, self._damage.before, self._damage.at) >= 0
-            return (data,), Origin.ORIGINAL if has_original else Origin.OTHER
+            return (data,), DigestOf.ORIGINAL if has_original else DigestOf.OTHER
         self._saw_damage = True
         if not self._believes:
-            return (data,), Origin.OTHER
-        return _pieces(given, place, self._damage.before[self._damage.at]), Origin.BELIEVED
+            return (data,), DigestOf.OTHER
+        return _pieces(given, place, self._damage.before[self._damage.at]), DigestOf.BELIEVED
 
-    def note(self, digest: bytes, origin: Origin) -> None:
+    def note(self, digest: bytes, origin: DigestOf) -> None:
         """Note a checksum."""
         if self.is_on and len(self._made[origin]) < MAX_CHECKSUMS:
             self._made[origin].add(digest)
 
 
-WATCH = Watch()
+WATCH = ChecksumWatch()
 
 
 class _Hash:
     """An object of hashlib that reads through the watch."""
 
-    def __init__(self, real: Any, origin: Origin = Origin.OTHER) -> None:  # noqa: ANN401 - C types without a name
+    def __init__(self, real: Any, origin: DigestOf = DigestOf.OTHER) -> None:  # noqa: ANN401 - C types without a name
         self._real = real
         self._origin = origin
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
-from straybit.check.names import spoken
+from straybit.check.names import display_name
 from straybit.check.plan import Shot
 from straybit.check.reading import Closed, Exchange, Sent, is_setup
 from straybit_faults.identity import matches
@@ -51,7 +51,11 @@ def _new_errors(seen: Exchange, unharmed: Sequence[Exchange]) -> Iterator[str]:
     for exchange in unharmed:
         known |= _errors(exchange)
     for link, code in sorted(_errors(seen) - known):
-        yield f"{spoken(link)} answered with the error {code}" if code != "alert" else f"a TLS alert on {spoken(link)}"
+        yield (
+            f"{display_name(link)} answered with the error {code}"
+            if code != "alert"
+            else f"a TLS alert on {display_name(link)}"
+        )
 
 
 def _errors(exchange: Exchange) -> Counter[tuple[str, str]]:
@@ -76,7 +80,9 @@ def _lost_connection(shot: Shot, seen: Exchange, unharmed: Sequence[Exchange]) -
     unread = FAREWELL_BYTES if ended.by == "client" and shot.wire == "turns" else 0
     if by_chance and _carried(shot, seen) + unread >= min(_carried(shot, exchange) for exchange in unharmed):
         return
-    who = {"client": "the client closed", "server": f"{spoken(shot.link)} closed", "reset": "somebody reset"}[ended.by]
+    who = {"client": "the client closed", "server": f"{display_name(shot.link)} closed", "reset": "somebody reset"}[
+        ended.by
+    ]
     yield f"{who} the {'TLS ' * shot.is_encrypted}connection"
 
 

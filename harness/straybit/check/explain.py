@@ -20,8 +20,8 @@ from typing import Any
 import msgspec
 
 from straybit.check.checksums import Checksums
-from straybit.check.insight import Seen
-from straybit.check.judge import Evidence
+from straybit.check.insight import CallTrace
+from straybit.check.judge import FlipEvidence
 from straybit.check.reading import Exchange
 from straybit_faults.receipt import Receipt
 
@@ -31,16 +31,16 @@ SERVER = "a checksum that the server verified"
 TLS = "TLS"
 
 
-class Observed(msgspec.Struct, frozen=True, kw_only=True):
+class FlippedRun(msgspec.Struct, frozen=True, kw_only=True):
     """One run with a flip; `differences` is what it left behind, unlike unharmed runs."""
 
-    evidence: Evidence
+    evidence: FlipEvidence
     exchange: Exchange = Exchange()
-    seen: Seen | None = None
+    seen: CallTrace | None = None
     differences: tuple[str, ...] = ()
     receipt: Receipt | None = None
 
-    def with_evidence(self, **changes: Any) -> Observed:  # noqa: ANN401 - fields of Evidence
+    def with_evidence(self, **changes: Any) -> FlippedRun:  # noqa: ANN401 - fields of FlipEvidence
         """Return the same with other evidence."""
         return msgspec.structs.replace(self, evidence=msgspec.structs.replace(self.evidence, **changes))
 
@@ -56,12 +56,12 @@ class Observed(msgspec.Struct, frozen=True, kw_only=True):
         return () if self.seen is None else self.seen.texts
 
 
-Again = Callable[[bool], Observed | None]
+Again = Callable[[bool], FlippedRun | None]
 """Repeats the flip and follows the test; with True, checksum functions believe the damage. None if that fails."""
 
 
-class Explained(msgspec.Struct, frozen=True, kw_only=True):
-    """Who noticed a flip; see `Evidence`. `is_certain` means that the same flip had the same effect twice."""
+class Explanation(msgspec.Struct, frozen=True, kw_only=True):
+    """Who noticed a flip; see `FlipEvidence`. `is_certain` means that the same flip had the same effect twice."""
 
     check: str = ""
     raised: tuple[str, ...] = ()
@@ -69,7 +69,7 @@ class Explained(msgspec.Struct, frozen=True, kw_only=True):
     is_certain: bool = True
 
 
-def explain(first: Observed, again: Again, *, listed: int, usual: Callable[[], Collection[str]]) -> Explained:
+def explain(first: FlippedRun, again: Again, *, listed: int, usual: Callable[[], Collection[str]]) -> Explanation:
     """Find out who noticed a flip that had an effect.
 
     `listed` is the number of listed exceptions in unharmed runs, and `usual` returns all exceptions in one of them.
@@ -77,25 +77,25 @@ def explain(first: Observed, again: Again, *, listed: int, usual: Callable[[], C
     assert first.seen is not None
     check = _known_check(first, listed)
     if check:
-        return Explained(check=check)
+        return Explanation(check=check)
     believes = first.seen.noted.saw_damage
     second = again(believes)
     if second is None or second.seen is None:
-        return Explained(is_certain=False)
+        return Explanation(is_certain=False)
     if believes and (second.end != first.end or second.texts != first.texts or second.seen.reached):
         is_checksum = _carries(second.exchange, second.seen.noted.believed)
         if is_checksum and second.end != first.end:
-            return Explained(check=CHECKSUM)
+            return Explanation(check=CHECKSUM)
         reached, texts = second.seen.reached, second.texts
         second = again(False)  # the ends differ only in words, or in what reached the test, or have another cause
         if second is None or second.seen is None:
-            return Explained(is_certain=False)
+            return Explanation(is_certain=False)
         if is_checksum and (texts != first.texts == second.texts or (reached and not second.seen.reached)):
-            return Explained(check=CHECKSUM)
+            return Explanation(check=CHECKSUM)
     return _blame(first, second, usual)
 
 
-def _known_check(first: Observed, listed: int) -> str:
+def _known_check(first: FlippedRun, listed: int) -> str:
     """Return the check that certainly noticed, without another run."""
     assert first.seen is not None
     if first.seen.listed > listed:
@@ -111,7 +111,7 @@ def _carries(exchange: Exchange, digests: Collection[bytes]) -> bool:
     return any(any(True for _ in known.places(message.data)) for message in exchange.messages)
 
 
-def _blame(first: Observed, second: Observed, usual: Callable[[], Collection[str]]) -> Explained:
+def _blame(first: FlippedRun, second: FlippedRun, usual: Callable[[], Collection[str]]) -> Explanation:
     """Decide between luck and a test that received the wrong value, after the same flip was repeated and followed."""
     assert second.seen is not None
     raised = tuple(dict.fromkeys(one.partition(" ")[0] for one in second.seen.raised if one not in usual()))
@@ -122,4 +122,4 @@ def _blame(first: Observed, second: Observed, usual: Callable[[], Collection[str
         second.evidence.failure is None,
         second.evidence.hung,
     )
-    return Explained(raised=raised, is_wrong=is_wrong, is_certain=is_same)
+    return Explanation(raised=raised, is_wrong=is_wrong, is_certain=is_same)

@@ -7,13 +7,13 @@ from pathlib import Path
 
 import msgspec
 
-from straybit.check.coverage import MEANING, Row, coverage_of, headline, names_of
+from straybit.check.coverage import MEANING, MessageCoverage, coverage_of, headline, names_of
 from straybit.check.findings import remedies, sentence, worst
 from straybit.check.notes import notes
 from straybit.check.page import check_html
 from straybit.check.result import Result
 from straybit.check.run_result import repeat_command, run_result
-from straybit.check.values import Verdict
+from straybit.check.values import Protection
 from straybit.journal.records import Expectation, RunStarted
 from straybit.report.junit import junit_xml
 from straybit.report.markdown import code, plain, table
@@ -34,7 +34,7 @@ def summary_md(result: Result, gates: tuple[Expectation, ...] = ()) -> Iterator[
     coverage = coverage_of(result.repetitions)
     yield f"## {headline(result, coverage)}"
     yield ""
-    for verdict in (Verdict.THROUGH, Verdict.UNCLEAR):
+    for verdict in (Protection.THROUGH, Protection.UNCLEAR):
         for name in names_of(coverage, verdict):
             yield f"- {MEANING[verdict].capitalize()}: {plain(name)}"
     for gate in gates:
@@ -62,6 +62,6 @@ def summary_md(result: Result, gates: tuple[Expectation, ...] = ()) -> Iterator[
     yield from (f"- {plain(text)}" for text in notes(result))
 
 
-def _cells(row: Row) -> tuple[str, ...]:
+def _cells(row: MessageCoverage) -> tuple[str, ...]:
     counts = (row.flips, row.by_check, row.by_luck, row.returned, row.stored, row.hung, row.passed)
     return (row.name, *map(str, counts), f"{row.percent}%" if row.values else "-")

@@ -9,7 +9,7 @@ import msgspec
 from straybit.check.judge import Ending
 from straybit.check.plan import Shot, ValueKey
 from straybit.check.repetition import Repetition
-from straybit.check.session import Session
+from straybit.check.session import CheckSession
 from straybit_faults.about import COUNT
 from straybit_faults.values import about_wire
 from straybit_faults.wire import Direction, FieldClass
@@ -47,7 +47,7 @@ def worst(repetitions: Iterable[Repetition], count: int = SHOWN) -> tuple[Repeti
     return tuple(found.values())[:count]
 
 
-def confirm(session: Session) -> None:
+def confirm(session: CheckSession) -> None:
     """Repeat the worst findings whose test passed, and ran only once, until three are certain."""
     certain: set[Shot] = set()
     for _ in range(MOST_REPEATED):

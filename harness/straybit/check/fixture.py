@@ -8,7 +8,7 @@ from types import TracebackType
 from typing import Any
 
 from straybit.check.address import address_in, with_address
-from straybit.check.links import FLIP, Links
+from straybit.check.links import FLIP, ProxyLinks
 from straybit.check.names import is_down
 from straybit.check.plan import places_of
 from straybit.check.reading import Sent
@@ -31,7 +31,7 @@ SHOWN = 5
 class OwnLink:
     """A link to `server`, which is HOST:PORT or a URL. Pass `url`, or `host` and `port`, to the code under test."""
 
-    def __init__(self, links: Links, server: str, flipped: list[str], *, wire: str | None, seed: int) -> None:
+    def __init__(self, links: ProxyLinks, server: str, flipped: list[str], *, wire: str | None, seed: int) -> None:
         __tracebackhide__ = True
         self._links = links
         self._flipped = flipped
@@ -105,7 +105,9 @@ class Flipping:
     A description of what was flipped is added to `flipped`.
     """
 
-    def __init__(self, links: Links, link: str, direction: Direction, aim: dict[str, Any], flipped: list[str]) -> None:
+    def __init__(
+        self, links: ProxyLinks, link: str, direction: Direction, aim: dict[str, Any], flipped: list[str]
+    ) -> None:
         self.links = links
         self.link = link
         self.direction = direction
@@ -128,7 +130,7 @@ class Flipping:
         self.sent = next(iter(equals[self.aim["ordinal"] :]), None)
         receipt = self.links.receipt()
         if receipt is not None and not receipt.control:
-            self.flipped.append(_described(receipt))
+            self.flipped.append(_describe(receipt))
         if receipt is None and error is None:
             why = self.links.server.missed(FLIP) if self.sent else f"{self._wanted()} was not sent; {_seen(messages)}"
             if not self.sent and any(sent.kind in about_wire(sent.wire).opaque for sent in carried):
@@ -159,7 +161,7 @@ def _usual(wire: str, direction: Direction) -> str:
     return next(kind for kind, only in find_wire(wire).kinds.items() if only in (None, direction))
 
 
-def _described(receipt: Receipt) -> str:
+def _describe(receipt: Receipt) -> str:
     """Return what was flipped, such as `body of POST /carts, bit 81: apple -> arple`."""
     change = change_of(receipt)
     assert change is not None, "only a control changes nothing"

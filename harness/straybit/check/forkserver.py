@@ -22,7 +22,7 @@ from multiprocessing.connection import Connection
 _PID = struct.Struct("q")
 
 
-class ForkServer:
+class PytestForkServer:
     """The waiting copy, as seen by pytest's own process. It has one test process at a time."""
 
     def __init__(self, control: socket.socket, pid: int) -> None:
@@ -66,7 +66,7 @@ def pipe() -> tuple[Connection, Connection]:
     return one, other
 
 
-def start(enter: Callable[[], None]) -> ForkServer | Connection:
+def start(enter: Callable[[], None]) -> PytestForkServer | Connection:
     """Copy this process, and call `enter` in the copy.
 
     Return the server here, and in each test process a connection to this one.
@@ -77,7 +77,7 @@ def start(enter: Callable[[], None]) -> ForkServer | Connection:
         pid = os.fork()
     if pid:
         theirs.close()
-        return ForkServer(ours, pid)
+        return PytestForkServer(ours, pid)
     ours.close()
     os.setsid()  # Ctrl-C is for pytest's own process
     enter()

@@ -9,13 +9,13 @@ from pathlib import Path
 
 import msgspec
 
-from straybit.check.baseline import Reader, compare, write_baseline
+from straybit.check.baseline import BaselineReader, compare, write_baseline
 from straybit.check.coverage import coverage_gate, coverage_of, row_name
 from straybit.check.plan import ValueKey
 from straybit.check.repetition import Repetition
 from straybit.check.result import Result
-from straybit.check.session import Session
-from straybit.check.values import ENOUGH, Verdict, judge_values, lets_through
+from straybit.check.session import CheckSession
+from straybit.check.values import ENOUGH, Protection, judge_values, lets_through
 from straybit.journal.records import Expectation
 from straybit_faults.values import plausible_bits
 
@@ -34,7 +34,7 @@ class Gates(msgspec.Struct, frozen=True, kw_only=True):
     trouble: str = ""
 
 
-def flip_baseline(session: Session, baseline: Reader, time_s: float) -> None:
+def flip_baseline(session: CheckSession, baseline: BaselineReader, time_s: float) -> None:
     """Flip bits of the kept values first, however few flips were asked for."""
     kept = baseline(session.targets())
     session.run(
@@ -55,7 +55,11 @@ def _is_certain(flips: Sequence[Repetition]) -> bool:
 
 
 def judge_gates(
-    result: Result, *, fail_under: float | None = None, baseline: Reader | None = None, new_baseline: Path | None = None
+    result: Result,
+    *,
+    fail_under: float | None = None,
+    baseline: BaselineReader | None = None,
+    new_baseline: Path | None = None,
 ) -> Gates:
     """Compare a result with the limits, and write a baseline if there is none yet."""
     if any(one.shot.control for one in result.repetitions):
@@ -100,7 +104,7 @@ def too_few(result: Result) -> str:
     tried = [
         key
         for key, most in known.items()
-        if key in judged and (judged[key].verdict is Verdict.THROUGH or judged[key].flips >= most)
+        if key in judged and (judged[key].verdict is Protection.THROUGH or judged[key].flips >= most)
     ]
     if len(tried) > LEAST * len(known):
         return ""

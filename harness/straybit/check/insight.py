@@ -21,7 +21,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from straybit.check.digests import WATCH, Damage, Noted
+from straybit.check.digests import WATCH, Digests, FlippedBytes
 
 LONGEST = 20_000
 """Number of characters of a text that are compared or searched."""
@@ -39,7 +39,7 @@ _ADDRESS = re.compile(r"0x[0-9a-f]{6,}")
 _WORD = re.compile(rb"[\w.+-]+")
 
 
-class Seen(msgspec.Struct, frozen=True, kw_only=True):
+class CallTrace(msgspec.Struct, frozen=True, kw_only=True):
     """What one call of a test showed from the inside.
 
     `listed` counts the exceptions that `straybit_integrity_errors` lists, even if something caught them.
@@ -49,7 +49,7 @@ class Seen(msgspec.Struct, frozen=True, kw_only=True):
     of these functions returned the damaged value. Both are known only if the call was followed.
     """
 
-    noted: Noted = Noted()
+    noted: Digests = Digests()
     listed: int = 0
     errors: tuple[str, ...] = ()
     texts: tuple[str, ...] = ()
@@ -104,7 +104,7 @@ class Insight:
         self,
         code: TestCode,
         listed: tuple[type[BaseException], ...],
-        damage: Damage | None,
+        damage: FlippedBytes | None,
         *,
         believes: bool,
         follows: bool,
@@ -173,11 +173,11 @@ class Insight:
         if caller is not None and not _is_tool(caller):
             self._raised[f"{kind.__name__} {frame.f_code.co_filename}:{frame.f_lineno}"] = None
 
-    def seen(self) -> Seen:
+    def seen(self) -> CallTrace:
         """Return what happened since `begin`."""
         leaves = [leaf for told in self.told for leaf in _leaves(told)]
         every = [one for told in self.told for one in _tree(told, set())]
-        return Seen(
+        return CallTrace(
             noted=WATCH.noted(),
             listed=self._listed,
             errors=tuple(map(_place, every)),
@@ -188,7 +188,7 @@ class Insight:
         )
 
 
-def _pattern(damage: Damage) -> re.Pattern[str]:
+def _pattern(damage: FlippedBytes) -> re.Pattern[str]:
     """Return what the damaged word looks like in the representation of any data."""
     word = next((word for word in _WORD.finditer(damage.after) if word.start() <= damage.at < word.end()), None)
     text = (damage.after[damage.at : damage.at + 1] if word is None else word[0]).decode(errors="backslashreplace")

@@ -35,7 +35,7 @@ class Failure(msgspec.Struct, frozen=True, kw_only=True):
     silent: bool = False
 
 
-class Evidence(msgspec.Struct, frozen=True, kw_only=True):
+class FlipEvidence(msgspec.Struct, frozen=True, kw_only=True):
     """What was observed in one repetition.
 
     `wire` describes what the links showed but did not show in any unharmed run.
@@ -78,12 +78,12 @@ class Evidence(msgspec.Struct, frozen=True, kw_only=True):
         return bool(self.check) or (self.failure is not None and self.failure.by_check)
 
 
-class Row(msgspec.Struct, frozen=True):
+class EndingRule(msgspec.Struct, frozen=True):
     """An ending, what it means, and the rule that decides it. `by` tells apart rows with the same ending."""
 
     ending: Ending
     meaning: str
-    holds: Callable[[Evidence], bool]
+    holds: Callable[[FlipEvidence], bool]
     by: str = ""
 
     @property
@@ -92,32 +92,34 @@ class Row(msgspec.Struct, frozen=True):
         return f"{self.ending} {self.by}".rstrip()
 
 
-TABLE: tuple[Row, ...] = (
-    Row(Ending.INVALID, "no receipt proves that the flip was delivered; never counted", lambda e: not e.delivered),
-    Row(
+ENDINGS: tuple[EndingRule, ...] = (
+    EndingRule(
+        Ending.INVALID, "no receipt proves that the flip was delivered; never counted", lambda e: not e.delivered
+    ),
+    EndingRule(
         Ending.NOTICED,
         "TLS, a checksum or an exception that you listed told damage from data",
         lambda e: e.by_check,
         by="by a check",
     ),
-    Row(Ending.HUNG, "the test took over 10 times as long as usual, and at least 2 s", lambda e: e.hung),
-    Row(
+    EndingRule(Ending.HUNG, "the test took over 10 times as long as usual, and at least 2 s", lambda e: e.hung),
+    EndingRule(
         Ending.NOTICED,
         "there was an error reply, a lost connection, a repeated request or an exception that did not occur "
         "without a flip",
         lambda e: bool(e.noticed_by),
         by="by luck",
     ),
-    Row(Ending.RETURNED, "the test failed because it received wrong data", lambda e: e.failure is not None),
-    Row(Ending.STORED, "the test passed, but left different data behind", lambda e: e.state_differs),
-    Row(Ending.PASSED, "the test passed, even if it received wrong data", lambda _: True),
+    EndingRule(Ending.RETURNED, "the test failed because it received wrong data", lambda e: e.failure is not None),
+    EndingRule(Ending.STORED, "the test passed, but left different data behind", lambda e: e.state_differs),
+    EndingRule(Ending.PASSED, "the test passed, even if it received wrong data", lambda _: True),
 )
 """The first row that applies decides."""
 
 
-def judge(evidence: Evidence) -> Ending:
+def ending_of(evidence: FlipEvidence) -> Ending:
     """Return how the repetition ended."""
-    return next(row.ending for row in TABLE if row.holds(evidence))
+    return next(row.ending for row in ENDINGS if row.holds(evidence))
 
 
 def outcome_of(ending: Ending, *, state_differs: bool = False) -> Outcome:

@@ -75,7 +75,7 @@ class ProxyProcess:
         self._process.communicate()
 
 
-class Links:
+class ProxyLinks:
     """The links through one proxy server; each is named after the server behind it, see `names`."""
 
     def __init__(self, api: Address) -> None:
@@ -181,6 +181,10 @@ class Links:
             if proxy.enabled:
                 self.server.enable(name, False)
                 self.server.enable(name)
+
+
+Links = ProxyLinks
+"""The name under which `follow` and the pytest plugin import it."""
 
 
 def _aim(shot: Shot) -> dict[str, Any]:

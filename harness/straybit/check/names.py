@@ -30,7 +30,7 @@ def link_names(host: str, port: int) -> Iterator[str]:
     yield from (f"{place}:any{number}" for number in count(2))
 
 
-def spoken(link: str) -> str:
+def display_name(link: str) -> str:
     """Return a link's name for people, such as `127.0.0.1 (random port 2)` instead of `127.0.0.1:any2`."""
     host, _, port = link.partition(":")
     if not port.startswith("any"):

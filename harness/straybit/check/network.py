@@ -12,7 +12,7 @@ import pytest
 
 from straybit.check import digests
 from straybit.check.address import address_in, with_address
-from straybit.check.links import Address, Links, ProxyProcess
+from straybit.check.links import Address, ProxyLinks, ProxyProcess
 from straybit.check.names import is_down
 from straybit.check.options import setting
 from straybit.check.redirect import Redirect
@@ -20,7 +20,7 @@ from straybit.check.safety import Permit
 from straybit.check.settings import words
 from straybit_faults.client import ProxyError
 
-NETWORK: pytest.StashKey[Network] = pytest.StashKey()
+NETWORK: pytest.StashKey[RedirectedNetwork] = pytest.StashKey()
 """The key under which a pytest configuration stores its network."""
 
 
@@ -31,13 +31,13 @@ def open_network(config: pytest.Config) -> None:
         return
     try:
         permit = Permit(words(setting(config, "may-damage")))
-        network = config.stash[NETWORK] = Network(permit, words(setting(config, "through")))
+        network = config.stash[NETWORK] = RedirectedNetwork(permit, words(setting(config, "through")))
         config.pluginmanager.register(network, "straybit-network")
     except (ValueError, ProxyError) as error:
         raise pytest.UsageError(f"straybit: {error}") from error
 
 
-class Network:
+class RedirectedNetwork:
     """Redirects the connections of this process, and of its forked children, through a proxy.
 
     `through` names environment variables that contain a server's address, which is replaced by the address of a link.
@@ -55,7 +55,7 @@ class Network:
         self._in_child = False
         self._environment: dict[str, str] = {}
         self._proxy = ProxyProcess()
-        self.links = Links(self._proxy.address)
+        self.links = ProxyLinks(self._proxy.address)
         try:
             for variable in through:
                 self._rewrite(variable)
@@ -128,7 +128,7 @@ class Network:
     def enter_child(self) -> None:
         """In a forked child, use separate connections to the proxy, and leave the proxy itself to the parent."""
         self._in_child = True
-        self.links = Links(self.links.api)
+        self.links = ProxyLinks(self.links.api)
         self._proxy.disown()
 
     def close(self) -> None:

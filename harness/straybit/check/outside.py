@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import msgspec
 
-from straybit.check.change import Change
-from straybit.check.judge import Evidence
+from straybit.check.change import ChangedValue
+from straybit.check.judge import FlipEvidence
 
 
 def seen_from_outside(
-    evidence: Evidence, change: Change | None, *, is_impartial: bool, is_compared: bool = False
-) -> Evidence:
+    evidence: FlipEvidence, change: ChangedValue | None, *, is_impartial: bool, is_compared: bool = False
+) -> FlipEvidence:
     """Complete the evidence about a command. `is_compared` tells whether what it leaves behind is known.
 
     If it reports success and the result is wrong, nobody noticed: an error page that is saved as a file is damage, too.

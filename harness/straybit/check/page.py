@@ -10,9 +10,9 @@ import msgspec
 
 from straybit.check.coverage import coverage_of, headline, row_name
 from straybit.check.findings import is_finding, remedies, sentence, worst
-from straybit.check.judge import TABLE, Ending
+from straybit.check.judge import ENDINGS, Ending
 from straybit.check.notes import notes
-from straybit.check.plan import Target
+from straybit.check.plan import Candidate
 from straybit.check.repetition import Repetition
 from straybit.check.result import Result
 from straybit.check.run_result import repeat_command
@@ -33,7 +33,7 @@ class Piece(msgspec.Struct, frozen=True):
     title: str = ""
 
 
-class Shown(msgspec.Struct, frozen=True):
+class _ShownMessage(msgspec.Struct, frozen=True):
     """One message of a kind."""
 
     name: str
@@ -57,7 +57,7 @@ def check_html(result: Result, *, command: str = "") -> str:
         findings=[one for one in result.repetitions if is_finding(one) and _is_certain(one, shown)][:FINDINGS],
         messages=list(_messages(result)),
         notes=list(notes(result)),
-        table=TABLE,
+        table=ENDINGS,
         sentence=sentence,
         repeat_command=partial(repeat_command, result),
     )
@@ -68,10 +68,10 @@ def _is_certain(one: Repetition, shown: Sequence[Repetition]) -> bool:
     return one.ending is not Ending.PASSED or one in shown
 
 
-def _messages(result: Result) -> Iterator[Shown]:
+def _messages(result: Result) -> Iterator[_ShownMessage]:
     """Yield the message of each kind in which most flips went unnoticed."""
     several = len({one.shot.link for one in result.repetitions}) > 1
-    kinds: dict[str, dict[Target, list[Repetition]]] = defaultdict(lambda: defaultdict(list))
+    kinds: dict[str, dict[Candidate, list[Repetition]]] = defaultdict(lambda: defaultdict(list))
     targets = {target.key: target for target in result.targets}
     for one in result.repetitions:
         shot = one.shot
@@ -80,10 +80,10 @@ def _messages(result: Result) -> Iterator[Shown]:
             kinds[row_name(shot, several_links=several)][target].append(one)
     for name in sorted(kinds):
         target, flips = max(kinds[name].items(), key=lambda found: sum(map(is_finding, found[1])))
-        yield Shown(name, tuple(_pieces(target, flips)), len(target.sent.data) > MESSAGE)
+        yield _ShownMessage(name, tuple(_pieces(target, flips)), len(target.sent.data) > MESSAGE)
 
 
-def _pieces(target: Target, flips: Sequence[Repetition]) -> Iterator[Piece]:
+def _pieces(target: Candidate, flips: Sequence[Repetition]) -> Iterator[Piece]:
     """Yield the message's bytes in pieces; each byte with a flip is a piece of its own."""
     data = target.sent.data[:MESSAGE]
     places: dict[int, list[Repetition]] = defaultdict(list)

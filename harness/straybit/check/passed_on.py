@@ -9,9 +9,9 @@ from collections.abc import Iterable, Iterator, Sequence
 
 import msgspec
 
-from straybit.check.plan import ENCRYPTED, MAX_PLACES, Target
+from straybit.check.plan import ENCRYPTED, MAX_PLACES, Candidate
 from straybit.check.recording import Recording
-from straybit.check.state import Expected
+from straybit.check.state import UsualFacts
 from straybit_faults.about import Value, whole
 from straybit_faults.wire import Direction
 
@@ -30,7 +30,7 @@ MAX_SEARCHED = 1_000
 _BETWEEN_COLUMNS = re.compile(rb"[\t\n]")
 
 
-def passed_on(recording: Recording, results: Iterable[Expected | None]) -> Recording:
+def passed_on(recording: Recording, results: Iterable[UsualFacts | None]) -> Recording:
     """Return the recording with those values only; `results` are what unharmed runs have in common.
 
     If replies have some, the command reads data, and the same words in its requests are no data.
@@ -51,7 +51,7 @@ def passed_on(recording: Recording, results: Iterable[Expected | None]) -> Recor
     return msgspec.structs.replace(recording, targets=tuple(replies or targets))
 
 
-def _largest(targets: Sequence[Target]) -> list[Target]:
+def _largest(targets: Sequence[Candidate]) -> list[Candidate]:
     """Return the messages of the kind that has the longest value; lists of files have many short ones."""
     if not targets:
         return []
@@ -68,7 +68,7 @@ def as_a_whole(recording: Recording) -> Recording:
     return msgspec.structs.replace(recording, targets=tuple(targets))
 
 
-def _kept(targets: Sequence[Target], content: bytes) -> list[Target]:
+def _kept(targets: Sequence[Candidate], content: bytes) -> list[Candidate]:
     """Return the messages with only those values that are in `content`."""
     chance = random.Random(0)
     searched: Counter[object] = Counter()
@@ -86,7 +86,7 @@ def _kept(targets: Sequence[Target], content: bytes) -> list[Target]:
     ]
 
 
-def _known(target: Target, content: bytes, chance: random.Random) -> Iterator[Value]:
+def _known(target: Candidate, content: bytes, chance: random.Random) -> Iterator[Value]:
     """Yield values of a message that are in `content`. Of rows that COPY sends, the longest column has to be there."""
     for one in chance.sample(target.values, min(len(target.values), MOST)):
         columns = _BETWEEN_COLUMNS.split(target.sent.data[one.at : one.at + one.length])

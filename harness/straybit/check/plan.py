@@ -57,7 +57,7 @@ class Shot(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def message_key(self) -> tuple[str, ...]:
-        """Identifies the message; see `Target.key`."""
+        """Identifies the message; see `Candidate.key`."""
         return (self.test, self.link, self.direction, self.message, self.kind, str(self.ordinal))
 
     @property
@@ -68,7 +68,7 @@ class Shot(msgspec.Struct, frozen=True, kw_only=True):
         return Flip(Link.parse(self.link), self.direction, aim, self.control)
 
 
-class Target(msgspec.Struct, frozen=True, kw_only=True):
+class Candidate(msgspec.Struct, frozen=True, kw_only=True):
     """A message that every unharmed run of `test` sends, as it was in the last of these runs.
 
     `values` has the data in it that is worth a flip.
@@ -102,7 +102,7 @@ def places_of(sent: Sent) -> list[tuple[str, int]]:
     return [(name, size) for name, size in sizes if size > 0]
 
 
-def shots_of(flip: Flip, targets: Sequence[Target]) -> Iterator[Shot]:
+def shots_of(flip: Flip, targets: Sequence[Candidate]) -> Iterator[Shot]:
     """Yield that flip for every test that sends such a message."""
     if isinstance(flip.aim, FieldAim):
         field, bit = flip.aim.field, flip.aim.bits[0]
@@ -131,7 +131,7 @@ def data_in(sent: Sent) -> Iterator[Value]:
 
 
 def draw(
-    targets: Sequence[Target],
+    targets: Sequence[Candidate],
     seed: int,
     *,
     is_settled: Callable[[ValueKey], bool] = lambda _: False,
@@ -142,7 +142,7 @@ def draw(
     This ends when all values are settled, or all their plausible bits were flipped.
     """
     chance = random.Random(seed)
-    places: dict[ValueKey, list[tuple[Target, Value]]] = {}
+    places: dict[ValueKey, list[tuple[Candidate, Value]]] = {}
     for target in sorted(targets, key=lambda one: one.key):
         for value in target.values:
             places.setdefault((*target.row[:2], target.row[2], value.name), []).append((target, value))
@@ -159,9 +159,9 @@ def draw(
             yield msgspec.structs.replace(_shot_at(target, value.field, bit, control=control), value=value.name)
 
 
-def _bits(places: Sequence[tuple[Target, Value]], chance: random.Random) -> Iterator[tuple[Target, Value, int]]:
+def _bits(places: Sequence[tuple[Candidate, Value]], chance: random.Random) -> Iterator[tuple[Candidate, Value, int]]:
     """Yield plausible bits of a value: one in each of its places, then another in each, and so on."""
-    rest: list[tuple[Target, Value, list[int]]] = []
+    rest: list[tuple[Candidate, Value, list[int]]] = []
     for target, value in places:
         every = list(plausible_bits(target.sent, value))
         bits = chance.sample(every, min(len(every), MAX_BITS))
@@ -172,7 +172,7 @@ def _bits(places: Sequence[tuple[Target, Value]], chance: random.Random) -> Iter
         yield from ((target, value, bits[number]) for target, value, bits in rest if number < len(bits))
 
 
-def _shot_at(target: Target, field: str, bit: int, *, control: bool) -> Shot:
+def _shot_at(target: Candidate, field: str, bit: int, *, control: bool) -> Shot:
     sent = target.sent
     return Shot(
         test=target.test,

@@ -12,7 +12,7 @@ import msgspec
 import pytest
 
 from straybit.check.answers import Answers, answers_in, without_logins
-from straybit.check.baseline import Reader, read_baseline
+from straybit.check.baseline import BaselineReader, read_baseline
 from straybit.check.budget import FLIPPING, LAST, WAITING, affordable
 from straybit.check.child import ChildPlugin
 from straybit.check.coverage import coverage_of
@@ -20,12 +20,12 @@ from straybit.check.files import write_files
 from straybit.check.findings import confirm
 from straybit.check.gates import flip_baseline, judge_gates
 from straybit.check.logins import UNKNOWN
-from straybit.check.names import spoken
-from straybit.check.network import NETWORK, Network
+from straybit.check.names import display_name
+from straybit.check.network import NETWORK, RedirectedNetwork
 from straybit.check.options import on_command_line
 from straybit.check.plan import draw, shots_of
 from straybit.check.result import Result, Skipped, merge
-from straybit.check.session import SLOW, OutOfTimeError, Session
+from straybit.check.session import SLOW, CheckSession, OutOfTimeError
 from straybit.check.settings import read_settings
 from straybit.check.state import StateError
 from straybit.check.terminal import result_lines
@@ -81,7 +81,7 @@ class CheckPlugin:
         self.is_interrupted = False
         self.network = config.stash.get(NETWORK, None)
 
-    def _read_baseline(self) -> Reader | None:
+    def _read_baseline(self) -> BaselineReader | None:
         try:
             return None if self.settings.baseline is None else read_baseline(self.settings.baseline)
         except ValueError as error:
@@ -112,7 +112,7 @@ class CheckPlugin:
 
     # -- the check -----------------------------------------------------------------------------------------------
 
-    def _check(self, session: pytest.Session, network: Network) -> None:
+    def _check(self, session: pytest.Session, network: RedirectedNetwork) -> None:
         network.forbid()
         if not self.talkative:
             self.trouble = _nothing_found(network, session)
@@ -128,7 +128,7 @@ class CheckPlugin:
         tests = affordable(found, self.settings.time_s)
         runner = TestRunner(session, tests, self.deadline)
         seed, control = self.settings.seed, self.settings.control
-        check = Session(network.links, runner, inside=runner, seed=seed, only=only, control=control)
+        check = CheckSession(network.links, runner, inside=runner, seed=seed, only=only, control=control)
         try:
             why = "flips bits itself, with straybit_link"
             check.skipped += [Skipped(test, why) for test in self.talkative if test in own]
@@ -170,7 +170,7 @@ class CheckPlugin:
         if time.monotonic() > self.deadline:
             raise OutOfTimeError
 
-    def _flip(self, check: Session) -> None:
+    def _flip(self, check: CheckSession) -> None:
         if self.settings.repeat is not None:
             check.repetitions += [check.repeat(shot) for shot in shots_of(self.settings.repeat, check.targets())]
             if not check.repetitions:
@@ -204,13 +204,13 @@ class CheckPlugin:
             limit = f"{self.settings.time_s:g} s at most"
             self.terminal.write_line(f"straybit: repeating {count} the network, {limit} (--straybit-time)")
 
-    def _say(self, check: Session) -> None:
+    def _say(self, check: CheckSession) -> None:
         """Before the first flip, print what was found and what may be damaged."""
         targets = check.targets()
         if self.terminal is None or not targets:
             return
         links = sorted({(target.sent.link, target.sent.wire) for target in targets})
-        servers = ", ".join(f"{spoken(link)} ({wire})" for link, wire in links)
+        servers = ", ".join(f"{display_name(link)} ({wire})" for link, wire in links)
         tests = len({target.test for target in targets})
         senders = "1 test sends" if tests == 1 else f"{tests} tests send"
         self.terminal.ensure_newline()
@@ -317,7 +317,7 @@ class CheckPlugin:
             self.network.close()
 
 
-def _nothing_found(network: Network, session: pytest.Session) -> str:
+def _nothing_found(network: RedirectedNetwork, session: pytest.Session) -> str:
     """Return why no test can be checked, and what to do."""
     if not session.testscollected:
         return "there are no tests to run"
@@ -338,14 +338,14 @@ def _nothing_found(network: Network, session: pytest.Session) -> str:
     )
 
 
-def _only_logins(check: Session) -> str:
+def _only_logins(check: CheckSession) -> str:
     """Return why nothing is flipped, if the only protocol is unknown and no answer depends on a test."""
     exchanges = [recording.exchanges[-1] for recording in check.recordings.values()]
     sent = [message for exchange in exchanges for message in exchange.messages]
     if any(target.values for target in check.targets()) or not sent or any(message.wire != UNKNOWN for message in sent):
         return ""
     return (
-        f"the protocol of {spoken(sent[0].link)} is unknown, so its logins are recognised by answers "
+        f"the protocol of {display_name(sent[0].link)} is unknown, so its logins are recognised by answers "
         "that all tests get, and no answer depends on the test; run more tests"
     )
 

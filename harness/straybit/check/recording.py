@@ -10,14 +10,14 @@ import msgspec
 from straybit.check.checksums import Checksums
 from straybit.check.kinds import generalise, merge
 from straybit.check.logins import Conversations
-from straybit.check.names import spoken
-from straybit.check.plan import ENCRYPTED, Target, data_in
+from straybit.check.names import display_name
+from straybit.check.plan import ENCRYPTED, Candidate, data_in
 from straybit.check.reading import Exchange, Sent, is_setup
 from straybit_faults.about import Value
 from straybit_faults.identity import matches
 from straybit_faults.wire import Direction
 
-Stream = tuple[str, Direction, str]
+_StreamKey = tuple[str, Direction, str]
 """A link, a direction, and the wire's name for a kind of message."""
 
 
@@ -32,7 +32,7 @@ class Recording(msgspec.Struct, frozen=True, kw_only=True):
     test: str
     exchanges: tuple[Exchange, ...]
     took_s: float
-    targets: tuple[Target, ...]
+    targets: tuple[Candidate, ...]
     not_reached: tuple[str, ...] = ()
 
 
@@ -44,7 +44,7 @@ def record(test: str, runs: Sequence[tuple[Exchange, float]], checksums: Collect
     known, talks = Checksums(checksums), Conversations([exchange for exchange, _ in runs])
     exchanges = [exchange for exchange, _ in runs[1:]]
     streams = [_streams(exchange) for exchange in exchanges]
-    targets: list[Target] = []
+    targets: list[Candidate] = []
     missed = {(stream, generalise(sent.identity)) for stream, sents in _streams(runs[0][0]).items() for sent in sents}
     for stream in sorted(set().union(*streams)):
         found = _common(test, [one.get(stream, []) for one in streams], known, talks)
@@ -57,19 +57,19 @@ def record(test: str, runs: Sequence[tuple[Exchange, float]], checksums: Collect
         took_s=max(took_s for _, took_s in runs[1:]),
         targets=tuple(targets),
         not_reached=tuple(
-            sorted(f"{kind} ({spoken(stream[0])})" for stream, kind in missed if stream[1] is Direction.UP)
+            sorted(f"{kind} ({display_name(stream[0])})" for stream, kind in missed if stream[1] is Direction.UP)
         ),
     )
 
 
-def _streams(exchange: Exchange) -> dict[Stream, list[Sent]]:
-    found: dict[Stream, list[Sent]] = defaultdict(list)
+def _streams(exchange: Exchange) -> dict[_StreamKey, list[Sent]]:
+    found: dict[_StreamKey, list[Sent]] = defaultdict(list)
     for sent in exchange.messages:
         found[sent.link, sent.direction, sent.kind].append(sent)
     return found
 
 
-def _common(test: str, runs: Sequence[Sequence[Sent]], checksums: Checksums, talks: Conversations) -> list[Target]:
+def _common(test: str, runs: Sequence[Sequence[Sent]], checksums: Checksums, talks: Conversations) -> list[Candidate]:
     """Return the messages of one stream that every run sent."""
     kinds = _kinds(runs)
     last = runs[-1]
@@ -80,7 +80,7 @@ def _common(test: str, runs: Sequence[Sequence[Sent]], checksums: Checksums, tal
             if kinds[last[place].identity] == kind and not is_setup(last[place]):  # `SET a:*` also matches `SET a:*:b`
                 equal = [run[found[ordinal]] for run, found in zip(runs, equals, strict=True)]
                 values = tuple(_values(equal, checksums, talks))
-                targets.append(Target(test=test, kind=kind, ordinal=ordinal, sent=last[place], values=values))
+                targets.append(Candidate(test=test, kind=kind, ordinal=ordinal, sent=last[place], values=values))
     return targets
 
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import msgspec
 
-from straybit.check.change import Change
-from straybit.check.judge import Ending, Evidence
+from straybit.check.change import ChangedValue
+from straybit.check.judge import Ending, FlipEvidence
 from straybit.check.plan import Shot
 from straybit_faults.receipt import Receipt
 
@@ -19,8 +19,8 @@ class Repetition(msgspec.Struct, frozen=True, kw_only=True):
 
     shot: Shot
     ending: Ending
-    evidence: Evidence
+    evidence: FlipEvidence
     receipt: Receipt | None = None
-    change: Change | None = None
+    change: ChangedValue | None = None
     differences: tuple[str, ...] = ()
     confirmed: bool = True

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 import msgspec
 
-from straybit.check.plan import Target
+from straybit.check.plan import Candidate
 from straybit.check.repetition import Repetition
 
 
@@ -29,7 +29,7 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
 
     seed: int
     began: float = 0.0
-    targets: tuple[Target, ...]
+    targets: tuple[Candidate, ...]
     repetitions: tuple[Repetition, ...]
     skipped: tuple[Skipped, ...] = ()
     not_reached: tuple[str, ...] = ()

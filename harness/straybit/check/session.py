@@ -2,9 +2,9 @@
 
 Theory of operation.
 A *subject* is anything that can run repeatedly and reports whether it passed: a test, or a command. A `Runner` runs it.
-`Session.record` runs each subject three times unharmed; `recording` finds the messages that all runs sent.
+`CheckSession.record` runs each subject three times unharmed; `recording` finds the messages that all runs sent.
 If what it leaves behind is compared, it runs a fourth time, after all others.
-`plan.draw` then draws bits of these messages, and `Session.repeat` runs the subject once more for each:
+`plan.draw` then draws bits of these messages, and `CheckSession.repeat` runs the subject once more for each:
 
     runner.prepare()   fixtures; nothing is flipped yet
     links.arm()        one bit of one message
@@ -23,7 +23,7 @@ A finding counts only if the same flip produces it twice.
 `files` and `terminal` present the `Result`. A new kind of subject needs only a `Runner`:
 
     with ProxyProcess() as proxy:
-        session = Session(Links(proxy.address), runner, seed=7)
+        session = CheckSession(ProxyLinks(proxy.address), runner, seed=7)
         session.record(["npm test"])
         session.run(flips=500)
         result = session.result()
@@ -38,20 +38,20 @@ from typing import Protocol
 
 import msgspec
 
-from straybit.check.change import change_of
-from straybit.check.digests import Damage, damage_in
+from straybit.check.change import changed_value
+from straybit.check.digests import FlippedBytes, damage_in
 from straybit.check.evidence import find_message, wire_evidence
-from straybit.check.explain import TLS, Explained, Observed, explain
-from straybit.check.insight import Seen
-from straybit.check.judge import Ending, Evidence, Failure, judge
-from straybit.check.links import Links
+from straybit.check.explain import TLS, Explanation, FlippedRun, explain
+from straybit.check.insight import CallTrace
+from straybit.check.judge import Ending, Failure, FlipEvidence, ending_of
+from straybit.check.links import ProxyLinks
 from straybit.check.outside import seen_from_outside
-from straybit.check.plan import Shot, Target, ValueKey, draw, value_at
+from straybit.check.plan import Candidate, Shot, ValueKey, draw, value_at
 from straybit.check.reading import Exchange
 from straybit.check.recording import Recording, record
 from straybit.check.repetition import Repetition
 from straybit.check.result import Result, Skipped
-from straybit.check.state import Expected, State, StateError, differences, expect
+from straybit.check.state import StateError, StoredFacts, UsualFacts, differences, expect
 from straybit.check.values import is_settled
 from straybit_faults.receipt import Receipt
 
@@ -93,7 +93,7 @@ class Runner(Protocol):
         how long it may take, unless the runner knows better. If it still continues for long, kill it.
         """
 
-    def state(self) -> State | None:
+    def state(self) -> StoredFacts | None:
         """Return what the subject left behind; None if that cannot be known. Raises StateError."""
 
     def finish(self, limit_s: float, cut: Callable[[], None]) -> Failure | None:
@@ -106,10 +106,10 @@ class Runner(Protocol):
 class Inside(Protocol):
     """Looks into the process of a subject, if that is possible; see `insight`."""
 
-    def watch(self, damage: Damage | None, *, believes: bool, follows: bool) -> None:
+    def watch(self, damage: FlippedBytes | None, *, believes: bool, follows: bool) -> None:
         """Watch a damaged value until the next `watch`. With `believes`, checksum functions believe it."""
 
-    def seen(self) -> Seen | None:
+    def seen(self) -> CallTrace | None:
         """Return what happened since `watch`; None if the process is gone."""
 
 
@@ -121,11 +121,11 @@ class _Run(msgspec.Struct, frozen=True, kw_only=True):
     failure: Failure | None = None
     hung: bool = False
     receipt: Receipt | None = None
-    state: State | None = None
-    seen: Seen | None = None
+    state: StoredFacts | None = None
+    seen: CallTrace | None = None
 
 
-class Session:
+class CheckSession:
     """Records subjects and repeats them with flipped bits.
 
     `inside` looks into the subjects' process. Without it, a value is protected if every flip was noticed.
@@ -135,7 +135,7 @@ class Session:
 
     def __init__(
         self,
-        links: Links,
+        links: ProxyLinks,
         runner: Runner,
         *,
         inside: Inside | None = None,
@@ -152,7 +152,7 @@ class Session:
         self.control = control
         self.on_repetition = on_repetition
         self.recordings: dict[str, Recording] = {}
-        self.states: dict[str, Expected | None] = {}
+        self.states: dict[str, UsualFacts | None] = {}
         self.skipped: list[Skipped] = []
         self.repetitions: list[Repetition] = []
         self.began = time.monotonic()
@@ -163,7 +163,7 @@ class Session:
         """The number of exceptions of `straybit_integrity_errors` in unharmed runs."""
         self._usual: dict[str, Collection[str]] = {}
         """All exceptions in a followed run without a flip."""
-        self._explained: dict[tuple[object, ...], Explained] = {}
+        self._explained: dict[tuple[object, ...], Explanation] = {}
         """What earlier flips in a value showed, by the way in which the test ended."""
         self._flips: dict[ValueKey, list[Repetition]] = {}
 
@@ -171,7 +171,7 @@ class Session:
 
     def record(self, subjects: Iterable[str]) -> None:
         """Run each subject unharmed, and skip those that do not pass every time, or in time."""
-        states: dict[str, list[State | None]] = {}
+        states: dict[str, list[StoredFacts | None]] = {}
         for subject in subjects:
             runs = []
             for _ in range(UNHARMED_RUNS):
@@ -192,7 +192,7 @@ class Session:
                 states[subject] = [run.state for run in runs[1:]]
         self._expect(states)
 
-    def _expect(self, states: Mapping[str, list[State | None]]) -> None:
+    def _expect(self, states: Mapping[str, list[StoredFacts | None]]) -> None:
         """Compare the states with one more, of another second and after all other subjects ran.
 
         Otherwise a time among the data, or what another subject left there, would look like the effect of a flip.
@@ -207,7 +207,7 @@ class Session:
             else:
                 self.states[subject] = expect([*known, late.state])
 
-    def targets(self) -> tuple[Target, ...]:
+    def targets(self) -> tuple[Candidate, ...]:
         """All messages that can be flipped."""
         every = (target for recording in self.recordings.values() for target in recording.targets)
         return tuple(target for target in every if not self.only or target.sent.link in self.only)
@@ -264,7 +264,7 @@ class Session:
             first, is_certain = self._explain(shot, first)
         else:
             is_certain = True
-        ending = judge(first.evidence)
+        ending = ending_of(first.evidence)
         sent = find_message(shot, first.exchange)
         usual = find_message(shot, self.recordings[shot.test].exchanges[-1]) if shot.test in self.recordings else None
         if sent is not None and usual is not None and sent.data != usual.data:  # values may have moved
@@ -277,18 +277,18 @@ class Session:
             ending=ending,
             evidence=first.evidence,
             receipt=first.receipt,
-            change=None if sent is None else change_of(shot, sent),
+            change=None if sent is None else changed_value(shot, sent),
             differences=first.differences,
             confirmed=is_certain or ending not in FINDINGS,
         )
 
-    def _explain(self, shot: Shot, first: Observed) -> tuple[Observed, bool]:
+    def _explain(self, shot: Shot, first: FlippedRun) -> tuple[FlippedRun, bool]:
         """Add to the evidence who noticed the flip, and return whether the same flip has the same effect twice."""
         if shot.is_encrypted and first.evidence.has_effect:
             return first.with_evidence(check=TLS), True
         if self.inside is None or first.seen is None:
             first = self._from_outside(shot, first)
-            ending = judge(first.evidence)
+            ending = ending_of(first.evidence)
             return first, ending not in FINDINGS or self._happens_again(shot, ending)
         if not first.evidence.has_effect and first.seen.listed <= self._listed[shot.test]:
             return first, True
@@ -303,9 +303,9 @@ class Session:
         found = self._explained[key]
         return first.with_evidence(check=found.check, raised=found.raised, is_wrong=found.is_wrong), found.is_certain
 
-    def _from_outside(self, shot: Shot, found: Observed) -> Observed:
+    def _from_outside(self, shot: Shot, found: FlippedRun) -> FlippedRun:
         sent = find_message(shot, found.exchange)
-        change = None if sent is None else change_of(shot, sent)
+        change = None if sent is None else changed_value(shot, sent)
         evidence = seen_from_outside(
             found.evidence,
             change,
@@ -317,9 +317,9 @@ class Session:
     def _happens_again(self, shot: Shot, ending: Ending) -> bool:
         if shot.test not in self.recordings:
             return False
-        return judge(self._from_outside(shot, self._observe(shot)).evidence) is ending
+        return ending_of(self._from_outside(shot, self._observe(shot)).evidence) is ending
 
-    def _again(self, shot: Shot, *, believes: bool) -> Observed | None:
+    def _again(self, shot: Shot, *, believes: bool) -> FlippedRun | None:
         """Repeat a flip and follow the test."""
         found = self._observe(shot, believes=believes, follows=True) if shot.test in self.recordings else None
         return found if found is not None and found.evidence.delivered and found.seen is not None else None
@@ -331,12 +331,12 @@ class Session:
             self._usual[subject] = () if run.seen is None else frozenset(run.seen.raised)
         return self._usual[subject]
 
-    def _observe(self, shot: Shot, *, believes: bool = False, follows: bool = False) -> Observed:
+    def _observe(self, shot: Shot, *, believes: bool = False, follows: bool = False) -> FlippedRun:
         """Run a subject with a flip, and without one after any effect."""
         recording = self.recordings[shot.test]
         run = self._run(shot.test, self._limit_s(shot.test), shot, believes=believes, follows=follows)
         wrong = differences(self.states[shot.test], run.state)
-        evidence = Evidence(
+        evidence = FlipEvidence(
             delivered=run.receipt is not None,
             hung=run.hung,
             wire=wire_evidence(shot, run.exchange, recording.exchanges),
@@ -346,7 +346,9 @@ class Session:
         if evidence.has_effect:
             self._heal(shot.test)
         self._is_clean = (evidence.has_effect and shot.test in self.recordings) or shot.control
-        return Observed(evidence=evidence, exchange=run.exchange, seen=run.seen, differences=wrong, receipt=run.receipt)
+        return FlippedRun(
+            evidence=evidence, exchange=run.exchange, seen=run.seen, differences=wrong, receipt=run.receipt
+        )
 
     def _limit_s(self, subject: str) -> float:
         return max(HANG_S, SLOW * self.recordings[subject].took_s)
@@ -409,7 +411,7 @@ class Session:
             seen=seen,
         )
 
-    def _damage(self, shot: Shot) -> Damage | None:
+    def _damage(self, shot: Shot) -> FlippedBytes | None:
         """Return what a flip does to the message that is usually sent."""
         sent = find_message(shot, self.recordings[shot.test].exchanges[-1])
         field = None if sent is None else next((field for field in sent.fields if field.name == shot.field), None)
@@ -417,7 +419,7 @@ class Session:
             return None
         return damage_in(sent.data, field.at + shot.bit // 8, shot.bit % 8)
 
-    def _state(self, *, after_flip: bool) -> State | None:
+    def _state(self, *, after_flip: bool) -> StoredFacts | None:
         """Read the state. If it cannot be read after a flip, that is a difference."""
         try:
             return self.runner.state()

@@ -18,7 +18,7 @@ REPORTS = ("result.json", "report.html", "summary.md", "junit.xml")
 _UNITS = {"": 1, "s": 1, "m": 60, "h": 3600}
 
 
-class Settings(msgspec.Struct, frozen=True, kw_only=True):
+class CheckSettings(msgspec.Struct, frozen=True, kw_only=True):
     """The options that the user chose.
 
     `links` are the servers on whose links to flip; none means all. `fail_under` is a share from 0 to 1.
@@ -36,10 +36,10 @@ class Settings(msgspec.Struct, frozen=True, kw_only=True):
     folder: Path
 
 
-def read_settings(config: pytest.Config) -> Settings:
+def read_settings(config: pytest.Config) -> CheckSettings:
     """Read the options. Raises pytest.UsageError with a one-line message if one is invalid."""
     try:
-        return Settings(
+        return CheckSettings(
             seed=config.stash[SEED],
             flips=_share_of_worker(config, _number(setting(config, "flips"))),
             time_s=_seconds(setting(config, "time")),

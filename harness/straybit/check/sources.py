@@ -23,11 +23,11 @@ from urllib.parse import parse_qs, urlsplit
 import msgspec
 
 from straybit.check.address import without_password
-from straybit.check.state import State, StateError
+from straybit.check.state import StateError, StoredFacts
 from straybit_faults.values import about_wire, known_schemes
 from straybit_faults.wires.snapshot import data_at
 
-Source = Callable[[], State]
+Source = Callable[[], StoredFacts]
 
 _MEMBERS = msgspec.json.Decoder(dict[str, msgspec.Raw])
 
@@ -59,7 +59,7 @@ def source_of(where: str | Path | Callable[[], Mapping[Any, object]]) -> Source:
     if read is None:
         read = folder_state if where.endswith("/") else command_state
 
-    def state() -> State:
+    def state() -> StoredFacts:
         try:
             facts = dict(islice(read(where), MAX_FACTS))
         except Exception as error:  # of three client libraries
@@ -221,7 +221,7 @@ def s3_state(url: str) -> Iterator[tuple[str, str]]:
     endpoint = parse_qs(parts.query).get("endpoint", [None])[0]
     client = _library("boto3").client("s3", endpoint_url=endpoint)
     pages = client.get_paginator("list_objects_v2").paginate(Bucket=parts.netloc, Prefix=parts.path.lstrip("/"))
-    for one in (one for page in pages for one in page.get("Contents", [])):
+    for one in (one for page in pages for one in page.get("StoredFacts", [])):
         head = client.head_object(Bucket=parts.netloc, Key=one["Key"])
         metadata = {name: head.get(name) for name in ("ETag", "ContentLength", "ContentType", "ContentEncoding")}
         yield from ((f"{one['Key']}: {name}", str(value)) for name, value in (metadata | head["Metadata"]).items())

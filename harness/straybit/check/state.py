@@ -33,7 +33,7 @@ class StateError(RuntimeError):
     """The state could not be read. The message says where, why and what to do."""
 
 
-State = Mapping[str, str | bytes]
+StoredFacts = Mapping[str, str | bytes]
 """Facts by name, such as a key and its value; equal runs leave equal facts."""
 
 
@@ -164,7 +164,7 @@ _ID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}|(?=[a-f]*\d)[0-9a
 """A part of a name that may be another one in each run: a UUID, a digest, or a number."""
 
 
-def _same_names(state: State, common: Collection[str]) -> dict[str, tuple[str, str | bytes]]:
+def _same_names(state: StoredFacts, common: Collection[str]) -> dict[str, tuple[str, str | bytes]]:
     """Return the facts with the names that they have in all runs, and with their own names.
 
     `common` are the names that do not vary. Other facts are numbered in the order of their ids, or, if these are not
@@ -189,7 +189,7 @@ def _order(name: str) -> tuple[int, ...]:
 # -- comparison ------------------------------------------------------------------------------------------------------
 
 
-class Expected(msgspec.Struct, frozen=True):
+class UsualFacts(msgspec.Struct, frozen=True):
     """Facts on which all unharmed runs agree.
 
     `varying` names the facts that are ignored because they differ between unharmed runs.
@@ -197,7 +197,7 @@ class Expected(msgspec.Struct, frozen=True):
     `partly` has the facts of which only a part is compared; `common` are the names that every run used.
     """
 
-    facts: State
+    facts: StoredFacts
     varying: frozenset[str]
     closed: bool
     partly: Mapping[str, Template | Bytes] = {}
@@ -241,7 +241,7 @@ def _first_line(found: str, right: str) -> tuple[int, str, str]:
     return next((number, one, other) for number, (one, other) in enumerate(pairs, 1) if one != other)
 
 
-def expect(states: Sequence[State | None]) -> Expected | None:
+def expect(states: Sequence[StoredFacts | None]) -> UsualFacts | None:
     """Return what the states of unharmed runs have in common; None if they are not known."""
     known = [state for state in states if state is not None]
     if not known or len(known) < len(states):
@@ -259,10 +259,10 @@ def expect(states: Sequence[State | None]) -> Expected | None:
         elif (template := template_of(values)) is not None:
             partly[name] = template
     varying = frozenset[str]().union(*runs) - facts.keys() - partly.keys()
-    return Expected(facts, frozenset(varying), all(run.keys() == runs[0].keys() for run in runs), partly, common)
+    return UsualFacts(facts, frozenset(varying), all(run.keys() == runs[0].keys() for run in runs), partly, common)
 
 
-def compare(expected: Expected, found: State) -> Iterator[Difference]:
+def compare(expected: UsualFacts, found: StoredFacts) -> Iterator[Difference]:
     """Yield what a run left behind that no unharmed run did."""
     names = _same_names(found, expected.common or expected.facts.keys())
     for name, right in expected.facts.items():
@@ -280,7 +280,7 @@ def compare(expected: Expected, found: State) -> Iterator[Difference]:
         yield from (Difference(own, None, value) for name, (own, value) in names.items() if name not in known)
 
 
-def differences(expected: Expected | None, found: State | None) -> tuple[str, ...]:
+def differences(expected: UsualFacts | None, found: StoredFacts | None) -> tuple[str, ...]:
     """Return what a run left behind that no unharmed run did, in words; at most `MOST`."""
     if expected is None or found is None:
         return ()

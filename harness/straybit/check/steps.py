@@ -8,13 +8,13 @@ from typing import Any, Literal
 
 import pytest
 
-from straybit.check.digests import Damage
+from straybit.check.digests import FlippedBytes
 from straybit.check.failures import words_of
-from straybit.check.insight import Insight, Seen, TestCode
+from straybit.check.insight import CallTrace, Insight, TestCode
 from straybit.check.judge import Failure
 from straybit.check.redirect import acknowledge, direct
 from straybit.check.sources import Source, source_of
-from straybit.check.state import State
+from straybit.check.state import StoredFacts
 
 
 class TestSteps:
@@ -30,12 +30,12 @@ class TestSteps:
         self.insight = Insight()
         session.config.pluginmanager.register(self.insight, "straybit-insight")
 
-    def watch(self, damage: Damage | None, believes: bool, follows: bool) -> None:
+    def watch(self, damage: FlippedBytes | None, believes: bool, follows: bool) -> None:
         """Watch a damaged value until the next `watch`; see `Insight.begin`."""
         listed = tuple(self._fixture("straybit_integrity_errors", ()))
         self.insight.begin(TestCode.of(self.item), listed, damage, believes=believes, follows=follows)
 
-    def seen(self) -> Seen:
+    def seen(self) -> CallTrace:
         """Return what happened in this process since `watch`."""
         return self.insight.seen()
 
@@ -65,7 +65,7 @@ class TestSteps:
         acknowledge()
         return failure
 
-    def state(self) -> State | Failure | None:
+    def state(self) -> StoredFacts | Failure | None:
         """Return what the test left behind; None if it says nothing about that."""
         try:
             with direct():

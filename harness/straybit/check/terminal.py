@@ -5,11 +5,11 @@ from __future__ import annotations
 import textwrap
 from collections.abc import Iterator, Sequence
 
-from straybit.check.coverage import MEANING, Row, coverage_of, headline, names_of
+from straybit.check.coverage import MEANING, MessageCoverage, coverage_of, headline, names_of
 from straybit.check.findings import remedies, sentence, worst
 from straybit.check.notes import notes
 from straybit.check.result import Result
-from straybit.check.values import Verdict
+from straybit.check.values import Protection
 
 WIDTH = 79
 NAME = 36
@@ -29,14 +29,14 @@ def result_lines(result: Result) -> Iterator[str]:
     yield ""
     yield f"{'message':<{NAME}}" + "".join(f"{name:>6}" for name in COLUMNS)
     yield "-" * WIDTH
-    names = shortened([row.name for row in coverage.rows[:ROWS]])
+    names = shorten([row.name for row in coverage.rows[:ROWS]])
     yield from map(_line, coverage.rows, names)
     if len(coverage.rows) > ROWS:
         yield f"(the {ROWS} kinds of messages with the lowest coverage; the report has all {len(coverage.rows)})"
     yield "-" * WIDTH
     yield _line(coverage.total, coverage.total.name)
     yield ""
-    for verdict in (Verdict.THROUGH, Verdict.UNCLEAR):
+    for verdict in (Protection.THROUGH, Protection.UNCLEAR):
         names = list(names_of(coverage, verdict))
         if names:
             more = f"; and {len(names) - NAMES} more" if len(names) > NAMES else ""
@@ -50,7 +50,7 @@ def result_lines(result: Result) -> Iterator[str]:
         yield from _wrap(f"- {text}", indent="  ")
 
 
-def shortened(names: Sequence[str]) -> list[str]:
+def shorten(names: Sequence[str]) -> list[str]:
     """Return names that fit into the table and stay distinguishable. They are cut where most of them agree."""
     for end in range(NAME // 2, NAME - 5):
         short = [name if len(name) < NAME else f"{name[: NAME - 4 - end]}...{name[-end:]}" for name in names]
@@ -59,7 +59,7 @@ def shortened(names: Sequence[str]) -> list[str]:
     return [name if len(name) < NAME else f"{name[: NAME - 10]}... {number}" for number, name in enumerate(names, 1)]
 
 
-def _line(row: Row, name: str) -> str:
+def _line(row: MessageCoverage, name: str) -> str:
     counts = (row.flips, row.by_check, row.by_luck, row.returned + row.stored, row.hung, row.passed)
     cover = f"{row.percent:>5}%" if row.values else f"{'-':>6}"
     return f"{name:<{NAME}}" + "".join(f"{count:>6}" for count in counts) + cover

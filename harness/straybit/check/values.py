@@ -16,7 +16,7 @@ ENOUGH = 5
 """Number of flips that must all be noticed before a value counts as protected, unless it has fewer plausible ones."""
 
 
-class Verdict(StrEnum):
+class Protection(StrEnum):
     """What happens to damage in one value."""
 
     THROUGH = "through"
@@ -24,11 +24,11 @@ class Verdict(StrEnum):
     PROTECTED = "protected"
 
 
-class Judged(msgspec.Struct, frozen=True, kw_only=True):
+class JudgedValue(msgspec.Struct, frozen=True, kw_only=True):
     """One value in one kind of message, with its flips; `example` is the one that decides."""
 
     shot: Shot
-    verdict: Verdict
+    verdict: Protection
     flips: int
     example: Repetition
 
@@ -40,7 +40,7 @@ class Judged(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def noticed_by(self) -> str:
         """Return what refused the damage."""
-        if self.verdict is Verdict.THROUGH:
+        if self.verdict is Protection.THROUGH:
             return ""
         return "; ".join(self.example.evidence.noticed_by) or self.example.ending.value
 
@@ -54,7 +54,7 @@ def lets_through(one: Repetition) -> bool:
 
 def judge_values(
     repetitions: Iterable[Repetition], key: Callable[[Shot], object] = lambda shot: shot.value_key
-) -> tuple[Judged, ...]:
+) -> tuple[JudgedValue, ...]:
     """Judge each value that matters for the result, in the order in which values were first flipped.
 
     Flips with the same `key` count together.
@@ -77,13 +77,13 @@ def _is_check(one: Repetition, flips: int) -> bool:
     return one.evidence.by_check or (one.evidence.is_impartial and one.ending is Ending.NOTICED and flips >= ENOUGH)
 
 
-def _judged(flips: Sequence[Repetition]) -> Judged:
+def _judged(flips: Sequence[Repetition]) -> JudgedValue:
     through = next(filter(lets_through, flips), None)
     doubtful = next((one for one in flips if not _is_check(one, len(flips))), None)
     if through is not None:
-        verdict, example = Verdict.THROUGH, through
+        verdict, example = Protection.THROUGH, through
     elif doubtful is not None:
-        verdict, example = Verdict.UNCLEAR, doubtful
+        verdict, example = Protection.UNCLEAR, doubtful
     else:
-        verdict, example = Verdict.PROTECTED, flips[0]
-    return Judged(shot=example.shot, verdict=verdict, flips=len(flips), example=example)
+        verdict, example = Protection.PROTECTED, flips[0]
+    return JudgedValue(shot=example.shot, verdict=verdict, flips=len(flips), example=example)

@@ -15,17 +15,17 @@ import msgspec
 import pytest
 
 from straybit.check import forkserver
-from straybit.check.child import ChildPlugin, Order, Step, serve, silence
-from straybit.check.digests import Damage
-from straybit.check.forkserver import ForkServer
-from straybit.check.insight import Seen
+from straybit.check.child import ChildPlugin, Order, StepCall, serve, silence
+from straybit.check.digests import FlippedBytes
+from straybit.check.forkserver import PytestForkServer
+from straybit.check.insight import CallTrace
 from straybit.check.judge import Failure
 from straybit.check.network import NETWORK
 from straybit.check.options import SEED
 from straybit.check.session import OutOfTimeError
-from straybit.check.state import State, StateError
+from straybit.check.state import StateError, StoredFacts
 
-PROCESSES: pytest.StashKey[ForkServer | ChildPlugin] = pytest.StashKey()
+PROCESSES: pytest.StashKey[PytestForkServer | ChildPlugin] = pytest.StashKey()
 """The key under which pytest's own process keeps the fork server, and a test process its plugin."""
 
 GRACE_S = 5.0
@@ -41,7 +41,7 @@ END_S = 30.0
 def close_processes(config: pytest.Config) -> None:
     """End the fork server."""
     found = config.stash.get(PROCESSES, None)
-    if isinstance(found, ForkServer):
+    if isinstance(found, PytestForkServer):
         found.close()
 
 
@@ -51,7 +51,7 @@ def open_processes(config: pytest.Config) -> None:
     if network is None:
         return
     found = forkserver.start(network.enter_child)
-    if isinstance(found, ForkServer):
+    if isinstance(found, PytestForkServer):
         config.stash[PROCESSES] = found
         return
     config.stash[PROCESSES] = ChildPlugin(config, found)
@@ -84,8 +84,8 @@ class TestRunner:
         self._child: _Process | None = None
         self._can_load = True
         self._has_state = False
-        self._watch: Step = ("watch", (None, False, False))
-        self._seen: Seen | None = None
+        self._watch: StepCall = ("watch", (None, False, False))
+        self._seen: CallTrace | None = None
 
     def prepare(self, subject: str) -> Failure | None:
         """Set up the test's fixtures. In a new process, run the test once before that."""
@@ -97,18 +97,18 @@ class TestRunner:
         """Run the test function."""
         return cast("Failure | None", self._ask(self._watch, ("call", ()), limit_s=limit_s, cut=cut)[-1])
 
-    def state(self) -> State | None:
+    def state(self) -> StoredFacts | None:
         """Return what the fixture `straybit_state` finds. Raises StateError if it fails."""
         (found,) = self._ask(("state", ())) if self._has_state and self._child is not None else (None,)
         if isinstance(found, Failure):
             raise StateError(found.what)
-        return cast("State | None", found)
+        return cast("StoredFacts | None", found)
 
-    def watch(self, damage: Damage | None, *, believes: bool, follows: bool) -> None:
+    def watch(self, damage: FlippedBytes | None, *, believes: bool, follows: bool) -> None:
         """Watch a damaged value from the next `call` on; see `session.Inside`."""
         self._watch = ("watch", (damage, believes, follows))
 
-    def seen(self) -> Seen | None:
+    def seen(self) -> CallTrace | None:
         """Return what happened in the process from `watch` to `finish`; None if the process has ended."""
         return None if self._child is None else self._seen
 
@@ -117,7 +117,7 @@ class TestRunner:
         if self._child is None:
             return None
         failure, seen = self._ask(("finish", ()), ("seen", ()), limit_s=limit_s, cut=cut)
-        self._seen = cast("Seen | None", seen)
+        self._seen = cast("CallTrace | None", seen)
         return cast("Failure | None", failure)
 
     def renew(self) -> None:
@@ -132,7 +132,9 @@ class TestRunner:
 
     close = renew
 
-    def _ask(self, *steps: Step, limit_s: float = STEP_S, cut: Callable[[], None] = lambda: None) -> Sequence[object]:
+    def _ask(
+        self, *steps: StepCall, limit_s: float = STEP_S, cut: Callable[[], None] = lambda: None
+    ) -> Sequence[object]:
         """Perform these steps in the test process, and return the answer to each.
 
         They are sent together, because on a busy machine each switch between processes takes as long as a test.

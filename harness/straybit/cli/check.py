@@ -26,16 +26,16 @@ from straybit.check.files import write_files
 from straybit.check.findings import confirm
 from straybit.check.gates import judge_gates
 from straybit.check.ignore import suggestions
-from straybit.check.links import Address, Links, ProxyProcess
+from straybit.check.links import Address, ProxyLinks, ProxyProcess
 from straybit.check.names import is_down
 from straybit.check.passed_on import as_a_whole, passed_on
 from straybit.check.plan import shots_of
 from straybit.check.repetition import Repetition
 from straybit.check.result import Result
 from straybit.check.safety import Permit
-from straybit.check.session import Session
+from straybit.check.session import CheckSession
 from straybit.check.sources import source_of
-from straybit.check.state import Expected, StateError, Template
+from straybit.check.state import StateError, Template, UsualFacts
 from straybit.check.terminal import result_lines
 from straybit.cli._campaigns import one_line
 from straybit.cli._options import checked
@@ -134,7 +134,7 @@ def command(
         server, variables = _servers(words, to, through, Permit(may_damage))
         flip = None if repeat is None else Flip.parse(repeat)
     with _one_line(), closing(ProxyProcess()) as proxy, TemporaryDirectory(prefix="straybit-") as top:
-        links = Links(proxy.address)
+        links = ProxyLinks(proxy.address)
         folder = Path(top) / "dir" if any("{dir}" in word for word in words) else None
         places: dict[str, object] = {"dir": folder}
         if server is not None:
@@ -151,7 +151,7 @@ def command(
             limit_s=timeout_s,
             patience_s=min(PATIENCE_S, (time_s or 600.0) / 5),
         )
-        session = Session(links, runner, seed=seed)
+        session = CheckSession(links, runner, seed=seed)
         _record(session, runner, Path(words[0]).name, [*filter(None, (server, *variables.values()))])
         gc.freeze()  # what was recorded stays until the end, and may be millions of objects
         try:
@@ -211,7 +211,7 @@ def _servers(
 # -- before and after the flips ----------------------------------------------------------------------------------
 
 
-def _record(session: Session, runner: CommandRunner, name: str, servers: Iterable[Address]) -> None:
+def _record(session: CheckSession, runner: CommandRunner, name: str, servers: Iterable[Address]) -> None:
     """Run the command unharmed. Raises ValueError if that does not tell what is right."""
     session.record([name])
     if session.skipped:
@@ -229,7 +229,7 @@ def _record(session: Session, runner: CommandRunner, name: str, servers: Iterabl
         click.echo(line, err=True)
 
 
-def _moving(compared: Iterable[Expected]) -> Iterator[str]:
+def _moving(compared: Iterable[UsualFacts]) -> Iterator[str]:
     """Say which texts do not have the same lines in each run, and what to do."""
     for expected in compared:
         for name, template in expected.partly.items():
@@ -240,7 +240,7 @@ def _moving(compared: Iterable[Expected]) -> Iterator[str]:
                 yield f"{name} has other lines in each run; to compare all that it has in common, add {advice}"
 
 
-def _flip(session: Session, runner: CommandRunner, flips: int, time_s: float | None) -> None:
+def _flip(session: CheckSession, runner: CommandRunner, flips: int, time_s: float | None) -> None:
     """Flip bits of the data that the command passes on, and then as many others at most."""
     began = time.monotonic()
     ((name, recording),) = session.recordings.items()

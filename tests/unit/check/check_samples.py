@@ -1,7 +1,7 @@
 """Messages, runs and repetitions as a check sees them, in one line each."""
 
-from straybit.check.change import Change
-from straybit.check.judge import Ending, Evidence
+from straybit.check.change import ChangedValue
+from straybit.check.judge import Ending, FlipEvidence
 from straybit.check.plan import Shot
 from straybit.check.reading import Closed, Exchange, Sent
 from straybit.check.repetition import Repetition
@@ -68,6 +68,6 @@ def repetition(ending=Ending.PASSED, *, of=None, change=None, **evidence):
     return Repetition(
         shot=of or shot(),
         ending=ending,
-        evidence=Evidence(delivered=ending is not Ending.INVALID, **evidence),
-        change=change or Change(about="GET order:7", before="19.99", after="39.99"),
+        evidence=FlipEvidence(delivered=ending is not Ending.INVALID, **evidence),
+        change=change or ChangedValue(about="GET order:7", before="19.99", after="39.99"),
     )

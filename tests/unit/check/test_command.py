@@ -8,12 +8,12 @@ import sys
 import pytest
 
 from straybit.check.address import address_in, addresses_in, with_address
-from straybit.check.command import CommandRunner, Model, Output, compare
+from straybit.check.command import CommandRunner, Output, UsualOutput, compare
 from straybit.check.ignore import suggestions
 
 TABLE = " id | name\n----+-----\n  1 | ann\n"
-MODEL = Model.of([Output(0, TABLE)])
-PROGRESS = Model.of([Output(0, TABLE, ("12% done",)), Output(0, TABLE, ("7% done",))])
+MODEL = UsualOutput.of([Output(0, TABLE)])
+PROGRESS = UsualOutput.of([Output(0, TABLE, ("12% done",)), Output(0, TABLE, ("7% done",))])
 
 
 def runner(code, **options):
@@ -107,15 +107,15 @@ def test_what_is_to_be_ignored_is_ignored_in_files_as_well(tmp_path):
 def test_a_line_end_that_became_another_character_is_seen():
     """One flipped bit turns a line feed into a vertical tab, at which Python splits lines as well."""
     outputs = [runner(f"print('a{end}b')")._run(10, pytest.fail) for end in (r"\n", r"\x0b")]
-    assert compare(Model.of(outputs[:1]), outputs[1]) is not None
+    assert compare(UsualOutput.of(outputs[:1]), outputs[1]) is not None
 
 
 def test_output_beyond_what_is_kept_is_compared_as_well(monkeypatch):
     """By its digest."""
     monkeypatch.setattr("straybit.check.command.MAX_OUTPUT", 4)
     one, other = (runner(f"print('aaaa{end}')")._run(10, pytest.fail) for end in "bc")
-    assert compare(Model.of([one]), one) is None
-    assert compare(Model.of([one]), other) is not None
+    assert compare(UsualOutput.of([one]), one) is None
+    assert compare(UsualOutput.of([one]), other) is not None
 
 
 def test_a_folder_that_a_flip_closed_is_emptied_as_well(tmp_path):
@@ -165,7 +165,7 @@ def test_a_command_may_take_as_long_as_its_own_timeout(monkeypatch, tmp_path):
         assert one.call(60, lambda: None).what == "did not end"
     slow = runner("import signal; signal.pause()", patience_s=60)
     slow.usual_s, slow.runs = 0, 9
-    slow.model, slow.command = Model.of([Output(0)]), [sys.executable, "-c", "import sys; sys.exit('timed out')"]
+    slow.model, slow.command = UsualOutput.of([Output(0)]), [sys.executable, "-c", "import sys; sys.exit('timed out')"]
     assert slow.call(60, pytest.fail).what == "ended with exit code 1: timed out"
     assert slow.limit_s > 0
 

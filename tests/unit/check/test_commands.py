@@ -16,10 +16,10 @@ import servers
 
 from straybit.check.command import CommandRunner
 from straybit.check.judge import Ending
-from straybit.check.links import Links, ProxyProcess
+from straybit.check.links import ProxyLinks, ProxyProcess
 from straybit.check.notes import notes
-from straybit.check.plan import Target, draw
-from straybit.check.session import Session
+from straybit.check.plan import Candidate, draw
+from straybit.check.session import CheckSession
 from straybit_faults.wire import Direction
 
 pytestmark = [pytest.mark.fetched, pytest.mark.timeout(900)]
@@ -34,10 +34,10 @@ SELECT id, 'owner ' || id AS owner, id * 19.99 AS balance FROM generate_series(1
 """
 
 
-class Answers(Session):
+class Answers(CheckSession):
     """Flips only what the server sends."""
 
-    def targets(self) -> tuple[Target, ...]:
+    def targets(self) -> tuple[Candidate, ...]:
         return tuple(target for target in super().targets() if target.sent.direction is Direction.DOWN)
 
 
@@ -47,7 +47,7 @@ def start(tmp_path: Path) -> Iterator[Callable[..., Answers]]:
     with closing(ProxyProcess()) as proxy:
 
         def _start(server: servers.Address, command: Sequence[str], *, control: bool = False) -> Answers:
-            links = Links(proxy.address)
+            links = ProxyLinks(proxy.address)
             folder = tmp_path / "out"
             filled = servers.named(command, links.through(*server), folder)
             session = Answers(links, CommandRunner(filled, folder=folder), seed=1, control=control)

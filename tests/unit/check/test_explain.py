@@ -10,10 +10,10 @@ import pytest
 from check_samples import exchange, reply
 
 from straybit.check import digests
-from straybit.check.digests import Noted, Watch, damage_in, find_damage
-from straybit.check.explain import CHECKSUM, LISTED, SERVER, Observed, explain
-from straybit.check.insight import Seen
-from straybit.check.judge import Evidence, Failure
+from straybit.check.digests import ChecksumWatch, Digests, damage_in, find_damage
+from straybit.check.explain import CHECKSUM, LISTED, SERVER, FlippedRun, explain
+from straybit.check.insight import CallTrace
+from straybit.check.judge import Failure, FlipEvidence
 
 DATA = b'0badc0de {"id": 4021, "item": "apples", "price": 19.99}'
 PRICE = DATA.index(b"19.99")
@@ -70,9 +70,9 @@ def test_a_short_word_is_not_found_in_a_longer_one():
 
 def test_a_watch_that_is_off_notes_nothing():
     """All other tests run with the wrapped functions, too."""
-    watch = Watch()
-    watch.note(b"1234", digests.Origin.OTHER)
-    assert watch.noted() == Noted()
+    watch = ChecksumWatch()
+    watch.note(b"1234", digests.DigestOf.OTHER)
+    assert watch.noted() == Digests()
 
 
 FAILED = Failure(what="AssertionError")
@@ -81,10 +81,10 @@ CRC = bytes.fromhex("0badc0de")
 
 def observed(*, wire=(), failure=FAILED, answer=DATA, noted=None, **seen):
     """One run with a flip."""
-    return Observed(
-        evidence=Evidence(delivered=True, wire=wire, failure=failure),
+    return FlippedRun(
+        evidence=FlipEvidence(delivered=True, wire=wire, failure=failure),
         exchange=exchange(reply("GET a", answer)),
-        seen=Seen(noted=noted or Noted(saw_damage=True), **seen),
+        seen=CallTrace(noted=noted or Digests(saw_damage=True), **seen),
     )
 
 
@@ -95,7 +95,7 @@ def told(first, *others):
 
 
 REFUSED = observed(errors=("Torn shop.py:7",), is_own=False, raised=("Torn shop.py:7",))
-BELIEVED = Noted(saw_damage=True, believed=frozenset([CRC]))
+BELIEVED = Digests(saw_damage=True, believed=frozenset([CRC]))
 
 
 def test_a_test_that_ends_differently_was_protected_by_a_checksum():
@@ -128,17 +128,17 @@ def test_a_check_that_asks_again_is_a_check_although_the_test_also_asks_again():
 
 def test_a_test_that_compares_has_noticed_nothing():
     """It received the wrong value, whether it fails or asks again; if somebody else refused it, that is unclear."""
-    assert told(observed(noted=Noted()), observed(noted=Noted())).is_wrong
-    polls = observed(failure=None, wire=("the client sent GET a again",), noted=Noted(), reached=True)
+    assert told(observed(noted=Digests()), observed(noted=Digests())).is_wrong
+    polls = observed(failure=None, wire=("the client sent GET a again",), noted=Digests(), reached=True)
     assert told(polls, polls).is_wrong
-    refused = observed(noted=Noted(), raised=("SoldOut shop.py:9",))
+    refused = observed(noted=Digests(), raised=("SoldOut shop.py:9",))
     assert told(refused, refused).raised == ("SoldOut",)
 
 
 def test_some_checks_are_known_without_another_run():
     """An exception that the project lists, and a server that refuses what came with a checksum."""
     assert told(observed(listed=1)).check == LISTED
-    noted = Noted(of_original=frozenset([bytes.fromhex("00112233445566778899aabbccddeeff")]))
+    noted = Digests(of_original=frozenset([bytes.fromhex("00112233445566778899aabbccddeeff")]))
     digest = b64encode(*noted.of_original)
     error = ("127.0.0.1:9000 answered with the error 400",)
     head = b"PUT /a HTTP/1.1\r\nContent-MD5: %s\r\n\r\n\xff\x00" % digest

@@ -2,7 +2,7 @@
 
 import pytest
 
-from straybit.check.judge import Ending, Evidence, Failure, judge, outcome_of
+from straybit.check.judge import Ending, Failure, FlipEvidence, ending_of, outcome_of
 from straybit.outcome import Outcome
 
 WRONG = Failure(what="AssertionError: assert 39.99 == 19.99")
@@ -25,13 +25,13 @@ WRONG = Failure(what="AssertionError: assert 39.99 == 19.99")
 )
 def test_the_first_line_that_applies_decides(evidence, ending):
     """Evidence for later lines changes nothing."""
-    assert judge(Evidence(**{"delivered": True, **evidence})) is ending
+    assert ending_of(FlipEvidence(**{"delivered": True, **evidence})) is ending
 
 
 def test_only_a_check_is_no_luck():
     """Whatever an error says: data may contain the word `checksum` as well."""
-    assert Evidence(delivered=True, check="TLS").by_check
-    assert not Evidence(delivered=True, wire=("db answered with the error CRC",), failure=WRONG).by_check
+    assert FlipEvidence(delivered=True, check="TLS").by_check
+    assert not FlipEvidence(delivered=True, wire=("db answered with the error CRC",), failure=WRONG).by_check
 
 
 def test_every_ending_has_an_outcome():

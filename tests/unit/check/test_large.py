@@ -7,7 +7,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 
-from straybit.check.links import Links, ProxyProcess
+from straybit.check.links import ProxyLinks, ProxyProcess
 
 SIZE = 20_000_000
 
@@ -49,7 +49,7 @@ def shop():
 def test_only_the_beginning_of_a_large_body_is_recorded(shop, path):
     """The next answer on the same connection is found all the same."""
     with closing(ProxyProcess()) as proxy:
-        links = Links(proxy.address)
+        links = ProxyLinks(proxy.address)
         with closing(http.client.HTTPConnection(*links.through("127.0.0.1", shop), timeout=60)) as client:
             for wanted in (path, "/price"):
                 client.request("GET", wanted)

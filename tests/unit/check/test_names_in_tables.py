@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-from straybit.check.terminal import NAME, shortened
+from straybit.check.terminal import NAME, shorten
 
 
 def test_shortened_names_stay_distinguishable():
     """A request and its reply, or two files in the same folder."""
     folder = "GET /reports/2026/december/orders/of/all/customers"
     names = ["PING", f"{folder}/a.csv", f"{folder}/a.csv (reply)", f"{folder}/b.csv (reply)"]
-    short = shortened(names)
+    short = shorten(names)
     assert short[0] == "PING"
     assert len(set(short)) == len(names)
     assert max(map(len, short)) < NAME
     assert [name.endswith("(reply)") for name in short] == [False, False, True, True]
     alike = [f"{'a' * 40}{letter}{'a' * 40}" for letter in "bcd"]
-    assert len(set(shortened(alike))) == 3
+    assert len(set(shorten(alike))) == 3

@@ -5,7 +5,7 @@ from itertools import islice
 
 from check_samples import reply
 
-from straybit.check.plan import Target, draw
+from straybit.check.plan import Candidate, draw
 from straybit.check.reading import Exchange
 from straybit.check.recording import record
 
@@ -55,4 +55,4 @@ def test_a_checksum_is_no_value():
 def test_nothing_to_flip_gives_no_draws():
     """An endless search would hang."""
     assert list(draw([], 0)) == []
-    assert list(draw([Target(test="t", kind="GET a", ordinal=0, sent=reply("GET a"))], 0)) == []
+    assert list(draw([Candidate(test="t", kind="GET a", ordinal=0, sent=reply("GET a"))], 0)) == []

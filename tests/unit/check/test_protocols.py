@@ -18,7 +18,7 @@ import servers
 from straybit.backends.clock import LIVE
 from straybit.check.evidence import error_in
 from straybit.check.fixture import OwnLink
-from straybit.check.links import Links, ProxyProcess
+from straybit.check.links import ProxyLinks, ProxyProcess
 from straybit.check.plan import data_in
 from straybit.check.reading import Sent, is_setup
 
@@ -28,7 +28,7 @@ pytestmark = [pytest.mark.fetched, pytest.mark.timeout(300)]
 class Watched(OwnLink):
     """A link that also tells what it carried, and what was flipped there."""
 
-    def __init__(self, links: Links, url: str) -> None:
+    def __init__(self, links: ProxyLinks, url: str) -> None:
         self.flipped: list[str] = []
         self._began = time.monotonic()
         super().__init__(links, url, self.flipped, wire=None, seed=1)
@@ -39,10 +39,10 @@ class Watched(OwnLink):
 
 
 @pytest.fixture(scope="module")
-def links() -> Iterator[Links]:
+def links() -> Iterator[ProxyLinks]:
     """One proxy for all."""
     with closing(ProxyProcess()) as proxy:
-        yield Links(proxy.address)
+        yield ProxyLinks(proxy.address)
 
 
 def names(messages: list[Sent]) -> set[str]:

@@ -6,15 +6,15 @@ import msgspec
 import pytest
 from check_samples import repetition, reply, shot
 
-from straybit.check.change import Change, change_of
+from straybit.check.change import ChangedValue, changed_value
 from straybit.check.coverage import coverage_of, headline, names_of
 from straybit.check.findings import confirm, sentence, worst
 from straybit.check.judge import Ending, Failure
 from straybit.check.notes import notes
-from straybit.check.plan import Target
+from straybit.check.plan import Candidate
 from straybit.check.result import Result, merge
 from straybit.check.run_result import run_result
-from straybit.check.values import Verdict
+from straybit.check.values import Protection
 from straybit.journal.head import started
 from straybit.report.junit import junit_xml
 from straybit_faults.receipt import Receipt
@@ -44,13 +44,13 @@ def test_coverage_is_the_share_of_protected_values():
     assert [row.name for row in found.rows] == ["GET order:* (reply)"]
     result = Result(seed=0, targets=(), repetitions=tuple(flips))
     assert headline(result, found) == "1 of 3 values are protected. 1 lets damage through, 1 is unclear."
-    assert list(names_of(found, Verdict.UNCLEAR)) == ["item in GET order:* (reply) (refused by SoldOut)"]
+    assert list(names_of(found, Protection.UNCLEAR)) == ["item in GET order:* (reply) (refused by SoldOut)"]
 
 
 def test_a_value_is_the_same_whichever_test_sends_it():
     """Otherwise each new test would change the figure."""
     tests = [noticed("id", test="test_a"), repetition(of=shot(value="id", test="test_b"))]
-    assert [(one.verdict, one.flips) for one in coverage_of(tests).values] == [(Verdict.THROUGH, 2)]
+    assert [(one.verdict, one.flips) for one in coverage_of(tests).values] == [(Protection.THROUGH, 2)]
 
 
 def test_of_a_command_whatever_refuses_every_flip_is_a_check():
@@ -104,16 +104,16 @@ def test_a_change_in_json_is_told_as_the_number(text):
     """Whatever stands directly next to it."""
     sent = reply("GET order:7", text.encode())
     bit = 8 * sent.data.index(b"1") + 1
-    assert change_of(shot(bit=bit), sent) == Change(about="GET order:7", before="19.99", after="39.99")
+    assert changed_value(shot(bit=bit), sent) == ChangedValue(about="GET order:7", before="19.99", after="39.99")
 
 
 def test_a_change_is_told_as_the_value_around_the_bit():
     """A word is told with its neighbours, and a long text is cut."""
     sent = reply("GET order:7", b'{"price": 19.99}')
-    assert change_of(shot(bit=8 * 16), sent) is None
-    words = change_of(shot(bit=8 * 10 + 3), reply("GET order:7", b'{"name": "a red apple"}'))
+    assert changed_value(shot(bit=8 * 16), sent) is None
+    words = changed_value(shot(bit=8 * 10 + 3), reply("GET order:7", b'{"name": "a red apple"}'))
     assert words.after == "i red apple"
-    long = change_of(shot(bit=8 * 50), reply("GET order:7", b"a" * 100))
+    long = changed_value(shot(bit=8 * 50), reply("GET order:7", b"a" * 100))
     assert long.before == f"...{'a' * 32}..."
     assert long.after == f"...{'a' * 16}`{'a' * 15}..."
 
@@ -122,14 +122,14 @@ def test_a_change_in_binary_data_is_told_as_the_value():
     """Without the lengths and checksums next to it."""
     data = b"REDIS0011\xfe\x00\xfb\x01\x00\x00\x05price\x0519.99\xff" + b"\xcf\xda" * 4
     sent = msgspec.structs.replace(reply("snapshot", data), kind="snapshot")
-    change = change_of(shot(bit=8 * data.index(b"19.99") + 1), sent)
-    assert change == Change(about="snapshot", before="19.99", after="39.99")
+    change = changed_value(shot(bit=8 * data.index(b"19.99") + 1), sent)
+    assert change == ChangedValue(about="snapshot", before="19.99", after="39.99")
 
 
 def test_findings_read_as_one_would_tell_a_colleague():
     """The value, the test, and who noticed."""
     assert sentence(repetition()) == "GET order:7 returned 39.99 instead of 19.99, and test_invoice passed"
-    kind = Change(about="GET order:7", before="$", after=",", cls=FieldClass.TYPE)
+    kind = ChangedValue(about="GET order:7", before="$", after=",", cls=FieldClass.TYPE)
     assert sentence(repetition(change=kind)).startswith("GET order:7 returned value ',' instead of '$', and")
     failed = repetition(Ending.RETURNED, failure=Failure(what="AssertionError: assert 39.99 == 19.99"))
     assert sentence(failed).endswith("and only test_invoice noticed: AssertionError: assert 39.99 == 19.99")
@@ -138,7 +138,7 @@ def test_findings_read_as_one_would_tell_a_colleague():
 @pytest.mark.parametrize(("wires", "is_hinted"), [(["http1"], True), (["http1", "resp"], False)])
 def test_traffic_behind_an_http_server_is_not_forgotten(wires, is_hinted):
     """Only a variable leads it through the proxy."""
-    targets = tuple(Target(test="t", kind="GET /", ordinal=0, sent=reply("GET /", wire=wire)) for wire in wires)
+    targets = tuple(Candidate(test="t", kind="GET /", ordinal=0, sent=reply("GET /", wire=wire)) for wire in wires)
     text = " ".join(notes(Result(seed=0, targets=targets, repetitions=())))
     assert ("--straybit-through=VARIABLE" in text) == is_hinted
 

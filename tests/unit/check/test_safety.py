@@ -9,8 +9,8 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 import pytest
 
 from straybit.check import names, safety
-from straybit.check.names import is_open, link_names, spoken
-from straybit.check.network import Network
+from straybit.check.names import display_name, is_open, link_names
+from straybit.check.network import RedirectedNetwork
 from straybit.check.safety import Permit
 
 
@@ -31,7 +31,7 @@ def listening():
 @pytest.fixture
 def network():
     """All connections of this process lead through it."""
-    network = Network(Permit())
+    network = RedirectedNetwork(Permit())
     yield network
     network.close()
 
@@ -140,7 +140,7 @@ def test_links_to_random_ports_have_the_same_name_in_every_run(network, listenin
 
 def test_people_read_what_a_random_port_is():
     """`any` is only for flip ids, which are the same in every run."""
-    assert [*map(spoken, ["127.0.0.1:6379", "127.0.0.1:any", "db:any2"])] == [
+    assert [*map(display_name, ["127.0.0.1:6379", "127.0.0.1:any", "db:any2"])] == [
         "127.0.0.1:6379",
         "127.0.0.1 (random port)",
         "db (random port 2)",

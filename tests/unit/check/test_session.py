@@ -5,10 +5,10 @@ import time
 from check_samples import exchange, reply, shot
 
 from straybit.check.judge import Ending, Failure
-from straybit.check.plan import Target
+from straybit.check.plan import Candidate
 from straybit.check.reading import Exchange
 from straybit.check.recording import Recording
-from straybit.check.session import OutOfTimeError, Session
+from straybit.check.session import CheckSession, OutOfTimeError
 from straybit.check.state import StateError, expect
 
 TEST = shot().test
@@ -90,8 +90,8 @@ class Dated(Runner):
 def recorded(kind, bad, state=None):
     """A session of that kind of test, which sends the message of `bad`."""
     links = Links()
-    session = Session(links, kind(links, bad))
-    target = Target(test=TEST, kind=bad.kind, ordinal=0, sent=reply(bad.kind))
+    session = CheckSession(links, kind(links, bad))
+    target = Candidate(test=TEST, kind=bad.kind, ordinal=0, sent=reply(bad.kind))
     session.recordings[TEST] = Recording(test=TEST, exchanges=(exchange(),), took_s=0.1, targets=(target,))
     session.states[TEST] = expect([state, state])
     return session
@@ -129,7 +129,7 @@ def test_data_that_stays_unreadable_after_a_flip_ends_only_that_test():
 def test_a_time_among_the_data_is_not_taken_for_damage():
     """Unharmed runs may follow one another within a second; flips come later."""
     links = Links()
-    session = Session(links, Dated(links, shot()))
+    session = CheckSession(links, Dated(links, shot()))
     session.record([TEST])
     assert session.states[TEST].facts == {"order:7": "19.99"}
     assert session.states[TEST].varying == {"written"}
@@ -146,7 +146,7 @@ class Late(Runner):
 def test_a_test_that_hangs_while_it_is_recorded_costs_only_itself():
     """It may wait for a server that another test left busy."""
     links = Links()
-    session = Session(links, Late(links, shot("GET a")))
+    session = CheckSession(links, Late(links, shot("GET a")))
     session.record(["one", "late", "two"])
     assert list(session.recordings) == ["one", "two"]
     assert [one.subject for one in session.skipped] == ["late"]

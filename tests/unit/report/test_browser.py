@@ -9,10 +9,10 @@ from check_samples import repetition, reply, shot
 from report_samples import july_trial, started, write_demo, write_journal
 
 from straybit.campaign.map import draw_map
-from straybit.check.change import Change
+from straybit.check.change import ChangedValue
 from straybit.check.files import write_files
 from straybit.check.judge import Ending, Failure
-from straybit.check.plan import Target
+from straybit.check.plan import Candidate
 from straybit.check.result import Result, Skipped
 from straybit.journal.records import Alarm, Detection, Error, Expectation, LogLine, Phase, RunEnded, Sample, Table
 from straybit.report import write_reports
@@ -83,12 +83,12 @@ def checked():
         Ending.RETURNED,
         of=of,
         failure=Failure(what=HOSTILE),
-        change=Change(about=HOSTILE, before=HOSTILE, after=HOSTILE),
+        change=ChangedValue(about=HOSTILE, before=HOSTILE, after=HOSTILE),
     )
     noticed = repetition(Ending.NOTICED, of=msgspec.structs.replace(of, bit=80), wire=(HOSTILE,))
     return Result(
         seed=1,
-        targets=(Target(test=of.test, kind=HOSTILE, ordinal=0, sent=sent),),
+        targets=(Candidate(test=of.test, kind=HOSTILE, ordinal=0, sent=sent),),
         repetitions=(wrong, noticed),
         skipped=(Skipped(HOSTILE, HOSTILE),),
     )
