@@ -50,8 +50,14 @@ class Value(msgspec.Struct, frozen=True):
 
 
 def payload(message: Whole) -> Iterator[Value]:
-    """Yield every field of the class `payload` as a value; integers without a form are part of the protocol."""
+    """Yield every field of the class `payload` as a value; integers without a form are part of the protocol.
+
+    Of several fields with one name, a flip can only reach the first.
+    """
+    first: dict[str, Field] = {}
     for field in message.fields:
+        first.setdefault(field.name, field)
+    for field in first.values():
         if field.cls is FieldClass.PAYLOAD and (field.form or not field.number) and field.length != 0:
             yield whole(message, field, field.name)
 

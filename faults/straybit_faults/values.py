@@ -6,6 +6,7 @@ import re
 from collections.abc import Generator, Iterator
 from contextlib import suppress
 from functools import cache
+from unicodedata import category
 
 from straybit_faults.about import About, Value, Whole
 from straybit_faults.numbers import plausible_bits_of
@@ -28,6 +29,7 @@ _GZIP = b"\x1f\x8b"
 _ZLIB = (b"\x78\x01", b"\x78\x5e", b"\x78\x9c", b"\x78\xda")
 """The first bytes of compressed data."""
 _ANYTHING = re.compile(rb"[^\s\x21-\x2f:;=]")
+_WIDE = re.compile(rb"[\xc2-\xf4][\x80-\xbf]+")
 _KINDS = (b"0123456789", b"abcdefghijklmnopqrstuvwxyz", b"ABCDEFGHIJKLMNOPQRSTUVWXYZ")
 
 
@@ -82,6 +84,11 @@ def plausible_bits(message: Whole, value: Value) -> Iterator[int]:
         for bit in _plausible(byte) if place not in escaped else ():
             if not (place == first and byte ^ 1 << bit == 0x30 and data[place + 1 : place + 2].isdigit()):
                 yield start + 8 * place + bit
+    for found in _WIDE.finditer(data):  # the last byte has the lowest 6 bits of a character
+        letter = found[0].decode(errors="replace")[0]
+        for bit in range(6) if letter.isalpha() else ():
+            if category(chr(ord(letter) ^ 1 << bit)) == category(letter):
+                yield start + 8 * (found.end() - 1) + bit
 
 
 def _ends(data: bytes) -> tuple[int, int]:
@@ -118,16 +125,10 @@ def _plausible(byte: int) -> tuple[int, ...]:
 def _members(data: bytes, value: Value) -> Iterator[Value]:
     """Yield the members of a value, and the text between them; the value itself if it has none."""
     at, stop = value.at, value.at + min(value.length, LARGEST)
-    if _FORM.fullmatch(data, at, stop):
-        pairs = [
-            Value(_text(pair[1]), value.field, pair.start(2), len(pair[2])) for pair in _PAIR.finditer(data, at, stop)
-        ]
-        yield from (pair for pair in pairs if pair.length)
-        return
-    if data[at : at + 1] == b"<":
-        yield from (
-            Value(_text(one[1]), value.field, one.start(2), len(one[2])) for one in _ELEMENT.finditer(data, at, stop)
-        )
+    pattern = _PAIR if _FORM.fullmatch(data, at, stop) else _ELEMENT if data[at : at + 1] == b"<" else None
+    named = [] if pattern is None else [one for one in pattern.finditer(data, at, stop) if one[2]]
+    if named or data.startswith(b"<?xml", at):
+        yield from (Value(_text(one[1]), value.field, one.start(2), len(one[2])) for one in named)
         return
     begin = _LIST.match(data, at, stop) or _JSON.search(data, at, stop)
     if begin is None:

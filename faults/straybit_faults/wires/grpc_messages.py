@@ -44,6 +44,8 @@ class Messages:
             length, start = int.from_bytes(data[at + 1 : at + HEAD], "big"), at + HEAD
             if data[at] == 0:  # not compressed
                 found += message_fields(data, start, start + length)
+            else:
+                found.append(Field("body", start, min(length, len(data) + rest - start)))
             at = min(start + length, len(data))
             self.missing = start + length - at
         if self.missing:

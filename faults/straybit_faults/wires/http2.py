@@ -107,8 +107,10 @@ class _Session:
             code = int.from_bytes(content, "big")
             error = "" if code in _NO_ERRORS else f"RST_STREAM {code}"
         elif kind != "data":
+            earlier = self.blocks[self.direction]
             headers = self._headers(content, is_last=bool(flags & _END_HEADERS))
-            error, found = _note(stream, dict(headers)), [*positions_in(content, headers)]
+            found = [one for one in positions_in(earlier + content, headers) if one.at >= len(earlier)]
+            error, start = _note(stream, dict(headers)), start - len(earlier)
         elif stream.is_grpc:
             fields, found = fields[:4], messages.read(content, size)
         moved = [

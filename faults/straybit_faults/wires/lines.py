@@ -17,7 +17,7 @@ import msgspec
 from straybit_faults.about import About
 from straybit_faults.wire import Conversation, Direction, Field, FieldClass, Message, Parser, Part
 from straybit_faults.wires.framed import MAX_TEXT, MoreError, Session
-from straybit_faults.wires.tls import SETUP
+from straybit_faults.wires.tls import OPAQUE, SETUP
 from straybit_faults.wires.tls import WIRE as TLS
 
 MAX_LINE = 65_536
@@ -66,6 +66,7 @@ class Lines:
 
     def __post_init__(self) -> None:
         self.setup = frozenset({*self.setup, *SETUP})
+        self.about = msgspec.structs.replace(self.about, opaque=self.about.opaque | OPAQUE)
         self.kinds: dict[str, Direction | None] = {}
         for direction, lines in ((Direction.UP, self.up), (Direction.DOWN, self.down)):
             for line in lines:

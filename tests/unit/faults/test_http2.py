@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import struct
+import zlib
 from itertools import pairwise
 
 import pytest
@@ -122,6 +123,30 @@ def test_headers_may_continue_in_the_next_frame() -> None:
     block = Encoder().encode([(":method", "GET"), (":path", "/a")])
     found = heard("http2", *HELLO, b">" + frame(1, 1, block[:2], 0) + frame(9, 1, block[2:], 4) + frame(0, 1, b"x"))
     assert [one.identity for one in found[-2:]] == ["GET /a"] * 2
+
+
+def test_headers_may_be_split_anywhere() -> None:
+    """The rest of a block can't be read by itself, so no field in it may have the name of another header."""
+    block = Encoder().encode([(":method", "GET"), (":path", "/orders"), ("x-user", "eve")], huffman=False)
+    for cut in range(1, len(block)):
+        last = heard("http2", *HELLO, b">" + frame(1, 1, block[:cut], 0) + frame(9, 1, block[cut:], 4))[-1]
+        assert last.identity == "GET /orders"
+        assert last.texts.get("header.x-user") == (b"eve" if cut <= len(block) - 3 else None)
+
+
+def test_of_a_repeated_field_only_the_first_is_a_value() -> None:
+    """A flip names its field, so it could not reach the others."""
+    items = member(2, 2, b"\5apple") + member(2, 2, b"\4pear")
+    assert heard("http2", *HELLO, call(Encoder(), 1), b">" + frame(0, 1, grpc(items)))[-1].values == {
+        "field.2": b"apple"
+    }
+
+
+def test_a_compressed_message_is_one_value() -> None:
+    """Compression is what the report recommends, so the next check must show whether it helped."""
+    packed = zlib.compress(ORDER)
+    data = b">" + frame(0, 1, b"\1" + grpc(packed)[1:])
+    assert heard("http2", *HELLO, call(Encoder(), 1), data)[-1].values == {"body": packed}
 
 
 def test_streams_that_are_given_up() -> None:

@@ -7,6 +7,7 @@ import zlib
 
 import msgspec
 import pytest
+from talks import heard
 
 from straybit_faults.about import About
 from straybit_faults.values import LARGEST, about_wire, plausible_bits, values_in
@@ -193,3 +194,22 @@ def test_every_reader_of_stored_state_exists():
         module, _, function = where.partition(":")
         assert callable(getattr(__import__(module, fromlist=[function]), function))
     assert len(list(filter(None, found))) >= 2
+
+
+@pytest.mark.parametrize("text", ["YXBwbGU=", "<3 apples", '<item price="19.99"/>'])
+def test_text_that_only_resembles_a_form_or_xml_is_one_value(text):
+    """Otherwise it would never be flipped, and the report would not miss it."""
+    assert values("resp", command(b"SET", b"a", text.encode()))[1:] == [("value", text)]
+
+
+@pytest.mark.parametrize("text", ["яблоки", "苹果"])
+def test_letters_of_any_script_have_plausible_flips(text):
+    """They stay letters, in valid UTF-8."""
+    (message,) = heard("resp", command(b"SET", b"a", text.encode()))
+    assert {one.decode().isalpha() for one in message.flipped("value")} == {True}
+
+
+@pytest.mark.parametrize("wire", ["nats", "memcached", "mysql", "postgres"])
+def test_a_wire_that_can_switch_to_tls_says_what_is_encrypted(wire):
+    """The advice to connect without TLS depends on it."""
+    assert "application_data" in about_wire(wire).opaque
