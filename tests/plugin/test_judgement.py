@@ -94,21 +94,159 @@ def server():
         yield server
 
 
-def test_each_style_of_test_gives_the_same_verdict(pytester, monkeypatch, server):
-    """Whatever catches the exception of a checksum, and whatever compares a value that has none."""
+@pytest.fixture
+def weights(pytester, monkeypatch, server):
+    """Check a project with these modules, and return the verdict on the weight in each kind of message."""
     monkeypatch.setenv("REDIS_URL", server.connection_url)
     monkeypatch.delenv("PYTEST_XDIST_WORKER", raising=False)
-    pytester.makepyfile(parcels=PRODUCT)
+
+    def check(**modules):
+        pytester.makepyfile(**modules)
+        pytester.runpytest_subprocess("-p", "no:cacheprovider", "--straybit-check", "--straybit-time=110s")
+        run = json.loads((pytester.path / "straybit-out" / "check" / "result.json").read_text())
+        rows = next(table for table in run["tables"] if table["name"] == "values")["rows"]
+        return {row[0]: row[2] for row in rows if row[1] == "weight"}
+
+    return check
+
+
+def test_each_style_of_test_gives_the_same_verdict(weights):
+    """Whatever catches the exception of a checksum, and whatever compares a value that has none."""
     head = "import time\nimport jsonschema, pytest\nfrom click.testing import CliRunner\nfrom parcels import *\n"
     tests = "".join(TEST.format(style=style, code=indent(dedent(code), "    ")) for style, code in STYLES.items())
-    pytester.makepyfile(test_parcels=head + tests)
-    pytester.runpytest_subprocess("-p", "no:cacheprovider", "--straybit-check", "--straybit-time=110s")
-    run = json.loads((pytester.path / "straybit-out" / "check" / "result.json").read_text())
-    rows = next(table for table in run["tables"] if table["name"] == "values")["rows"]
-    data = {row[0]: row[2] for row in rows if row[1] == "weight"}
+    data = weights(parcels=PRODUCT, test_parcels=head + tests)
     messages = [f"{way}-{style}{end}" for style in STYLES for way, end in (("SET {}", ""), ("GET {}", " (reply)"))]
     assert {key for key, verdict in data.items() if verdict == "protected"} == {
         message.format("sealed") for message in messages
     }
     assert all(message.format("open") in data for message in messages)
     assert data["GET open-exact (reply)"] == data["GET open-weak (reply)"] == "through"
+
+
+HARDER = """
+import hashlib, json, os, subprocess, zlib
+import redis
+
+TEXT = '{"weight": 1250}'
+VERIFY = "return redis.sha1hex(ARGV[2]) == ARGV[1] and redis.status_reply('OK') or redis.error_reply('NO')"
+RULE = "return cjson.decode(ARGV[2]).weight == 1250 and redis.status_reply('OK') or redis.error_reply('NO')"
+db = redis.Redis.from_url(os.environ["REDIS_URL"], socket_timeout=1, decode_responses=True)
+
+def sha(text):
+    return hashlib.sha1(text.encode()).hexdigest()
+
+def store(name):
+    db.set(name, f"{sha(TEXT)} {TEXT}")
+
+def read(name):
+    return (db.get(name) or " ").split(" ", 1)
+
+def fetch(name):
+    seal, text = read(name)
+    if seal != sha(text):
+        raise LookupError(name)
+    return text
+
+def cached(name):
+    seal, text = read(name)
+    return text if seal == sha(text) else TEXT
+
+def copy(name):
+    _, text = read(name)
+    db.eval(VERIFY, 0, sha(text), text)
+    return text
+
+def post():
+    db.eval_ro(RULE, 0, sha(TEXT), TEXT)
+
+def shard(name):
+    return {zlib.crc32(TEXT.encode()): "east"}[zlib.crc32(read(name)[1].encode())]
+
+def twice(name):
+    if read(name) != read(name):
+        raise LookupError(name)
+
+def elsewhere(name):
+    seal, text = read(name)
+    subprocess.run(f"sha1sum | grep -q ^{seal}", shell=True, input=text.encode(), check=True)
+
+class Signer:
+    algorithm = hashlib.sha1
+
+    def verify(self, name):
+        seal, text = read(name)
+        if seal != self.algorithm(text.encode()).hexdigest():
+            raise LookupError(name)
+"""
+
+HARDER_TESTS = """
+import hashlib, pytest
+from harder import *
+
+def digest(text):
+    return hashlib.sha1(text.encode()).hexdigest()
+
+@pytest.fixture(autouse=True)
+def name(request):
+    store(name := request.node.name.removeprefix("test_"))
+    return name
+
+def test_asserts(name):
+    seal, text = read(name)
+    assert hashlib.sha1(text.encode()).hexdigest() == seal
+
+def test_helper(name):
+    seal, text = read(name)
+    assert digest(text) == seal
+
+def test_cached(name): assert cached(name)
+def test_copy(name): assert copy(name) == TEXT
+def test_rule(): post()
+def test_shard(name): shard(name)
+def test_twice(name): twice(name)
+def test_elsewhere(name): elsewhere(name)
+def test_attribute(name): Signer().verify(name)
+def test_writes(): store("shared")
+def test_reads(): store("shared"), fetch("shared")
+def test_unread(name): store(name)
+def test_ignored(name): store(name), read(name)
+"""
+
+
+def test_a_checksum_protects_a_value_only_if_the_product_compares_it(weights):
+    """A checksum travels with the weight in all of these cases. Checks that straybit can't see are unclear."""
+    found = weights(harder=HARDER, test_harder=HARDER_TESTS)
+    assert {name.partition(" ")[0] if "EVAL" in name else name: one for name, one in found.items()} == {
+        "GET asserts (reply)": "through",  # only the test compares it
+        "GET helper (reply)": "through",
+        "GET cached (reply)": "protected",  # the product silently discards what is damaged
+        "GET copy (reply)": "through",  # the product computes a new checksum of the damage
+        "EVAL": "protected",  # the server verifies it
+        "EVAL_RO": "unclear",  # the server refuses other weights, whatever the checksum
+        "GET shard (reply)": "unclear",
+        "GET twice (reply)": "unclear",
+        "GET elsewhere (reply)": "unclear",
+        "GET attribute (reply)": "protected",
+        "SET shared": "protected",  # although one test never reads it
+        "GET shared (reply)": "protected",
+        "SET unread": "unclear",
+        "SET ignored": "through",
+        "GET ignored (reply)": "through",
+    }
+
+
+def test_a_test_that_polls_for_ever_has_received_the_wrong_value(weights):
+    """It is interrupted. If its process were killed, nobody would know what it had received."""
+    test = """
+        import contextlib, time
+        from harder import *
+
+        def test_waits():
+            db.set("-", TEXT)  # a key without a plausible flip
+            while True:
+                with contextlib.suppress(redis.ConnectionError):
+                    if db.get("-") == TEXT:
+                        break
+                time.sleep(0.02)
+    """
+    assert weights(harder=HARDER, test_waits=test) == {"SET -": "through", "GET - (reply)": "through"}

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
 
 from straybit_faults.values import known_schemes
@@ -50,6 +50,16 @@ def addresses_in(settings: Mapping[str, str]) -> dict[str, tuple[str, int]]:
     for host, port in zip(hosts, ports, strict=True):
         found[host] = found[port] = address_in(f"{settings[host]}:{settings[port]}")
     return {name: found.get(name) or address_in(text) for name, text in settings.items()}
+
+
+def addresses_of(variables: Iterable[str], environment: Mapping[str, str]) -> dict[str, tuple[str, int]]:
+    """Return the server that each environment variable names. Raises ValueError."""
+    try:
+        return addresses_in({variable: environment[variable] for variable in variables})
+    except KeyError as error:
+        raise ValueError(
+            f"the environment variable {error.args[0]} is not set; set it to the server's address"
+        ) from None
 
 
 def with_address(text: str, address: tuple[str, int]) -> str:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from straybit.check.plan import Shot, data_in
+from straybit.check.plan import data_in
 from straybit.check.reading import Sent
 from straybit.report.values import numbers_in, readable
 from straybit_faults.values import is_text
@@ -20,15 +20,15 @@ class ChangedValue(msgspec.Struct, frozen=True, kw_only=True):
     cls: FieldClass = FieldClass.PAYLOAD
 
 
-def changed_value(shot: Shot, sent: Sent) -> ChangedValue | None:
-    """Return the smallest readable value around the flipped bit of `sent`; None if `sent` has no such bit."""
-    field = next((field for field in sent.fields if field.name == shot.field), None)
+def changed_value(sent: Sent, name: str, field_bit: int) -> ChangedValue | None:
+    """Return the smallest readable value around a bit of the field `name`; None if `sent` has no such bit."""
+    field = next((field for field in sent.fields if field.name == name), None)
     if field is None:
         return None
     stop = len(sent.data) if field.length is None else field.at + field.length
     value = sent.data[field.at : stop]
     byte, bit = (
-        msgspec.structs.replace(field, length=len(value)).locate(shot.bit) if shot.bit < 8 * len(value) else (-1, 0)
+        msgspec.structs.replace(field, length=len(value)).locate(field_bit) if field_bit < 8 * len(value) else (-1, 0)
     )
     if byte < 0:
         return None

@@ -9,10 +9,13 @@ import shutil
 import signal
 import subprocess
 import time
+from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
+from functools import reduce
 from io import BufferedRandom
 from itertools import zip_longest
+from operator import or_
 from pathlib import Path
 from tempfile import TemporaryFile
 
@@ -65,23 +68,27 @@ class Output(msgspec.Struct, frozen=True):
 
 
 class UsualOutput(msgspec.Struct, frozen=True):
-    """What unharmed runs have in common. `errors` are their lines on standard error, with `*` for numbers."""
+    """What unharmed runs have in common. `errors` are their lines on standard error, with `*` for numbers.
+
+    `alarms` counts the words there that would otherwise indicate an error.
+    """
 
     code: int
     printed: UsualFacts
     errors: frozenset[str]
+    alarms: Counter[str]
 
     @classmethod
     def of(cls, outputs: Sequence[Output]) -> UsualOutput:
         """Compare unharmed runs, at least one."""
         printed = expect([{PRINTED: output.text} for output in outputs])
         assert printed is not None
-        errors = frozenset(_general(line) for output in outputs for line in output.errors)
-        return cls(outputs[-1].code, printed, errors)
+        errors = frozenset(_general(line) for output in outputs for line in output.errors if line.strip())
+        return cls(outputs[-1].code, printed, errors, reduce(or_, map(_alarms, outputs)))
 
 
 class CommandRunner:
-    """Runs one command repeatedly; see `session.Runner`.
+    """Runs one command repeatedly; see `runner.Runner`.
 
     `ignore` has patterns to remove from the output, and from what the command leaves behind, before it is compared.
     `folder`, if given, is emptied before each run. Its content and `state` are what the command leaves behind.
@@ -252,13 +259,18 @@ def _failed(output: Output) -> Failure:
 def _complaint(model: UsualOutput, output: Output) -> str:
     """Return the most telling error message that unharmed runs do not print; an empty string if there is none.
 
-    If they print something on standard error, such as progress, only lines that speak of an error count.
+    If they print something on standard error, such as progress, only additional words about errors count:
+    the usual lines may quote a flipped value, or the name of a temporary file.
     """
     new = [line.strip() for line in output.errors if line.strip() and _general(line) not in model.errors]
     errors = [line for line in new if _ERROR.search(line)]
-    if not errors and model.errors and output.code == model.code:
+    if model.errors and output.code == model.code and _alarms(output) <= model.alarms:
         return ""
     return next(filter(_is_check, new), (errors or new or [""])[0])
+
+
+def _alarms(output: Output) -> Counter[str]:
+    return Counter(word.lower() for line in output.errors for word in _ERROR.findall(line))
 
 
 def _is_check(complaint: str) -> bool:
@@ -273,5 +285,5 @@ def _telling(difference: Difference) -> tuple[str, str]:
     """Return the first line that differs in more than its spacing, as one wider value changes every line of a table."""
     found, right = (value if isinstance(value, str) else "" for value in (difference.found, difference.right))
     pairs = zip_longest(found.split("\n"), right.split("\n"), fillvalue="")
-    lines = [(now, was) for now, was in pairs if now != was]
+    lines = [(now, was) for now, was in pairs if now != was] or [(found, right)]
     return next(((now, was) for now, was in lines if _SPACING.sub("", now) != _SPACING.sub("", was)), lines[0])

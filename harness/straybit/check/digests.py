@@ -13,12 +13,14 @@ from __future__ import annotations
 import hashlib
 import hmac
 import importlib
+import pkgutil
 import re
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from enum import IntEnum
-from functools import wraps
+from functools import update_wrapper, wraps
+from types import FrameType
 from typing import Any
 
 import msgspec
@@ -81,6 +83,10 @@ class FlippedBytes(msgspec.Struct, frozen=True):
     before: bytes
     after: bytes
     at: int
+
+    def reverse(self) -> FlippedBytes:
+        """Return the flip that undoes this one."""
+        return FlippedBytes(self.after, self.before, self.at)
 
 
 def damage_in(data: bytes, byte: int, bit: int) -> FlippedBytes:
@@ -163,48 +169,56 @@ def _pieces(data: memoryview, place: int, byte: int) -> Iterator[bytes]:
 
 
 class DigestOf(IntEnum):
-    """What a checksum was computed of: anything, data with the original value, or data whose damage was undone."""
+    """What a checksum was computed of: anything, data with the original value, or data with the damaged one."""
 
     OTHER = 0
     ORIGINAL = 1
-    BELIEVED = 2
+    DAMAGE = 2
 
 
 class Digests(msgspec.Struct, frozen=True, kw_only=True):
     """What the checksum functions did while a damaged value was watched.
 
-    `saw_damage` says whether one of them was given the damage.
-    `made` has all checksums, `of_original` those of data with the original value, and `believed` those of data
-    whose damage was undone.
+    `made` has all checksums, and `of_original` those of data with the original value.
+    `of_damage` has those of damaged data, in order; if the functions believed the damage, they are the original ones.
+    `by_product` says whether any code but the test's own computed one of the latter.
     """
 
-    saw_damage: bool = False
     made: frozenset[bytes] = frozenset()
     of_original: frozenset[bytes] = frozenset()
-    believed: frozenset[bytes] = frozenset()
+    of_damage: tuple[bytes, ...] = ()
+    by_product: bool = False
 
 
 class ChecksumWatch:
     """Follows one damaged value through the checksum functions of this process."""
 
     def __init__(self) -> None:
-        self.is_on = False
         self.begin(None)
-        self.is_on = False
+        self.is_on: bool = False
 
-    def begin(self, damage: FlippedBytes | None, *, believes: bool = False) -> None:
-        """Note checksums and this damage from now on. With `believes`, compute checksums as if there were none."""
+    def begin(
+        self,
+        damage: FlippedBytes | None,
+        *,
+        believes: bool = False,
+        is_test: Callable[[FrameType], bool] = lambda _: False,
+    ) -> None:
+        """Note checksums and this damage from now on. With `believes`, compute checksums as if there were none.
+
+        `is_test` says whether a caller of a checksum function belongs to the test.
+        """
         self.is_on = True
-        self._damage, self._believes, self._saw_damage = damage, believes, False
-        self._made: dict[DigestOf, set[bytes]] = {origin: set() for origin in DigestOf}
+        self._damage, self._believes, self._is_test, self._by_product = damage, believes, is_test, False
+        self._made: dict[DigestOf, dict[bytes, None]] = {origin: {} for origin in DigestOf}
 
     def noted(self) -> Digests:
         """Return what happened since `begin`."""
         return Digests(
-            saw_damage=self._saw_damage,
             made=frozenset().union(*self._made.values()),
             of_original=frozenset(self._made[DigestOf.ORIGINAL]),
-            believed=frozenset(self._made[DigestOf.BELIEVED]),
+            of_damage=tuple(self._made[DigestOf.DAMAGE]),
+            by_product=self._by_product,
         )
 
     def read(self, data: Any) -> tuple[Iterable[Any], DigestOf]:  # noqa: ANN401 - any buffer
@@ -214,25 +228,47 @@ class ChecksumWatch:
         given = memoryview(data).cast("B")
         if len(given) <= PIECE:
             content = bytes(given)
-            for origin in (DigestOf.BELIEVED, DigestOf.ORIGINAL):  # a checksum of checksums, such as an HMAC
-                if any(digest in content for digest in self._made[origin]):
+            for origin in (DigestOf.DAMAGE, DigestOf.ORIGINAL):  # a checksum of checksums, such as an HMAC
+                if any(digest in content for digest in tuple(self._made[origin])):  # other threads add some
                     return (data,), origin
         place = find_damage(given, self._damage.after, self._damage.at)
         if place < 0:
             has_original = find_damage(given, self._damage.before, self._damage.at) >= 0
             return (data,), DigestOf.ORIGINAL if has_original else DigestOf.OTHER
-        self._saw_damage = True
+        self._by_product = self._by_product or not self._is_test(_caller())
         if not self._believes:
-            return (data,), DigestOf.OTHER
-        return _pieces(given, place, self._damage.before[self._damage.at]), DigestOf.BELIEVED
+            return (data,), DigestOf.DAMAGE
+        return _pieces(given, place, self._damage.before[self._damage.at]), DigestOf.DAMAGE
 
     def note(self, digest: bytes, origin: DigestOf) -> None:
         """Note a checksum."""
         if self.is_on and len(self._made[origin]) < MAX_CHECKSUMS:
-            self._made[origin].add(digest)
+            self._made[origin][digest] = None
 
 
 WATCH = ChecksumWatch()
+
+
+def _caller() -> FrameType:
+    """Return the frame that called a checksum function."""
+    frame = sys._getframe()
+    while frame.f_back is not None and frame.f_globals.get("__name__") in (__name__, "hashlib", "hmac"):
+        frame = frame.f_back
+    return frame
+
+
+class _Builtin:
+    """A wrapper that, like the function in C that it replaces, does not become a method if a class refers to it."""
+
+    def __init__(self, wrapper: Callable[..., Any], name: str) -> None:
+        update_wrapper(self, wrapper)
+        self._wrapper, self._name = wrapper, name
+
+    def __call__(self, /, *arguments: Any, **options: Any) -> Any:  # noqa: ANN401 - as the function has it
+        return self._wrapper(*arguments, **options)
+
+    def __reduce__(self) -> tuple[object, ...]:
+        return pkgutil.resolve_name, (self._name,)
 
 
 class _Hash:
@@ -241,9 +277,12 @@ class _Hash:
     def __init__(self, real: Any, origin: DigestOf = DigestOf.OTHER) -> None:  # noqa: ANN401 - C types without a name
         self._real = real
         self._origin = origin
+        self._searched = 0
 
     def update(self, data: Any, /) -> None:  # noqa: ANN401 - any buffer
-        pieces, origin = WATCH.read(data)
+        is_known = self._origin is not DigestOf.OTHER and self._searched > PIECE  # the rest of a large body
+        pieces, origin = ((data,), self._origin) if is_known else WATCH.read(data)
+        self._searched += memoryview(data).nbytes
         self._origin = max(self._origin, origin)
         for piece in pieces:
             self._real.update(piece)
@@ -313,11 +352,11 @@ def install() -> None:
         module, _, function = name.rpartition(".")
         real = getattr(sys.modules.get(module), function, None)
         if real is not None:
-            wrapped.setdefault(id(real), _number(real, more))
+            wrapped.setdefault(id(real), _Builtin(_number(real, more), name))
     for name in ("new", *hashlib.algorithms_guaranteed):
         real = getattr(hashlib, name, None)
         if real is not None:
-            wrapped[id(real)] = _object(real)
+            wrapped[id(real)] = _Builtin(_object(real), f"hashlib.{name}")
     _replace(wrapped)
     _wrap_hmac()
 
@@ -333,7 +372,7 @@ def _replace(wrapped: dict[int, Any]) -> None:
 
 def _wrap_hmac() -> None:
     """Make hmac use the wrapped functions of hashlib while a value is watched, instead of OpenSSL's own."""
-    new, digest = hmac.new, hmac.digest
+    new, at_once = hmac.new, hmac.digest
 
     def seen(kind: Any) -> Any:  # noqa: ANN401 - a name or a function
         return getattr(hashlib, kind.lower().replace("-", ""), kind) if isinstance(kind, str) and WATCH.is_on else kind
@@ -341,7 +380,7 @@ def _wrap_hmac() -> None:
     def make(key: Any, msg: Any = None, digestmod: Any = "") -> hmac.HMAC:  # noqa: ANN401 - as hmac has it
         return new(key, msg, seen(digestmod))
 
-    def shot(key: Any, msg: Any, digest_: Any) -> bytes:  # noqa: ANN401 - as hmac has it
-        return digest(key, msg, digest_) if not WATCH.is_on else make(key, msg, digest_).digest()
+    def shot(key: Any, msg: Any, digest: Any) -> bytes:  # noqa: ANN401 - as hmac has it
+        return at_once(key, msg, digest) if not WATCH.is_on else make(key, msg, digest).digest()
 
-    _replace({id(new): wraps(new)(make), id(digest): wraps(digest)(shot)})
+    _replace({id(new): wraps(new)(make), id(at_once): wraps(at_once)(shot)})

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from typing import NamedTuple
 
 from straybit.check.names import display_name
 from straybit.check.plan import Shot
@@ -15,25 +16,34 @@ from straybit_faults.wire import Direction
 FAREWELL_BYTES = 32
 """What a client may leave unread at the end: in 1 of 100 runs, rsync closes the connection before the last 8 bytes."""
 
+ANSWERED = "answered with the error"
 
-def wire_evidence(shot: Shot, seen: Exchange, unharmed: Sequence[Exchange]) -> tuple[str, ...]:
-    """Yield error replies, lost connections and repeated requests that no unharmed run had, in words."""
+
+class Located(NamedTuple):
+    """What the links carried in one run, and the message there that a flip is aimed at."""
+
+    exchange: Exchange
+    message: Sent | None
+
+
+def wire_evidence(shot: Shot, seen: Located, unharmed: Sequence[Located]) -> tuple[str, ...]:
+    """Return error replies, lost connections and repeated requests that no unharmed run had, in words."""
     return (
-        *_new_errors(seen, unharmed),
+        *_new_errors(seen.exchange, [run.exchange for run in unharmed]),
         *_lost_connection(shot, seen, unharmed),
-        *_sent_again(shot, seen, unharmed),
+        *_sent_again(seen, unharmed),
     )
 
 
-def find_message(shot: Shot, exchange: Exchange) -> Sent | None:
-    """Return the message that `shot` names, as its sender sent it."""
+def locate(shot: Shot, exchange: Exchange) -> Located:
+    """Find the message that `shot` names, as its sender sent it."""
     equals = [
         message
         for message in exchange.messages
         if (message.link, message.direction, message.kind) == (shot.link, shot.direction, shot.message)
         and matches(shot.kind, message.identity)
     ]
-    return equals[shot.ordinal] if shot.ordinal < len(equals) else None
+    return Located(exchange, equals[shot.ordinal] if shot.ordinal < len(equals) else None)
 
 
 # -- error replies ---------------------------------------------------------------------------------------------------
@@ -51,11 +61,7 @@ def _new_errors(seen: Exchange, unharmed: Sequence[Exchange]) -> Iterator[str]:
     for exchange in unharmed:
         known |= _errors(exchange)
     for link, code in sorted(_errors(seen) - known):
-        yield (
-            f"{display_name(link)} answered with the error {code}"
-            if code != "alert"
-            else f"a TLS alert on {display_name(link)}"
-        )
+        yield (f"{display_name(link)} {ANSWERED} {code}" if code != "alert" else f"a TLS alert on {display_name(link)}")
 
 
 def _errors(exchange: Exchange) -> Counter[tuple[str, str]]:
@@ -67,18 +73,18 @@ def _errors(exchange: Exchange) -> Counter[tuple[str, str]]:
 # -- lost connections ------------------------------------------------------------------------------------------------
 
 
-def _lost_connection(shot: Shot, seen: Exchange, unharmed: Sequence[Exchange]) -> Iterator[str]:
+def _lost_connection(shot: Shot, seen: Located, unharmed: Sequence[Located]) -> Iterator[str]:
     """Report a lost connection only if it carried the flipped message: others may end at any time.
 
     After the last message, chance decides who closes it first, and whether the server closes it before the test ends.
     """
-    ended = _end_of(shot, seen)
-    before = {end.by if end is not None else None for end in (_end_of(shot, exchange) for exchange in unharmed)}
+    ended = _end_of(seen)
+    before = {end.by if end is not None else None for end in map(_end_of, unharmed)}
     if ended is None or ended.by in before:
         return
     by_chance = ended.by == "server" or (ended.by == "client" and before != {None})
     unread = FAREWELL_BYTES if ended.by == "client" and shot.wire == "turns" else 0
-    if by_chance and _carried(shot, seen) + unread >= min(_carried(shot, exchange) for exchange in unharmed):
+    if by_chance and _carried(shot, seen) + unread >= min(_carried(shot, run) for run in unharmed):
         return
     who = {"client": "the client closed", "server": f"{display_name(shot.link)} closed", "reset": "somebody reset"}[
         ended.by
@@ -86,9 +92,9 @@ def _lost_connection(shot: Shot, seen: Exchange, unharmed: Sequence[Exchange]) -
     yield f"{who} the {'TLS ' * shot.is_encrypted}connection"
 
 
-def _carried(shot: Shot, exchange: Exchange) -> int:
+def _carried(shot: Shot, run: Located) -> int:
     """Count messages on the flipped message's connection, or bytes if the messages cannot be told apart reliably."""
-    message = find_message(shot, exchange)
+    exchange, message = run
     same = None if message is None else (message.link, message.connection)
     return sum(
         len(one.data) if shot.is_encrypted or one.wire == "turns" else 1
@@ -97,8 +103,8 @@ def _carried(shot: Shot, exchange: Exchange) -> int:
     )
 
 
-def _end_of(shot: Shot, exchange: Exchange) -> Closed | None:
-    message = find_message(shot, exchange)
+def _end_of(run: Located) -> Closed | None:
+    exchange, message = run
     if message is None:
         return None
     return next(
@@ -109,13 +115,12 @@ def _end_of(shot: Shot, exchange: Exchange) -> Closed | None:
 # -- requests sent again ---------------------------------------------------------------------------------------------
 
 
-def _sent_again(shot: Shot, seen: Exchange, unharmed: Sequence[Exchange]) -> Iterator[str]:
-    message = find_message(shot, seen)
+def _sent_again(seen: Located, unharmed: Sequence[Located]) -> Iterator[str]:
+    message = seen.message
     if message is None or (message.wire == "turns" and message.direction is Direction.DOWN):
         return  # in an unknown protocol, timing decides how bytes are split into messages
-    before = [(find_message(shot, exchange), exchange) for exchange in unharmed]  # its content may vary
-    usual = max((_requests(one, exchange) for one, exchange in before if one is not None), default=0)
-    if _requests(message, seen) > usual:
+    usual = max((_requests(one, exchange) for exchange, one in unharmed if one is not None), default=0)
+    if _requests(message, seen.exchange) > usual:
         yield f"the client sent {message.identity} again"
 
 

@@ -5,25 +5,35 @@ The words of an exception, its class and its file say nothing reliable about tha
 a business rule may refuse a wrong price, and a web framework may turn the exception of a check into an ordinary reply.
 Instead, the same flip is repeated while the checksum functions of the test's process believe the damage (`digests`).
 If the test then ends differently, a checksum had made the difference.
-It counts as a check only if the checksum of the undamaged data was sent along with the data,
-since damage is noticed by comparing with something that was received.
-A program that only logs a checksum, or chooses a shard by it, doesn't compare.
+It counts as a check only if the product compared it with something that it received:
+
+- The checksum of the undamaged data must have travelled. One that is only logged, or chooses a shard, has not.
+- The checksum of the damaged data must not have travelled. A program that passes it on has accepted the damage.
+- The test must not be the only one that computes it, in order to assert something.
+
+A server's checksum functions are out of reach. If it refuses a request that has a checksum, the sender computes that
+checksum as if its data had the flipped bit. If the server then answers differently, it verifies the checksum.
 
 If no check noticed the damage, the test may have received the wrong value: it failed because it knows the right one.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterable
+from enum import Enum, auto
 from typing import Any
 
 import msgspec
 
 from straybit.check.checksums import Checksums
+from straybit.check.digests import FlippedBytes, find_damage
+from straybit.check.evidence import ANSWERED, error_in
 from straybit.check.insight import CallTrace
 from straybit.check.judge import FlipEvidence
-from straybit.check.reading import Exchange
+from straybit.check.plan import data_in
+from straybit.check.reading import Exchange, Sent
 from straybit_faults.receipt import Receipt
+from straybit_faults.wire import Direction
 
 LISTED = "an exception that straybit_integrity_errors lists"
 CHECKSUM = "a checksum"
@@ -32,10 +42,11 @@ TLS = "TLS"
 
 
 class FlippedRun(msgspec.Struct, frozen=True, kw_only=True):
-    """One run with a flip; `differences` is what it left behind, unlike unharmed runs."""
+    """One run with a flip in the message `sent`; `differences` is what it left behind, unlike unharmed runs."""
 
     evidence: FlipEvidence
     exchange: Exchange = Exchange()
+    sent: Sent | None = None
     seen: CallTrace | None = None
     differences: tuple[str, ...] = ()
     receipt: Receipt | None = None
@@ -47,8 +58,15 @@ class FlippedRun(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def end(self) -> tuple[object, ...]:
         """Return everything by which the ends of two runs can be compared, except for words."""
+        if self.evidence.hung:
+            return ("hung",)  # everything else depends on the moment at which it was stopped
         errors = () if self.seen is None else self.seen.errors
-        return (self.evidence.hung, self.evidence.failure is None, errors, self.evidence.wire, self.differences)
+        return (self.evidence.failure is None, errors, self.evidence.wire, len(self.differences))
+
+    @property
+    def refusals(self) -> tuple[str, ...]:
+        """Return the error replies that no unharmed run got."""
+        return tuple(text for text in self.evidence.wire if ANSWERED in text)
 
     @property
     def texts(self) -> tuple[str, ...]:
@@ -56,8 +74,16 @@ class FlippedRun(msgspec.Struct, frozen=True, kw_only=True):
         return () if self.seen is None else self.seen.texts
 
 
-Again = Callable[[bool], FlippedRun | None]
-"""Repeats the flip and follows the test; with True, checksum functions believe the damage. None if that fails."""
+class Believer(Enum):
+    """Whose checksum fits in spite of a flip: the receiver's ignores the damage, or the sender's includes it."""
+
+    NOBODY = auto()
+    RECEIVER = auto()
+    SENDER = auto()
+
+
+Again = Callable[[Believer], FlippedRun | None]
+"""Repeats the flip and follows the test. Returns None if that fails."""
 
 
 class Explanation(msgspec.Struct, frozen=True, kw_only=True):
@@ -70,24 +96,33 @@ class Explanation(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def explain(first: FlippedRun, again: Again, *, listed: int, usual: Callable[[], Collection[str]]) -> Explanation:
-    """Find out who noticed a flip that had an effect.
+    """Find out who noticed a flip that had an effect, or that a checksum function saw.
 
     `listed` is the number of listed exceptions in unharmed runs, and `usual` returns all exceptions in one of them.
     """
     assert first.seen is not None
-    check = _known_check(first, listed)
-    if check:
-        return Explanation(check=check)
-    believes = first.seen.noted.saw_damage
-    second = again(believes)
+    if first.seen.listed > listed:
+        return Explanation(check=LISTED)
+    if first.refusals and _carries(first.exchange.messages, first.seen.noted.of_original):
+        fitting = again(Believer.SENDER)
+        if fitting is not None and fitting.refusals != first.refusals:
+            return Explanation(check=SERVER)
+    return _ask_receiver(first, again, usual)
+
+
+def _ask_receiver(first: FlippedRun, again: Again, usual: Callable[[], Collection[str]]) -> Explanation:
+    """Find out whether a checksum in the test's own process noticed the flip, or who else did."""
+    assert first.seen is not None
+    believes = bool(first.seen.noted.of_damage)
+    second = again(Believer.RECEIVER if believes else Believer.NOBODY)
     if second is None or second.seen is None:
         return Explanation(is_certain=False)
     if believes and (second.end != first.end or second.texts != first.texts or second.seen.reached):
-        is_checksum = _carries(second.exchange, second.seen.noted.believed)
+        is_checksum = _is_compared(first, second)
         if is_checksum and second.end != first.end:
             return Explanation(check=CHECKSUM)
         reached, texts = second.seen.reached, second.texts
-        second = again(False)  # the ends differ only in words, or in what reached the test, or have another cause
+        second = again(Believer.NOBODY)  # only words differ, or what reached the test, or no checksum is the cause
         if second is None or second.seen is None:
             return Explanation(is_certain=False)
         if is_checksum and (texts != first.texts == second.texts or (reached and not second.seen.reached)):
@@ -95,20 +130,41 @@ def explain(first: FlippedRun, again: Again, *, listed: int, usual: Callable[[],
     return _blame(first, second, usual)
 
 
-def _known_check(first: FlippedRun, listed: int) -> str:
-    """Return the check that certainly noticed, without another run."""
+def is_unread(run: FlippedRun, damage: FlippedBytes | None) -> bool:
+    """Return whether the damaged value was sent together with its checksum, and never came back to be verified."""
+    sent, evidence = run.sent, run.evidence
+    if sent is None or run.seen is None or damage is None or not run.seen.noted.of_original:
+        return False
+    if (
+        sent.direction is Direction.DOWN
+        or evidence.failure
+        or evidence.hung
+        or evidence.wire
+        or run.seen.noted.of_damage
+    ):
+        return False
+    known = Checksums(run.seen.noted.of_original)
+    is_sealed = any(any(known.places(sent.data, one.at, one.at + one.length)) for one in data_in(sent))
+    replies = (one for one in run.exchange.messages if one.direction is Direction.DOWN)
+    return is_sealed and all(find_damage(memoryview(one.data), damage.after, damage.at) < 0 for one in replies)
+
+
+def _is_compared(first: FlippedRun, believing: FlippedRun) -> bool:
+    """Return whether the product could compare a checksum of the damaged data with the right one; see the module."""
     assert first.seen is not None
-    if first.seen.listed > listed:
-        return LISTED
-    noted = first.seen.noted
-    if noted.of_original and any(" answered with the error " in text for text in first.evidence.wire):
-        return SERVER if _carries(first.exchange, noted.of_original) else ""
-    return ""
+    assert believing.seen is not None
+    if first.seen.is_own and not believing.seen.noted.by_product:
+        return False
+    accepted = [message for message in first.exchange.messages if not error_in(message)]  # errors may quote it
+    return any(
+        _carries(believing.exchange.messages, [right]) and not _carries(accepted, [wrong])
+        for wrong, right in zip(first.seen.noted.of_damage, believing.seen.noted.of_damage, strict=False)
+    )
 
 
-def _carries(exchange: Exchange, digests: Collection[bytes]) -> bool:
+def _carries(messages: Iterable[Sent], digests: Collection[bytes]) -> bool:
     known = Checksums(digests)
-    return any(any(True for _ in known.places(message.data)) for message in exchange.messages)
+    return bool(digests) and any(any(known.places(message.data)) for message in messages)
 
 
 def _blame(first: FlippedRun, second: FlippedRun, usual: Callable[[], Collection[str]]) -> Explanation:

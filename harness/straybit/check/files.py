@@ -19,21 +19,32 @@ from straybit.report.junit import junit_xml
 from straybit.report.markdown import code, plain, table
 
 
-def write_files(result: Result, folder: Path, started: RunStarted, gates: tuple[Expectation, ...] = ()) -> None:
-    """Write all four files into `folder`, and replace older ones. Raises OSError."""
-    run = run_result(result, started, gates)
+def remove_files(folder: Path) -> None:
+    """Create `folder`, and delete an earlier report there, in case this run writes none. Raises OSError."""
+    folder.mkdir(parents=True, exist_ok=True)
+    for name in ("result.json", "report.html", "summary.md", "junit.xml"):
+        (folder / name).unlink(missing_ok=True)
+
+
+def write_files(
+    result: Result, folder: Path, started: RunStarted, gates: tuple[Expectation, ...] = (), trouble: str = ""
+) -> None:
+    """Write all four files into `folder`. `trouble` is why there is no verdict. Raises OSError."""
+    run = run_result(result, started, gates, trouble)
     folder.mkdir(parents=True, exist_ok=True)
     (folder / "result.json").write_bytes(msgspec.json.format(msgspec.json.encode(run), indent=2))
     (folder / "report.html").write_text(check_html(result, command=started.command), encoding="utf-8")
-    (folder / "summary.md").write_text("\n".join(summary_md(result, gates)) + "\n", encoding="utf-8")
+    (folder / "summary.md").write_text("\n".join(summary_md(result, gates, trouble)) + "\n", encoding="utf-8")
     (folder / "junit.xml").write_bytes(junit_xml(run))
 
 
-def summary_md(result: Result, gates: tuple[Expectation, ...] = ()) -> Iterator[str]:
+def summary_md(result: Result, gates: tuple[Expectation, ...] = (), trouble: str = "") -> Iterator[str]:
     """Yield the lines of the summary for a CI's web page."""
     coverage = coverage_of(result.repetitions)
     yield f"## {headline(result, coverage)}"
     yield ""
+    if trouble:
+        yield f"- No verdict: {plain(trouble)}"
     for verdict in (Protection.THROUGH, Protection.UNCLEAR):
         for name in names_of(coverage, verdict):
             yield f"- {MEANING[verdict].capitalize()}: {plain(name)}"

@@ -36,7 +36,7 @@ def is_finding(one: Repetition) -> bool:
     is_void = not one.confirmed or one.shot.control or one.evidence.is_harmless
     if one.change is None or is_void or one.ending not in _SEVERITY:
         return False
-    return one.ending is not Ending.PASSED or one.change.cls is FieldClass.PAYLOAD
+    return one.ending is not Ending.PASSED or (one.change.cls is FieldClass.PAYLOAD and not one.evidence.is_unread)
 
 
 def worst(repetitions: Iterable[Repetition], count: int = SHOWN) -> tuple[Repetition, ...]:

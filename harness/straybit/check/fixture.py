@@ -8,6 +8,7 @@ from types import TracebackType
 from typing import Any
 
 from straybit.check.address import address_in, with_address
+from straybit.check.change import changed_value
 from straybit.check.links import FLIP, ProxyLinks
 from straybit.check.names import is_down
 from straybit.check.plan import places_of
@@ -130,7 +131,7 @@ class Flipping:
         self.sent = next(iter(equals[self.aim["ordinal"] :]), None)
         receipt = self.links.receipt()
         if receipt is not None and not receipt.control:
-            self.flipped.append(_describe(receipt))
+            self.flipped.append(_describe(receipt, self.sent))
         if receipt is None and error is None:
             why = self.links.server.missed(FLIP) if self.sent else f"{self._wanted()} was not sent; {_seen(messages)}"
             if not self.sent and any(sent.kind in about_wire(sent.wire).opaque for sent in carried):
@@ -161,9 +162,10 @@ def _usual(wire: str, direction: Direction) -> str:
     return next(kind for kind, only in find_wire(wire).kinds.items() if only in (None, direction))
 
 
-def _describe(receipt: Receipt) -> str:
+def _describe(receipt: Receipt, sent: Sent | None) -> str:
     """Return what was flipped, such as `body of POST /carts, bit 81: apple -> arple`."""
-    change = change_of(receipt)
+    as_in_check = None if sent is None else changed_value(sent, receipt.field or "", receipt.field_bit or 0)
+    change = as_in_check or change_of(receipt)  # of a large message, only the beginning is recorded
     assert change is not None, "only a control changes nothing"
     reply = "the reply to " if receipt.direction is Direction.DOWN else ""
     about = receipt.identity or receipt.message

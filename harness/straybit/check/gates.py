@@ -2,22 +2,18 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Sequence
-from itertools import islice
 from pathlib import Path
 
 import msgspec
 
 from straybit.check.baseline import BaselineReader, compare, write_baseline
 from straybit.check.coverage import coverage_gate, coverage_of, row_name
-from straybit.check.plan import ValueKey
 from straybit.check.repetition import Repetition
 from straybit.check.result import Result
 from straybit.check.session import CheckSession
-from straybit.check.values import ENOUGH, Protection, judge_values, lets_through
+from straybit.check.values import ENOUGH, MAX_UNREAD, Protection, judge_values, lets_through
 from straybit.journal.records import Expectation
-from straybit_faults.values import plausible_bits
 
 LEAST = 0.5
 """A limit says nothing unless more than this share of the known values was tried."""
@@ -38,7 +34,7 @@ def flip_baseline(session: CheckSession, baseline: BaselineReader, time_s: float
     """Flip bits of the kept values first, however few flips were asked for."""
     kept = baseline(session.targets())
     session.run(
-        2 * ENOUGH * len(kept),
+        MAX_UNREAD * len(kept),
         time_s,
         only=lambda key: any(one.matches(key) for one in kept),
         is_settled=_is_certain,
@@ -50,6 +46,7 @@ def _is_certain(flips: Sequence[Repetition]) -> bool:
 
     If only some passed, new messages of the same kind may have no checksum, and each message needs enough flips.
     """
+    flips = [one for one in flips if not one.evidence.is_unread] if len(flips) < MAX_UNREAD else flips
     through = sum(map(lets_through, flips))
     return len(flips) >= 2 * ENOUGH or (len(flips) >= ENOUGH and not through) or (through == len(flips) >= FEW)
 
@@ -77,6 +74,11 @@ def judge_gates(
         found = compare(kept, (*(one for one in apart if one.flips >= FEW), *coverage.values))
         if not kept or 2 * len(found.missing) > len(kept):
             return Gates(expectations=tuple(expectations), trouble=_gone(len(found.missing), len(kept)))
+        left = result.untried()
+        untried = sum(any(map(one.matches, left)) for one in found.missing)
+        if untried and not found.lost:
+            trouble = f"{untried} values of the baseline were not flipped; allow more with --straybit-time"
+            return Gates(expectations=tuple(expectations), trouble=trouble)
         missing = f" ({len(found.missing)} were not found)" if found.missing else ""
         names = "; ".join(f"{row_name(one.shot)}: {one.name} {_now(one.verdict.value)}" for one in found.lost)
         text = f"all {len(kept)} values of the baseline are still protected{missing}"
@@ -94,18 +96,12 @@ def too_few(result: Result) -> str:
 
     A value was tried if a flip passed, or if enough were noticed. Some values have fewer plausible bits.
     """
-    bits: Counter[ValueKey] = Counter()
-    for target in result.targets:
-        for value in target.values:
-            key = (*target.row, value.name)
-            bits[key] += sum(1 for _ in islice(plausible_bits(target.sent, value), ENOUGH - bits[key]))
-    known = +bits
-    judged = {one.shot.value_key: one for one in judge_values(result.repetitions)}
-    tried = [
-        key
-        for key, most in known.items()
-        if key in judged and (judged[key].verdict is Protection.THROUGH or judged[key].flips >= most)
-    ]
+    known = result.values(ENOUGH)
+    tried = {one.shot.value_key for one in result.repetitions if one.evidence.is_harmless}
+    for one in judge_values(result.repetitions):
+        if one.verdict is Protection.THROUGH or one.flips >= known[one.shot.value_key]:
+            tried.add(one.shot.value_key)
+    tried &= known.keys()
     if len(tried) > LEAST * len(known):
         return ""
     options = "--time and --flips" if result.command else "--straybit-time and --straybit-flips"

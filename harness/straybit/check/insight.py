@@ -77,6 +77,10 @@ class TestCode(msgspec.Struct, frozen=True):
         """Return whether that code is in the test's file."""
         return code.co_filename.startswith(self.file)
 
+    def is_function(self, code: CodeType) -> bool:
+        """Return whether that is the test function, or a comprehension in it."""
+        return self.has(code) and re.sub(r"\.<locals>\.<.*", "", code.co_qualname).split(".")[-1] == self.function
+
 
 class Insight:
     """Records what happens while a test runs. It is a pytest plugin of the process that repeats tests."""
@@ -91,6 +95,7 @@ class Insight:
         self._classes: set[type] = set()
         self._raised: dict[str, None] = {}
         self._reached = False
+        self._is_held = False  # whether the test function itself has received the damaged value
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_runtest_makereport(self, item: pytest.Item, call: pytest.CallInfo[None]) -> Generator[None, Any, Any]:
@@ -111,12 +116,17 @@ class Insight:
     ) -> None:
         """Prepare for the next call. With `believes`, checksum functions compute as if there were no damage."""
         self.told, self._listed, self._raised, self._reached = [], 0, {}, False
-        self._code, self._follows = code, follows
+        self._code, self._follows, self._is_held = code, follows, False
         self._damaged = None if damage is None else _pattern(damage)
         for one in set(listed) - self._classes:
             self._classes.add(one)
             self._count(one)
-        WATCH.begin(damage, believes=believes)
+        WATCH.begin(damage, believes=believes, is_test=self._is_test)
+
+    def _is_test(self, frame: FrameType) -> bool:
+        """Return whether that is the test function, or one of its helpers after it has received the damaged value."""
+        is_helper = self._code.has(frame.f_code) or "@pytest_ar" in frame.f_globals
+        return self._code.is_function(frame.f_code) or (is_helper and self._is_held)
 
     def _count(self, one: type[BaseException]) -> None:
         """Count the instances of an exception from now on."""
@@ -126,7 +136,7 @@ class Insight:
             self._listed += 1
             begin(error, *args, **kwargs)
 
-        with suppress(TypeError):  # an exception written in C
+        with suppress(TypeError):  # an exception written in C counts only if pytest is told about it
             one.__init__ = __init__  # type: ignore[method-assign,assignment]
 
     @contextmanager
@@ -149,10 +159,16 @@ class Insight:
             frame.f_trace_lines = False
         elif event == "exception":
             self._note(frame, *value)
-        elif event == "return" and value is not None and not self._reached and self._damaged is not None:
+        elif event == "return" and value is not None and self._damaged is not None:
             back = frame.f_back
-            if back is not None and self._code.has(back.f_code) and not self._code.has(frame.f_code):
-                self._reached = _shows(value, self._damaged) and not _is_tool(frame)
+            if (
+                back is not None
+                and self._code.has(back.f_code)
+                and _shows(value, self._damaged)
+                and not _is_tool(frame)
+            ):
+                self._reached |= not self._code.has(frame.f_code)
+                self._is_held |= self._code.is_function(back.f_code)
         return self._trace
 
     def _note(self, frame: FrameType, kind: type[BaseException], error: object, trace: TracebackType | None) -> None:
@@ -179,7 +195,7 @@ class Insight:
         every = [one for told in self.told for one in _tree(told, set())]
         return CallTrace(
             noted=WATCH.noted(),
-            listed=self._listed,
+            listed=self._listed or sum(isinstance(one, tuple(self._classes)) for one in every),
             errors=tuple(map(_place, every)),
             texts=tuple(_ADDRESS.sub("0x", _text(one)) for one in every),
             is_own=all(_is_own(leaf, self._code) for leaf in leaves),

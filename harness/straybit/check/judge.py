@@ -44,6 +44,7 @@ class FlipEvidence(msgspec.Struct, frozen=True, kw_only=True):
     `is_wrong` means that the test received the wrong value; whatever it did then says nothing about the product.
     `is_impartial` means that the subject doesn't know the right values, such as a command.
     `is_harmless` means that everything that a command prints and leaves behind is right in spite of the flip.
+    `is_unread` means that the value was sent with a checksum, which the test gave nobody a chance to verify.
     """
 
     delivered: bool
@@ -56,6 +57,7 @@ class FlipEvidence(msgspec.Struct, frozen=True, kw_only=True):
     is_wrong: bool = False
     is_impartial: bool = False
     is_harmless: bool = False
+    is_unread: bool = False
 
     @property
     def has_effect(self) -> bool:

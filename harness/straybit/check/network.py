@@ -11,7 +11,7 @@ from multiprocessing.sharedctypes import RawValue
 import pytest
 
 from straybit.check import digests
-from straybit.check.address import address_in, with_address
+from straybit.check.address import addresses_of, with_address
 from straybit.check.links import Address, ProxyLinks, ProxyProcess
 from straybit.check.names import is_down
 from straybit.check.options import setting
@@ -57,8 +57,7 @@ class RedirectedNetwork:
         self._proxy = ProxyProcess()
         self.links = ProxyLinks(self._proxy.address)
         try:
-            for variable in through:
-                self._rewrite(variable)
+            self._rewrite(through)
         except ValueError:
             self.close()
             raise
@@ -66,13 +65,10 @@ class RedirectedNetwork:
         self.redirect = Redirect(self.route)
         self.redirect.install()
 
-    def _rewrite(self, variable: str) -> None:
-        value = os.environ.get(variable)
-        if value is None:
-            raise ValueError(f"the environment variable {variable} is not set; set it to the server's address")
-        host, port = address_in(value)
-        os.environ[variable] = with_address(value, self._link("127.0.0.1" if host == "localhost" else host, port))
-        self._environment[variable] = value
+    def _rewrite(self, variables: Iterable[str]) -> None:
+        for variable, (host, port) in addresses_of(variables, os.environ).items():
+            value = self._environment[variable] = os.environ[variable]
+            os.environ[variable] = with_address(value, self._link("127.0.0.1" if host == "localhost" else host, port))
 
     # -- hooks of pytest -----------------------------------------------------------------------------------------
 

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from straybit.check.judge import Ending
 from straybit.check.result import Result
 from straybit_faults.values import about_wire
+from straybit_faults.wire import Direction
 
 SHOWN = 5
 """Number of names in one line; the files have all."""
@@ -40,12 +41,20 @@ def notes(result: Result) -> Iterator[str]:
         )
     if result.ignored:
         yield f"Not compared, because it differs even without a flip: {_some(result.ignored)}."
+    yield from _left_out(result)
+
+
+def _left_out(result: Result) -> Iterator[str]:
+    """Yield one line for each kind of flip, value or subject that is not counted."""
     invalid = sum(one.ending is Ending.INVALID for one in result.repetitions)
     if invalid:
         yield f"Flips that did not reach their receiver and are not counted: {invalid}."
     doubtful = sum(not one.confirmed for one in result.repetitions)
     if doubtful:
         yield f"Flips whose effect could not be reproduced, and which are not reported as findings: {doubtful}."
+    untried = [f"{name} in {kind}{' (reply)' * (way is Direction.DOWN)}" for _, kind, way, name in result.untried()]
+    if untried:
+        yield f"Never flipped, and not counted: {_some(tuple(untried))}."
     if result.not_reached:
         yield f"Not flipped, because they vary between runs or set up a connection: {_some(result.not_reached)}."
     for skipped in result.skipped[:SHOWN]:

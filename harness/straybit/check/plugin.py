@@ -25,7 +25,8 @@ from straybit.check.network import NETWORK, RedirectedNetwork
 from straybit.check.options import on_command_line
 from straybit.check.plan import draw, shots_of
 from straybit.check.result import Result, Skipped, merge
-from straybit.check.session import SLOW, CheckSession, OutOfTimeError
+from straybit.check.runner import OutOfTimeError
+from straybit.check.session import SLOW, CheckSession
 from straybit.check.settings import read_settings
 from straybit.check.state import StateError
 from straybit.check.terminal import result_lines
@@ -200,6 +201,8 @@ class CheckPlugin:
         """Before the first repetition, say what takes so long."""
         if self.terminal is not None:
             self.terminal.ensure_newline()
+            if self.config.get_terminal_writer().width_of_current_line:  # the dots of pytest -q
+                self.terminal.write_line("")
             count = "1 test that uses" if tests == 1 else f"{tests} tests that use"
             limit = f"{self.settings.time_s:g} s at most"
             self.terminal.write_line(f"straybit: repeating {count} the network, {limit} (--straybit-time)")
@@ -273,12 +276,13 @@ class CheckPlugin:
             session.exitstatus = NO_VERDICT
             return
         result = msgspec.structs.replace(result, options=on_command_line(self.config, *NEEDED))
-        self._judge(result)
+        if self.settings.repeat is None:  # one flip says nothing about a limit
+            self._judge(result)
         if self.trouble:
             session.exitstatus = NO_VERDICT
         elif not all(gate.met for gate in self.gates) and session.exitstatus == pytest.ExitCode.OK:
             session.exitstatus = pytest.ExitCode.TESTS_FAILED
-        write_files(result, self.settings.folder, self._started(), tuple(self.gates))
+        write_files(result, self.settings.folder, self._started(), tuple(self.gates), self.trouble)
 
     def _judge(self, result: Result) -> None:
         """Compare the result with the limit, and create a baseline if there is none."""
@@ -286,7 +290,9 @@ class CheckPlugin:
             result,
             fail_under=self.settings.fail_under,
             baseline=self.baseline,
-            new_baseline=self.settings.baseline if self.baseline is None and not self.is_interrupted else None,
+            new_baseline=self.settings.baseline
+            if self.baseline is None and not (self.is_interrupted or self.trouble)
+            else None,
         )
         self.gates += found.expectations
         self.trouble = self.trouble or found.trouble

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
+from itertools import islice
 
 import msgspec
 
-from straybit.check.plan import Candidate
+from straybit.check.plan import Candidate, ValueKey
 from straybit.check.repetition import Repetition
+from straybit_faults.values import plausible_bits
 
 
 class Skipped(msgspec.Struct, frozen=True):
@@ -38,6 +41,20 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     left_nothing: tuple[str, ...] = ()
     command: tuple[str, ...] = ()
     options: tuple[str, ...] = ()
+
+    def values(self, most: int) -> Counter[ValueKey]:
+        """Return the values that can be flipped, each with its number of plausible bits, up to `most`."""
+        bits: Counter[ValueKey] = Counter()
+        for target in self.targets:
+            for value in target.values:
+                key = (*target.row, value.name)
+                bits[key] += sum(1 for _ in islice(plausible_bits(target.sent, value), most - bits[key]))
+        return +bits
+
+    def untried(self) -> list[ValueKey]:
+        """Return the values in which no flip was delivered."""
+        tried = {one.shot.value_key for one in self.repetitions if one.evidence.delivered}
+        return [key for key in self.values(1) if key not in tried]
 
 
 def merge(results: Sequence[Result]) -> Result:

@@ -15,9 +15,11 @@ from straybit.journal.records import Error, Expectation, LogLine, Record, RunSta
 from straybit.journal.result import RunResult, fold
 
 
-def run_result(result: Result, started: RunStarted, expectations: tuple[Expectation, ...] = ()) -> RunResult:
+def run_result(
+    result: Result, started: RunStarted, expectations: tuple[Expectation, ...] = (), trouble: str = ""
+) -> RunResult:
     """Return a check as the result of a run. Flips that were not delivered are not trials, but log lines."""
-    return fold([started, *_records(result), *expectations])
+    return fold([started, *_records(result), *expectations, *([Error(what=trouble)] if trouble else [])])
 
 
 def repeat_command(result: Result, shot: Shot) -> str:

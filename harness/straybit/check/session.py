@@ -22,7 +22,7 @@ A finding counts only if the same flip produces it twice.
 
 `files` and `terminal` present the `Result`. A new kind of subject needs only a `Runner`:
 
-    with ProxyProcess() as proxy:
+    with closing(ProxyProcess()) as proxy:
         session = CheckSession(ProxyLinks(proxy.address), runner, seed=7)
         session.record(["npm test"])
         session.run(flips=500)
@@ -34,23 +34,23 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import count
-from typing import Protocol
 
 import msgspec
 
 from straybit.check.change import changed_value
 from straybit.check.digests import FlippedBytes, damage_in
-from straybit.check.evidence import find_message, wire_evidence
-from straybit.check.explain import TLS, Explanation, FlippedRun, explain
+from straybit.check.evidence import Located, locate, wire_evidence
+from straybit.check.explain import TLS, Believer, Explanation, FlippedRun, explain, is_unread
 from straybit.check.insight import CallTrace
 from straybit.check.judge import Ending, Failure, FlipEvidence, ending_of
 from straybit.check.links import ProxyLinks
 from straybit.check.outside import seen_from_outside
 from straybit.check.plan import Candidate, Shot, ValueKey, draw, value_at
-from straybit.check.reading import Exchange
+from straybit.check.reading import Exchange, Sent
 from straybit.check.recording import Recording, record
 from straybit.check.repetition import Repetition
 from straybit.check.result import Result, Skipped
+from straybit.check.runner import Inside, OutOfTimeError, Runner
 from straybit.check.state import StateError, StoredFacts, UsualFacts, differences, expect
 from straybit.check.values import is_settled
 from straybit_faults.receipt import Receipt
@@ -70,47 +70,6 @@ FINISH_S = 10.0
 
 FINDINGS = frozenset({Ending.HUNG, Ending.RETURNED, Ending.STORED})
 """Endings that are reported only if the same flip produces them twice."""
-
-
-class OutOfTimeError(Exception):
-    """Raised by a Runner when the time for a step, or for the whole check, is over."""
-
-
-class Runner(Protocol):
-    """Runs one subject at a time. Methods return a Failure if the subject fails; an exception ends the whole check."""
-
-    @property
-    def is_impartial(self) -> bool:
-        """Return whether subjects do not know the right values. Tests do, so that they fail without any check."""
-
-    def prepare(self, subject: str) -> Failure | None:
-        """Do everything that precedes the observed part, such as fixtures. Return None if that succeeded."""
-
-    def call(self, limit_s: float, cut: Callable[[], None]) -> Failure | None:
-        """Run the observed part. Return None if it passed.
-
-        If it hangs, call `cut` to close its connections, so that it stops waiting for an answer. `limit_s` is
-        how long it may take, unless the runner knows better. If it still continues for long, kill it.
-        """
-
-    def state(self) -> StoredFacts | None:
-        """Return what the subject left behind; None if that cannot be known. Raises StateError."""
-
-    def finish(self, limit_s: float, cut: Callable[[], None]) -> Failure | None:
-        """Clean up after the observed part, within the same limits as `call`. Return None if that succeeded."""
-
-    def renew(self) -> None:
-        """Start a new process with new fixtures, because a flip left damage behind."""
-
-
-class Inside(Protocol):
-    """Looks into the process of a subject, if that is possible; see `insight`."""
-
-    def watch(self, damage: FlippedBytes | None, *, believes: bool, follows: bool) -> None:
-        """Watch a damaged value until the next `watch`. With `believes`, checksum functions believe it."""
-
-    def seen(self) -> CallTrace | None:
-        """Return what happened since `watch`; None if the process is gone."""
 
 
 class _Run(msgspec.Struct, frozen=True, kw_only=True):
@@ -166,6 +125,8 @@ class CheckSession:
         self._explained: dict[tuple[object, ...], Explanation] = {}
         """What earlier flips in a value showed, by the way in which the test ended."""
         self._flips: dict[ValueKey, list[Repetition]] = {}
+        self._unharmed: Sequence[Located] = ()
+        """The unharmed runs of the flip that is being repeated."""
 
     # -- unharmed runs -------------------------------------------------------------------------------------------
 
@@ -251,12 +212,18 @@ class CheckSession:
 
     def _controls(self) -> Iterator[Shot]:
         """Yield flips that change nothing, without end: each shows again whether a test is flaky."""
-        for seed in count(self.seed) if any(target.values for target in self.targets()) else ():
-            yield from draw(self.targets(), seed, control=True)
+        for seed in count(self.seed):
+            shots = draw(self.targets(), seed, control=True)
+            first = next(shots, None)
+            if first is None:
+                return
+            yield first
+            yield from shots
 
     def repeat(self, shot: Shot) -> Repetition:
         """Run one subject with one flipped bit. After an effect, do it again, and find out who noticed."""
         was_clean = self._is_clean
+        self._unharmed = [locate(shot, exchange) for exchange in self.recordings[shot.test].exchanges]
         first = self._observe(shot)
         if first.evidence.has_effect and not was_clean and shot.test in self.recordings:
             first = self._observe(shot)  # an earlier flip may be the cause
@@ -265,8 +232,7 @@ class CheckSession:
         else:
             is_certain = True
         ending = ending_of(first.evidence)
-        sent = find_message(shot, first.exchange)
-        usual = find_message(shot, self.recordings[shot.test].exchanges[-1]) if shot.test in self.recordings else None
+        sent, usual = first.sent, self._unharmed[-1].message
         if sent is not None and usual is not None and sent.data != usual.data:  # values may have moved
             found = value_at(sent, shot.field, shot.bit)
             shot = (
@@ -277,7 +243,7 @@ class CheckSession:
             ending=ending,
             evidence=first.evidence,
             receipt=first.receipt,
-            change=None if sent is None else changed_value(shot, sent),
+            change=None if sent is None else changed_value(sent, shot.field, shot.bit),
             differences=first.differences,
             confirmed=is_certain or ending not in FINDINGS,
         )
@@ -290,13 +256,15 @@ class CheckSession:
             first = self._from_outside(shot, first)
             ending = ending_of(first.evidence)
             return first, ending not in FINDINGS or self._happens_again(shot, ending)
-        if not first.evidence.has_effect and first.seen.listed <= self._listed[shot.test]:
+        if is_unread(first, _damage(shot, first.sent)):
+            return first.with_evidence(is_unread=True), True
+        if not (first.evidence.has_effect or first.seen.noted.of_damage or first.seen.listed > self._listed[shot.test]):
             return first, True
-        key = (shot.test, shot.value_key, first.end)
+        key = (shot.test, shot.value_key, first.end, bool(first.seen.noted.of_damage), first.seen.listed)
         if key not in self._explained or not shot.value:
             self._explained[key] = explain(
                 first,
-                lambda believes: self._again(shot, believes=believes),
+                lambda believer: self._again(shot, believer),
                 listed=self._listed[shot.test],
                 usual=lambda: self._usual_exceptions(shot.test),
             )
@@ -304,13 +272,13 @@ class CheckSession:
         return first.with_evidence(check=found.check, raised=found.raised, is_wrong=found.is_wrong), found.is_certain
 
     def _from_outside(self, shot: Shot, found: FlippedRun) -> FlippedRun:
-        sent = find_message(shot, found.exchange)
-        change = None if sent is None else changed_value(shot, sent)
+        change = None if found.sent is None else changed_value(found.sent, shot.field, shot.bit)
+        usual = self.states.get(shot.test)
         evidence = seen_from_outside(
             found.evidence,
             change,
             is_impartial=self.runner.is_impartial,
-            is_compared=self.states.get(shot.test) is not None,
+            is_compared=usual is not None and not usual.has_gaps,
         )
         return msgspec.structs.replace(found, evidence=evidence)
 
@@ -319,9 +287,9 @@ class CheckSession:
             return False
         return ending_of(self._from_outside(shot, self._observe(shot)).evidence) is ending
 
-    def _again(self, shot: Shot, *, believes: bool) -> FlippedRun | None:
+    def _again(self, shot: Shot, believer: Believer) -> FlippedRun | None:
         """Repeat a flip and follow the test."""
-        found = self._observe(shot, believes=believes, follows=True) if shot.test in self.recordings else None
+        found = self._observe(shot, believer=believer, follows=True) if shot.test in self.recordings else None
         return found if found is not None and found.evidence.delivered and found.seen is not None else None
 
     def _usual_exceptions(self, subject: str) -> Collection[str]:
@@ -331,15 +299,15 @@ class CheckSession:
             self._usual[subject] = () if run.seen is None else frozenset(run.seen.raised)
         return self._usual[subject]
 
-    def _observe(self, shot: Shot, *, believes: bool = False, follows: bool = False) -> FlippedRun:
+    def _observe(self, shot: Shot, *, believer: Believer = Believer.NOBODY, follows: bool = False) -> FlippedRun:
         """Run a subject with a flip, and without one after any effect."""
-        recording = self.recordings[shot.test]
-        run = self._run(shot.test, self._limit_s(shot.test), shot, believes=believes, follows=follows)
+        run = self._run(shot.test, self._limit_s(shot.test), shot, believer=believer, follows=follows)
+        flipped = locate(shot, run.exchange)
         wrong = differences(self.states[shot.test], run.state)
         evidence = FlipEvidence(
             delivered=run.receipt is not None,
             hung=run.hung,
-            wire=wire_evidence(shot, run.exchange, recording.exchanges),
+            wire=wire_evidence(shot, flipped, self._unharmed),
             failure=run.failure,
             state_differs=bool(wrong),
         )
@@ -347,7 +315,12 @@ class CheckSession:
             self._heal(shot.test)
         self._is_clean = (evidence.has_effect and shot.test in self.recordings) or shot.control
         return FlippedRun(
-            evidence=evidence, exchange=run.exchange, seen=run.seen, differences=wrong, receipt=run.receipt
+            evidence=evidence,
+            exchange=run.exchange,
+            sent=flipped.message,
+            seen=run.seen,
+            differences=wrong,
+            receipt=run.receipt,
         )
 
     def _limit_s(self, subject: str) -> float:
@@ -375,7 +348,7 @@ class CheckSession:
         shot: Shot | None = None,
         *,
         watch: bool = True,
-        believes: bool = False,
+        believer: Believer = Believer.NOBODY,
         follows: bool = False,
     ) -> _Run:
         failure = self.runner.prepare(subject)
@@ -383,7 +356,9 @@ class CheckSession:
             self.runner.finish(FINISH_S, self.links.cut)
             return _Run(failure=failure)
         if self.inside is not None:
-            self.inside.watch(None if shot is None else self._damage(shot), believes=believes, follows=follows)
+            damage = None if shot is None else _damage(shot, self._unharmed[-1].message)
+            damage = damage.reverse() if damage is not None and believer is Believer.SENDER else damage
+            self.inside.watch(damage, believes=believer is not Believer.NOBODY, follows=follows)
         if shot is not None:
             self.links.arm(shot)
         began = time.monotonic()
@@ -410,14 +385,6 @@ class CheckSession:
             state=state,
             seen=seen,
         )
-
-    def _damage(self, shot: Shot) -> FlippedBytes | None:
-        """Return what a flip does to the message that is usually sent."""
-        sent = find_message(shot, self.recordings[shot.test].exchanges[-1])
-        field = None if sent is None else next((field for field in sent.fields if field.name == shot.field), None)
-        if sent is None or field is None or field.is_number or field.at + shot.bit // 8 >= len(sent.data):
-            return None
-        return damage_in(sent.data, field.at + shot.bit // 8, shot.bit % 8)
 
     def _state(self, *, after_flip: bool) -> StoredFacts | None:
         """Read the state. If it cannot be read after a flip, that is a difference."""
@@ -446,6 +413,14 @@ class CheckSession:
             ignored=tuple(dict.fromkeys(text for state in known.values() for text in state.ignored)),
             left_nothing=tuple(subject for subject, state in known.items() if not state.has_content),
         )
+
+
+def _damage(shot: Shot, sent: Sent | None) -> FlippedBytes | None:
+    """Return what a flip does to the bytes of a message; None for a number in binary form."""
+    field = None if sent is None else next((field for field in sent.fields if field.name == shot.field), None)
+    if sent is None or field is None or field.is_number or field.at + shot.bit // 8 >= len(sent.data):
+        return None
+    return damage_in(sent.data, field.at + shot.bit // 8, shot.bit % 8)
 
 
 def _words(run: _Run) -> str:

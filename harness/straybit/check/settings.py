@@ -9,11 +9,9 @@ import msgspec
 import pytest
 
 from straybit.check.address import address_in
+from straybit.check.files import remove_files
 from straybit.check.options import SEED, report_folder, setting
 from straybit_faults.flip import Flip, FlipIdError
-
-REPORTS = ("result.json", "report.html", "summary.md", "junit.xml")
-"""The files that a check leaves. Without a verdict, there are none."""
 
 _UNITS = {"": 1, "s": 1, "m": 60, "h": 3600}
 
@@ -107,9 +105,7 @@ def _path(config: pytest.Config, text: str) -> Path | None:
 def _folder(path: Path) -> Path:
     """Create the folder for the report now, so that no result is lost at the end, and delete an earlier report."""
     try:
-        path.mkdir(parents=True, exist_ok=True)
-        for name in REPORTS:
-            (path / name).unlink(missing_ok=True)
+        remove_files(path)
     except OSError as error:
         raise ValueError(f"--straybit-report: cannot create the folder {path}: {error.strerror}") from error
     return path

@@ -6,18 +6,22 @@ Each fact is as small as possible, such as one field of a row or key, so that ig
 
 from __future__ import annotations
 
+import bz2
 import gc
+import gzip
 import hashlib
+import lzma
 import re
 import stat
 import subprocess
+import zlib
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from importlib import import_module
 from itertools import islice
 from pathlib import Path
 from types import ModuleType
-from typing import Any
+from typing import IO, Any
 from urllib.parse import parse_qs, urlsplit
 
 import msgspec
@@ -238,15 +242,30 @@ def folder_state(where: str) -> Iterator[tuple[str, str | bytes]]:
         yield f"{name}: mode", stat.filemode(status.st_mode)
         if stat.S_ISREG(status.st_mode):
             yield f"{name}: time", str(status.st_mtime_ns)  # unharmed runs agree on it only if it was copied
-            yield from _content(name, path, left)
-            left = max(0, left - status.st_size)
+            facts = _content(name, path, left)
+            yield from facts
+            left = max(0, left - sum(len(value) for _, value in facts))
         elif path.is_symlink():
             yield name, f"link to {path.readlink()}"
 
 
-def _content(name: str, path: Path, most: int) -> Iterator[tuple[str, str | bytes]]:
-    """Yield the first `most` bytes of a file, as text if it is one, and the digests of the blocks that follow."""
+def _content(name: str, path: Path, most: int) -> list[tuple[str, str | bytes]]:
+    """Return the facts about a file. It is decompressed first, since one line that varies changes all later bytes."""
     with path.open("rb") as file:
+        start = file.read(6)
+    for mark, unpack in _COMPRESSED.items():
+        if start.startswith(mark):
+            with suppress(OSError, EOFError, zlib.error, lzma.LZMAError):  # a damaged file is compared as it is
+                return [*islice(_blocks(name, unpack(path), most), MAX_FACTS)]
+    return [*_blocks(name, path.open("rb"), most)]
+
+
+_COMPRESSED: dict[bytes, Callable[[Path], Any]] = {b"\x1f\x8b": gzip.open, b"BZh": bz2.open, b"\xfd7zXZ": lzma.open}
+
+
+def _blocks(name: str, file: IO[bytes], most: int) -> Iterator[tuple[str, str | bytes]]:
+    """Yield the first `most` bytes of a file, as text if it is one, and the digests of later blocks; then close it."""
+    with file:
         content = file.read(most)
         if most:
             yield name, content.decode("utf-8", "backslashreplace") if _is_text(content) else _compared(content)

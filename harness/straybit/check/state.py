@@ -1,10 +1,11 @@
 """What a test or command leaves behind, as facts, and how two runs differ; pure.
 
 Theory of operation.
-Unharmed runs show what can be compared. Three things may vary between them:
+Unharmed runs show what can be compared. Four things may vary between them:
 
 - a value, such as a time: the fact is ignored;
 - a part of a value, such as the time in a line or in a JSON object: a `Template` keeps the other parts;
+- the number or the order of lines: those that all runs have must be there, wherever they stand;
 - a name, such as that of a row with a new id: facts get the same names in all runs, such as `order *: total`.
 
 A fact is a text, or the content of a binary file.
@@ -13,9 +14,11 @@ A fact is a text, or the content of a binary file.
 from __future__ import annotations
 
 import re
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from functools import reduce
 from itertools import islice, takewhile, zip_longest
+from operator import and_
 
 import msgspec
 
@@ -27,6 +30,9 @@ MOST = 100
 
 NEAR_BYTES = 8
 """Bytes around a varying one that are ignored as well: the first bytes of a time vary less often than the last."""
+
+GAP = 64
+"""Size from which on an ignored fact is more than a time or an id, and may hide damage."""
 
 
 class StateError(RuntimeError):
@@ -50,6 +56,7 @@ class Template(msgspec.Struct, frozen=True):
     """A text of which some parts vary: lines, or words.
 
     Parts that vary are templates themselves, or None. With `is_open`, the only None stands for any number of parts.
+    If these are lines, they must include `always`, in any order.
     `example` and `other` are the texts of two unharmed runs.
     """
 
@@ -58,6 +65,7 @@ class Template(msgspec.Struct, frozen=True):
     parts: tuple[str | Template | None, ...]
     by_line: bool = False
     is_open: bool = False
+    always: tuple[str, ...] = ()
 
     def expected(self, found: str | bytes | None) -> str:
         """Return the right text for a run that left `found`, with the varying parts from there."""
@@ -69,15 +77,40 @@ class Template(msgspec.Struct, frozen=True):
             place = self.parts.index(None)
             after = self.parts[place + 1 :]
             middle = parts[place : max(place, len(parts) - len(after))]
-            return "".join((*map(str, self.parts[:place]), *middle, *map(str, after)))
+            return "".join((*map(str, self.parts[:place]), *self._complete(middle), *map(str, after)))
         if len(parts) < len(self.parts):
             parts += pattern.findall(self.example)[len(parts) :]
         return "".join(map(_expected, self.parts, parts))
+
+    @property
+    def gap(self) -> int:
+        """Return the largest number of characters in a row that are ignored, other than a single word."""
+        if self.is_open:
+            return len(self.example) - sum(len(part) for part in (*self.parts, *self.always) if isinstance(part, str))
+        return max((part.gap for part in self.parts if isinstance(part, Template)), default=0)
+
+    @property
+    def has_other_lines(self) -> bool:
+        """Return whether lines come and go, rather than only change their order."""
+        return self.is_open and sorted(_LINE.findall(self.example)) != sorted(_LINE.findall(self.other))
+
+    def _complete(self, lines: list[str]) -> list[str]:
+        """Return the lines as they are, or with the first missing one in place of the new one that resembles it."""
+        missing = next(iter(Counter(self.always) - Counter(lines)), None)
+        if missing is None:
+            return lines
+        new = Counter(lines) - Counter(self.always)
+        if not new:
+            return [*lines, missing]
+        place = lines.index(max(new, key=lambda line: sum(map(str.__eq__, line, missing))))
+        return [*lines[:place], missing, *lines[place + 1 :]]
 
     def __str__(self) -> str:
         """Return the text with `...` for the words that vary, or only the lines that vary."""
         if not self.by_line:
             return "".join("..." if part is None else str(part) for part in self.parts)
+        if self.is_open:
+            return "the order of lines, and lines that only some runs have"
         if len(self.parts) == 1:
             return str(self.parts[0]).rstrip()
         lines = ((number, part) for number, part in enumerate(self.parts, 1) if not isinstance(part, str))
@@ -103,6 +136,11 @@ class Bytes(msgspec.Struct, frozen=True):
             right[start:stop] = found[start:stop]
         return bytes(right)
 
+    @property
+    def gap(self) -> int:
+        """Return the largest number of bytes in a row that are ignored."""
+        return max(stop - start for start, stop in self.spans)
+
     def __str__(self) -> str:
         """Return where it varies."""
         return "bytes " + ", ".join(f"{start} to {stop - 1}" for start, stop in self.spans)
@@ -120,7 +158,11 @@ def template_of(values: Sequence[str | bytes]) -> Template | Bytes | None:
 def _template(texts: Sequence[str], *, by_line: bool = True) -> Template | None:
     other = next(text for text in texts if text != texts[0])
     split = [(_LINE if by_line else _WORD).findall(text) for text in texts]
-    if len({len(parts) for parts in split}) == 1:
+    always = reduce(and_, map(Counter, split)) if by_line else Counter[str]()
+    is_even = len({len(parts) for parts in split}) == 1
+    if by_line and (not is_even or always.total() > sum(len(set(one)) == 1 for one in zip(*split, strict=True))):
+        return Template(texts[0], other, (None,), by_line=True, is_open=True, always=tuple(always.elements()))
+    if is_even:
         common = (
             one[0] if len(set(one)) == 1 else _template(one, by_line=False) if by_line else None
             for one in zip(*split, strict=True)
@@ -131,9 +173,9 @@ def _template(texts: Sequence[str], *, by_line: bool = True) -> Template | None:
         stop = _common([parts[start:][::-1] for parts in split])
         parts = split[0]
         ends = (*parts[:start], None, *parts[len(parts) - stop :])
-        found = Template(texts[0], other, ends, by_line=by_line, is_open=True)
+        found = Template(texts[0], other, ends, is_open=True)
     says_something = any(part is not None and any(map(str.isalnum, str(part))) for part in found.parts)
-    return found if says_something or (by_line and found.is_open) else None
+    return found if says_something else None
 
 
 def _common(split: Sequence[Sequence[str]]) -> int:
@@ -195,6 +237,7 @@ class UsualFacts(msgspec.Struct, frozen=True):
     `varying` names the facts that are ignored because they differ between unharmed runs.
     `closed` means that all runs had facts with the same names, so that a new name is a difference.
     `partly` has the facts of which only a part is compared; `common` are the names that every run used.
+    `has_gaps` means that so much is ignored, such as an encrypted file, that a run without differences may be wrong.
     """
 
     facts: StoredFacts
@@ -202,6 +245,7 @@ class UsualFacts(msgspec.Struct, frozen=True):
     closed: bool
     partly: Mapping[str, Template | Bytes] = {}
     common: frozenset[str] = frozenset()
+    has_gaps: bool = False
 
     @property
     def ignored(self) -> tuple[str, ...]:
@@ -237,8 +281,9 @@ class Difference(msgspec.Struct, frozen=True):
 
 def _first_line(found: str, right: str) -> tuple[int, str, str]:
     """Return the number of the first line that differs, and the line in both texts."""
-    pairs = zip_longest(found.split("\n"), right.split("\n"), fillvalue="")
-    return next((number, one, other) for number, (one, other) in enumerate(pairs, 1) if one != other)
+    pairs = zip_longest(_LINE.findall(found), _LINE.findall(right), fillvalue="")
+    number, one, other = next((number, one, other) for number, (one, other) in enumerate(pairs, 1) if one != other)
+    return (number, one[:-1], other[:-1]) if one[-1:] == other[-1:] == "\n" else (number, one, other)
 
 
 def expect(states: Sequence[StoredFacts | None]) -> UsualFacts | None:
@@ -259,7 +304,11 @@ def expect(states: Sequence[StoredFacts | None]) -> UsualFacts | None:
         elif (template := template_of(values)) is not None:
             partly[name] = template
     varying = frozenset[str]().union(*runs) - facts.keys() - partly.keys()
-    return UsualFacts(facts, frozenset(varying), all(run.keys() == runs[0].keys() for run in runs), partly, common)
+    has_gaps = any(len(value) > GAP for name, (_, value) in runs[-1].items() if name in varying) or any(
+        template.gap > GAP for template in partly.values()
+    )
+    closed = all(run.keys() == runs[0].keys() for run in runs)
+    return UsualFacts(facts, frozenset(varying), closed, partly, common, has_gaps)
 
 
 def compare(expected: UsualFacts, found: StoredFacts) -> Iterator[Difference]:

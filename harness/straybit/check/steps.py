@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import signal
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Any, Literal
@@ -15,6 +16,9 @@ from straybit.check.judge import Failure
 from straybit.check.redirect import acknowledge, direct
 from straybit.check.sources import Source, source_of
 from straybit.check.state import StoredFacts
+
+INTERRUPT = signal.SIGURG
+"""The signal that ends a test function which hangs. At any other time, a process ignores it."""
 
 
 class TestSteps:
@@ -61,9 +65,16 @@ class TestSteps:
     def call(self) -> Failure | None:
         """Run the test function. Return None if it passed."""
         with self.insight.following():
-            failure = self._run("call", self.item.ihook.pytest_runtest_call)
+            failure = self._run("call", self._interruptible)
         acknowledge()
         return failure
+
+    def _interruptible(self, item: pytest.Item) -> None:
+        before = signal.signal(INTERRUPT, lambda *_: pytest.fail("it hangs", pytrace=False))
+        try:
+            item.ihook.pytest_runtest_call(item=item)
+        finally:
+            signal.signal(INTERRUPT, before or signal.SIG_DFL)
 
     def state(self) -> StoredFacts | Failure | None:
         """Return what the test left behind; None if it says nothing about that."""

@@ -15,6 +15,12 @@ from straybit.check.repetition import Repetition
 ENOUGH = 5
 """Number of flips that must all be noticed before a value counts as protected, unless it has fewer plausible ones."""
 
+MAX_UNREAD = 20
+"""Maximum number of flips in a value while looking for a test that reads it again."""
+
+LONG = 256
+"""Size of a field, in bytes, from which on one harmless flip says nothing about the rest of it."""
+
 
 class Protection(StrEnum):
     """What happens to damage in one value."""
@@ -42,12 +48,14 @@ class JudgedValue(msgspec.Struct, frozen=True, kw_only=True):
         """Return what refused the damage."""
         if self.verdict is Protection.THROUGH:
             return ""
+        if self.example.evidence.is_unread:
+            return "nobody, but it has a checksum and no test reads it"
         return "; ".join(self.example.evidence.noticed_by) or self.example.ending.value
 
 
 def lets_through(one: Repetition) -> bool:
     """Return whether damage passed: nothing noticed it, or only the test did, because it knows the right value."""
-    if not one.confirmed or one.shot.control or one.evidence.is_harmless:
+    if not one.confirmed or one.shot.control or one.evidence.is_harmless or one.evidence.is_unread:
         return False
     return one.ending in (Ending.PASSED, Ending.RETURNED, Ending.STORED) or one.evidence.is_wrong
 
@@ -69,7 +77,13 @@ def judge_values(
 
 def is_settled(flips: Sequence[Repetition]) -> bool:
     """Return whether another flip in the same value would tell nothing new."""
-    return any(lets_through(one) or one.evidence.is_harmless for one in flips) or len(flips) >= ENOUGH
+    if any(lets_through(one) or (one.evidence.is_harmless and _is_short(one)) for one in flips):
+        return True
+    return sum(not one.evidence.is_unread for one in flips) >= ENOUGH or len(flips) >= MAX_UNREAD
+
+
+def _is_short(one: Repetition) -> bool:
+    return one.receipt is None or (one.receipt.field_size or LONG) < LONG
 
 
 def _is_check(one: Repetition, flips: int) -> bool:
@@ -78,6 +92,7 @@ def _is_check(one: Repetition, flips: int) -> bool:
 
 
 def _judged(flips: Sequence[Repetition]) -> JudgedValue:
+    flips = [one for one in flips if not one.evidence.is_unread] or flips
     through = next(filter(lets_through, flips), None)
     doubtful = next((one for one in flips if not _is_check(one, len(flips))), None)
     if through is not None:

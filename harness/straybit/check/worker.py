@@ -22,14 +22,18 @@ from straybit.check.insight import CallTrace
 from straybit.check.judge import Failure
 from straybit.check.network import NETWORK
 from straybit.check.options import SEED
-from straybit.check.session import OutOfTimeError
+from straybit.check.runner import OutOfTimeError
 from straybit.check.state import StateError, StoredFacts
+from straybit.check.steps import INTERRUPT
 
 PROCESSES: pytest.StashKey[PytestForkServer | ChildPlugin] = pytest.StashKey()
 """The key under which pytest's own process keeps the fork server, and a test process its plugin."""
 
+CUT_S = 0.25
+"""Time that a test gets to fail after its limit, once its connections are closed. Then it is interrupted."""
+
 GRACE_S = 5.0
-"""Time that a test gets to fail after its limit, once its connections are closed. Then its process is killed."""
+"""Time that a test gets to end after that. Then its process is killed."""
 
 STEP_S = 600.0
 """Time limit for fixtures, whose normal duration is not known."""
@@ -66,7 +70,7 @@ class _Process(msgspec.Struct, frozen=True):
 
 
 class TestRunner:
-    """Runs `tests` of a collected session in another process; see `session.Runner`.
+    """Runs `tests` of a collected session in another process; see `runner.Runner`.
 
     After `deadline` (CLOCK_MONOTONIC seconds), the step that is under way raises OutOfTimeError.
 
@@ -105,7 +109,7 @@ class TestRunner:
         return cast("StoredFacts | None", found)
 
     def watch(self, damage: FlippedBytes | None, *, believes: bool, follows: bool) -> None:
-        """Watch a damaged value from the next `call` on; see `session.Inside`."""
+        """Watch a damaged value from the next `call` on; see `runner.Inside`."""
         self._watch = ("watch", (damage, believes, follows))
 
     def seen(self) -> CallTrace | None:
@@ -145,6 +149,8 @@ class TestRunner:
             child.connection.send(steps)
             if not child.connection.poll(min(limit_s, left_s)):
                 cut()
+                if not child.connection.poll(CUT_S):
+                    os.kill(child.pid, INTERRUPT)
             if child.connection.poll(GRACE_S):
                 answers: Sequence[object] = child.connection.recv()
                 if time.monotonic() > self.deadline:

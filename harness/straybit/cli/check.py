@@ -19,10 +19,10 @@ import msgspec
 from rich.console import Console
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeRemainingColumn
 
-from straybit.check.address import address_in, addresses_in, with_address
+from straybit.check.address import address_in, addresses_of, with_address
 from straybit.check.command import PATIENCE_S, CommandRunner
 from straybit.check.coverage import coverage_of
-from straybit.check.files import write_files
+from straybit.check.files import remove_files, write_files
 from straybit.check.findings import confirm
 from straybit.check.gates import judge_gates
 from straybit.check.ignore import suggestions
@@ -133,6 +133,8 @@ def command(
     with _one_line():
         server, variables = _servers(words, to, through, Permit(may_damage))
         flip = None if repeat is None else Flip.parse(repeat)
+        out = out if flip is None else out / "repeat"
+        remove_files(out)
     with _one_line(), closing(ProxyProcess()) as proxy, TemporaryDirectory(prefix="straybit-") as top:
         links = ProxyLinks(proxy.address)
         folder = Path(top) / "dir" if any("{dir}" in word for word in words) else None
@@ -164,7 +166,7 @@ def command(
             result = session.result()
             printed = () if runner.printed is None else runner.printed.ignored
             result = msgspec.structs.replace(result, command=_arguments(), ignored=(*printed, *result.ignored))
-            code = _show(result, fail_under, out) if flip is None else _show(result, None, out / "repeat")
+            code = _show(result, fail_under if flip is None else None, out)
     sys.exit(code)
 
 
@@ -191,11 +193,8 @@ def _servers(
     words: Sequence[str], to: str | None, through: Iterable[str], permit: Permit
 ) -> tuple[Address | None, dict[str, Address]]:
     """The servers that `--to` and the variables name. Raises ValueError if the command cannot be checked."""
-    missing = [variable for variable in through if variable not in os.environ]
-    if missing:
-        raise ValueError(f"the environment variable {missing[0]} is not set; set it to the server's address")
     server = None if to is None else address_in(to)
-    variables = addresses_in({variable: os.environ[variable] for variable in through})
+    variables = addresses_of(through, os.environ)
     if server is None and not variables:
         raise ValueError("name the server: --to HOST:PORT, or --through VARIABLE if COMMAND reads it from there")
     if server is not None and not any("{port}" in word for word in words):
@@ -233,11 +232,11 @@ def _moving(compared: Iterable[UsualFacts]) -> Iterator[str]:
     """Say which texts do not have the same lines in each run, and what to do."""
     for expected in compared:
         for name, template in expected.partly.items():
-            if isinstance(template, Template) and template.is_open:
+            if isinstance(template, Template) and template.has_other_lines:
                 advice = " ".join(
                     f"--ignore {shlex.quote(text)}" for text in suggestions(template.example, template.other)
                 )
-                yield f"{name} has other lines in each run; to compare all that it has in common, add {advice}"
+                yield f"{name} has other lines in each run; to compare the order of the rest too, add {advice}"
 
 
 def _flip(session: CheckSession, runner: CommandRunner, flips: int, time_s: float | None) -> None:
@@ -286,7 +285,7 @@ def _show(result: Result, fail_under: float | None, out: Path) -> int:
         click.echo(f"{'ok' if gate.met else 'FAILED'}: {gate.text}: {gate.detail}")
     command = shlex.join(["straybit", "check", *result.command])
     head = started("check", command=command, id="", backend="", seed=result.seed, target="command")
-    write_files(result, out, head, found.expectations)
+    write_files(result, out, head, found.expectations, found.trouble)
     click.echo(f"Report: {out / 'report.html'}")
     if found.trouble:
         click.echo(f"straybit: no verdict: {found.trouble}", err=True)

@@ -7,10 +7,14 @@ import pytest
 from check_samples import repetition, reply, shot
 
 from straybit.check.baseline import compare, read_baseline, write_baseline
+from straybit.check.files import write_files
+from straybit.check.gates import judge_gates
 from straybit.check.judge import Ending
 from straybit.check.reading import Exchange
 from straybit.check.recording import record
+from straybit.check.result import Result
 from straybit.check.values import judge_values
+from straybit.journal.head import started
 
 
 def judged(*names, kind="GET order:*", check="a checksum", link="127.0.0.1:6379"):
@@ -64,3 +68,15 @@ def test_any_other_file_is_one_clear_error(tmp_path):
     with pytest.raises(ValueError, match=r"a\.json cannot be read: .*; delete it to make a new one"):
         read_baseline(tmp_path / "a.json")
     assert read_baseline(tmp_path / "none.json") is None
+
+
+def test_a_value_that_was_not_flipped_in_time_is_named_and_gives_no_verdict(kept, tmp_path):
+    """Its checksum may be gone. The files for CI agree with the exit code."""
+    sent = reply("GET order:1", b'{"price": 19.99, "item": "apples"}')
+    targets = record("t", [(Exchange((sent,)), 0.1)] * 3).targets
+    result = Result(seed=0, targets=targets, repetitions=(judged("item")[0].example,))
+    trouble = judge_gates(result, baseline=lambda _: kept).trouble
+    assert "were not flipped" in trouble
+    write_files(result, tmp_path, started("check", command="", id="", backend="", seed=0, target=""), (), trouble)
+    assert "<error" in (tmp_path / "junit.xml").read_text()
+    assert "Never flipped, and not counted: price in GET" in (tmp_path / "summary.md").read_text()

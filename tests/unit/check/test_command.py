@@ -38,6 +38,18 @@ def test_a_run_is_compared_with_unharmed_runs(output, what, notices):
     assert (failure and failure.what, failure and failure.notices) == (what, notices)
 
 
+def test_a_usual_warning_that_quotes_the_damage_is_no_error_message():
+    """Otherwise every flip would count as noticed."""
+    usual = UsualOutput.of([Output(0, "apples", ("warning: apples are old", ""))])
+    assert compare(usual, Output(0, "arples", ("warning: arples are old", ""))).silent
+
+
+def test_anything_that_a_quiet_command_says_is_an_error_message():
+    """Messages need not be in English."""
+    usual = UsualOutput.of([runner("")._run(10, pytest.fail)])
+    assert compare(usual, Output(0, "", ("Zeile 7 ist kaputt", ""))).notices
+
+
 def test_progress_is_no_error_message():
     """Programs such as wget and mysqldump write more than errors to standard error."""
     assert compare(PROGRESS, Output(0, TABLE, ("99% done", "saved 'a'"))) is None

@@ -82,7 +82,7 @@ def test_a_function_that_believes_the_damage_returns_the_old_checksum(name, real
     changed = damaged(body, at := body.index(b"4.50"))
     with believing(body, at):
         assert compute(*before, changed) == real(*before, body)
-        assert WATCH.noted().saw_damage
+        assert WATCH.noted().of_damage
     assert compute(*before, changed) == real(*before, changed) != real(*before, body)
 
 

@@ -4,25 +4,30 @@ import msgspec
 import pytest
 from check_samples import LINK, exchange, reply, sent, shot
 
-from straybit.check.evidence import wire_evidence
+from straybit.check.evidence import locate, wire_evidence
 from straybit_faults.wire import Direction
 
 ASKED = (sent("GET order:7", b"*2"), reply("GET order:7", b"$5\r\n19.99\r\n"))
 
 
+def evidence(flip, seen, unharmed):
+    """What the links showed only in the run with the flip."""
+    return wire_evidence(flip, locate(flip, seen), [locate(flip, one) for one in unharmed])
+
+
 def test_nothing_new_is_no_evidence():
     """Not even an error, a closed connection or a repeated request, if unharmed runs have the same."""
     run = exchange(*ASKED, *ASKED, reply("INCR name", b"-ERR value is not an integer\r\n"), closed=[(0, "client")])
-    assert wire_evidence(shot(), run, [run]) == ()
+    assert evidence(shot(), run, [run]) == ()
 
 
 def test_an_error_reply():
     """Its code is told; an error more than before is enough."""
     error = reply("INCR name", b"-WRONGTYPE Operation\r\n")
-    assert wire_evidence(shot(), exchange(*ASKED, error), [exchange(*ASKED)]) == (
+    assert evidence(shot(), exchange(*ASKED, error), [exchange(*ASKED)]) == (
         f"{LINK} answered with the error WRONGTYPE",
     )
-    assert wire_evidence(shot(), exchange(*ASKED, error, error), [exchange(*ASKED, error)])
+    assert evidence(shot(), exchange(*ASKED, error, error), [exchange(*ASKED, error)])
 
 
 @pytest.mark.parametrize(
@@ -32,25 +37,23 @@ def test_an_error_reply():
 def test_an_http_status_that_is_an_error(status, is_error):
     """A name that does not exist may be a changed one, which nobody noticed."""
     answer = reply("GET /orders/7", b"HTTP/1.1 %d Some reason\r\n\r\n" % status, wire="http1")
-    assert bool(wire_evidence(shot(), exchange(*ASKED, answer), [exchange(*ASKED)])) == is_error
+    assert bool(evidence(shot(), exchange(*ASKED, answer), [exchange(*ASKED)])) == is_error
 
 
 def test_the_connection_of_the_flipped_message_was_lost():
     """Other connections may end at any time."""
     unharmed = [exchange(*ASKED)]
-    assert wire_evidence(shot(), exchange(*ASKED, closed=[(0, "client")]), unharmed) == (
-        "the client closed the connection",
-    )
-    assert wire_evidence(shot(), exchange(*ASKED, closed=[(1, "client")]), unharmed) == ()
+    assert evidence(shot(), exchange(*ASKED, closed=[(0, "client")]), unharmed) == ("the client closed the connection",)
+    assert evidence(shot(), exchange(*ASKED, closed=[(1, "client")]), unharmed) == ()
 
 
 def test_who_closes_first_after_the_last_message_is_chance():
     """Unless the connection carried less than usual, or was reset."""
     unharmed = [exchange(*ASKED, closed=[(0, "server")])]
-    assert wire_evidence(shot(), exchange(*ASKED, closed=[(0, "client")]), unharmed) == ()
-    assert wire_evidence(shot(), exchange(*ASKED, closed=[(0, "reset")]), unharmed)
+    assert evidence(shot(), exchange(*ASKED, closed=[(0, "client")]), unharmed) == ()
+    assert evidence(shot(), exchange(*ASKED, closed=[(0, "reset")]), unharmed)
     longer = [exchange(*ASKED, *ASKED, closed=[(0, "server")])]
-    assert wire_evidence(shot(), exchange(*ASKED, closed=[(0, "client")]), longer)
+    assert evidence(shot(), exchange(*ASKED, closed=[(0, "client")]), longer)
 
 
 def test_a_client_need_not_wait_for_the_last_bytes_of_an_unknown_protocol():
@@ -58,18 +61,18 @@ def test_a_client_need_not_wait_for_the_last_bytes_of_an_unknown_protocol():
     data, goodbye = (reply("data", bytes(size), wire="turns") for size in (900, 8))
     unharmed = [exchange(data, goodbye, closed=[(0, "server")])]
     flip = msgspec.structs.replace(shot("data"), wire="turns")
-    assert wire_evidence(flip, exchange(data, closed=[(0, "client")]), unharmed) == ()
+    assert evidence(flip, exchange(data, closed=[(0, "client")]), unharmed) == ()
     cut = reply("data", bytes(800), wire="turns")
-    assert wire_evidence(flip, exchange(cut, closed=[(0, "client")]), unharmed) == ("the client closed the connection",)
+    assert evidence(flip, exchange(cut, closed=[(0, "client")]), unharmed) == ("the client closed the connection",)
 
 
 def test_a_server_that_closes_after_its_last_reply_may_do_so_after_the_test():
     """Then unharmed runs did not see it; but a connection that ended early was lost."""
     closed = exchange(*ASKED, closed=[(0, "server")])
-    assert wire_evidence(shot(), closed, [exchange(*ASKED)]) == ()
+    assert evidence(shot(), closed, [exchange(*ASKED)]) == ()
     nothing = exchange(ASKED[0], reply("GET order:7", b"$-1\r\n"), closed=[(0, "server")])
-    assert wire_evidence(shot(), nothing, [exchange(*ASKED)]) == ()
-    assert wire_evidence(shot(), closed, [exchange(*ASKED, *ASKED)]) == (f"{LINK} closed the connection",)
+    assert evidence(shot(), nothing, [exchange(*ASKED)]) == ()
+    assert evidence(shot(), closed, [exchange(*ASKED, *ASKED)]) == (f"{LINK} closed the connection",)
 
 
 def test_a_tls_server_that_answers_with_an_alert_lost_the_connection():
@@ -80,12 +83,12 @@ def test_a_tls_server_that_answers_with_an_alert_lost_the_connection():
         for data in (b"request", b"a long reply", b"alert")
     )
     lost = exchange(asked, alert, closed=[(0, "server")])
-    assert wire_evidence(flip, lost, [exchange(asked, answer)]) == (f"{LINK} closed the TLS connection",)
+    assert evidence(flip, lost, [exchange(asked, answer)]) == (f"{LINK} closed the TLS connection",)
 
 
 def test_the_request_was_sent_again():
     """A driver that retries has noticed, although the test passes."""
-    assert wire_evidence(shot(), exchange(*ASKED, *ASKED), [exchange(*ASKED)]) == ("the client sent GET order:7 again",)
+    assert evidence(shot(), exchange(*ASKED, *ASKED), [exchange(*ASKED)]) == ("the client sent GET order:7 again",)
 
 
 def test_a_stream_in_more_pieces_than_before_was_not_sent_again():
@@ -93,12 +96,12 @@ def test_a_stream_in_more_pieces_than_before_was_not_sent_again():
     answer = reply("data", b"3456", wire="turns")
     whole = exchange(sent("data", b"12", wire="turns"), answer)
     pieces = exchange(sent("data", b"1", wire="turns"), sent("data", b"2", wire="turns"), answer)
-    assert wire_evidence(shot("data"), pieces, [whole]) == ()
+    assert evidence(shot("data"), pieces, [whole]) == ()
 
 
 def test_a_request_that_is_another_one_in_each_run_was_not_sent_again():
     """Such as one with a timestamp: no unharmed run has the very same."""
     flip = shot("SET now", direction=Direction.UP)
     runs = [exchange(sent("SET now", b"1")), exchange(sent("SET now", b"2"))]
-    assert wire_evidence(flip, exchange(sent("SET now", b"3")), runs) == ()
-    assert wire_evidence(flip, exchange(sent("SET now", b"3"), sent("SET now", b"3")), runs)
+    assert evidence(flip, exchange(sent("SET now", b"3")), runs) == ()
+    assert evidence(flip, exchange(sent("SET now", b"3"), sent("SET now", b"3")), runs)

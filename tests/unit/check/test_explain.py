@@ -3,6 +3,7 @@
 import hashlib
 import hmac
 import json
+import pickle
 import zlib
 from base64 import b64encode
 
@@ -44,7 +45,9 @@ def recoded(data):
         lambda data: hashlib.sha256(data).hexdigest(),
         lambda data: hashlib.new("md5", data).digest(),
         lambda data: hmac.new(b"key", data, "sha256").hexdigest(),
-        lambda data: hmac.digest(b"key", data, "sha1"),
+        lambda data: hmac.digest(b"key", data, digest="sha1"),
+        lambda data: type("Signer", (), {"kind": hashlib.sha1})().kind(data).digest(),
+        lambda data: pickle.loads(pickle.dumps(hashlib.md5))(data).digest(),
     ],
 )
 def test_a_function_that_believes_the_damage_computes_the_original_checksum(functions, checksum):
@@ -54,10 +57,10 @@ def test_a_function_that_believes_the_damage_computes_the_original_checksum(func
     original, damaged = checksum(DATA[9:]), checksum(DAMAGED[9:])
     watch.begin(damage)
     assert checksum(DAMAGED[9:]) == damaged != original
-    assert watch.noted().saw_damage
+    assert watch.noted().of_damage
     watch.begin(damage, believes=True)
     assert checksum(DAMAGED[9:]) == original
-    assert watch.noted().believed
+    assert watch.noted().of_damage
 
 
 def test_a_short_word_is_not_found_in_a_longer_one():
@@ -84,7 +87,7 @@ def observed(*, wire=(), failure=FAILED, answer=DATA, noted=None, **seen):
     return FlippedRun(
         evidence=FlipEvidence(delivered=True, wire=wire, failure=failure),
         exchange=exchange(reply("GET a", answer)),
-        seen=CallTrace(noted=noted or Digests(saw_damage=True), **seen),
+        seen=CallTrace(noted=noted or Digests(of_damage=(b"else",), by_product=True), **seen),
     )
 
 
@@ -95,7 +98,7 @@ def told(first, *others):
 
 
 REFUSED = observed(errors=("Torn shop.py:7",), is_own=False, raised=("Torn shop.py:7",))
-BELIEVED = Digests(saw_damage=True, believed=frozenset([CRC]))
+BELIEVED = Digests(of_damage=(CRC,), by_product=True)
 
 
 def test_a_test_that_ends_differently_was_protected_by_a_checksum():
@@ -113,6 +116,7 @@ def test_a_checksum_that_was_never_sent_is_no_check():
 def test_words_that_always_differ_prove_nothing():
     """Such as a time in a message."""
     first, second, third = (observed(texts=(f"at {second}",), noted=BELIEVED, reached=True) for second in range(3))
+    first = observed(texts=first.texts, reached=True)
     found = told(first, second, third)
     assert (found.check, found.is_wrong) == ("", True)
     assert told(first, second, first).check == CHECKSUM
@@ -135,11 +139,13 @@ def test_a_test_that_compares_has_noticed_nothing():
     assert told(refused, refused).raised == ("SoldOut",)
 
 
-def test_some_checks_are_known_without_another_run():
-    """An exception that the project lists, and a server that refuses what came with a checksum."""
+def test_checks_that_are_not_in_checksum_functions_of_the_process():
+    """An exception that the project lists, and a server that accepts the damage once its checksum fits."""
     assert told(observed(listed=1)).check == LISTED
     noted = Digests(of_original=frozenset([bytes.fromhex("00112233445566778899aabbccddeeff")]))
     digest = b64encode(*noted.of_original)
     error = ("127.0.0.1:9000 answered with the error 400",)
     head = b"PUT /a HTTP/1.1\r\nContent-MD5: %s\r\n\r\n\xff\x00" % digest
-    assert told(observed(wire=error, noted=noted, answer=head)).check == SERVER
+    refused = observed(wire=error, noted=noted, answer=head)
+    assert told(refused, observed(failure=None)).check == SERVER
+    assert told(refused, refused, refused).check == ""

@@ -104,16 +104,16 @@ def test_a_change_in_json_is_told_as_the_number(text):
     """Whatever stands directly next to it."""
     sent = reply("GET order:7", text.encode())
     bit = 8 * sent.data.index(b"1") + 1
-    assert changed_value(shot(bit=bit), sent) == ChangedValue(about="GET order:7", before="19.99", after="39.99")
+    assert changed_value(sent, "value", bit) == ChangedValue(about="GET order:7", before="19.99", after="39.99")
 
 
 def test_a_change_is_told_as_the_value_around_the_bit():
     """A word is told with its neighbours, and a long text is cut."""
     sent = reply("GET order:7", b'{"price": 19.99}')
-    assert changed_value(shot(bit=8 * 16), sent) is None
-    words = changed_value(shot(bit=8 * 10 + 3), reply("GET order:7", b'{"name": "a red apple"}'))
+    assert changed_value(sent, "value", 8 * 16) is None
+    words = changed_value(reply("GET order:7", b'{"name": "a red apple"}'), "value", 8 * 10 + 3)
     assert words.after == "i red apple"
-    long = changed_value(shot(bit=8 * 50), reply("GET order:7", b"a" * 100))
+    long = changed_value(reply("GET order:7", b"a" * 100), "value", 8 * 50)
     assert long.before == f"...{'a' * 32}..."
     assert long.after == f"...{'a' * 16}`{'a' * 15}..."
 
@@ -122,7 +122,7 @@ def test_a_change_in_binary_data_is_told_as_the_value():
     """Without the lengths and checksums next to it."""
     data = b"REDIS0011\xfe\x00\xfb\x01\x00\x00\x05price\x0519.99\xff" + b"\xcf\xda" * 4
     sent = msgspec.structs.replace(reply("snapshot", data), kind="snapshot")
-    change = changed_value(shot(bit=8 * data.index(b"19.99") + 1), sent)
+    change = changed_value(sent, "value", 8 * data.index(b"19.99") + 1)
     assert change == ChangedValue(about="snapshot", before="19.99", after="39.99")
 
 

@@ -7,8 +7,9 @@ from check_samples import exchange, reply, shot
 from straybit.check.judge import Ending, Failure
 from straybit.check.plan import Candidate
 from straybit.check.reading import Exchange
-from straybit.check.recording import Recording
-from straybit.check.session import CheckSession, OutOfTimeError
+from straybit.check.recording import Recording, record
+from straybit.check.runner import OutOfTimeError
+from straybit.check.session import CheckSession
 from straybit.check.state import StateError, expect
 
 TEST = shot().test
@@ -150,3 +151,13 @@ def test_a_test_that_hangs_while_it_is_recorded_costs_only_itself():
     session.record(["one", "late", "two"])
     assert list(session.recordings) == ["one", "two"]
     assert [one.subject for one in session.skipped] == ["late"]
+
+
+def test_controls_end_if_no_value_has_a_plausible_bit():
+    """Otherwise the search for the first one would go on for ever."""
+    session = recorded(Runner, shot())
+    session.control = True
+    session.recordings[TEST] = record(TEST, [(exchange(reply("GET a", b"?")), 0.1)] * 3)
+    assert session.targets()[0].values
+    session.run(5)
+    assert session.repetitions == []

@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import bz2
+import gzip
 import json
+import lzma
 
 import pytest
 
+from straybit.check.sources import source_of
 from straybit.check.state import differences, expect
 
 DUMP = "-- dump\n\\restrict {}\n" + "".join(f"order\t{number}.99\n" for number in range(1, 2_000)) + "\\unrestrict {}\n"
@@ -82,3 +86,39 @@ def test_a_binary_file_with_a_time():
     assert differences(before, snapshot(1766599999)) == ()
     assert differences(before, snapshot(1766563201, b"39.99"))
     assert differences(before, snapshot(1766563201, b"19.9"))
+
+
+@pytest.mark.parametrize("runs", [("a\n{}b\n", "c\nd\n{}e\n"), ("{}pears\nplums\n", "pears\n{}plums\n")])
+def test_lines_are_compared_although_their_number_or_order_varies(runs):
+    """A log may have more lines in one run, and a parallel export has no fixed order."""
+    before = expect([{"out": run.format("apples 19.99\n")} for run in runs])
+    assert differences(before, {"out": "plums\npears\napples 19.99\nz\n"}) == ()
+    assert differences(before, {"out": "plums\npears\napples 39.99\nz\n"}) == (
+        "out:3 is 'apples 39.99' instead of 'apples 19.99'",
+    )
+
+
+def test_a_missing_line_end_at_the_end_is_a_difference():
+    """It must not hide the differences in other facts either."""
+    assert len(differences(expect([{"a": "1\n", "b": "2"}] * 2), {"a": "1", "b": "3"})) == 2
+
+
+@pytest.mark.parametrize("compress", [gzip.compress, bz2.compress, lzma.compress])
+def test_a_compressed_dump_is_compared_by_its_lines(compress, tmp_path):
+    """Its token changes all compressed bytes."""
+
+    def stored(*how, stop=None):
+        (tmp_path / "shop").write_bytes(compress(dump(*how)["shop.sql"].encode())[:stop])
+        return {"shop": source_of(tmp_path)()["shop"]}
+
+    before = expect([stored("aX3"), stored("b77q")])
+    assert differences(before, stored("Z")) == ()
+    assert "07.99" in differences(before, stored("Z", DUMP.replace("\t17.99", "\t07.99")))[0]
+    assert differences(before, stored("Z", stop=-9))
+
+
+def test_a_file_that_cannot_be_compared_is_a_gap():
+    """A flip must not count as harmless because the backup is encrypted."""
+    assert expect([{"shop.gpg": bytes([run]) * 500} for run in (1, 2)]).has_gaps
+    assert not expect([dump("a" * 70), dump("b" * 70)]).has_gaps
+    assert not expect([snapshot(1766563200), snapshot(1766563201)]).has_gaps

@@ -179,3 +179,11 @@ def test_what_cannot_be_checked_is_one_line(words, says, monkeypatch):
     assert (done.exit_code, done.stdout) == (2, "")
     (line,) = [line for line in done.stderr.splitlines() if line.startswith("Error: ")]
     assert says in line
+
+
+def test_no_earlier_report_is_left_without_a_verdict(tmp_path):
+    """CI would publish it as the result of this run."""
+    (tmp_path / "junit.xml").touch()
+    words = [f"--to=127.0.0.1:{free_port()}", f"--out={tmp_path}", "--", "false", "{port}"]
+    assert CliRunner().invoke(cli_check.command, words).exit_code == 2
+    assert not (tmp_path / "junit.xml").exists()

@@ -1,0 +1,52 @@
+"""What a check needs from whatever runs its subjects: tests (`worker`), or a command (`command`)."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Protocol
+
+from straybit.check.digests import FlippedBytes
+from straybit.check.insight import CallTrace
+from straybit.check.judge import Failure
+from straybit.check.state import StoredFacts
+
+
+class OutOfTimeError(Exception):
+    """Raised by a Runner when the time for a step, or for the whole check, is over."""
+
+
+class Runner(Protocol):
+    """Runs one subject at a time. Methods return a Failure if the subject fails; an exception ends the whole check."""
+
+    @property
+    def is_impartial(self) -> bool:
+        """Return whether subjects do not know the right values. Tests do, so that they fail without any check."""
+
+    def prepare(self, subject: str) -> Failure | None:
+        """Do everything that precedes the observed part, such as fixtures. Return None if that succeeded."""
+
+    def call(self, limit_s: float, cut: Callable[[], None]) -> Failure | None:
+        """Run the observed part. Return None if it passed.
+
+        If it hangs, call `cut` to close its connections, so that it stops waiting for an answer. `limit_s` is
+        how long it may take, unless the runner knows better. If it still continues for long, kill it.
+        """
+
+    def state(self) -> StoredFacts | None:
+        """Return what the subject left behind; None if that cannot be known. Raises StateError."""
+
+    def finish(self, limit_s: float, cut: Callable[[], None]) -> Failure | None:
+        """Clean up after the observed part, within the same limits as `call`. Return None if that succeeded."""
+
+    def renew(self) -> None:
+        """Start a new process with new fixtures, because a flip left damage behind."""
+
+
+class Inside(Protocol):
+    """Looks into the process of a subject, if that is possible; see `insight`."""
+
+    def watch(self, damage: FlippedBytes | None, *, believes: bool, follows: bool) -> None:
+        """Watch a damaged value until the next `watch`. With `believes`, checksum functions believe it."""
+
+    def seen(self) -> CallTrace | None:
+        """Return what happened since `watch`; None if the process is gone."""
