@@ -26,7 +26,7 @@ from straybit.check.session import UNHARMED_RUNS
 from straybit.check.sources import source_of
 from straybit.check.state import Difference, StoredFacts, UsualFacts, expect, near
 from straybit.check.state import compare as differ
-from straybit.check.suites import first_failure
+from straybit.check.suites import FailedTest, first_failure, is_comparison
 
 GRACE_S = 5.0
 """Time that a command gets to end after its limit, once its connections are closed. Then it is killed."""
@@ -235,7 +235,7 @@ def compare(model: UsualOutput, output: Output, *, is_test: bool = False) -> Fai
     If it is a test, only its exit code matters, and it may have noticed only because it compared a result.
     """
     if is_test:
-        return None if output.code == model.code else _failed(output)
+        return None if output.code == model.code else _failed(model, output)
     complaint = _complaint(model, output)
     if output.code != model.code:
         what = f"ended with exit code {output.code}{f': {complaint}' if complaint else ''}"
@@ -247,11 +247,12 @@ def compare(model: UsualOutput, output: Output, *, is_test: bool = False) -> Fai
     return None
 
 
-def _failed(output: Output) -> Failure:
-    """Describe a failed test suite by its first failed test."""
+def _failed(model: UsualOutput, output: Output) -> Failure:
+    """Describe a failed test suite by its first failed test, or else by its error message."""
     first = first_failure([*output.text.split("\n"), *output.errors])
     if first is None:
-        return Failure(what=f"ended with exit code {output.code}", notices=False)
+        why = _complaint(model, output)
+        first = FailedTest("", why, compared=not why or is_comparison(why))
     what = f"{first.name} failed" if first.name else f"ended with exit code {output.code}"
     return Failure(what=f"{what}{f': {first.why}' if first.why else ''}", notices=not first.compared)
 

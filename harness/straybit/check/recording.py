@@ -26,7 +26,8 @@ class Recording(msgspec.Struct, frozen=True, kw_only=True):
 
     `exchanges` omits the first run, which only fills caches and pools. `took_s` is the duration of the longest one.
     `targets` has the messages that all runs sent.
-    `not_reached` has the kinds of messages that only some runs sent, or that set up connections.
+    `not_reached` has the kinds of messages that only some runs sent, or that set up connections,
+    and the values that differ between runs.
     """
 
     test: str
@@ -45,20 +46,20 @@ def record(test: str, runs: Sequence[tuple[Exchange, float]], checksums: Collect
     exchanges = [exchange for exchange, _ in runs[1:]]
     streams = [_streams(exchange) for exchange in exchanges]
     targets: list[Candidate] = []
+    varying: set[str] = set()
     missed = {(stream, generalise(sent.identity)) for stream, sents in _streams(runs[0][0]).items() for sent in sents}
     for stream in sorted(set().union(*streams)):
-        found = _common(test, [one.get(stream, []) for one in streams], known, talks)
+        found = _common(test, [one.get(stream, []) for one in streams], known, talks, varying)
         missed |= {(stream, generalise(sent.identity)) for one in streams for sent in one.get(stream, [])}
         missed -= {(stream, generalise(target.sent.identity)) for target in found}
         targets += found
+    requests = {f"{kind} ({display_name(link)})" for (link, direction, _), kind in missed if direction is Direction.UP}
     return Recording(
         test=test,
         exchanges=tuple(exchanges),
         took_s=max(took_s for _, took_s in runs[1:]),
         targets=tuple(targets),
-        not_reached=tuple(
-            sorted(f"{kind} ({display_name(stream[0])})" for stream, kind in missed if stream[1] is Direction.UP)
-        ),
+        not_reached=tuple(sorted(varying | requests)),
     )
 
 
@@ -69,8 +70,10 @@ def _streams(exchange: Exchange) -> dict[_StreamKey, list[Sent]]:
     return found
 
 
-def _common(test: str, runs: Sequence[Sequence[Sent]], checksums: Checksums, talks: Conversations) -> list[Candidate]:
-    """Return the messages of one stream that every run sent."""
+def _common(
+    test: str, runs: Sequence[Sequence[Sent]], checksums: Checksums, talks: Conversations, varying: set[str]
+) -> list[Candidate]:
+    """Return the messages of one stream that every run sent, and add the values that differ to `varying`."""
     kinds = _kinds(runs)
     last = runs[-1]
     targets = []
@@ -79,21 +82,30 @@ def _common(test: str, runs: Sequence[Sequence[Sent]], checksums: Checksums, tal
         for ordinal, place in enumerate(equals[-1][: min(map(len, equals))]):
             if kinds[last[place].identity] == kind and not is_setup(last[place]):  # `SET a:*` also matches `SET a:*:b`
                 equal = [run[found[ordinal]] for run, found in zip(runs, equals, strict=True)]
-                values = tuple(_values(equal, checksums, talks))
+                names = _varying(equal)
+                varying.update(f"{name} in {kind}" for name in names)
+                values = tuple(_values(last[place], names, checksums, talks))
                 targets.append(Candidate(test=test, kind=kind, ordinal=ordinal, sent=last[place], values=values))
     return targets
 
 
-def _values(equal: Sequence[Sent], checksums: Checksums, talks: Conversations) -> Iterator[Value]:
-    """Yield the data in the last of these messages, except what differs between them, and checksums."""
-    if talks.is_login(equal[-1]):
+def _varying(equal: Sequence[Sent]) -> set[str]:
+    """Return the names of the values that differ between these messages. Encrypted data always does."""
+    if all(sent.data == equal[-1].data for sent in equal):
+        return set()
+    *others, last = map(_contents, equal)
+    return {name for name, content in last.items() if any(one.get(name) != content for one in others)} - {ENCRYPTED}
+
+
+def _values(sent: Sent, varying: Collection[str], checksums: Checksums, talks: Conversations) -> Iterator[Value]:
+    """Yield the data in a message, except what differs between runs, and checksums."""
+    if talks.is_login(sent):
         return
-    label = talks.label(equal[-1])
-    contents = [_contents(sent) for sent in equal]
-    for value in data_in(equal[-1]):
-        if value.name == ENCRYPTED or len({content.get(value.name) for content in contents}) == 1:
+    label = talks.label(sent)
+    for value in data_in(sent):
+        if value.name not in varying:
             named = msgspec.structs.replace(value, name=f"{value.name} of {label}") if label else value
-            yield from checksums.without(equal[-1].data, named)
+            yield from checksums.without(sent.data, named)
 
 
 def _contents(sent: Sent) -> dict[str, bytes]:

@@ -64,6 +64,11 @@ class FailedTest(msgspec.Struct, frozen=True):
     compared: bool
 
 
+def is_comparison(text: str) -> bool:
+    """Return whether a message says that a test compared a result."""
+    return _COMPARED.search(text) is not None
+
+
 def first_failure(lines: Sequence[str]) -> FailedTest | None:
     """Return the first failed test with a reason. If none is named, return the first error, without a name."""
     lines = [_COLOUR.sub("", line) for line in lines]
@@ -71,7 +76,7 @@ def first_failure(lines: Sequence[str]) -> FailedTest | None:
     if failed:
         return next((one for one in failed if one.why), failed[0])
     errors = (line.strip() for line in lines if _ERROR.fullmatch(line))
-    return next((FailedTest("", one[:LONGEST], compared=_COMPARED.search(one) is not None) for one in errors), None)
+    return next((FailedTest("", one[:LONGEST], compared=is_comparison(one)) for one in errors), None)
 
 
 def failed_tests(lines: Sequence[str]) -> Iterator[FailedTest]:
@@ -85,7 +90,7 @@ def failed_tests(lines: Sequence[str]) -> Iterator[FailedTest]:
                 about = _about(lines[max(0, number - NEAR) : number][::-1])[::-1]
             why = _MARK.sub("", next(filter(_tells, about), "").strip())
             name = next(filter(None, found.groups()))
-            yield FailedTest(name, why[:LONGEST], compared=_COMPARED.search("\n".join((line, *about))) is not None)
+            yield FailedTest(name, why[:LONGEST], compared=is_comparison("\n".join((line, *about))))
 
 
 def _about(lines: Sequence[str]) -> list[str]:

@@ -69,6 +69,12 @@ def test_a_checksum_is_recognised_anywhere_on_standard_error(errors):
     assert compare(MODEL, Output(1, "", errors)).by_check
 
 
+@pytest.mark.parametrize(("line", "notices"), [("shop: bad seal", True), ("got 3, want 1", False), ("", False)])
+def test_an_error_is_no_wrong_data_although_the_runner_of_tests_is_unknown(line, notices):
+    """The product's own check may have ended the script."""
+    assert compare(MODEL, Output(1, "", (line,)), is_test=True).notices is notices
+
+
 def test_only_the_exit_code_of_tests_matters():
     """They print how long they took; and they compare results, which production does not."""
     assert compare(MODEL, Output(0, "ok  \tshop\t0.213s"), is_test=True) is None

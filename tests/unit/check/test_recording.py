@@ -47,3 +47,11 @@ def test_connection_setup_is_never_flipped():
     run = exchange(sent("SELECT 1"), reply("SELECT 1"), sent("AUTH ann"), sent("GET a"), reply("GET a"))
     found = record("test", [(run, 0.1)] * 3)
     assert [target.sent.identity for target in found.targets] == ["GET a", "GET a"]
+
+
+def test_a_value_that_differs_between_runs_is_named():
+    """It is not counted, so the headline says nothing about a price that a test draws at random."""
+    runs = [(exchange(reply("GET order:7", b'{"id": 7, "price": %d}' % price)), 0.1) for price in (11, 12, 13)]
+    found = record("t", runs)
+    assert [value.name for value in found.targets[0].values] == ["id"]
+    assert found.not_reached == ("price in GET order:*",)
