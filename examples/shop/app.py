@@ -1,12 +1,11 @@
 """A small shop: `web` puts orders into a queue, and `worker` writes an invoice for each.
 
-If SEAL is set, each order in the queue has a checksum.
+Each order in the queue has a checksum, unless SEAL is `no`.
 """
 
 import json
 import os
 import sys
-import urllib.request
 import zlib
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
@@ -21,7 +20,7 @@ def connect():
 
 def seal(text):
     """Return the checksum of a text."""
-    return f"{zlib.crc32(text.encode()):08x}" if os.environ.get("SEAL") else ""
+    return f"{zlib.crc32(text.encode()):08x}" if os.environ["SEAL"] != "no" else ""
 
 
 class Web(BaseHTTPRequestHandler):
@@ -38,12 +37,14 @@ class Web(BaseHTTPRequestHandler):
     def do_GET(self):
         """Return what was billed."""
         order = self.path.rpartition("/")[2]
-        if order == "health":
-            self.answer(200, {})
-            return
         with connect() as db:
             row = db.execute("SELECT price FROM invoice WHERE id = %s", [order]).fetchone()
-        self.answer(404, {}) if row is None else self.answer(200, {"price": float(row[0])})
+        if row is None:
+            self.answer(404, {})
+        elif row[0] is None:
+            self.answer(409, {"refused": True})
+        else:
+            self.answer(200, {"price": float(row[0])})
 
     def answer(self, status, content):
         """Send JSON."""
@@ -64,7 +65,7 @@ def serve():
 
 
 def work():
-    """Write an invoice for each order."""
+    """Write an invoice for each order; that of a damaged one has no price."""
     queue = redis.Redis.from_url(os.environ["REDIS_URL"])
     db = connect()
     while True:
@@ -72,12 +73,12 @@ def work():
         if waiting is None:
             continue
         checksum, _, text = waiting[1].decode().partition(" ")
+        order = json.loads(text, parse_float=str)
         if checksum != seal(text):
             print("order with a wrong checksum")
-            continue
-        order = json.loads(text)
+            order["price"] = None
         db.execute("INSERT INTO invoice VALUES (%s, %s)", [order["id"], order["price"]])
-        print("billed order", order["id"])
+        print("finished order", order["id"])
 
 
 if __name__ == "__main__":
@@ -86,5 +87,3 @@ if __name__ == "__main__":
             serve()
         case "worker":
             work()
-        case "health":
-            urllib.request.urlopen("http://127.0.0.1:8000/health", timeout=2)

@@ -7,18 +7,19 @@ services:
     build: &app {context: ., args: {BASE: "${BASE:-python:3.12-slim}"}}
     command: [python3, app.py, web]
     environment: &servers
-      SEAL: ${SEAL:-}
+      SEAL: ${SEAL:-yes}
       REDIS_URL: redis://queue:6379/0
       DATABASE_URL: postgresql://postgres@db/postgres
-    ports: ["127.0.0.1:8000:8000"]
+    ports: ["127.0.0.1:${PORT:-8000}:8000"]
     depends_on: &ready {queue: {condition: service_healthy}, db: {condition: service_healthy}}
-    healthcheck: {test: [CMD, python3, app.py, health], interval: 1s}
+    healthcheck: {test: [CMD, bash, -c, "</dev/tcp/127.0.0.1/8000"], interval: 1s, retries: 30}
     init: true
   worker:
     build: *app
     command: [python3, app.py, worker]
     environment: *servers
     depends_on: *ready
+    restart: on-failure
     init: true
   queue:
     image: redis:7-alpine
@@ -26,4 +27,8 @@ services:
   db:
     image: postgres:16-alpine
     environment: {POSTGRES_HOST_AUTH_METHOD: trust}
-    healthcheck: {test: [CMD, pg_isready, -h, 127.0.0.1, -U, postgres], interval: 1s}
+    healthcheck: {test: [CMD, pg_isready, -h, 127.0.0.1, -U, postgres], interval: 1s, retries: 30}
+x-straybit:
+  traffic: python3 order.py
+  reset: {db: psql -U postgres -qc 'delete from invoice'}
+  state: {db: psql -U postgres -Atc 'select price from invoice where price is not null'}

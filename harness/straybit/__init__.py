@@ -10,6 +10,7 @@ if TYPE_CHECKING:
     from straybit.outcome import DANGEROUS, Outcome
     from straybit.scenarios.run import Run
     from straybit.scenarios.scenario import scenario
+    from straybit.targets.compose.target import Compose
     from straybit.targets.reference.campaigns import stepped
     from straybit.targets.reference.host_faults import BitRot, FullDisk, Kill, Pause, Restart, SlowDisk, WrongClock
     from straybit.trial.errors import InvalidTrial, TrialFailed
@@ -21,6 +22,7 @@ __all__ = [
     "DANGEROUS",
     "BitFlip",
     "BitRot",
+    "Compose",
     "Flip",
     "FullDisk",
     "InvalidTrial",
@@ -41,6 +43,7 @@ __all__ = [
 _HOMES = {
     "DANGEROUS": "straybit.outcome",
     "BitFlip": "straybit.trial.flips",
+    "Compose": "straybit.targets.compose.target",
     "Flip": "straybit_faults.flip",
     "InvalidTrial": "straybit.trial.errors",
     "Outcome": "straybit.outcome",

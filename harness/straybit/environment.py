@@ -20,13 +20,14 @@ class Exit(msgspec.Struct, frozen=True):
     """The end of a service: its exit code, or minus the number of the signal that killed it.
 
     `host` gives the cause if it was not the service itself, such as a lack of memory.
-    Such an exit proves nothing about a flip.
+    Such an exit proves nothing about a flip. `words` are the last line of its log, if that is known.
     """
 
     t: float
     service: str
     status: int
     host: str = ""
+    words: str = ""
 
 
 class Watch(AbstractContextManager["Watch"], Protocol):

@@ -11,6 +11,7 @@ import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, closing
 from functools import cache
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -23,6 +24,7 @@ if TYPE_CHECKING:
     from straybit.check.fixture import OwnLink
     from straybit.check.links import Links
     from straybit.target import System, Target
+    from straybit.targets.compose.target import Compose
     from straybit.targets.reference import Topology
     from straybit.targets.reference.cluster import Cluster
     from straybit.targets.reference.clusters import Clusters
@@ -36,7 +38,7 @@ FLAGS = (
 OPTIONS = (
     ("defences", "all", "Defences of the reference cluster: none, 2008, all, or names separated by commas."),
     ("backend", "process", "Where the reference cluster runs: process, docker or sim."),
-    ("target", "", "System under test instead of the reference cluster: MODULE:ATTR, or the name of an installed one."),
+    ("target", "", "System under test instead of the reference cluster: a compose file, MODULE:ATTR, or a name."),
     ("seed", "0", "Seed for all random choices; `random` picks one and prints it."),
     ("budgets", "", "Time limits for the phases of a trial, such as detected=2s,recovered=5s."),
     ("replay-file", "straybit-out/replay.txt", "File for the commands that repeat failed trials."),
@@ -44,7 +46,7 @@ OPTIONS = (
 )
 """Name, default and help of each option. The ini option has underscores in its name."""
 
-FOUND: pytest.StashKey[Target] = pytest.StashKey()
+FOUND: pytest.StashKey[Target | Compose] = pytest.StashKey()
 """The target that `--straybit-target` names; all tests share it."""
 
 
@@ -147,8 +149,8 @@ def straybit_budgets(pytestconfig: pytest.Config) -> dict[str, float]:
 
 
 @pytest.fixture
-def straybit_target(pytestconfig: pytest.Config) -> Topology | Target:
-    """System under test: your own target, or the size of the reference cluster as a `Topology`."""
+def straybit_target(pytestconfig: pytest.Config) -> Topology | Target | Compose:
+    """System under test: a compose file, your own target, or the size of the reference cluster as a `Topology`."""
     if name := setting(pytestconfig, "target"):
         from straybit.targets.find import find_target  # noqa: PLC0415 - as above
         from straybit.trial.errors import TargetError  # noqa: PLC0415 - as above
@@ -255,7 +257,7 @@ def straybit_systems() -> Iterator[Clusters]:
 def cluster(
     request: pytest.FixtureRequest,
     straybit_systems: Clusters,
-    straybit_target: Topology | Target,
+    straybit_target: Topology | Target | Compose,
     straybit_backend: str,
     straybit_defences: str,
     straybit_seed: int,
@@ -305,15 +307,18 @@ def cluster(
             request.node.user_properties.append((UNREAD, ", ".join(trial.record.unread)))
 
 
-def _system_of(systems: Clusters, target: Target, name: str, seed: int) -> System:
+def _system_of(systems: Clusters, target: Target | Compose | str | Path, name: str, seed: int) -> System:
     """Return the running system of a target. If it cannot start, fail the test with a one-line message."""
     from straybit.backends import BackendError  # noqa: PLC0415 - as above
+    from straybit.targets.compose.target import Compose  # noqa: PLC0415 - as above
     from straybit.targets.start import reusable  # noqa: PLC0415 - as above
     from straybit.trial.errors import TargetError  # noqa: PLC0415 - as above
 
+    found = Compose(target) if isinstance(target, str | Path) else target
+    # a target exists for as long as its system runs, so no other one can have its id
+    key = found if isinstance(found, Compose) else id(found)
     try:
-        # a target exists for as long as its system runs, so no other one can have its id
-        return systems.get((id(target), seed), lambda: reusable(target, name=name, seed=seed)).system
+        return systems.get((key, seed), lambda: reusable(found, name=name, seed=seed)).system
     except (BackendError, TargetError) as error:
         why = f"straybit_target: {error}"
     pytest.fail(why, pytrace=False)

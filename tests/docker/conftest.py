@@ -1,6 +1,7 @@
 """What tests of containers share: the backend, one small cluster, and the engine itself."""
 
 import os
+import socket
 import subprocess
 import sys
 from pathlib import Path
@@ -73,3 +74,20 @@ def until():
         return retrying(check)()
 
     return wait
+
+
+@pytest.fixture(scope="module")
+def shop(docker_engine):
+    """The folder of examples/shop, which runs on a free port; the environment names it."""
+    folder = ROOT / "examples" / "shop"
+    with pytest.MonkeyPatch.context() as patch:
+        with socket.create_server(("127.0.0.1", 0)) as free:
+            patch.setenv("PORT", str(free.getsockname()[1]))
+        patch.setenv("COMPOSE_PROJECT_NAME", "straybit-shop")
+        patch.setenv("DOCKER_BUILDKIT", "0")
+        patch.setenv("PATH", str(Path(sys.executable).parent), prepend=os.pathsep)
+        try:
+            subprocess.run(["docker", "compose", "up", "--wait", "--build"], cwd=folder, check=True)
+            yield folder
+        finally:
+            subprocess.run(["docker", "compose", "down", "--volumes", "--timeout", "1"], cwd=folder, check=True)

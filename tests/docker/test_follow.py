@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import shlex
 import signal
 import socket
 import subprocess
@@ -12,15 +13,14 @@ from pathlib import Path
 import pytest
 from tenacity import retry, stop_after_delay, wait_fixed
 
-from straybit.check.safety import Permit
 from straybit.follow.hops import Verdict
-from straybit.follow.subjects import Hints, through_containers
+from straybit.follow.subjects import through_containers
+from straybit.targets.compose.hints import Hints
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(300)]
 
 HERE = Path(__file__).parent
 APPLICATION = HERE / "follow"
-SHOP = HERE.parents[1] / "examples" / "shop"
 ORDER = [sys.executable, "order.py"]
 
 
@@ -81,9 +81,9 @@ WAY = [("test", "web"), ("web", "queue"), ("queue", "worker"), ("worker", "queue
 @pytest.mark.parametrize(
     ("mode", "noticed"),
     [
-        ("sealed", [1, 2]),
+        pytest.param("sealed", [1, 2], marks=pytest.mark.proof),
         pytest.param("packed", [1, 2], marks=pytest.mark.proof),
-        pytest.param("plain", [], marks=pytest.mark.proof),
+        ("plain", []),
         pytest.param("upload", [], marks=pytest.mark.proof),
     ],
 )
@@ -93,6 +93,8 @@ def test_each_hop_gets_the_verdict_that_its_checksums_deserve(application, tmp_p
     before = containers(env)
     found = hops(follow(env, "--json", "--out", str(tmp_path)))
     assert found == [(*ends, "noticed" if number in noticed else "unnoticed") for number, ends in enumerate(WAY)]
+    assert compose("logs", "migrate", env=env).count("migrated") == 1
+    assert not any("hunter2" in path.read_text() for path in tmp_path.iterdir())
     assert containers(env) == before
 
 
@@ -102,13 +104,13 @@ def test_runs_without_a_changed_bit_report_nothing(application, monkeypatch):
     for name, value in application("plain").items():
         monkeypatch.setenv(name, value)
     monkeypatch.chdir(APPLICATION)
-    with through_containers(ORDER, (), Hints(), Permit(), print, control=True) as search:
-        search.record()
+    with through_containers(ORDER, (), Hints(state={"queue": "redis-cli get invoice"}), print, control=True) as search:
         found = search.follow("19.99")
     assert {hop.verdict for hop in found} == {Verdict.HARMLESS}
     assert sum(hop.flips for hop in found) >= 20
 
 
+@pytest.mark.proof
 def test_what_is_encrypted_is_called_so(application, tmp_path):
     """The other hops are judged as usual."""
     found = hops(follow(application("tls"), "--json", "--out", str(tmp_path)))
@@ -122,7 +124,7 @@ def test_what_is_encrypted_is_called_so(application, tmp_path):
     ]
 
 
-@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
+@pytest.mark.parametrize("number", [pytest.param(signal.SIGINT, marks=pytest.mark.proof), signal.SIGKILL])
 def test_the_application_is_put_back_when_the_command_is_killed(application, number):
     """Also if it can't do that itself."""
     env = application("plain")
@@ -141,13 +143,76 @@ def test_the_application_is_put_back_when_the_command_is_killed(application, num
     is_back()
 
 
-def test_the_example_has_an_answer_within_a_minute(docker_engine, tmp_path):
-    """The command of the tutorial, on the application of the tutorial."""
-    env = {**os.environ, "DOCKER_BUILDKIT": "0"}
+def test_the_example_has_the_answer_of_the_documentation(shop, tmp_path):
+    """The command of the tutorial prints its text, and draws its picture."""
+    output, errors = follow(os.environ, "--out", str(tmp_path), folder=shop).communicate(timeout=300)
+    docs = HERE.parents[1] / "docs"
+    assert output.startswith(re.search("```text\n(.*?)```", (docs / "follow.md").read_text(), re.DOTALL)[1]), errors
+    assert (tmp_path / "way.svg").read_text() == (docs / "follow.svg").read_text()
+
+
+def refusal(env, *options, **how):
+    """The last line of a command that ends without a verdict."""
+    process = follow(env, *options, **how)
+    output, errors = process.communicate(timeout=200)
+    assert (process.returncode, output) == (2, ""), errors
+    return errors.splitlines()[-1]
+
+
+def test_an_application_that_would_come_back_changed_is_refused(shop):
+    """Its services would be created again without the checksum."""
+    assert "runs with another SEAL" in refusal({**os.environ, "SEAL": "no"}, folder=shop)
+
+
+SICK = {"test": ["CMD", "false"], "interval": "0.1s", "retries": 1}
+
+
+@pytest.mark.proof
+@pytest.mark.parametrize(
+    ("settings", "options", "message"),
+    [
+        (None, [], "name it with --file"),
+        ({"imag": 1}, [], "the compose file cannot be read"),
+        ({"network_mode": "host"}, [], "bypasses the proxies"),
+        ({"healthcheck": SICK}, [], "web does not become healthy"),
+        ({"ports": ["127.0.0.1:${PORT}:80"]}, [], "stop what listens there"),
+        ({}, [], "no running service calls another one"),
+        ({}, ["--reset", "wbe=true"], "there is no service 'wbe'"),
+        ({}, ["--notices", "web=("], "is not a regular expression"),
+    ],
+)
+def test_a_bad_application_is_refused_and_leaves_nothing(engine, tmp_path, settings, options, message):
+    """In one line."""
+    if settings is not None:
+        web = {"image": "python:3.12-slim", "command": "sleep 100", "init": True, **settings}
+        (tmp_path / "compose.yaml").write_text(json.dumps({"services": {"web": web}}))
+    with socket.create_server(("127.0.0.1", 0)) as used:
+        env = {**os.environ, "PORT": str(used.getsockname()[1]), "COMPOSE_PROJECT_NAME": "straybit-bad"}
+        assert message in refusal(env, *options, folder=tmp_path, test=["true"])
+    assert engine.containers("com.docker.compose.project=straybit-bad") == []
+
+
+@pytest.mark.proof
+def test_a_server_outside_the_application_is_refused(application, engine):
+    """No setting names it: the worker only connects to it."""
+    env = application("plain")
+    network = f"{env['COMPOSE_PROJECT_NAME']}_default"
+    other = engine.api.create_container("redis:7-alpine", name=network, host_config={"NetworkMode": network})
     try:
-        compose("up", "--detach", "--wait", "--build", env=env, folder=SHOP)
-        output, errors = follow(env, "--out", str(tmp_path), folder=SHOP).communicate(timeout=300)
+        engine.api.start(other)
+        compose("exec", "-T", "worker", "sleep", "1", env=env)  # containers of the same second count as the test's
+        call = f"docker compose exec -T worker bash -c '</dev/tcp/{network}/6379' && {shlex.join(ORDER)}"
+        assert re.search("worker connects to .* --may-damage", refusal(env, test=["sh", "-c", call]))
     finally:
-        compose("down", "--volumes", "--timeout", "1", env=env, folder=SHOP)
-    assert output.startswith("19.99 could change on all 6 hops without anybody noticing."), errors
-    assert len(re.findall("nobody noticed [0-9.]+", output)) == 6
+        engine.api.remove_container(other, force=True, v=True)
+
+
+@pytest.mark.proof
+def test_a_stopped_application_is_stopped_again_and_can_be_started(application):
+    """Its containers do not keep the links to the proxies."""
+    env = application("plain")
+    compose("stop", env=env)
+    assert "does not pass without a flip" in refusal(env, test=["false"])
+    assert "running" not in {state for _, state, *_ in containers(env)}
+    compose("up", "--no-recreate", "--wait", env=env)
+    subprocess.run(ORDER, cwd=APPLICATION, env=env, check=True)

@@ -44,6 +44,7 @@ def gitlab(recipe):
     [
         ("github-actions", "github-workflows"),
         ("github-follow", "github-workflows"),
+        ("github-proxy-image", "github-workflows"),
         ("gitlab-ci", "gitlab-ci"),
         ("gitlab-follow", "gitlab-ci"),
     ],

@@ -34,6 +34,8 @@ class Application:
     """Offset of the last changed byte in the stream that the receiver gets."""
     span: tuple[int, int] | None = None
     """Stream offsets of the message, if its end was known at its beginning."""
+    found_in: tuple[Message, Field | None] | None = None
+    """Where a toxic that is aimed at content has found it, if a wire can tell."""
     is_repaired: bool = False
     is_over: bool = False
     """Whether the result was already reported."""

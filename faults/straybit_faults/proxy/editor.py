@@ -81,6 +81,7 @@ class Editor:
         self.record = Recorder(stream, book, events, proxy=proxy)
         self.base = base  # stream offset of the first byte that was not passed on yet
         self.start = base  # stream offset of the last message
+        self._last: Message | None = None  # that message, if it began while a toxic searched
         self._bulk: deque[tuple[int, int]] = deque(maxlen=MAX_BULK)
         self.out = stream.accepted  # number of bytes passed on, as the receiver counts them
         self.kept = bytearray()  # bytes that were received, but not passed on yet
@@ -128,7 +129,7 @@ class Editor:
         """Replace the toxics; pending changes of removed ones are dropped."""
         before = self.matchers
         self.matchers = {matcher: before.get(matcher, self.fed) for matcher in matchers}
-        self.searching = [matcher for matcher in self.matchers if matcher.attributes.find is not None]
+        self.searching = [matcher for matcher in self.matchers if matcher.attributes.content]
         if before.keys() - self.matchers.keys():
             self._disarm()
         new = [matcher for matcher in self.matchers if matcher not in before]
@@ -340,7 +341,10 @@ class Editor:
 
     def _begin(self, reader: Reader, start: int, message: Message) -> None:
         """Let the toxics decide about a message that begins."""
-        self.start = start
+        self.start, self._last = start, None
+        if self.searching:
+            self._last = message
+            self._name_found()
         if not message.open:
             self._note_bulk(reader, start, ENDLESS if message.size is None else start + message.size)
         name = reader.wire.name
@@ -455,11 +459,22 @@ class Editor:
         """Search the next bytes, which arrived together."""
         toxic: Content = matcher.attributes
         place = matcher.look(data)
-        if place is not None and toxic.find is not None:
+        if place is not None:
             one = draw(toxic.seed, self.stream.direction, f"{self.record.proxy}/{matcher.seen}")
             step = Application(matcher, Decision(0, toxic.control, (one,) * toxic.drawn))
-            step.field = Field("", 0, len(toxic.find))
-            self._place(step, self.fed + place, Run(0, 0, len(toxic.find)))
+            step.field = Field("", 0, len(toxic.content))
+            self._place(step, self.fed + place, Run(0, 0, len(toxic.content)))
+            self._name_found()
+
+    def _name_found(self) -> None:
+        """Note the message and the field in which content was found, if that is the last one that began."""
+        message = self._last
+        for offset, _, step in self.patches:
+            at = offset - self.start
+            if message and step.toxic.content and 0 <= at < (ENDLESS if message.open else message.size or ENDLESS):
+                sizes = {one: ENDLESS if one.length is None else one.length for one in message.fields}
+                around = (one for one, size in sizes.items() if one.at <= at < one.at + size)
+                step.found_in = message, min(around, key=sizes.__getitem__, default=None)
 
     # -- changing bytes ------------------------------------------------------------------------------------------
 

@@ -86,7 +86,11 @@ class Recorder:
         if message is not None:
             receipt.message, receipt.identity = message.kind, message.identity
             receipt.ordinal, receipt.field = application.ordinal(), application.name()
-        if field is not None:
+        if application.found_in is not None:
+            message, field = application.found_in
+            receipt.message, receipt.identity = message.kind, message.identity
+            receipt.field, receipt.field_class = (None, None) if field is None else (field.name, field.cls)
+        elif field is not None and not application.toxic.content:
             receipt.field_class, receipt.field_size = field.cls, field.length
             receipt.number_size = field.length if field.is_number else None
             receipt.form, receipt.little = field.form, field.is_number and not field.number
@@ -112,6 +116,8 @@ class Recorder:
 def _aim(application: Application, receipt: Receipt) -> Aim | None:
     """Return how a flip id names the change, or None if it cannot."""
     toxic, kind, ordinal = application.toxic, receipt.message, receipt.ordinal or 0
+    if toxic.content:
+        return None
     if kind is None:
         mask = application.done[0].mask
         if mask & (mask - 1) or receipt.connection < 0:

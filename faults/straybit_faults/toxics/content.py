@@ -2,7 +2,7 @@
 
 There are four ways to aim:
 by stream offset (`connection`, `offset`),
-by content (`find`, `ordinal`), in any protocol,
+by content (`text`, or `find` for any bytes; `ordinal`), in any protocol,
 by message (`wire`, `message`, `identity`, `ordinal`, `field`; `every`, `count`, `once`, `until`),
 or at random, at a rate (`rate`, `control_rate`, `seed`), by a hash of the message's identity.
 """
@@ -49,6 +49,7 @@ class Content(Toxic, kw_only=True, omit_defaults=True):
     connection: Natural | None = None
     offset: Natural | None = None
     find: Annotated[bytes, msgspec.Meta(min_length=1)] | None = None
+    text: Annotated[str, msgspec.Meta(min_length=1)] | None = None
     wire: str | None = None
     message: str | None = None
     identity: str | None = None
@@ -66,10 +67,20 @@ class Content(Toxic, kw_only=True, omit_defaults=True):
 
     def check(self, direction: Direction) -> None:
         """Raise ValueError for an incomplete aim, and for one that no message of the wire can match."""
-        if [self.offset, self.message, self.find].count(None) != 2:
+        if [self.offset, self.message, self.find, self.text].count(None) != 3:
             raise ValueError("aim by offset, by wire and message, or by content: exactly one of the three is needed")
-        if self.find is not None:
-            _alone(self, "find", "connection", "wire", "identity", "field", "every", "until", "rate")
+        if self.content:
+            _alone(
+                self,
+                "find" if self.find else "text",
+                "connection",
+                "wire",
+                "identity",
+                "field",
+                "every",
+                "until",
+                "rate",
+            )
             return
         if self.offset is not None:
             _alone(self, "offset", "wire", "identity", "ordinal", "field", "every", "until", "rate")
@@ -92,6 +103,11 @@ class Content(Toxic, kw_only=True, omit_defaults=True):
             raise ValueError("control_rate needs a rate beside it")
         if self.until is not None and self.until <= (self.ordinal or 0):
             raise ValueError(f"until {self.until} leaves no message: ordinals count from 0")
+
+    @property
+    def content(self) -> bytes:
+        """Return the bytes that the toxic searches for; none if it is aimed in another way."""
+        return self.find or (self.text or "").encode()
 
     @property
     def is_about_bytes(self) -> bool:
@@ -187,7 +203,7 @@ class Matcher(Armed[Any]):
     def look(self, data: bytes) -> int | None:
         """Return where in `data` the content is that the toxic is to change, counting all places that have it."""
         toxic: Content = self.attributes
-        for place in places_of(toxic.find or b"", data):
+        for place in places_of(toxic.content, data):
             ordinal = self.seen
             self.matched = ordinal + 1
             if ordinal == (toxic.ordinal or 0):

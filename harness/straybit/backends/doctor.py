@@ -18,6 +18,7 @@ from straybit.backends.containers.engine import (
     compose_version,
     find_engine,
     other_clock,
+    without_links,
 )
 from straybit.backends.containers.images import image_doubts, images
 
@@ -54,7 +55,8 @@ def _docker() -> tuple[Finding, ...]:
     except BackendError as error:
         return (*found, _missing("engine", str(error)))
     try:
-        return (*found, *_engine(engine), *_images(engine))
+        about_engine = (one for one in _engine(engine) if one.backend == "docker" or found[-1].ok)
+        return (*found, *about_engine, *_images(engine))
     except BackendError as error:
         return (*found, Finding("docker", "engine", False, str(error), "restart the engine"))
     finally:
@@ -85,7 +87,9 @@ def _engine(engine: Engine) -> tuple[Finding, ...]:
         found.append(Finding("docker", "rootless", limited, "the engine runs without root", help_))
     if doubt := other_clock(info):
         found.append(_missing("clock", doubt))
-    return tuple(found)
+    why = without_links(engine)
+    works = "`straybit follow` works, but no trials" if doubt else "`straybit follow` and trials work"
+    return (*found, Finding("compose", "your own application", not why, why or works))
 
 
 def _version(engine: Engine, info: Mapping[str, Any]) -> Finding:

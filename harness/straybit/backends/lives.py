@@ -90,11 +90,11 @@ class Lives:
 
     # -- what the harness does -------------------------------------------------------------------------------------
 
-    def starting(self, name: str) -> None:
-        """Record that a service is about to start. Later events about its previous start are ignored."""
+    def starting(self, name: str, t: float | None = None) -> None:
+        """Record that a service is about to start, or did at `t`. Later events about its previous start are ignored."""
         with self._mutex:
             life = self._lives.setdefault(name, _Life())
-            life.since, life.starts = time.monotonic(), life.starts + 1
+            life.since, life.starts = t or time.monotonic(), life.starts + 1
             life.exit, life.asked, life.paused, life.short_of_memory = None, False, False, False
             self._changed.notify_all()
 
@@ -137,7 +137,7 @@ class Lives:
             life = self._lives.get(name)
             if life is None or t < life.since or life.exit is not None:
                 return
-            host = "the harness's own, and it ended by itself" if name in self._harness else ended_from_outside(status)
+            host = self.cause(name, status)
             if status == -signal.SIGKILL and (oom or life.short_of_memory):
                 host = "killed for memory"
             life.exit = Exit(t, name, status, host)
@@ -146,6 +146,10 @@ class Lives:
             self._changed.notify_all()
         if not life.asked:
             self.on_exit(life.exit)
+
+    def cause(self, name: str, status: int) -> str:
+        """Return why an unexpected exit proves nothing about a flip; empty if the service has crashed."""
+        return "the harness's own, and it ended by itself" if name in self._harness else ended_from_outside(status)
 
     def lose(self, name: str, why: str) -> None:
         """Record the loss of evidence that verdicts need, although `name` has not ended."""

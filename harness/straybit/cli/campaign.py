@@ -36,6 +36,8 @@ from straybit.report.map_page import write_map
 from straybit.report.map_words import map_text
 from straybit.targets.campaigns import TargetPlayer
 from straybit.targets.campaigns import record_message as record_on_target
+from straybit.targets.compose.target import Compose
+from straybit.targets.find import find_target
 from straybit.targets.reference.settings import defences_word, defended
 from straybit.targets.reference.stepped.record import record_message
 
@@ -105,7 +107,8 @@ def command(
 ) -> None:
     """Flip the bits of one message, one per trial, and draw a map of the dangerous ones.
 
-    TARGET is your own system: MODULE:ATTR, or the name of an entry point. The default is the reference cluster.
+    TARGET is your own system: a compose file, MODULE:ATTR, or the name of an entry point.
+    The default is the reference cluster.
     All trials take the same steps and differ only in the flipped bit.
     One in ten is a control, in which no bit is flipped.
 
@@ -122,6 +125,8 @@ def command(
             if target == "reference":
                 message = record_message(aimed, setup)
             else:
+                if (lanes > 1 or scheduler) and isinstance(find_target(target), Compose):
+                    raise ValueError("a compose application runs only once; leave out --lanes and --scheduler")
                 backend = "process"
                 setup = Setup(nodes=0, rounds=0, aftershock=setup.aftershock, seed=setup.seed, target=target)
                 message = _recorded(aimed, setup)

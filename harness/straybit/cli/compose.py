@@ -7,6 +7,7 @@ from pathlib import Path
 import click
 
 from straybit.cli._options import read_size, size_options
+from straybit.targets.compose.image import build_context
 from straybit.targets.reference.compose_file import compose_yaml
 from straybit_nodes.topology import Topology
 
@@ -22,14 +23,17 @@ from straybit_nodes.topology import Topology
 @click.option(
     "--out", type=click.Path(path_type=Path, dir_okay=False), help="File to write [default: standard output]."
 )
-def command(servers: tuple[int, int], balancers: tuple[int, int], gossip_only: int | None, out: Path | None) -> None:
+@click.option("--proxy-context", is_flag=True, help="Write what `docker build -` needs for the proxy's image instead.")
+def command(
+    servers: tuple[int, int], balancers: tuple[int, int], gossip_only: int | None, out: Path | None, proxy_context: bool
+) -> None:
     """Write a compose file for the reference cluster."""
     try:
         topology = Topology.gossip_only(gossip_only) if gossip_only else read_size(servers, balancers)
-        text = compose_yaml(topology)
+        data = build_context() if proxy_context else compose_yaml(topology).encode()
     except ValueError as error:
         raise click.UsageError(str(error)) from None
     if out is None:
-        click.echo(text, nl=False)
+        click.echo(data, nl=False)
     else:
-        out.write_text(text)
+        out.write_bytes(data)

@@ -5,21 +5,25 @@ from __future__ import annotations
 import shlex
 import shutil
 import sys
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, TypeVar
 
 import click
 import msgspec
 from rich.console import Console
+from rich.text import Text
 
 from straybit.check.safety import Permit
 from straybit.cli._campaigns import one_line
 from straybit.cli._options import checked
-from straybit.follow.hops import Way, lines, lost_protection, words_for
+from straybit.follow.hops import Verdict, Way, headline, lines, lost_protection, words_for
 from straybit.follow.page import way_html, way_svg
 from straybit.follow.search import MOST, SearchError
-from straybit.follow.subjects import Hints, through_containers, through_servers
+from straybit.follow.subjects import through_containers, through_servers
+from straybit.targets.compose.hints import Hints
+from straybit_faults.client import ProxyError
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -84,33 +88,52 @@ def command(
 
     The compose file stays as it is, and the application runs as before when this command has ended.
     """  # noqa: D301 - click looks for the character \b, after which it wraps no lines
-    with one_line():
+    with one_line(), _proxies_answer():
+        for name in ("way.json", "way.svg", "report.html"):  # they would be taken for the result of this run
+            if baseline is None or (out / name).resolve() != baseline.resolve():
+                (out / name).unlink(missing_ok=True)
         if shutil.which(words[0]) is None:
             raise ValueError(f"there is no command {words[0]!r}; check its name, and PATH")
-        before = None if baseline is None else _WAY.decode(baseline.read_bytes())
-        permit, hints = Permit(may_damage), Hints(dict(reset), dict(state), dict(notices))
+        if through and (files or reset or state or notices):
+            raise ValueError("--file, --reset, --state and --notices are for containers; leave them out with --through")
+        before = None if baseline is None else _read(baseline)
         subject = (
-            through_servers(words, through, permit, _say)
+            through_servers(words, through, Permit(may_damage), _say)
             if through
-            else through_containers(words, files, hints, permit, _say)
+            else through_containers(words, files, Hints(dict(reset), dict(state), dict(notices), may_damage), _say)
         )
         with subject as search, Console(stderr=True).status("") as status:
-            status.update("running the test without a flip")
-            search.record()
             values = [value] if value else search.values()
             if not values:
                 raise SearchError("no value of the test is in more than one message; name one with --follow VALUE")
-            search.on_hop = lambda hop: status.update(f"{hop.sender} -> {hop.receiver}: {words_for(hop)}")
+            search.on_hop = lambda hop: status.update(Text(f"{hop.sender} -> {hop.receiver}: {words_for(hop)}"))
             way = Way(str(values[0]), tuple(search.follow(values[0])))
-    out.mkdir(parents=True, exist_ok=True)
+        if all(hop.verdict is Verdict.UNSEEN for hop in way.hops):
+            raise SearchError(headline(way))
+        out.mkdir(parents=True, exist_ok=True)
     (out / "way.json").write_bytes(msgspec.json.format(msgspec.json.encode(way)))
     (out / "way.svg").write_text(way_svg(way))
-    (out / "report.html").write_text(way_html(way, shlex.join(["straybit", *sys.argv[1:]]), MOST))
+    (out / "report.html").write_text(way_html(way, search.secrets.mask(shlex.join(["straybit", *sys.argv[1:]])), MOST))
     _show(way, values[1:], out, as_json=as_json)
     lost = [] if before is None else lost_protection(before, way)
     for hop in lost:
         _say(f"FAILED: damage is no longer noticed from {hop.sender} to {hop.receiver}, in {hop.message}")
     sys.exit(bool(lost))
+
+
+@contextmanager
+def _proxies_answer() -> Iterator[None]:
+    try:
+        yield
+    except ProxyError as error:
+        raise SearchError(f"{error}; try again when the machine is less busy") from error
+
+
+def _read(baseline: Path) -> Way:
+    try:
+        return _WAY.decode(baseline.read_bytes())
+    except msgspec.DecodeError as error:
+        raise ValueError(f"{baseline} is not the output of `straybit follow --json`: {error}") from error
 
 
 def _say(text: str) -> None:

@@ -8,7 +8,7 @@ import click
 
 from straybit.backends.containers.engine import find_engine
 from straybit.cli._campaigns import one_line
-from straybit.follow.application import Application
+from straybit.targets.compose.application import Application
 
 
 @click.command("links", short_help="list which service of a compose application calls which")
@@ -18,7 +18,11 @@ def command(files: tuple[str, ...], watch: bool) -> None:
     """List which service of a compose application calls which, and why straybit believes so."""
     with one_line(), closing(find_engine(any_clock=True)) as engine:
         application = Application(engine, files)
-        links = application.connections() if watch else application.links()
+        links = application.links()
+        if watch:
+            links = {
+                link: f"{count} connection{'s' * (count > 1)}" for link, count in application.connections().items()
+            }
     if not links:
         click.echo("no service calls another one" + (" now" if watch else "; try --watch while the application runs"))
     width = max((len(str(link)) for link in links), default=0)

@@ -41,7 +41,10 @@ _OF_THE_RUN = (*_OF_THE_CLUSTER, "seed", "backend", "budgets")
 @click.argument("ids", nargs=-1, required=True, metavar="TRIAL|FLIP...")
 @click.option("--run", "run_", type=click.Path(path_type=Path), help="Folder of the trial's run [default: the newest].")
 @click.option(
-    "--target", metavar="MODULE:ATTR", callback=own_target, help="Your own system [default: the reference cluster]."
+    "--target",
+    metavar="FILE|MODULE:ATTR",
+    callback=own_target,
+    help="Your compose file or system [default: the reference cluster].",
 )
 @scenario_option
 @click.option("--stepped", is_flag=True, help="Repeat it as a campaign does: only gossip nodes, and no timers.")

@@ -10,7 +10,8 @@ import msgspec
 
 from straybit.check.kinds import generalise
 from straybit.check.reading import Sent
-from straybit.follow.traffic import ends_of, link_ends
+from straybit.targets.compose.links import Link
+from straybit.targets.compose.traffic import ends_of, link_ends
 
 
 class Verdict(StrEnum):
@@ -69,9 +70,21 @@ class Way(msgspec.Struct, frozen=True):
 
 
 def lost_protection(before: Way, now: Way) -> list[Hop]:
-    """Return the hops on which damage was noticed before, and is not noticed now."""
-    known = {(hop.sender, hop.receiver, hop.message) for hop in before.hops if hop.verdict is Verdict.NOTICED}
-    return [hop for hop in now.hops if hop.verdict in OPEN and (hop.sender, hop.receiver, hop.message) in known]
+    """Return the hops of `before` on which damage was noticed, and is not known to be noticed now.
+
+    If a message has another name now, all new messages between the same services stand for it.
+    """
+    lost = []
+    for hop in (hop for hop in before.hops if hop.verdict is Verdict.NOTICED):
+        old, new = (
+            [one for one in way.hops if (one.sender, one.receiver) == (hop.sender, hop.receiver)]
+            for way in (before, now)
+        )
+        same = [one for one in new if one.message == hop.message]
+        renamed = [one for one in new if all(one.message != other.message for other in old)]
+        if {one.verdict for one in same or renamed} != {Verdict.NOTICED}:
+            lost.append(hop)
+    return lost
 
 
 def hop_of(sent: Sent, value: str, spelling: str = "", *, hits: Sequence[Hit] = (), unseen: str = "") -> Hop:
@@ -82,6 +95,9 @@ def hop_of(sent: Sent, value: str, spelling: str = "", *, hits: Sequence[Hit] = 
     caller, callee = link_ends(sent.link)
     sender, receiver = ends_of(sent)
     words = f"{example.by}: {example.words}" if example is not None and example.by else ""
+    if found is Verdict.UNSEEN and hits:
+        told = ", ".join(f"{count} {verdict}" for verdict, count in counts.items())
+        words = hits[0].words if counts.keys() == {found} else f"the flips prove nothing ({told})"
     return Hop(
         caller=caller,
         callee=callee,
@@ -98,15 +114,31 @@ def hop_of(sent: Sent, value: str, spelling: str = "", *, hits: Sequence[Hit] = 
     )
 
 
+def bypass(link: Link, value: str) -> Hop:
+    """Return the hop that the value may make over a link without a proxy."""
+    one, other, why = link.caller, link.callee, "no proxy is on this link"
+    return Hop(
+        caller=one,
+        callee=other,
+        sender=one,
+        receiver=other,
+        message=f"port {link.port}",
+        value=str(value),
+        verdict=Verdict.UNSEEN,
+        noticed_by=why,
+    )
+
+
 def judge(counts: Counter[Verdict]) -> Verdict:
     """Return what the flips of one value showed together.
 
-    `PROOF` flips that no service noticed are a hole, or all if there are fewer. Harmless ones count only alone.
+    Each verdict needs `PROOF` flips. A single one that no service noticed is no hole, but rules out protection.
     """
-    delivered = counts.total() - counts[Verdict.UNSEEN]
-    if delivered and counts[Verdict.UNNOTICED] + counts[Verdict.TEST] >= min(PROOF, delivered):
+    missed = counts[Verdict.UNNOTICED] + counts[Verdict.TEST]
+    if missed >= PROOF:
         return Verdict.UNNOTICED if counts[Verdict.UNNOTICED] else Verdict.TEST
-    return next((verdict for verdict in (Verdict.NOTICED, Verdict.HARMLESS) if counts[verdict]), Verdict.UNSEEN)
+    most = max(Verdict.HARMLESS, Verdict.NOTICED, key=lambda verdict: counts[verdict])
+    return most if counts[most] >= PROOF and not missed else Verdict.UNSEEN
 
 
 def headline(way: Way) -> str:
@@ -115,10 +147,15 @@ def headline(way: Way) -> str:
     seen = [hop for hop in way.hops if hop.verdict is not Verdict.UNSEEN]
     open_ = [hop for hop in seen if hop.verdict in OPEN]
     if not seen:
-        return f"Nobody can see the way of {value}: it is encrypted."
+        return f"No verdict on the way of {value}: {'; '.join(dict.fromkeys(hop.noticed_by for hop in way.hops))}."
     count = "its only hop" if len(seen) == 1 else f"all {len(seen)} hops"
-    if not open_:
+    counts = Counter(hop.verdict for hop in way.hops)
+    if counts.keys() == {Verdict.NOTICED}:
         return f"{value} is protected on {count}."
+    if not open_:
+        names = {Verdict.NOTICED: "protected", Verdict.HARMLESS: "harmless", Verdict.UNSEEN: "without a verdict"}
+        told = ", ".join(f"{counts[verdict]} {name}" for verdict, name in names.items() if counts[verdict])
+        return f"No hole was found on the hops of {value}: {told}."
     where = count if len(open_) == len(seen) else f"{len(open_)} of its {len(seen)} hops"
     if len(seen) < len(way.hops):
         where += " that can be seen,"
@@ -159,4 +196,4 @@ def words_for(hop: Hop) -> str:
         case Verdict.HARMLESS:
             return "harmless: the value was not used"
         case Verdict.UNSEEN:
-            return f"cannot be seen: {hop.noticed_by or 'the message did not come again'}"
+            return f"cannot be seen: {hop.noticed_by}"

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import msgspec
 from markupsafe import Markup
 
-from straybit.follow.hops import OPEN, Hop, Way, headline, shown, words_for
+from straybit.follow.hops import OPEN, Hop, Verdict, Way, headline, shown, words_for
 from straybit.report.template import template
 
 STEP = 76
@@ -37,12 +37,13 @@ def way_svg(way: Way) -> str:
 
 def way_html(way: Way, command: str, most: int) -> str:
     """Return the page. `most` is the number of flips that protect a hop."""
+    verdicts = {hop.verdict for hop in way.hops}
     return template("follow.html.j2", "straybit.follow").render(
         way=way,
         command=command,
         most=most,
         headline=headline(way),
-        is_open=any(hop.verdict in OPEN for hop in way.hops),
+        verdict="not-met" if verdicts & {*OPEN} else "no-verdict" if Verdict.UNSEEN in verdicts else "met",
         picture=Markup(way_svg(way)),
         words_for=words_for,
     )

@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
+import os
 import time
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 
 import msgspec
 
+from straybit.backends.containers.containers import service_of
 from straybit.check.command import CommandRunner
 from straybit.check.evidence import error_in
 from straybit.check.reading import Exchange, Sent, is_setup
-from straybit.follow.hops import PROOF, Hit, Hop, Verdict, hop_of
-from straybit.follow.services import Said, Services
-from straybit.follow.traffic import TEST, Traffic, ends_of
+from straybit.follow.hops import OPEN, PROOF, Hit, Hop, Verdict, bypass, hop_of
+from straybit.follow.spelling import find_value
 from straybit.follow.way import (
     Contents,
     Kind,
@@ -27,7 +28,12 @@ from straybit.follow.way import (
     place_of_change,
     values_of,
 )
+from straybit.targets.compose.links import Link
+from straybit.targets.compose.secrets import Secrets
+from straybit.targets.compose.services import Said, Services
+from straybit.targets.compose.traffic import TEST, Traffic, ends_of
 from straybit_faults.receipt import Receipt
+from straybit_faults.values import values_in
 
 UNHARMED_RUNS = 3
 IDLE_S = 1.0
@@ -46,7 +52,7 @@ class SearchError(ValueError):
 
 
 class Run(msgspec.Struct, frozen=True):
-    """One run of the test. `failure` is None if it passed."""
+    """One run of the test. `failure` is None if it passed; `said` has the complaints that are not normal."""
 
     failure: str | None
     exchange: Exchange
@@ -55,7 +61,7 @@ class Run(msgspec.Struct, frozen=True):
 
 
 class Search:
-    """The test, the traffic and the services of an application. `reset` prepares each run.
+    """The test, the traffic and the services of an application.
 
     `control` does everything except change the bits. `on_hop` is called with the hops after each flip.
     """
@@ -67,16 +73,14 @@ class Search:
         services: Services | None = None,
         *,
         environment: dict[str, str] | None = None,
-        reset: Callable[[], object] = lambda: None,
-        state: Callable[[], object] = lambda: None,
         control: bool = False,
         on_hop: Callable[[Hop], None] = lambda _: None,
     ) -> None:
         self.runner = CommandRunner(test, environment=environment, is_test=True)
         self.traffic = traffic
         self.services = services
-        self.reset = reset
-        self.state = state
+        self.secrets = Secrets(os.environ.items()) if services is None else services.application.secrets
+        self.bypasses: Sequence[Link] = ()
         self.control = control
         self.on_hop = on_hop
         self.flips = 0
@@ -86,6 +90,10 @@ class Search:
         """What services send although no test runs."""
         self.right: object = None
         self._is_clean = True
+        self._normal: set[tuple[str, str]] = set()
+        """Kinds of complaints that also come without a flip."""
+        self._proven: set[tuple[str, str]] = set()
+        """Kinds of complaints that came again when their flip was repeated."""
         self._traced: dict[Kind, tuple[bytes, bytes]] = {}
 
     # -- runs ----------------------------------------------------------------------------------------------------
@@ -98,37 +106,61 @@ class Search:
         strangers = {sent.identity for sent in self.idle if TEST in ends_of(sent)}
         if strangers:
             raise SearchError(f"somebody else uses the application ({min(strangers)}); stop that first")
+        if self.services is not None:
+            self.services.forget_finished()
         states = []
         for _ in range(UNHARMED_RUNS):
             run = self.run()
             if run.failure is not None:
-                raise SearchError(f"the test does not pass without a flip: {run.failure}")
+                raise SearchError(f"the test does not pass without a flip: {run.failure}; make it pass every time")
             self.runs.append(run.exchange)
             states.append(self.state())
         if not any(run.messages for run in self.runs):
             raise SearchError("no message of the test or of a service passed a proxy; `straybit links` shows the links")
-        self.right = states[-1] if states[-1] == states[-2] else None
+        if states[-1] != states[-2]:
+            raise SearchError(
+                "`state` prints something else after each run; add a `reset`, and leave out ids and times"
+            )
+        self.right = states[-1]
         self.usual = common([contents(run.messages) for run in self.runs[1:]])
 
     def run(self, place: Place | None = None, bit: int = 0) -> Run:
         """Run the test once, with a flip in `place` if that is given."""
-        self.reset()
+        services = self.services
+        if services is not None:
+            if self.flips:
+                services.revive()
+            services.reset()
         self.traffic.exchange()
-        if self.services is not None:
-            self.services.begin()
+        exits = 0 if services is None else len(services.exits())
         if place is not None:
             self.traffic.arm(place.sent, place.spelling.data, place.ordinal, bit, control=self.control)
         self.runner.prepare("")
         failure = self.runner.call(600.0, lambda: None)
         exchange = self.traffic.exchange()
-        said = () if self.services is None else self.services.said(is_usual=place is None and failure is None)
-        return Run(None if failure is None else failure.what, exchange, self.traffic.receipt(), said)
+        self.secrets.learn(
+            (value.name, sent.data[value.at : value.at + value.length].decode(errors="replace"))
+            for sent in exchange.messages
+            if TEST in ends_of(sent)
+            for value in values_in(sent.wire, sent)
+        )
+        said = [*(() if services is None else _said(services, exits)), *_errors(exchange)]
+        if place is None and failure is None:
+            self._normal |= {one.kind for one in said}
+        what = None if failure is None else self.secrets.mask(failure.what)
+        return Run(what, exchange, self.traffic.receipt(), tuple(one for one in said if one.kind not in self._normal))
+
+    def state(self) -> list[str] | None:
+        """Return what the services hold; None if nobody has said how to read that."""
+        if self.services is None:
+            return None
+        return [self.services.shell(*pair) for pair in self.services.hints.state.items()] or None
 
     # -- values --------------------------------------------------------------------------------------------------
 
     def values(self) -> list[str]:
         """Return the values that can be followed, the best one first."""
-        return values_of(self.runs[1:])
+        return [value for value in values_of(self.runs[1:]) if self.secrets.mask(value) == value]
 
     def follow(self, value: str) -> list[Hop]:
         """Return the hops of a value, in the order in which it takes them. Raises SearchError."""
@@ -145,23 +177,29 @@ class Search:
                 hops.append((place.sent.at, self._judge(value, place, places)))
                 places.append(place)
         hops += [(sent.at, hop_of(sent, value, unseen=why)) for sent, why in hidden(messages, places)]
-        return [hop for _, hop in sorted(hops, key=lambda one: one[0])]
+        way = [hop for _, hop in sorted(hops, key=lambda one: one[0])]
+        way += [bypass(link, value) for link in self.bypasses if any(link.caller == hop.receiver for hop in way)]
+        return [msgspec.structs.replace(hop, message=self.secrets.mask(hop.message)) for hop in way]
 
     # -- flips ---------------------------------------------------------------------------------------------------
 
     def _judge(self, value: str, place: Place, way: Sequence[Place]) -> Hop:
         """Flip bits of the value in one message until it is clear what becomes of the damage."""
         hits: list[Hit] = []
-        for bit, now in place.flips[:MOST]:
-            hits.append(self._flip(place, way, bit, now))
+        half = MOST // 2  # the largest changes and the smallest: a check of the range notices only the former
+        flips = [*place.flips[:half], *place.flips[half:][-half:]]
+        for flip in flips:
+            hits.append(self._flip(place, way, *flip))
             kinds = Counter(hit.verdict for hit in hits)
-            hop = hop_of(place.sent, value, place.spelling.name, hits=hits)
-            self.on_hop(hop)
-            if kinds[Verdict.UNNOTICED] >= PROOF or max(kinds[Verdict.TEST], kinds[Verdict.HARMLESS]) >= ENOUGH:
+            self.on_hop(hop_of(place.sent, value, place.spelling.name, hits=hits))
+            if kinds[Verdict.UNNOTICED] >= PROOF or kinds[Verdict.TEST] >= ENOUGH:
                 break
-            if kinds[Verdict.UNSEEN] >= PROOF and len(kinds) == 1:
+            if len(kinds) == 1 and (kinds[Verdict.UNSEEN] >= PROOF or kinds[Verdict.HARMLESS] >= ENOUGH):
                 break
-        return hop
+        missed = [flip for flip, hit in zip(flips, hits, strict=False) if hit.verdict in OPEN] or flips
+        if len(missed) == 1:  # once may be an accident
+            hits.append(self._flip(place, way, *missed[0]))
+        return hop_of(place.sent, value, place.spelling.name, hits=hits)
 
     def _flip(self, place: Place, way: Sequence[Place], bit: int, now: str) -> Hit:
         """Flip one bit. After an effect, let the application recover; try again if it may be an earlier one's."""
@@ -177,7 +215,9 @@ class Search:
         elif hit.verdict is Verdict.HARMLESS:
             late = self.run()
             if late.failure is not None:
-                hit = msgspec.structs.replace(hit, verdict=Verdict.TEST, words=f"the next run failed: {late.failure}")
+                hit = msgspec.structs.replace(
+                    hit, verdict=Verdict.TEST, by=TEST, words=f"the next run failed: {late.failure}"
+                )
                 self._recover(place)
         else:
             self._is_clean = False
@@ -190,7 +230,7 @@ class Search:
                 self._is_clean = True
                 return
             if self.services is not None:
-                self.services.renew([name for name in ends_of(place.sent) if name != TEST][number % 2 :][:1])
+                self.services.revive([name for name in ends_of(place.sent) if name != TEST][number % 2 :][:1])
         raise SearchError(
             f"the test fails without a flip, since a bit changed on the way from {place.sender} to {place.receiver}"
         )
@@ -198,44 +238,59 @@ class Search:
     def _try(self, place: Place, way: Sequence[Place], bit: int, now: str) -> Hit:
         self.flips += 1
         run = self.run(place, bit)
+        if run.said and run.said[0].kind not in self._proven:  # a service may complain about something else
+            first = {one.kind for one in run.said}
+            self._recover(place)
+            self.flips += 1
+            run = self.run(place, bit)
+            self._proven |= first & {one.kind for one in run.said}
         if run.receipt is None or not _is_hit(run.exchange.messages, place, run.receipt):
             return Hit(now, Verdict.UNSEEN, words="the message did not come again")
-        found = changed(self.usual, run.exchange.messages)
-        differing = {key: said for key, said in found.items() if key[0] != place.kind}
-        # a service may log something unusual because it believes a wrong value
-        said = [one for one in run.said if one.is_complaint or run.failure is not None or not differing]
-        by, words = (said[0].service, said[0].words) if said else self._refused(run)
-        if words:
-            return Hit(now, Verdict.NOTICED, by, words)
+        for said in (one for one in run.said if one.kind in self._proven):
+            return Hit(now, Verdict.NOTICED, said.service, said.brief)
+        is_stored = run.failure is None and self.state() != self.right
+        is_passed_on = self._trace(run, place, now)
         if run.failure is not None:
             return Hit(now, Verdict.TEST, TEST, run.failure)
-        for (kind, field), data in differing.items():
+        if is_stored or is_passed_on or (run.receipt.before != run.receipt.after and self._ends_at(place, way)):
+            return Hit(now, Verdict.UNNOTICED)
+        if {other.kind for other in way} - set(map(kind_of, run.exchange.messages)):
+            return Hit(now, Verdict.UNSEEN, words="the messages that usually follow did not come")
+        return Hit(now, Verdict.HARMLESS)
+
+    def _trace(self, run: Run, place: Place, now: str) -> bool:
+        """Remember the other messages that a flip has changed, and return whether there are any."""
+        found = {key: data for key, data in changed(self.usual, run.exchange.messages).items() if key[0] != place.kind}
+        sure = {kind for (kind, _), data in found.items() if any(find_value(now, data))}
+        if any(kind not in sure and kind not in self._traced for kind, _ in found):  # such as the time of day
+            anyway = changed(self.usual, self.run().exchange.messages)
+            found = {key: data for key, data in found.items() if key[0] in sure or key not in anyway}
+        for (kind, field), data in found.items():
             self._traced.setdefault(kind, (data, min(self.usual[kind, field])))
-        if not differing and {other.kind for other in way} - set(map(kind_of, run.exchange.messages)):
-            return Hit(now, Verdict.UNSEEN, words="a proxy was too slow to tell what followed")
-        return Hit(now, self._silent(place, way, is_passed_on=bool(differing)))
+        return bool(found)
 
-    def _silent(self, place: Place, way: Sequence[Place], *, is_passed_on: bool) -> Verdict:
-        """Decide whether a flip that nobody noticed did any damage."""
-        if self.control:
-            return Verdict.HARMLESS
-        if is_passed_on or place.receiver == TEST:
-            return Verdict.UNNOTICED
-        if self.right is not None:
-            return Verdict.HARMLESS if self.state() == self.right else Verdict.UNNOTICED
+    def _ends_at(self, place: Place, way: Sequence[Place]) -> bool:
+        """Return whether the receiver keeps the value out of sight, so that accepting a wrong one is the damage."""
+        if place.receiver == TEST:
+            return True
         goes_on = any(other.sender == place.receiver and other.receiver != place.sender for other in way)
-        is_kept = not goes_on and place.sent.direction == "up"
-        return Verdict.UNNOTICED if is_kept else Verdict.HARMLESS
-
-    def _refused(self, run: Run) -> tuple[str, str]:
-        """Return a service that answered with an error as in no run without a flip, and what it answered."""
-        usual = {error for exchange in self.runs for error in _errors(exchange)}
-        return min(_errors(run.exchange) - usual, default=("", ""))
+        is_shown = self.services is not None and place.receiver in self.services.hints.state
+        return not goes_on and not is_shown and place.sent.direction == "up"
 
 
-def _errors(exchange: Exchange) -> set[tuple[str, str]]:
-    found = ((ends_of(sent)[0], error_in(sent)) for sent in exchange.messages if not is_setup(sent))
-    return {(service, f"answered with the error {error}") for service, error in found if error}
+def _said(services: Services, known: int) -> Iterator[Said]:
+    """Yield the exits after the first `known` ones, then complaints. Raises SearchError if the machine failed."""
+    for exit in services.exits()[known:]:
+        if exit.host:
+            raise SearchError(f"{exit.service}: {exit.host}; try again")
+        yield Said(service_of(exit.service), f"ended: {services.last_line(exit)}".removesuffix(": "))
+    yield from services.complaints()
+
+
+def _errors(exchange: Exchange) -> Iterator[Said]:
+    for sent in exchange.messages:
+        if not is_setup(sent) and (error := error_in(sent)):
+            yield Said(ends_of(sent)[0], f"answered with the error {error}", code=error)
 
 
 def _is_hit(messages: Sequence[Sent], place: Place, receipt: Receipt) -> bool:

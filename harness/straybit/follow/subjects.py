@@ -7,47 +7,17 @@ import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
 from typing import Any
-from urllib.parse import urlsplit
-
-import msgspec
 
 from straybit.backends.containers.engine import find_engine
 from straybit.check.address import addresses_in, with_address
 from straybit.check.links import ProxyProcess
 from straybit.check.safety import Permit
-from straybit.follow.application import Application, Container
-from straybit.follow.image import proxy_image
-from straybit.follow.links import Model
 from straybit.follow.search import Search, SearchError
-from straybit.follow.services import Services
-from straybit.follow.traffic import Traffic
-
-KEY = "x-straybit"
-"""Where a compose file has `Hints`."""
-
-
-class Hints(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """What a program can't know about an application, by service.
-
-    `reset` has commands that prepare each run of the test, and `state` has commands that print what it leaves behind.
-    `notices` has patterns for the lines of a log that report damage.
-    """
-
-    reset: dict[str, str] = {}
-    state: dict[str, str] = {}
-    notices: dict[str, str] = {}
-
-    def __or__(self, other: Hints) -> Hints:
-        """Return these hints, extended and replaced by others."""
-        return Hints(self.reset | other.reset, self.state | other.state, self.notices | other.notices)
-
-
-def hints_in(model: Model) -> Hints:
-    """Return the hints in a compose file. Raises SearchError."""
-    try:
-        return msgspec.convert(model.get(KEY) or {}, Hints)
-    except msgspec.ValidationError as error:
-        raise SearchError(f"{KEY} in the compose file: {error}") from error
+from straybit.targets.compose.application import Application
+from straybit.targets.compose.hints import Hints, hints_in
+from straybit.targets.compose.image import proxy_image
+from straybit.targets.compose.services import Services
+from straybit.targets.compose.traffic import TEST, Traffic, link_ends
 
 
 @contextmanager
@@ -55,43 +25,35 @@ def through_containers(
     test: Sequence[str],
     files: Sequence[str],
     hints: Hints,
-    permit: Permit,
     say: Callable[[str], None],
     **options: Any,  # noqa: ANN401 - those of Search
 ) -> Iterator[Search]:
     """Follow values through a compose application, which is put back afterwards. Raises EngineError, SearchError."""
     with closing(find_engine(any_clock=True)) as engine:
-        if "podman" in str(engine.ask(lambda api: api.version(), "the engine has no version")).lower():
-            raise SearchError("Podman has no `links`, which lead services to the proxies; use Docker, or --through")
-        host = urlsplit(engine.host).hostname
-        if host and not permit.allows(host):
-            raise SearchError(f"the engine is on {host}: allow damage there with --may-damage {host}")
         application = Application(engine, files)
-        hints = hints_in(application.model) | hints
+        hints = hints_in(application.model, hints)
+        permit = Permit(hints.may_damage)
+        application.check(permit)
         image = proxy_image(engine, say)
         say(f"putting proxies between the services of {application.project}")
-        with application.behind_proxies(image) as proxies:
-            containers = application.containers()
-            say(_warning(containers))
-            services = Services(engine, containers, hints.notices)
-
-            def run_all(commands: Mapping[str, str]) -> list[str]:
-                return [services.execute(name, command) for name, command in commands.items()]
-
-            yield Search(
-                test,
-                Traffic(application.proxies(proxies)),
-                services,
-                reset=lambda: run_all(hints.reset),
-                state=lambda: run_all(hints.state) or None,
-                **options,
-            )
+        with application.behind_proxies(image) as proxies, closing(Services(application, hints)) as services:
+            search = Search(test, Traffic(proxies), services, **options)
+            search.record()
+            search.bypasses = application.check_connections(permit)
+            links = {(link.caller, link.callee) for link in application.links() if link.caller in services.names}
+            used = {link_ends(sent.link) for run in search.runs for sent in run.messages}
+            if silent := ", ".join(map(" -> ".join, sorted(links - used))):
+                if all(caller == TEST for caller, _ in used):
+                    raise SearchError(f"no traffic on {silent}; use a test that needs them, and names for addresses")
+                say(f"no traffic on {silent}")
+            say(_warning(application.volumes()))
+            yield search
 
 
-def _warning(containers: Sequence[Container]) -> str:
-    """Say whose data may be damaged."""
-    services = ", ".join(sorted({one.service for one in containers}))
-    volumes = sorted({name for one in containers for name in one.volumes if not re.fullmatch("[0-9a-f]{64}", name)})
+def _warning(running: Mapping[str, Sequence[str]]) -> str:
+    """Say whose data may be damaged; `running` has the volumes of each service."""
+    services = ", ".join(sorted(running))
+    volumes = sorted({name for names in running.values() for name in names if not re.fullmatch("[0-9a-f]{64}", name)})
     kept = f", and of the volume{'s' * (len(volumes) > 1)} {', '.join(volumes)}" if volumes else ""
     return f"flipped bits may damage the data of {services}{kept}"
 
@@ -119,7 +81,9 @@ def through_servers(
             name: with_address(os.environ[name], traffic.through(server, _name(name)))
             for name, server in servers.items()
         }
-        yield Search(test, traffic, environment=environment, **options)
+        search = Search(test, traffic, environment=environment, **options)
+        search.record()
+        yield search
 
 
 def _name(variable: str) -> str:

@@ -18,7 +18,7 @@ import msgspec
 from straybit.check.kinds import generalise
 from straybit.check.reading import Exchange, Sent, is_setup
 from straybit.follow.spelling import Excerpt, Spelling, find_value, plausible_flips
-from straybit.follow.traffic import TEST, ends_of
+from straybit.targets.compose.traffic import TEST, ends_of
 from straybit_faults.aim import places_of
 from straybit_faults.values import about_wire, is_text, values_in
 from straybit_faults.wire import Direction, FieldClass

@@ -1,4 +1,4 @@
-"""Find a target by `MODULE:ATTR`, or by the name of an entry point in the group `straybit.targets`."""
+"""Find a target by its compose file, by `MODULE:ATTR`, or by the name of an entry point in `straybit.targets`."""
 
 from __future__ import annotations
 
@@ -8,14 +8,17 @@ from importlib.metadata import entry_points
 from pathlib import Path
 
 from straybit.target import Target
+from straybit.targets.compose.target import Compose
 from straybit.trial.errors import TargetError
 from straybit_faults.names import what_there_is
 
 GROUP = "straybit.targets"
 
 
-def find_target(name: str) -> Target:
+def find_target(name: str) -> Target | Compose:
     """Return the target called `name`. If it is a class, call it without arguments. Raises TargetError."""
+    if name.endswith((".yaml", ".yml")):
+        return Compose(name)
     installed = {entry.name: entry for entry in entry_points(group=GROUP)}
     if ":" not in name and name not in installed:
         there = f"; {what_there_is(name, installed, 'installed are')}" if installed else ""
@@ -25,9 +28,9 @@ def find_target(name: str) -> Target:
     try:
         module, _, attribute = name.partition(":")
         found = getattr(import_module(module), attribute) if attribute else installed[name].load()
-        target: Target = found() if isinstance(found, type) else found
+        target: Target | Compose = found() if isinstance(found, type) else found
     except Exception as error:
         raise TargetError(f"target {name!r} cannot be loaded: {type(error).__name__}: {error}") from error
-    if not callable(getattr(target, "start", None)):
+    if not isinstance(target, Compose) and not callable(getattr(target, "start", None)):
         raise TargetError(f"target {name!r} has no method start(backend)")
     return target

@@ -8,7 +8,7 @@ from typing import Any, Protocol, TypeVar
 
 
 class Reusable(Protocol):
-    """A running system that can be used again while it is clean."""
+    """A running system that can be used again while it is clean, or if it has a method `renew` that succeeds."""
 
     def prove_clean(self) -> bool:
         """Return whether the system is as good as a new one."""
@@ -23,6 +23,7 @@ class Pool:
     def __init__(self, size: int = 1) -> None:
         self._size = size
         self._running: dict[Hashable, tuple[Any, ExitStack]] = {}
+        self._doubted: set[Hashable] = set()
 
     def get(self, key: Hashable, start: Callable[[], AbstractContextManager[R]]) -> R:
         """Return the running system for `key` if it is clean; otherwise, stop it and start a new one.
@@ -30,7 +31,9 @@ class Pool:
         If there is no room for a new system, stop the oldest one first.
         """
         kept: R | None = self._running[key][0] if key in self._running else None
-        if kept is not None and kept.prove_clean():
+        is_trusted = key not in self._doubted
+        self._doubted.discard(key)
+        if kept is not None and ((is_trusted and kept.prove_clean()) or (hasattr(kept, "renew") and kept.renew())):
             return kept
         while key in self._running or len(self._running) >= self._size:
             self._stop(key if key in self._running else next(iter(self._running)))
@@ -40,8 +43,8 @@ class Pool:
         return system
 
     def forget(self, key: Hashable) -> None:
-        """Start a new system for `key` next time, because a trial may have damaged the running one."""
-        self._running[key] = None, self._running[key][1]
+        """Renew or replace the system for `key` next time, because a trial may have damaged it."""
+        self._doubted.add(key)
 
     def close(self) -> None:
         """Stop every system, oldest first. If one cannot be stopped, stop the others before raising its error."""

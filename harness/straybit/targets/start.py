@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress
+from copy import copy
 from pathlib import Path
 
 from straybit.backends.processes.fork_server import ForkServer
@@ -11,6 +12,8 @@ from straybit.backends.processes.host import ProcessHost
 from straybit.journal.records import Trial
 from straybit.outcome import Outcome
 from straybit.target import System, Target
+from straybit.targets.compose.system import ComposeSystem
+from straybit.targets.compose.target import Compose, start_compose
 from straybit.trial.errors import TargetError
 from straybit.trial.evidence import damage_in
 from straybit.trial.guard import Guard, guarded
@@ -25,11 +28,18 @@ CLEAN = frozenset({Outcome.DETECTED, Outcome.MASKED})
 
 
 @contextmanager
-def start_target(target: Target, *, name: str = "", seed: int = 0, folder: Path | None = None) -> Iterator[System]:
+def start_target(
+    target: Target | Compose, *, name: str = "", seed: int = 0, folder: Path | None = None
+) -> Iterator[System]:
     """Start `target` and yield the system once it is steady; stop every service afterwards.
 
     `name` is the name by which a replay command finds the target. Raises TargetError and BackendError.
     """
+    if isinstance(target, Compose):
+        with start_compose(target, seed) as system:
+            system.found_as, system.trials = name or system.found_as, Trials(system)
+            yield system
+        return
     owner = type(target).__name__
     wires = getattr(target, "wires", ())
     with (
@@ -90,6 +100,14 @@ class ReusableSystem:
         except (TargetError, ProxyError):
             return False
 
+    def renew(self) -> bool:
+        """Return whether the system has made itself as good as new. If so, `system` is another object from now on."""
+        if not (isinstance(self.system, ComposeSystem) and self.system.renew()):
+            return False
+        self.system = copy(self.system)
+        self.system.trials = Trials(self.system)
+        return True
+
 
 def _went_through(record: Trial) -> bool:
     """Return whether a changed message was accepted, and nobody noticed."""
@@ -98,7 +116,7 @@ def _went_through(record: Trial) -> bool:
 
 
 @contextmanager
-def reusable(target: Target, *, name: str = "", seed: int = 0) -> Iterator[ReusableSystem]:
+def reusable(target: Target | Compose, *, name: str = "", seed: int = 0) -> Iterator[ReusableSystem]:
     """Start `target` as `started` does, for a `Pool`. Raises TargetError and BackendError."""
     with start_target(target, name=name, seed=seed) as system:
         yield ReusableSystem(system)

@@ -264,6 +264,10 @@ class Collector:
         """Return the services whose process ended by itself."""
         return self._crashed if self._is_over else tuple(e.service for e in self._exited() if not e.host)
 
+    def last_words(self) -> str:
+        """Return the last line in the log of the first service that crashed, as the end of a sentence."""
+        return next((f'; the last line of {e.service}: "{e.words}"' for e in self._exited() if e.words), "")
+
     def host_troubles(self) -> tuple[str, ...]:
         """Return a line for each fault of the host that affected services or evidence; any makes the trial INVALID."""
         if self._is_over:

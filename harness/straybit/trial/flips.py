@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
 from typing import Any
 
@@ -36,9 +37,10 @@ class ToxicRequest(msgspec.Struct, frozen=True):
 def BitFlip(  # noqa: N802 - a fault reads as a noun
     link: str,
     *,
-    message: str,
-    field: str,
-    bit: int | Iterable[int],
+    message: str | None = None,
+    field: str | None = None,
+    bit: int | Iterable[int] | None = None,
+    value: str | None = None,
     identity: str | None = None,
     ordinal: int = 0,
     direction: str = "up",
@@ -49,12 +51,33 @@ def BitFlip(  # noqa: N802 - a fault reads as a noun
 
     `message` is the kind of message, and `ordinal` its number, counted from 0.
     With `identity`, such as `SET order:*`, only matching messages are counted.
+    Instead of these, `value` aims at a text, such as `19.99`, in any protocol; `ordinal` then counts its places.
+    `bit` is one of that text, by default one that leaves a plausible value.
     `direction` is `up` for requests and `down` for replies.
     `repair` corrects the message's checksum after the flip. `control` does everything except change the bit.
     Raises FlipIdError for an impossible flip. The trial checks whether the link, message and field exist.
     """
+    if value is not None:
+        if not (isinstance(value, str) and value) or message or field or identity or repair:
+            raise FlipIdError('value must be a text, such as "19.99", without message, field, identity and repair')
+        if not isinstance(bit, int | None):
+            raise FlipIdError("a flip by value changes one bit")
+        later = (("ordinal", str(ordinal)),) if ordinal else ()
+        attributes = (("bit", str(_plausible(value) if bit is None else bit)), *later, ("text", value))
+        return _flip(link, direction, ToxicAim("bitflip", attributes), control=control)
+    if message is None or field is None or bit is None:
+        raise FlipIdError('a flip needs message=, field= and bit=, or a text as in value="19.99"')
     bits = (bit,) if isinstance(bit, int) else tuple(bit)
     return _flip(link, direction, FieldAim(message, ordinal, field, bits, repair, identity), control=control)
+
+
+def _plausible(value: str) -> int:
+    """Return a bit that turns the first digit or letter into another one, but not into 0: `09.99` is not JSON."""
+    for at, byte in enumerate(value.encode()):
+        for bit in (3, 2, 1, 0):
+            if re.fullmatch(rb"\d[1-9]|[A-Za-z]{2}", bytes((byte, byte ^ 1 << bit))):
+                return 8 * at + bit
+    return 0
 
 
 def Toxic(type: str, link: str, *, direction: str = "up", **attributes: object) -> Flip:  # noqa: N802 - as above
@@ -77,9 +100,14 @@ def check_link(link: Link, links: Links) -> str:
     """Return the link's wire. Raises FlipIdError for an unknown link; the message lists the known ones."""
     wires = links.wires(link.caller)
     if str(link) not in wires:
-        hint = f"{link.caller} has {', '.join(sorted(wires))}" if wires else "`straybit list links` names them"
+        hint = f"{link.caller} has {', '.join(sorted(wires))}" if wires else _other_links(links)
         raise FlipIdError(f"there is no link {link}; {hint}")
     return wires[str(link)]
+
+
+def _other_links(links: Links) -> str:
+    known = sorted(links.wires())
+    return f"there are {', '.join(known)}" if 0 < len(known) <= 12 else "`straybit list links` names them"
 
 
 def check_flip(flip: Flip, links: Links) -> None:

@@ -152,7 +152,8 @@ def _why(course: Course, seen: Collector, evidence: Evidence) -> Iterator[str]:
     if course.stored:
         yield course.missing[0]
     if evidence.crashed or course.hung:
-        yield f"ended: {', '.join(evidence.crashed) or 'none'}; silent: {', '.join(course.hung) or 'none'}"
+        ended, silent = (", ".join(names) or "none" for names in (evidence.crashed, course.hung))
+        yield f"ended: {ended}; silent: {silent}{seen.last_words()}"
     yield from (f"{answer.request or 'a client'} waited for an answer until it was killed" for answer in seen.hung)
     yield from evidence.degraded
     if not evidence.recovered:

@@ -61,13 +61,13 @@ class Trial(Phases):
 
     # -- expectations, for tests ---------------------------------------------------------------------------
 
-    def expect_detected(self, *, by: str, within_s: float) -> None:
-        """Check that the defence `by` noticed every flipped message within `within_s` seconds.
+    def expect_detected(self, *, by: str | None = None, within_s: float) -> None:
+        """Check that the defence `by`, or anybody, noticed every flipped message within `within_s` seconds.
 
         Raises TrialFailed if it did not, and InvalidTrial if a flip was not delivered.
         Raises UnknownCheckError if the system has no check of that name.
         """
-        if self._system.checks and by not in self._system.checks:
+        if by is not None and self._system.checks and by not in self._system.checks:
             raise UnknownCheckError(f"there is no check {by!r}; {what_there_is(by, sorted(self._system.checks))}")
         if self.record is None and self.wait_delivered(SENT_BUDGET_S):
             self.wait_detected(within_s, by)
@@ -75,10 +75,11 @@ class Trial(Phases):
         took = self.noticed_after(by)
         if None in took:
             others = ", ".join(sorted({d.by for d in self._seen.detections()})) or "nobody"
-            self._late(f"{by} did not notice within {within_s:g} s; {others} did", came=False)
+            named = f"{by} did not notice within {within_s:g} s; {others} did"
+            self._late(named if by else f"nobody noticed a flipped message within {within_s:g} s", came=False)
         worst_s = max(seconds for seconds in took if seconds is not None)
         if worst_s > within_s:
-            self._late(f"{by} noticed after {worst_s:.2f} s, later than {within_s:g} s", came=True)
+            self._late(f"{by or 'it was'} noticed after {worst_s:.2f} s, later than {within_s:g} s", came=True)
 
     def expect_contained(self) -> None:
         """Check that only the receiver ever held a wrong value, and that no client received one.

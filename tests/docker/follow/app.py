@@ -6,6 +6,7 @@ MODE says what happens to an order on its way: `plain`, `sealed` (with a CRC), `
 
 import json
 import os
+import random
 import ssl
 import struct
 import subprocess
@@ -67,7 +68,7 @@ class Web(BaseHTTPRequestHandler):
     def do_GET(self):
         """Return what the worker stored."""
         found = store.get("invoice") if self.path != "/health" else b""
-        if found and MODE == "packed":
+        if found and found != b"no" and MODE == "packed":
             found = b'{"price": %.2f}' % struct.unpack("<d", found)
         self.answer(404 if found is None or (self.path != "/health" and not found) else 200, found or b"")
 
@@ -104,13 +105,16 @@ def work():
         waiting = queue.brpop("orders", timeout=1)
         if waiting is None:
             continue
+        if MODE == "plain":
+            print("warning: checkpoint", "".join(random.choices("ghijklmnop", k=12)), flush=True)  # never the same
         try:
             body = unpack(waiting[1])
             if MODE == "plain" and json.loads(body)["price"] > 50:
                 print("free shipping", flush=True)  # the worker believes a wrong price
             store.set("invoice", struct.pack("<d", json.loads(body)["price"]) if MODE == "packed" else body)
         except (ValueError, zlib.error) as error:
-            print(f"{error}", flush=True)
+            print(f"{error} (logged in with {os.environ['QUEUE_PASSWORD']})", flush=True)
+            store.set("invoice", b"no")
 
 
 def lock():

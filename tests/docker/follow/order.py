@@ -9,7 +9,7 @@ import urllib.request
 URL = f"http://127.0.0.1:{os.environ['PORT']}"
 body = bytes(range(1, 251)) * 80 if os.environ["MODE"] == "upload" else b'{"price": 19.99}'
 urllib.request.urlopen(f"{URL}/orders", body, timeout=5).close()
-deadline = time.monotonic() + 1
+deadline = time.monotonic() + 5
 while True:
     try:
         with urllib.request.urlopen(f"{URL}/orders", timeout=5) as answer:

@@ -7,6 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from straybit.backends import BackendError
+from straybit.backends.containers.containers import ONE_OFF, SERVICE
 from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.followers import LogFollower
 from straybit.backends.containers.owner import RUN
@@ -14,7 +15,7 @@ from straybit.backends.signals import interruption
 from straybit.targets.reference import containers as containers_module
 from straybit.targets.reference import on_containers as docker
 from straybit.targets.reference.cluster import Spec
-from straybit.targets.reference.containers import Containers
+from straybit.targets.reference.containers import ClusterContainers
 from straybit.targets.reference.control import ControlError
 from straybit_nodes.topology import Topology
 
@@ -99,7 +100,7 @@ class FakeEngine:
         return call(self.api)
 
     def containers(self, label):
-        return [{"Id": "1", "State": "running", "Labels": {RUN: "a-run", "com.docker.compose.service": NAME}}]
+        return [{"Id": "1", "State": "running", "Labels": {RUN: "a-run", SERVICE: NAME, ONE_OFF: "False"}}]
 
 
 @pytest.fixture
@@ -115,7 +116,7 @@ def exits():
 @pytest.fixture
 def containers(engine, exits, tmp_path):
     """One container, followed."""
-    made = Containers(engine, "a-run", logs=tmp_path, down=lambda: None)
+    made = ClusterContainers(engine, "a-run", logs=tmp_path, down=lambda: None)
     made.find()
     made.follow(exits.append)
     yield made

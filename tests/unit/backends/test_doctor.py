@@ -39,7 +39,7 @@ class Api:
 
     def __init__(self, info, api):
         self.info = lambda: info
-        self.version = lambda: {"ApiVersion": api}
+        self.version = lambda: {"ApiVersion": api, "Components": info.get("Components")}
 
     def ping(self):
         return True
@@ -180,3 +180,14 @@ def test_an_engine_that_falls_silent_is_told(engine, monkeypatch):
     engine()
     monkeypatch.setattr("straybit.backends.doctor.image_doubts", silent)
     assert missing() == {"engine": "the image straybit cannot be looked at: timed out; restart the engine"}
+
+
+def test_the_doctor_says_what_works_with_a_compose_file(engine):
+    """As in the table of platforms."""
+    for info, words in (
+        ({}, "and trials work"),
+        ({"KernelVersion": "6.0-linuxkit"}, "but no trials"),
+        ({"Components": [{"Name": "Podman Engine"}]}, "Podman has no `links`"),
+    ):
+        engine(**info)
+        assert [words in found.seen for found in examine() if found.backend == "compose"] == [True]

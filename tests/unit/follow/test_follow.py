@@ -85,6 +85,7 @@ def verdicts(done):
     return [(hop["sender"], hop["receiver"], hop["verdict"]) for hop in json.loads(done.stdout)["hops"]]
 
 
+@pytest.mark.slow
 def test_a_value_is_followed_to_where_nobody_notices_a_change(shop):
     """Straybit chooses the value, and finds the hops."""
     with shop() as run:
@@ -141,8 +142,27 @@ def test_what_cannot_be_followed_is_told_in_one_line(shop, options, command, mes
     assert message in done.stderr.splitlines()[-1]
 
 
-def test_servers_elsewhere_need_a_permission():
-    """A flipped bit may damage what they keep."""
-    done = follow("--through", "URL", URL="http://192.0.2.1:80")
+def test_servers_elsewhere_need_a_permission(tmp_path):
+    """0.0.0.0 leads to this test's server, but is no address of loopback. An earlier report does not stay."""
+    (tmp_path / "report.html").write_text("all is well")
+    with served() as url:
+        env = {"URL": url.replace("127.0.0.1", "0.0.0.0"), "DOCKER_HOST": f"unix://{tmp_path}/none"}
+        done = follow("--through", "URL", "--out", str(tmp_path), command=["true"], **env)
     assert done.returncode == 2
-    assert "allow it with --may-damage 192.0.2.1" in done.stderr
+    assert "allow it with --may-damage 0.0.0.0" in done.stderr
+    assert not (tmp_path / "report.html").exists()
+
+
+@pytest.mark.slow
+def test_a_check_of_the_range_protects_nothing_and_secrets_stay_out(shop, tmp_path):
+    """Small changes pass. The token is in a URL, in the test's failure and in the command."""
+    test = TEST.replace("/apples", "/apples?token=opensesame").replace('"a wrong price"', '"Error: opensesame"')
+
+    def post(self):
+        price = json.loads(self.rfile.read(int(self.headers["Content-Length"])))["price"]
+        self.answer(200 if abs(price - 19.99) < 0.5 else 422, b"{}")
+
+    with shop(do_POST=post) as run:
+        done = run("--json", command=(sys.executable, "-c", test), EXACT="yes", API_TOKEN="opensesame")
+    assert verdicts(done) == [("catalogue", "test", "test"), ("test", "ledger", "unnoticed")]
+    assert ["opensesame" in path.read_text() for path in (tmp_path / "out").iterdir()] == [False] * 3

@@ -24,13 +24,15 @@ def hop(verdict=UNNOTICED, sender="web", receiver="queue", **rest):
     ("hits", "verdict"),
     [
         ([UNNOTICED, NOTICED, UNNOTICED], UNNOTICED),
-        ([UNNOTICED, NOTICED, NOTICED], NOTICED),
-        ([UNNOTICED, HARMLESS], HARMLESS),
-        ([UNNOTICED], UNNOTICED),
+        ([UNNOTICED, NOTICED, NOTICED], UNSEEN),
+        ([NOTICED, NOTICED, HARMLESS], NOTICED),
+        ([UNNOTICED, HARMLESS, HARMLESS], UNSEEN),
+        ([UNNOTICED], UNSEEN),
         ([UNNOTICED, TEST], UNNOTICED),
         ([NOTICED, TEST, TEST], TEST),
-        ([HARMLESS, NOTICED], NOTICED),
-        ([HARMLESS, UNSEEN], HARMLESS),
+        ([HARMLESS, NOTICED, HARMLESS], HARMLESS),
+        ([NOTICED, UNSEEN], UNSEEN),
+        ([HARMLESS, HARMLESS, UNSEEN], HARMLESS),
         ([UNSEEN], UNSEEN),
         ([], UNSEEN),
     ],
@@ -47,8 +49,9 @@ def test_two_flips_prove_a_hole(hits, verdict):
         ([UNNOTICED, TEST], "19.99 could change on all 2 hops without anybody noticing."),
         ([UNNOTICED, UNSEEN], "19.99 could change on its only hop that can be seen, without anybody noticing."),
         ([TEST, NOTICED], "Only the test noticed when 19.99 changed on 1 of its 2 hops. In production, nobody would."),
-        ([NOTICED, HARMLESS], "19.99 is protected on all 2 hops."),
-        ([UNSEEN], "Nobody can see the way of 19.99: it is encrypted."),
+        ([NOTICED, NOTICED], "19.99 is protected on all 2 hops."),
+        ([NOTICED, UNSEEN], "No hole was found on the hops of 19.99: 1 protected, 1 without a verdict."),
+        ([HARMLESS, HARMLESS], "No hole was found on the hops of 19.99: 2 harmless."),
     ],
 )
 def test_the_first_line_is_the_answer(verdicts, answer):
@@ -60,8 +63,23 @@ def test_a_hop_that_lost_its_check_is_found_by_its_ends_and_message():
     """Others may be new, or open all the time."""
     before = Way("19.99", (hop(NOTICED), hop(UNNOTICED, "queue", "worker")))
     now = Way("20.99", (hop(TEST), hop(UNNOTICED, "queue", "worker"), hop(UNNOTICED, "worker", "db")))
-    assert lost_protection(before, now) == [now.hops[0]]
+    assert lost_protection(before, now) == [before.hops[0]]
     assert lost_protection(before, before) == []
+
+
+@pytest.mark.parametrize(
+    ("now", "is_lost"),
+    [([], True), ([hop(UNSEEN)], True), ([hop(message="XADD orders")], True), ([hop(NOTICED, message="XADD")], False)],
+)
+def test_protection_must_be_seen_again(now, is_lost):
+    """A hop that has vanished, or is open under another name, does not pass."""
+    assert bool(lost_protection(Way("19.99", (hop(NOTICED),)), Way("19.99", tuple(now)))) is is_lost
+
+
+def test_a_way_without_a_verdict_has_its_own_reason():
+    """It need not be encryption."""
+    way = Way("19.99", (hop(UNSEEN, noticed_by="the message did not come again"),))
+    assert headline(way) == "No verdict on the way of 19.99: the message did not come again."
 
 
 def test_text_of_the_application_stays_text():
@@ -73,7 +91,7 @@ def test_text_of_the_application_stays_text():
 
 
 def test_the_picture_in_the_documentation_is_what_straybit_draws():
-    """From the way that it found in examples/shop with SEAL=yes."""
+    """From the way that it found in examples/shop."""
     way = msgspec.json.decode((Path(__file__).parent / "shop.json").read_bytes(), type=Way)
     assert way_svg(way) == (DOCS / "follow.svg").read_text()
     assert "4 of its 6 hops" in next(lines(way))

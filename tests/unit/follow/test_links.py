@@ -2,7 +2,8 @@
 
 import pytest
 
-from straybit.follow.links import Link, connections_in, find_links
+from straybit.targets.compose.links import Link, connections_in, find_links, outside_hosts
+from straybit.targets.compose.secrets import Secrets
 
 
 def model(**services):
@@ -78,3 +79,33 @@ def test_connections_of_a_container_are_those_that_it_opened():
    2: 0300A8C0:D431 0400A8C0:1538 06 00000000:00000000
 """
     assert list(connections_in(table)) == [("192.168.0.4", 5432)]
+
+
+def test_hosts_that_are_no_services_are_outside():
+    """Files and the container's own address are not."""
+    settings = {"A": "mysql://me:x@db/a", "B": "mysql://me:x@far.invalid/a", "MAIL_HOST": "mail.invalid"}
+    settings |= {"C": "sqlite:///a.db", "D": "http://localhost:80", "HOST": "0.0.0.0"}
+    assert outside_hosts(model(web={"environment": settings}, db={})).keys() == {"far.invalid", "mail.invalid"}
+
+
+def test_a_reason_shows_only_the_address_in_a_command():
+    """Any option may be a password."""
+    application = model(web={"command": ["run", "-a", "hunter2", "db:6379"]}, db={})
+    assert [*find_links(application).values()] == ["command: db:6379"]
+
+
+@pytest.mark.parametrize(
+    ("line", "shown"),
+    [
+        ("login with hunter2 failed", "login with *** failed"),
+        ("tried p@ss", "tried ***"),
+        ("error: redis://:other@db/0", "error: redis://:***@db/0"),
+        ('{"api_key": "a b", "price": 1}', '{"api_key": ***, "price": 1}'),
+        ("Authorization: Bearer abc.def", "Authorization: Bearer ***"),
+        ("3 passed: wrong checksum in /home", "3 passed: wrong checksum in /home"),
+    ],
+)
+def test_secrets_are_masked(line, shown):
+    """Those of the settings, and those that a line names itself."""
+    secrets = Secrets({"DB_PASSWORD": "hunter2", "URL": "mysql://me:p%40ss@db", "PWD": "/home"}.items())
+    assert secrets.mask(line) == shown

@@ -3,8 +3,8 @@
 import json
 import re
 
-from straybit.follow.links import Link
-from straybit.follow.override import override
+from straybit.targets.compose.links import Link
+from straybit.targets.compose.override import override
 
 
 def service(**settings):
@@ -73,5 +73,5 @@ def test_a_service_in_the_network_of_another_one_gets_its_links_there():
     """Compose refuses `links` beside `network_mode`."""
     services = {"vpn": service(), "web": {"network_mode": "service:vpn"}, "db": service()}
     file, found = merged(services, Link("web", "db", 5432))
-    assert (found.changed, file["services"]["vpn"]["links"]) == (("vpn",), ["straybit-vpn:db"])
+    assert (found.changed, file["services"]["vpn"]["links"]) == (("vpn", "web"), ["straybit-vpn:db"])
     assert file["services"]["straybit-vpn"]["networks"].keys() == {"default", "straybit"}

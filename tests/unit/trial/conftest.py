@@ -181,7 +181,7 @@ class FakeCluster:
         return FakeControl(self, name)
 
     def exits(self):
-        return tuple(SimpleNamespace(service=name, host=self.host) for name in self.ended)
+        return tuple(SimpleNamespace(service=name, host=self.host, words="") for name in self.ended)
 
     def doubts(self):
         return self.doubt

@@ -38,7 +38,10 @@ def record(*flips, believes=(), detections=(), course=None, **seen):
     found = {name: partial(tuple, seen.pop(name, usual)) for name, usual in calls.items()}
     went = {"budgets": budgets_with(), "start": 10.0, "reverted": 14.0, "recovered_s": 0.5, **(course or {})}
     return make_record(
-        "t1", flips or (FLIP,), Course(**went), SimpleNamespace(spread=spread, **found, **{**facts, **seen})
+        "t1",
+        flips or (FLIP,),
+        Course(**went),
+        SimpleNamespace(spread=spread, last_words=str, **found, **{**facts, **seen}),
     )
 
 

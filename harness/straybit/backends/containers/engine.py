@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any, TypeVar
+from urllib.parse import urlsplit
 
 import docker
 import docker.errors
@@ -47,6 +48,8 @@ _HINTS = (
     ("no such image", "make it with `make image`"),
     ("pull access denied", "make it with `make image`, or name one in STRAYBIT_IMAGE or STRAYBIT_TOXIPROXY_IMAGE"),
     ("manifest unknown", "name one that exists in STRAYBIT_IMAGE or STRAYBIT_TOXIPROXY_IMAGE"),
+    ("no configuration file provided", "go to the folder of the compose file, or name it with --file"),
+    ("is unhealthy", "see `docker compose logs`"),
     ("port is already allocated", "stop what listens there, or name another port"),
     ("address already in use", "stop what listens there, or name another port"),
     (
@@ -151,6 +154,14 @@ def other_clock(info: Mapping[str, Any]) -> str:
         f"straybit on {ours}, and times of two kernels cannot be compared; "
         "use an engine on this machine's own kernel, or --backend process"
     )
+
+
+def without_links(engine: Engine) -> str:
+    """Return why this engine cannot put proxies into a compose application; empty if it can."""
+    if urlsplit(engine.host).hostname not in (None, "localhost", "127.0.0.1", "::1"):
+        return "the engine is on another host, where the proxies cannot be reached; run straybit there"
+    is_podman = "podman" in str(engine.ask(lambda api: api.version(), "the engine does not say its version")).lower()
+    return "Podman has no `links`, which lead services to the proxies; use Docker" if is_podman else ""
 
 
 def _knock(host: str) -> None:

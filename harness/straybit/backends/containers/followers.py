@@ -78,6 +78,7 @@ class LogFollower:
 class EventFollower:
     """Tells `on_event(kind, service, attributes, t)` of each event of containers with `label`, from now on.
 
+    `names` has the services by the ids of their containers.
     `t` is on the monotonic clock. `on_end(why)` is told when the engine ends the stream.
     """
 
@@ -85,13 +86,15 @@ class EventFollower:
         self,
         engine: Engine,
         label: str,
+        names: Mapping[str, str],
         on_event: Callable[[str, str, Mapping[str, str], float], None],
         on_end: Callable[[str], None],
     ) -> None:
+        self._names = names
         self._on_event = on_event
         self._on_end = on_end
         self._closing = False
-        filters = {"label": label, "type": "container", "event": ["die", "oom"]}
+        filters = {"label": label, "type": "container", "event": ["die", "oom", "start", "kill"]}
         since = int(time.time()) - 1  # an engine answers first and listens to itself a moment later
         self._stream = engine.ask(
             lambda api: api.events(since=since, filters=filters, decode=True), "events cannot be followed"
@@ -118,5 +121,5 @@ class EventFollower:
     def _take(self, event: Mapping[str, Any]) -> None:
         attributes = event["Actor"]["Attributes"]
         ago_s = time.time() - event["timeNano"] / 1e9
-        name = attributes.get("com.docker.compose.service", "")
+        name = self._names.get(event["Actor"]["ID"], "")
         self._on_event(event["Action"], name, attributes, time.monotonic() - max(0.0, ago_s))

@@ -29,7 +29,7 @@ from straybit.backends.threads import HeldBack
 from straybit.targets.reference.backends import ClusterBackend
 from straybit.targets.reference.cluster import Cluster, Spec
 from straybit.targets.reference.compose_file import compose_yaml
-from straybit.targets.reference.containers import Containers
+from straybit.targets.reference.containers import ClusterContainers
 from straybit.targets.reference.control import Control, ControlError
 from straybit.targets.reference.readiness import make_ready
 from straybit_faults.client import ProxyError, ProxyServer
@@ -111,7 +111,7 @@ class _Project:
             self.file.write_text(compose_yaml(self.spec.topology))
         except (ValueError, OSError) as error:
             raise BackendError(f"the cluster's compose.yaml cannot be written: {error}") from None
-        containers = Containers(engine, self.run, logs=self.home / "logs", down=partial(self._down, engine))
+        containers = ClusterContainers(engine, self.run, logs=self.home / "logs", down=partial(self._down, engine))
         with _or_down(containers.end, partial(containers.clean, keep=False)):
             self._up(engine)
             cluster = self._cluster(layout, containers)
@@ -174,7 +174,7 @@ class _Project:
                 error.said.rpartition(": ")[2],
             )
 
-    def _cluster(self, layout: Layout, containers: Containers) -> Cluster:
+    def _cluster(self, layout: Layout, containers: ClusterContainers) -> Cluster:
         containers.find()
         names = [service.name for service in self.spec.topology.services()]
         controls = {name: Control(name, (HOST, containers.port(name, CONTROL)), self.token) for name in names}

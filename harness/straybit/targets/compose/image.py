@@ -21,6 +21,7 @@ DOCKERFILE = """\
 FROM {base}
 RUN pip install --no-cache-dir --root-user-action=ignore {needed}
 COPY straybit /opt/straybit
+RUN python3 -m compileall -q /opt/straybit
 ENV PYTHONPATH=/opt/straybit PYTHONUNBUFFERED=1
 USER 10001
 ENTRYPOINT ["python3", "-P", "-m", "straybit_faults.proxy"]
@@ -35,7 +36,7 @@ def proxy_image(engine: Engine, say: Callable[[str], None] = lambda _: None) -> 
     """
     if name := os.environ.get("STRAYBIT_PROXY_IMAGE"):
         return name
-    context = _context()
+    context = build_context()
     name = f"straybit-proxy:{distribution('straybit').version}-{crc32(context):08x}"
     if not engine.ask(lambda api: api.images(name), "images cannot be listed"):
         say(f"building the image {name}, once")
@@ -49,8 +50,8 @@ def proxy_image(engine: Engine, say: Callable[[str], None] = lambda _: None) -> 
     return name
 
 
-def _context() -> bytes:
-    """Return the Dockerfile and the proxy's code; the same installation gives the same bytes."""
+def build_context() -> bytes:
+    """Return the Dockerfile and the proxy's code as a tar archive; the same installation gives the same bytes."""
     straybit = distribution("straybit")
     needed = [text for text in straybit.requires or () if text.startswith(NEEDED) and "extra ==" not in text]
     entries = "".join(

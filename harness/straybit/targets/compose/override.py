@@ -17,8 +17,8 @@ from typing import Any
 import msgspec
 
 from straybit.check.links import OBSERVE
-from straybit.follow.links import Link, Model, names_of, networks_of, owner_of, ports_of
-from straybit.follow.traffic import TEST, link_name
+from straybit.targets.compose.links import Link, Model, names_of, networks_of, owner_of, ports_of
+from straybit.targets.compose.traffic import TEST, link_name
 
 API = 8474
 """The port of each proxy's API in its container."""
@@ -51,17 +51,20 @@ def override(
     *,
     exposed: Mapping[str, Sequence[int]] = {},
     keepers: Collection[str] = (),
+    labels: Mapping[str, str] = {},
 ) -> Override:
     """Return what to add to the compose files of `model` so that proxies carry `links` and all published ports.
 
     `exposed` has the ports that the images expose.
     `keepers` are services that keep data; they are only created again if they call another service.
+    `labels` are for all that is added.
     """
     proxies: dict[str, _Proxy] = {}
     added: dict[str, dict[str, Any]] = {}
     pairs: dict[tuple[str, str], set[int]] = {}
     for link in sorted(links):
-        pairs.setdefault((owner_of(model, link.caller), link.callee), set()).add(link.port)
+        if (owner := owner_of(model, link.caller)) != link.callee:
+            pairs.setdefault((owner, link.callee), set()).add(link.port)
     for (caller, callee), linked in pairs.items():
         others = {*ports_of(model["services"][callee], exposed.get(callee, ()))} - linked
         name, proxy = _proxy_for(proxies, caller, linked | others)
@@ -71,7 +74,7 @@ def override(
         added.setdefault(caller, {}).setdefault("links", []).extend(f"{name}:{each}" for each in names)
     for service, settings in model["services"].items():
         fixed = [port for port in settings.get("ports", ()) if _is_fixed(port)]
-        if fixed and (service in added or service not in keepers):
+        if fixed and networks_of(model, service) and (service in added or service not in keepers):
             added.setdefault(service, {})["ports"] = _Replaced(port for port in settings["ports"] if port not in fixed)
             test = proxies.setdefault(f"{OURS}-{TEST}", _Proxy(TEST))
             for number, port in enumerate(fixed):
@@ -79,7 +82,7 @@ def override(
                 target = port["target"]
                 test.doors[listen] = (service, target, link_name(TEST, service, target if number else None))
                 test.published.append({**port, "target": listen})
-    changed = tuple(added)
+    changed = tuple(name for name in model["services"] if owner_of(model, name) in added)
     for name, proxy in proxies.items():
         callees = {callee for callee, _, _ in proxy.doors.values()}
         added[name] = {
@@ -90,9 +93,10 @@ def override(
             "ports": [{"target": API, "host_ip": "127.0.0.1", "protocol": "tcp"}, *proxy.published],
             "sysctls": {"net.ipv4.ip_unprivileged_port_start": "0"},
             "init": True,
+            "labels": {**labels},
         }
     configs = {name: {"content": _bodies(proxy).replace("$", "$$")} for name, proxy in proxies.items()}
-    text = _yaml({"services": added, "networks": {OURS: {}}, "configs": configs})
+    text = _yaml({"services": added, "networks": {OURS: {"labels": {**labels}}}, "configs": configs})
     return Override(text, tuple(proxies), changed)
 
 

@@ -12,7 +12,6 @@ from typing import Any
 
 import msgspec
 
-from straybit.check.address import without_password
 from straybit_faults.values import known_schemes
 
 Model = Mapping[str, Any]
@@ -24,8 +23,7 @@ _ABOUT_ADDRESS = re.compile(r"HOST|ADDR|URL|URI|SERVER|SERVICE|ENDPOINT|BROKER|B
 _PORT_OF = re.compile(r"(?:_?(?:HOSTNAME|HOST|ADDRESS|ADDR|SERVER))?$", re.I)
 """The end of a setting's name that the setting with the port does not have: `DB_HOST` and `DB_PORT`."""
 
-LONGEST = 60
-"""Maximum length of a setting that is shown."""
+_URL = re.compile(r"\b(?!file|s3|unix|sqlite)[a-z][\w+]*://(?:[^\s/]*@)?(\w[\w.-]*)")
 
 
 class Link(msgspec.Struct, frozen=True, order=True):
@@ -92,11 +90,30 @@ def ports_of(service: Model, exposed: Sequence[int] = ()) -> tuple[int, ...]:
     return tuple(dict.fromkeys((*exposed, *declared, *published)))
 
 
+def settings_of(service: Model) -> dict[str, str]:
+    """Return the variables of a service, and its command under the empty name."""
+    words = " ".join(map(str, (*(service.get("entrypoint") or ()), *(service.get("command") or ()))))
+    found = {"": words, **(service.get("environment") or {})}
+    return {name: str(value).replace("$$", "$") for name, value in found.items() if value is not None}
+
+
+def outside_hosts(model: Model) -> dict[str, str]:
+    """Return the hosts that settings name and that are no services, each with the setting."""
+    found: dict[str, str] = {}
+    inside = {"localhost", "127.0.0.1", "0.0.0.0"}
+    for name, service in model["services"].items():
+        inside |= {*names_of(name, service), *(link.rpartition(":")[2] for link in service.get("links", ()))}
+        inside |= {(network or {}).get("ipv4_address", "") for network in (service.get("networks") or {}).values()}
+        for key, value in settings_of(service).items():
+            alone = re.findall(r"^([\w-]+\.[\w.-]+)(?::\d+)?$", value) if key.upper().endswith("HOST") else []
+            found |= dict.fromkeys((*_URL.findall(value), *alone), f"{key or 'the command'} of {name} names")
+    return {host: setting for host, setting in found.items() if host not in inside}
+
+
 def _addresses(service: Model, names: Sequence[str], known: Sequence[int]) -> Iterator[tuple[int, str]]:
     """Yield the ports of the host `names` that settings of a service mention, the last one being the surest."""
-    settings = {name: str(value) for name, value in (service.get("environment") or {}).items() if value is not None}
-    words = " ".join(map(str, (*(service.get("entrypoint") or ()), *(service.get("command") or ()))))
-    for name, value in (("", words), *settings.items()):
+    settings = settings_of(service)
+    for name, value in settings.items():
         for found in _mentions(value, names):
             is_host = found.span("host") == (0, len(value)) and _ABOUT_ADDRESS.search(name)
             if not (found["port"] or found["scheme"] or found["user"] or is_host):
@@ -109,8 +126,8 @@ def _addresses(service: Model, names: Sequence[str], known: Sequence[int]) -> It
                 or next(iter(known), 0)
             )
             if 0 < int(port) < 65_536:
-                shown = without_password(f"{name}={value}" if name else f"command: {value}")
-                yield int(port), _shortened(shown, found["host"])
+                shown = found[0].replace(found["user"] or "@", "***@")  # the rest may have more secrets
+                yield int(port), f"{name}={shown}" if name else f"command: {shown}"
 
 
 def _mentions(text: str, names: Sequence[str]) -> Iterator[re.Match[str]]:
@@ -129,12 +146,7 @@ def connections_in(tables: str) -> Iterator[tuple[str, int]]:
     for local, remote, _ in rows:
         address, _, port = remote.rpartition(":")
         if local.rpartition(":")[2] not in listening and int(port, 16):
-            yield str(ip_address(int(address[-8:], 16).to_bytes(4, "little"))), int(port, 16)
-
-
-def _shortened(text: str, host: str) -> str:
-    """Return the part of a setting around the host."""
-    if len(text) <= LONGEST:
-        return text
-    start = max(0, min(text.find(host) - LONGEST // 2, len(text) - LONGEST))
-    return f"{'...' * bool(start)}{text[start : start + LONGEST]}{'...' * (start + LONGEST < len(text))}"
+            words = (bytes.fromhex(word)[::-1] for word in re.findall(".{8}", address))
+            found = ip_address(b"".join(words).removeprefix(bytes(10) + b"\xff\xff"))
+            if not found.is_loopback:
+                yield str(found), int(port, 16)

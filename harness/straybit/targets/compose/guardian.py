@@ -5,18 +5,23 @@ It survives Ctrl-C and `kill -9` of its parent: it notices the end of its input,
 
 from __future__ import annotations
 
+import fcntl
+import os
 import subprocess
 import sys
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
-from tempfile import TemporaryDirectory
+from tempfile import TemporaryDirectory, gettempdir
+from zlib import crc32
 
 import msgspec
 
 from straybit.backends.containers.engine import EngineError, ask_docker
 
 ADDED = "{added}"
+STEP_S = 900.0
+"""Time limit for a step, which may have to download and build images."""
 
 
 class Step(msgspec.Struct, frozen=True):
@@ -28,6 +33,7 @@ class Step(msgspec.Struct, frozen=True):
     arguments: tuple[str, ...]
     added: str = ""
     what: str = "docker failed"
+    may_fail: bool = False
 
 
 class _Request(msgspec.Struct, frozen=True):
@@ -50,31 +56,35 @@ _REQUEST, _ANSWER = msgspec.json.Decoder(_Request), msgspec.json.Decoder(_Answer
 class Guardian:
     """Performs steps; `close` undoes them, the last one first. Methods raise EngineError."""
 
-    def __init__(self) -> None:
-        self._process = subprocess.Popen(
-            [sys.executable, "-P", "-m", __name__],
-            stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE,
-            start_new_session=True,  # so that Ctrl-C does not reach it
-        )
+    def __init__(self, project: str, engine: str) -> None:
+        name = f"straybit-{os.getuid()}-{project}-{crc32(engine.encode()):08x}.lock"
+        with Path(gettempdir(), name).open("a") as lock:
+            try:
+                fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            except BlockingIOError:
+                raise EngineError(f"another run of straybit uses {project}; wait until it has ended") from None
+            self._process = subprocess.Popen(
+                [sys.executable, "-P", "-m", __name__],
+                stdin=subprocess.PIPE,
+                stdout=subprocess.PIPE,
+                pass_fds=[lock.fileno()],  # it is held until everything is undone
+                start_new_session=True,  # so that Ctrl-C does not reach it
+            )
 
     def do(self, step: Step, *, undo: Sequence[Step] = ()) -> str:
         """Perform a step and return its output. `undo` is performed later even if the step fails."""
         assert self._process.stdin is not None
         self._process.stdin.write(msgspec.json.encode(_Request(step, tuple(undo))) + b"\n")
         self._process.stdin.flush()
-        return self._answer()
+        assert self._process.stdout is not None
+        return self._answer(self._process.stdout.readline())
 
     def close(self) -> None:
         """Undo everything."""
-        assert self._process.stdin is not None
-        with self._process:
-            self._process.stdin.close()
-            self._answer()
+        answers, _ = self._process.communicate()  # the first one may be that of an interrupted step
+        self._answer(answers.strip().rpartition(b"\n")[2])
 
-    def _answer(self) -> str:
-        assert self._process.stdout is not None
-        line = self._process.stdout.readline()
+    def _answer(self, line: bytes) -> str:
         if not line:
             raise EngineError("the process that changes the application has ended")
         answer = _ANSWER.decode(line)
@@ -89,9 +99,9 @@ def _perform(step: Step) -> _Answer:
         path.write_text(step.added)
         try:
             words = [str(path) if word == ADDED else word for word in step.arguments]
-            return _Answer(ask_docker(words, what=step.what))
+            return _Answer(ask_docker(words, what=step.what, budget_s=STEP_S))
         except EngineError as error:
-            return _Answer(error=str(error))
+            return _Answer(error=None if step.may_fail else str(error))
 
 
 def main() -> None:
@@ -100,8 +110,7 @@ def main() -> None:
 
     def answer(result: _Answer) -> None:
         with suppress(BrokenPipeError):  # the parent was killed
-            sys.stdout.write(msgspec.json.encode(result).decode() + "\n")
-            sys.stdout.flush()
+            os.write(sys.stdout.fileno(), msgspec.json.encode(result) + b"\n")
 
     for line in sys.stdin:
         request = _REQUEST.decode(line)

@@ -1,0 +1,31 @@
+# Publishes the image of straybit's proxy for amd64 and arm64. Copy this file to .github/workflows/proxy-image.yml.
+# Set the variables REGISTRY, REGISTRY_USER and IMAGE (with the registry, without a tag), and the secret REGISTRY_TOKEN.
+# Other jobs then set STRAYBIT_PROXY_IMAGE to IMAGE:VERSION, with the version of straybit that they install.
+name: Publish the proxy's image
+
+on: [workflow_dispatch]
+
+permissions:
+  contents: read
+
+jobs:
+  image:
+    runs-on: ubuntu-latest
+    timeout-minutes: 20
+    steps:
+      - uses: actions/setup-python@v5
+        with:
+          python-version: "3.13"
+      - uses: docker/setup-qemu-action@v3
+      - uses: docker/setup-buildx-action@v3
+      - uses: docker/login-action@v3
+        with:
+          registry: ${{ vars.REGISTRY }}
+          username: ${{ vars.REGISTRY_USER }}
+          password: ${{ secrets.REGISTRY_TOKEN }}
+      - run: pip install straybit
+      - run: |
+          version=$(python -c 'from importlib.metadata import version; print(version("straybit"))')
+          straybit compose --proxy-context | docker buildx build --platform linux/amd64,linux/arm64 --push -t "$IMAGE:$version" -
+        env:
+          IMAGE: ${{ vars.IMAGE }}

@@ -1,0 +1,1 @@
+"""Any compose application behind proxies, for trials and for `straybit follow`."""

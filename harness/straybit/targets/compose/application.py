@@ -1,0 +1,246 @@
+"""A compose application: its model, its containers, and the proxies that can be put between them."""
+
+from __future__ import annotations
+
+import json
+import os
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import Any
+
+from tenacity import retry, retry_if_exception_type, stop_after_delay, wait_fixed
+
+from straybit.backends.clock import LIVE
+from straybit.backends.containers.containers import ONE_OFF, SERVICE, Containers, service_of
+from straybit.backends.containers.engine import Engine, EngineError, ask_docker, compose_version, without_links
+from straybit.backends.containers.owner import OWNER, RUN, this_owner
+from straybit.check.links import Address
+from straybit.check.safety import Permit
+from straybit.targets.compose.guardian import ADDED, Guardian, Step
+from straybit.targets.compose.links import Link, Model, connections_in, find_links, outside_hosts, settings_of
+from straybit.targets.compose.override import API, Override, override
+from straybit.targets.compose.secrets import Secrets
+from straybit_faults.client import ProxyError, ProxyServer
+
+PROJECT = "com.docker.compose.project"
+FILES, FOLDER, VARIABLES = (f"{PROJECT}.{name}" for name in ("config_files", "working_dir", "environment_file"))
+"""Labels of the containers that compose creates."""
+
+READY_S = 120
+"""Time that services get to become healthy."""
+STOP = ("--timeout", "3")
+"""Time that a service gets to stop before it is created again."""
+
+
+@retry(retry=retry_if_exception_type(ProxyError), stop=stop_after_delay(30), wait=wait_fixed(0.1), reraise=True)
+def _await(proxy: ProxyServer) -> None:
+    """Wait until a proxy answers; it then accepts connections on all its links."""
+    proxy.version()
+
+
+class Application:
+    """A compose application that runs, or can run; without `files`, compose finds them. Methods raise EngineError."""
+
+    def __init__(self, engine: Engine, files: Sequence[str] = ()) -> None:
+        compose_version()
+        self.engine = engine
+        self.added = Override("", (), ())
+        self._files = [str(Path(file).resolve()) for file in files]
+        self._options = [word for file in files for word in ("--file", file)]
+        self._read()
+        self.project = str(self.model["name"])
+        self.label = f"{PROJECT}={self.project}"
+        self._find_files()
+
+    def _find_files(self) -> None:
+        """Also use the files from which the containers were created, which may be others than the usual ones."""
+        known = [one["Labels"] for one in self._summaries("running")]
+        if not known:
+            return
+        labels = max(known, key=lambda one: one[FILES].count(","))
+        started = [str(Path(name).resolve()) for name in labels[FILES].split(",") if Path(name).is_file()]
+        here, there = Path(self._files[0]).parent if self._files else Path.cwd(), Path(labels[FOLDER]).resolve()
+        if not started or not (here.is_relative_to(there) or there.is_relative_to(here)):
+            raise EngineError(f"another {self.project} runs, from {there}; stop it, or set COMPOSE_PROJECT_NAME")
+        self._options = ["--project-directory", labels[FOLDER], "--project-name", self.project]
+        self._options += [f"--file={name}" for name in dict.fromkeys((*started, *self._files))]
+        self._options += [f"--env-file={name}" for name in labels.get(VARIABLES, "").split(",") if Path(name).is_file()]
+        self._read()
+
+    def _read(self) -> None:
+        words = ["compose", *self._options, "config", "--format", "json"]
+        self.model: Model = json.loads(ask_docker(words, what="the compose file cannot be read"))
+        if not self.model.get("services"):
+            raise EngineError("the compose file has no services; name another one with --file")
+        settings = (pair for service in self.model["services"].values() for pair in settings_of(service).items())
+        self.secrets = Secrets((*settings, *os.environ.items()))
+
+    def _summaries(self, *states: str) -> list[dict[str, Any]]:
+        """Return the containers of the services, without the proxies; with `states`, only those in one of them."""
+        found = (one for one in self.engine.containers(self.label) if one["Labels"].get(ONE_OFF) == "False")
+        ours = (one for one in found if one["Labels"][SERVICE] in self.model["services"])
+        return [one for one in ours if not states or one["State"] in states]
+
+    def _containers(self) -> Containers:
+        containers = Containers(self.engine, self.label)
+        containers.find()
+        return containers
+
+    # -- who calls whom ------------------------------------------------------------------------------------------
+
+    def _exposed(self) -> dict[str, list[int]]:
+        return {
+            one["Labels"][SERVICE]: sorted({port["PrivatePort"] for port in one["Ports"] if port["Type"] == "tcp"})
+            for one in self._summaries("running")
+        }
+
+    def volumes(self) -> dict[str, list[str]]:
+        """Return the names of the volumes of each running service."""
+        return {
+            one["Labels"][SERVICE]: [mount["Name"] for mount in one["Mounts"] if mount["Type"] == "volume"]
+            for one in self._summaries("running")
+        }
+
+    def links(self) -> dict[Link, str]:
+        """Return which service calls which, with the reasons."""
+        return find_links(self.model, self._exposed())
+
+    def connections(self) -> Counter[Link]:
+        """Count the connections that services have, or closed in the last minute, except those to proxies.
+
+        A callee outside the application is named by its address.
+        """
+        services = {
+            network.get(key): one["Labels"].get(SERVICE)
+            for one in self.engine.containers(self.label)
+            for network in one["NetworkSettings"]["Networks"].values()
+            for key in ("IPAddress", "GlobalIPv6Address")
+        }
+        containers, found = self._containers(), list[Link]()
+        for name in (name for name in containers if service_of(name) in self.model["services"]):
+            with suppress(EngineError):  # it does not run
+                tables = containers.execute(name, ["cat", "/proc/net/tcp", "/proc/net/tcp6"], check=False)
+                found += (Link(service_of(name), services.get(to, to), port) for to, port in connections_in(tables))
+        return Counter(link for link in found if link.callee not in (link.caller, *self.added.proxies))
+
+    # -- what is refused -----------------------------------------------------------------------------------------
+
+    def check(self, permit: Permit) -> None:
+        """Refuse an application that cannot be put behind proxies and back, or whose damage could reach others."""
+        if why := without_links(self.engine):
+            raise EngineError(why)
+        _refuse(permit, outside_hosts(self.model))
+        for name, service in self.model["services"].items():
+            if service.get("network_mode") == "host":
+                raise EngineError(f"{name} has `network_mode: host`, which bypasses the proxies; give it a network")
+        containers = self._containers()
+        for name in self.model["services"].keys() & {*containers}:
+            found = containers.inspect(name)
+            for key, value in settings_of(self.model["services"][name]).items():
+                if key and found["State"]["Running"] and f"{key}={value}" not in found["Config"]["Env"]:
+                    raise EngineError(
+                        f"{name} runs with another {key} than the compose file gives it now; "
+                        "set the variables with which it was started, or run `docker compose up` again"
+                    )
+
+    def check_connections(self, permit: Permit) -> list[Link]:
+        """Refuse connections to servers outside the application. Return the links that no proxy carries."""
+        links = sorted(self.connections())
+        others = (link for link in links if link.callee not in self.model["services"])
+        _refuse(permit, {link.callee: f"{link.caller} connects to" for link in others})
+        return links
+
+    def _await_health(self) -> None:
+        def having(*words: str) -> list[str]:
+            found = self._summaries("running", "paused", "restarting")
+            return [one["Labels"][SERVICE] for one in found if any(word in one["Status"] for word in words)]
+
+        LIVE.wait_until(lambda: not having("starting"), READY_S, every_s=0.1)
+        for name in having("starting", "unhealthy", "Paused"):
+            raise EngineError(f"{name} does not become healthy; see `docker compose logs {name}`")
+
+    # -- proxies -------------------------------------------------------------------------------------------------
+
+    @contextmanager
+    def behind_proxies(self, image: str) -> Iterator[list[Address]]:
+        """Lead all links through proxies and yield the addresses of their API; put everything back afterwards.
+
+        If no service runs, the application is started. Otherwise, the services that run are used.
+        """
+        guardian = Guardian(self.project, self.engine.host)
+        try:
+            self._start(guardian)
+            yield self._interpose(guardian, image)
+        except BaseException as error:
+            try:
+                guardian.close()
+            except EngineError as second:
+                raise EngineError(f"{error or type(error).__name__}; putting it back failed, too: {second}") from error
+            raise
+        guardian.close()
+
+    def _start(self, guardian: Guardian) -> None:
+        if self.engine.containers(f"{RUN}=straybit-{self.project}"):
+            raise EngineError(f"{self.project} has the proxies of another run; if that has ended, run `straybit sweep`")
+        self._was_up = bool(self._summaries("running", "paused", "restarting"))
+        if not self._was_up:
+            kept = self.engine.ask(lambda api: api.volumes(), "volumes cannot be listed")["Volumes"] or ()
+            named = {volume.get("name") for volume in self.model.get("volumes", {}).values()}
+            down = ("down",) if any(volume["Name"] in named for volume in kept) else ("down", "--volumes")
+            end = self._step(*(("stop",) if self._summaries() else down), *STOP)
+            guardian.do(self._step("up", "--detach"), undo=[end])
+            self._find_files()
+        self._await_health()
+
+    def _interpose(self, guardian: Guardian, image: str) -> list[Address]:
+        running = self._summaries("running")
+        counts = Counter(one["Labels"][SERVICE] for one in running)
+        self.added = found = override(
+            {"services": {name: one for name, one in self.model["services"].items() if name in counts}},
+            [link for link in {*self.connections(), *self.links()} if counts[link.caller] and counts[link.callee]],
+            image,
+            exposed=self._exposed(),
+            keepers={service for service, volumes in self.volumes().items() if volumes},
+            labels={RUN: f"straybit-{self.project}", OWNER: this_owner()},
+        )
+        if not found.proxies:
+            raise EngineError("no running service calls another one or publishes a port; see `straybit links`")
+        up = ("up", "--no-deps", "--no-build", *STOP, *(f"--scale={name}={counts[name]}" for name in found.changed))
+        names = {one["Names"][0].lstrip("/"): one["Labels"][SERVICE] for one in running}
+        others = [name for name, service in names.items() if service not in found.changed]
+        again = [Step(("start", *others))] if others and self._was_up else []
+        again.append(self._step(*up, "--wait" if self._was_up else "--no-start", *found.changed))
+        guardian.do(self._step("stop", *STOP, *found.changed), undo=again)  # it frees their ports
+        guardian.do(
+            self._step("up", "--detach", "--no-deps", *found.proxies, added=found.text),
+            undo=[
+                Step(("unpause", *names), may_fail=True),
+                self._step("stop", *STOP, *found.changed),
+                self._step("rm", "--stop", "--force", *found.proxies, added=found.text),
+                Step(("network", "prune", "--force", "--filter", f"label={RUN}=straybit-{self.project}")),
+            ],
+        )
+        containers = self._containers()
+        servers = [("127.0.0.1", containers.port(name, API)) for name in found.proxies]
+        for server in servers:
+            _await(ProxyServer(*server))
+        guardian.do(self._step(*up, "--detach", *found.changed, added=found.text))
+        self._await_health()
+        return servers
+
+    def _step(self, *arguments: str, added: str = "") -> Step:
+        more = ("--file", ADDED) if added else ()
+        what = f"docker compose {arguments[0]} failed"
+        return Step(("compose", "--progress", "quiet", *self._options, *more, *arguments), added, what)
+
+
+def _refuse(permit: Permit, hosts: dict[str, str]) -> None:
+    """Raise EngineError unless all hosts may be damaged; each comes with the words that lead up to its name."""
+    if refused := [host for host in hosts if not permit.allows(host)]:
+        options = " ".join(f"--may-damage {host}" for host in refused)
+        raise EngineError(
+            f"{hosts[refused[0]]} {refused[0]}, where wrong values could damage data; "
+            f"allow that with {options}, or with `may_damage` in x-straybit"
+        )

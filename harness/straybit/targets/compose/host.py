@@ -1,0 +1,106 @@
+"""A compose application as the backend of trials: its links, its exits, and faults of its services."""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Mapping, Sequence
+from typing import NoReturn
+
+import msgspec
+
+from straybit.backends.clock import LIVE
+from straybit.backends.containers.containers import service_of
+from straybit.backends.processes.host import STALL_S
+from straybit.backends.stalls import HostWatch
+from straybit.check.reading import Reader
+from straybit.target import Exit
+from straybit.targets.compose.proxies import Proxies
+from straybit.targets.compose.services import Services
+from straybit_faults.flip import FlipIdError
+from straybit_faults.names import what_there_is
+from straybit_faults.values import known_schemes
+
+
+class ComposeHost:
+    """See `straybit.target.Backend`. A fault of a service strikes all of its containers."""
+
+    clock = LIVE
+    fronted = False
+
+    def __init__(self, services: Services, proxy: Proxies, seed: int) -> None:
+        self.services = services
+        self.proxy = proxy
+        self.seed = seed
+        self.links = self
+        self.serials = itertools.count()
+        self._wires: dict[str, str] = {}
+        self._exits: list[Exit] = []
+
+    def recognise(self) -> None:
+        """Find the protocol of each link by its traffic so far, or else by its port, and stop recording."""
+        seen = {sent.link: sent.wire for sent in Reader().read(self.proxy.traffic().passages).messages}
+        usual = {str(port): wire for wire, port in reversed([*known_schemes().values()])}
+        for link, proxy in self.proxy.proxies().items():
+            self._wires[link] = seen.get(link) or usual.get(proxy.upstream.rpartition(":")[2]) or "turns"
+        self.proxy.reset()
+
+    def wires(self, caller: str | None = None) -> Mapping[str, str]:
+        """See Links."""
+        return {name: wire for name, wire in self._wires.items() if caller in (None, name.partition(":")[0])}
+
+    def owners(self) -> Sequence[str]:
+        """See Links: messages can be about anybody."""
+        return ()
+
+    def server(self, service: str) -> str:
+        """See Backend."""
+        return service_of(service)
+
+    def exits(self) -> tuple[Exit, ...]:
+        """See Backend; each has the last line of its log."""
+        for exit in self.services.exits()[len(self._exits) :]:
+            self._exits.append(msgspec.structs.replace(exit, words=self.services.last_line(exit)))
+        return tuple(self._exits)
+
+    def away(self) -> tuple[str, ...]:
+        """See Backend."""
+        return tuple(f"{name} is not in service" for name in self.services.names if self.services.taken_away(name))
+
+    def doubts(self) -> tuple[str, ...]:
+        """See Backend. A toxic that only records is none."""
+        return (*(line for line in self.proxy.doubts() if " toxic observe-" not in line), *self.away())
+
+    def watch_host(self) -> HostWatch:
+        """See Backend."""
+        return HostWatch(STALL_S)
+
+    def kill(self, name: str) -> None:
+        """See Host."""
+        for one in self._containers(name):
+            if self.services.ended(one) is not None:
+                raise FlipIdError(f"{one} cannot be killed: it has ended already")
+            self.services.kill(one)
+
+    def pause(self, name: str) -> None:
+        """See Host."""
+        for one in self._containers(name):
+            self.services.pause(one)
+
+    def unpause(self, name: str) -> None:
+        """See Host."""
+        for one in self._containers(name):
+            self.services.unpause(one)
+
+    def restart(self, name: str) -> None:
+        """See Host."""
+        self.services.restart(self._containers(name))
+
+    def control(self, name: str) -> NoReturn:
+        """Refuse faults of disks and clocks, which nodes of the reference cluster simulate themselves."""
+        raise FlipIdError(f"straybit cannot reach the disk or clock of {name}; use Kill, Pause or Restart")
+
+    def _containers(self, service: str) -> list[str]:
+        names = self.services.names
+        if service not in names:
+            raise FlipIdError(f"no service {service!r} runs; {what_there_is(service, names, 'there are')}")
+        return [name for name in names if service in (name, service_of(name))]

@@ -1,0 +1,196 @@
+"""A running compose application as the system of trials.
+
+Theory of operation.
+Unharmed runs of the traffic, each after a reset, show which lines the `state` commands print. Any other line is damage.
+A missing or repeated line is damage only if the traffic passed: a service that refuses a message stores nothing.
+Within a trial, no reset erases damage. The application has recovered when it is healthy and the traffic passes again.
+"""
+
+from __future__ import annotations
+
+import time
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import AbstractContextManager, suppress
+
+from straybit.backends import BackendError
+from straybit.check.links import STREAMS
+from straybit.check.session import UNHARMED_RUNS
+from straybit.target import Answer, Notice, State, Step, System
+from straybit.targets.compose.host import ComposeHost
+from straybit.targets.reference.host_faults import HostFault, HostReceipt, struck
+from straybit.targets.reference.network_toxics import Shown, network_toxic
+from straybit.trial.errors import TargetError
+from straybit_faults.client import ProxyError, Stream
+from straybit_faults.flip import Flip
+from straybit_faults.receipt import Receipt
+from straybit_faults.traffic import Passage
+
+FRESH_S = 0.35
+"""How long the state is not read again without traffic: a command in a container takes a third of that."""
+
+
+class ComposeSystem(System):
+    """What the fixture `cluster` is for a compose file. `send` uses the application once."""
+
+    backend: ComposeHost
+    steady_s = 0.0
+    replicas = ()
+
+    def __init__(self, host: ComposeHost, send: Callable[[], Iterable[Answer]]) -> None:
+        self.backend = host
+        self._services = host.services
+        self._send = send
+        self.checks = tuple(host.services.application.model["services"])
+        self._right: dict[str, Counter[str]] = {}
+        self._normal: set[tuple[str, str]] = set()
+        self._observed: set[str] = set()
+        self._passages: list[Passage] = []
+        self._state: State = {}
+        self._read_at = 0.0
+        self._failure = ""
+        """What went wrong in the last run of the traffic."""
+        self._is_exact = False
+        """Whether the state comes from exactly one run that passed."""
+        self._works = True
+        """Whether the traffic has passed since the last trial began."""
+
+    def learn(self) -> None:
+        """Send the traffic without a fault, to see what is normal. Raises TargetError and BackendError."""
+        for _ in range(UNHARMED_RUNS):
+            self._services.reset()
+            self._run()
+            if self._failure:
+                raise TargetError(f"without any fault, {self._failure}; make it pass every time")
+            before, self._right = self._right, {name: self._lines(name) for name in self._services.hints.state}
+            new = [said for said in self._services.complaints() if said.kind not in self._normal]
+            self._normal |= {said.kind for said in new}
+        for said in new:
+            raise TargetError(
+                f"{said.service} complains without any fault ({said.brief}); give it `notices` in x-straybit"
+            )
+        if before != self._right:
+            raise TargetError(
+                "`state` prints something else after each run; add a `reset`, and leave out ids and times"
+            )
+        self._services.forget_finished()
+        self.backend.recognise()
+
+    def fault(self, fault: HostFault) -> AbstractContextManager[HostReceipt]:
+        """Return a context manager that applies `Kill`, `Pause` or `Restart` to a service, and yields the receipt."""
+        return struck(self.backend, fault)
+
+    def toxic(
+        self, kind: str, *links: str, stream: Stream = "upstream", **attributes: object
+    ) -> AbstractContextManager[tuple[Shown, ...]]:
+        """Return a context manager that adds a toxic to links: `toxic("latency", "web:db", latency=200)`."""
+        return network_toxic(self.backend.proxy, kind, attributes, links, stream=stream)
+
+    def renew(self) -> bool:
+        """Start what has ended and reset the data; if that does not help, restart the services that call others."""
+        with suppress(BackendError, ProxyError):
+            self.backend.proxy.reset()
+            self._observed.clear()
+            for restart in ((), self._services.application.added.changed):
+                self._services.revive(restart)
+                self._services.reset()
+                self._run()
+                if not (self._failure or self._is_damaged()):
+                    self._works = True
+                    return True
+        return False
+
+    def prepare(self, flips: Sequence[Flip]) -> Iterable[str]:
+        """See System. The links of the flips are recorded, for `felt`."""
+        for link in {str(flip.link) for flip in flips} - self._observed:
+            for stream in STREAMS.values():
+                self.backend.proxy.add_toxic(link, "observe", {"brief": True}, stream=stream, name=f"observe-{stream}")
+            self._observed.add(link)
+        if self._is_damaged():
+            self._services.reset()
+            self._run()
+        doubts = [*self.steady(), *(["`reset` does not remove earlier damage"] if self._is_damaged() else [])]
+        self._passages, self._works, self._is_exact = [], False, False
+        return doubts
+
+    def steady(self) -> Iterable[str]:
+        """See System."""
+        troubles = [*filter(None, map(self._services.trouble, self._services.names))]
+        if troubles or self._works or self._is_damaged():
+            return troubles
+        self.drive("")
+        self._works = not self._failure
+        return [self._failure] if self._failure else []
+
+    def drive(self, link: str) -> Iterable[Answer]:
+        """See System. The traffic is the same for all links."""
+        if not self._observed:  # before its first trial, a campaign cuts connections, which may end a service
+            self._services.revive()
+        is_reset = False
+        if not self._is_damaged():
+            with suppress(BackendError):  # the fault may have struck that service
+                self._services.reset()
+                is_reset = not self._failure  # what an earlier run has left unfinished may still arrive
+        answers = self._run()
+        self._is_exact = is_reset and not self._failure
+        return answers
+
+    def golden(self) -> State:
+        """See System."""
+        return {service: {} for service in self._right}
+
+    def state(self) -> State:
+        """See System: the lines that differ from those of unharmed runs."""
+        if time.monotonic() - self._read_at > FRESH_S:
+            self._state = {service: self._differences(service) for service in self._right}
+            self._read_at = time.monotonic()
+        return self._state
+
+    def go_on(self) -> Iterator[Step]:
+        """See System. The traffic has waited for its result, so one look is enough."""
+        self._read_at = 0.0
+        yield None
+
+    def notices(self) -> Iterable[Notice]:
+        """See System: complaints in logs, each by the name of its service."""
+        found = [said for said in self._services.complaints() if said.kind not in self._normal]
+        wall, now = time.time(), time.monotonic()
+        return [
+            Notice(by=said.service, service=said.service, at=now - max(0.0, wall - said.at), about=said.brief)
+            for said in found
+        ]
+
+    def felt(self, receipt: Receipt) -> float | None:
+        """Return when the receiver of a changed message next sent something on that connection, or closed it."""
+        self._passages += self.backend.proxy.traffic().passages
+        link, sent = [one for one in self._passages if one.proxy == receipt.proxy], receipt.sent or 0.0
+        last = [one.connection for one in link if one.data and one.direction is receipt.direction and one.t <= sent][
+            -1:
+        ]
+        back = (one for one in link if one.connection in last and one.direction is not receipt.direction)
+        return next((one.t for one in back if one.t > sent), None)
+
+    def _run(self) -> list[Answer]:
+        answers = [*self._send()]
+        failed = (one for one in answers if one.wrong or one.noticed_by or one.lost or one.hung)
+        self._failure = next((f"{one.request} {one.wrong or 'failed'}".strip() for one in failed), "")
+        self._read_at = 0.0
+        return answers
+
+    def _is_damaged(self) -> bool:
+        return any(self.state().values())
+
+    def _lines(self, service: str) -> Counter[str]:
+        text = self._services.shell(service, self._services.hints.state[service])
+        return Counter(filter(None, text.splitlines()))
+
+    def _differences(self, service: str) -> dict[str, object] | None:
+        try:
+            found, right = self._lines(service), self._right[service]
+        except BackendError:
+            return None
+        mask = self._services.application.secrets.mask
+        if new := found.keys() - right.keys():
+            return {"a wrong line": mask(min(new))}
+        counts = {"a line too many": found - right, "a line too few": right - found} if self._is_exact else {}
+        return {fact: mask(min(lines)) for fact, lines in counts.items() if lines}

@@ -1,0 +1,159 @@
+"""A compose file as the target of trials."""
+
+import importlib
+import os
+import signal
+import subprocess
+import sys
+from contextlib import closing
+
+import pytest
+
+from straybit import BitFlip, Compose, FullDisk, InvalidTrial, Kill, Pause, Toxic, TrialFailed
+from straybit.backends import BackendError
+from straybit.campaign.diff import read_map
+from straybit.report.values import change_of
+from straybit.target import Answer
+from straybit.targets.reference.clusters import Clusters
+from straybit.targets.start import start_target
+from straybit_faults.flip import FlipIdError
+
+pytestmark = [pytest.mark.docker, pytest.mark.timeout(300)]
+
+
+def shown(shop):
+    """What `docker compose ps` shows."""
+    words = ["docker", "compose", "ps", "--all", "--format", "{{.Name}} {{.State}} {{.Ports}}"]
+    return subprocess.run(words, cwd=shop, capture_output=True, text=True, check=True).stdout
+
+
+def test_the_trials_of_the_example_pass_three_times_in_a_row(shop, things, tmp_path):
+    """On the running application, which is as it was afterwards."""
+    before = shown(shop)
+    words = [sys.executable, "-m", "pytest", "--keep-duplicates", *["test_shop.py"] * 3, "--durations=0"]
+    words += ["--reruns=2", "--only-rerun=InvalidTrial", f"--straybit-report={tmp_path}"]
+    done = subprocess.run(words, cwd=shop, capture_output=True, text=True, check=False)
+    print(done.stdout, done.stderr)
+    assert (done.returncode, "15 passed" in done.stdout) == (0, True)
+    assert (shown(shop), things("straybit-straybit-shop")) == (before, [])
+
+
+class TestOnOneApplication:
+    """Each test gets it back as good as new."""
+
+    @pytest.fixture(scope="class")
+    @classmethod
+    def straybit_systems(cls, shop):
+        with closing(Clusters()) as systems:
+            yield systems
+
+    @pytest.fixture
+    def straybit_target(self, shop):
+        return shop / "compose.yaml"
+
+    def test_a_wrong_price_is_stored_and_its_place_is_named(self, cluster):
+        """Nothing protects the way to the database."""
+        with cluster.trial(BitFlip("worker:db", value="19.99")) as trial:
+            trial.expect_outcome("SILENT")
+        (receipt,) = trial.record.receipts
+        assert (receipt.identity, receipt.field, change_of(receipt).after) == ("INSERT INTO invoice", "param2", "99.99")
+        assert (trial.record.why, trial.record.sticky) == ("db holds a wrong line = 99.99", True)
+        with pytest.raises((TrialFailed, InvalidTrial), match="nobody noticed"):
+            trial.expect_detected(within_s=2)
+
+    def test_a_crash_is_seen_although_the_engine_restarts_the_service(self, cluster):
+        """`q9.99` is not JSON."""
+        with cluster.trial(BitFlip("worker:queue", direction="down", value="19.99", bit=6)) as trial:
+            trial.expect_outcome("CRASH")
+        assert 'the last line of worker: "json.decoder.JSONDecodeError' in trial.record.why
+        trial.expect_recovered(within_s=10)
+
+    def test_controls_on_two_proxies_report_nothing(self, cluster):
+        """One is aimed at a field of the protocol that was recognised."""
+        by_field = BitFlip("web:queue", message="command", identity="LPUSH *", field="arg2", bit=0, control=True)
+        with cluster.trial(by_field, BitFlip("worker:db", value="19.99", control=True)) as trial:
+            trial.expect_outcome("MASKED")
+        assert (len({receipt.seq for receipt in trial.record.receipts}), trial.record.unread) == (2, ())
+
+    @pytest.mark.proof
+    def test_a_value_that_never_comes_proves_nothing(self, cluster):
+        """It is not a pass."""
+        with pytest.raises(InvalidTrial, match="no message came"), cluster.trial(BitFlip("web:db", value="77.77")):
+            pass
+
+    @pytest.mark.proof
+    def test_the_application_works_again_after_its_database_was_killed(self, cluster):
+        """The worker loses its connection, and ends with the next order."""
+        with cluster.trial(Toxic("noop", "web:queue")) as trial:
+            with cluster.fault(Kill("db")):
+                assert cluster.steady() == ["db is exited"]
+            trial.expect_outcome("CRASH")
+
+    def test_a_fault_of_a_service_has_a_receipt(self, cluster):
+        """The engine agrees with it."""
+        with cluster.fault(Pause("worker")) as receipt:
+            assert (receipt.after, cluster.steady()) == ("paused", ["worker is paused"])
+
+    def test_what_cannot_be_done_is_refused(self, cluster, straybit_target):
+        """With what can."""
+        with pytest.raises(FlipIdError, match="there are test:web, web:db"):
+            cluster.trial(BitFlip("wbe:db", value="1"))
+        for fault, words in ((Kill("wroker"), "worker"), (FullDisk("db"), "use Kill")):
+            with pytest.raises(FlipIdError, match=words), cluster.fault(fault):
+                pass
+        with pytest.raises(BackendError, match="another run of straybit"), start_target(Compose(straybit_target)):
+            pass
+
+
+@pytest.mark.proof
+def test_a_function_can_send_the_traffic(shop, monkeypatch):
+    """It says what is wrong with an answer."""
+    monkeypatch.syspath_prepend(shop)
+    order = importlib.import_module("order")
+
+    def buy():
+        price = order.billed(order.place())
+        return [Answer(request="", wrong="" if price == 19.99 else f"billed {price}")]
+
+    with start_target(Compose(shop / "compose.yaml", traffic=buy)) as system:
+        with system.trial(BitFlip("web:db", direction="down", value="19.99")) as trial:
+            trial.expect_outcome("SILENT")
+    assert trial.record.why == "billed 99.99"
+
+
+@pytest.mark.proof
+def test_commands_take_a_compose_file(shop, straybit, tmp_path):
+    """A replay, whose report names the message, and a campaign."""
+    file = shop / "compose.yaml"
+    done = straybit("replay", BitFlip("web:queue", value="19.99"), "--target", file, "--out", tmp_path / "one")
+    assert "outcome DETECTED: noticed by worker" in done.stdout, done.stderr
+    assert all(text in (tmp_path / "one" / "report.html").read_text() for text in ("LPUSH orders", "arg2"))
+    options = ["--sample", "test:web/request", "--field", "body", "--margin", "40%", "--out", tmp_path / "map"]
+    done = straybit("campaign", file, *options, timeout=250)
+    assert done.returncode == 1, done.stderr
+    found = read_map(tmp_path / "map" / "map.json")
+    assert (found.tried > 3, found.invalid, found.detected.control_detected) == (True, 0, 0)
+
+
+HOLD = """
+import sys
+from straybit import Compose, Kill, Pause
+from straybit.targets.start import start_target
+with start_target(Compose("compose.yaml")) as shop, shop.fault(Pause("db")), shop.fault(Kill("queue")):
+    print(flush=True)
+    sys.stdin.read()
+"""
+
+
+@pytest.mark.proof
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
+def test_faults_are_undone_if_the_run_is_killed(shop, things, number):
+    """A paused service goes on, and a killed one runs again."""
+    before, pipe = shown(shop), subprocess.PIPE
+    with subprocess.Popen([sys.executable, "-c", HOLD], cwd=shop, stdin=pipe, stdout=pipe, stderr=pipe) as process:
+        assert process.stdout.readline()
+        assert things("straybit-straybit-shop")
+        os.kill(process.pid, number)
+        process.stderr.read()  # the process that undoes everything writes there, too
+    assert (shown(shop), things("straybit-straybit-shop")) == (before, [])
+    subprocess.run([sys.executable, "order.py"], cwd=shop, check=True)

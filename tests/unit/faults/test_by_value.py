@@ -1,0 +1,59 @@
+"""Flips that are aimed at a text."""
+
+import socket
+
+import pytest
+
+from straybit import BitFlip, Flip
+from straybit_faults.client import ProxyError
+from straybit_faults.flip import FlipIdError
+
+POST = b"POST /orders HTTP/1.1\r\n"
+
+
+@pytest.mark.parametrize(
+    ("wire", "pieces", "named"),
+    [
+        (
+            "resp",
+            [b"*1\r\n$4\r\nPING\r\n*3\r\n$3\r\nSET\r\n$1\r\na\r\n$5\r\n19.99\r\n*1\r\n$4\r\nPING\r\n"],
+            ("SET a", "arg2"),
+        ),
+        ("auto", [POST + b"Content-Length: 5\r\n\r\n", b"19.99"], ("POST /orders", "body")),
+        ("http1", [POST + b"Transfer-Encoding: chunked\r\n\r\n", b"5\r\n19.99\r\n0\r\n\r\n"], ("POST /orders", "body")),
+        (None, [b"<19.99>"], (None, None)),
+    ],
+)
+def test_the_receipt_names_the_message_and_the_field(proxy, wire, pieces, named):
+    """If a wire reads the link; also among other messages, and if the message began earlier."""
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        name = f"by-value:{wire}"
+        address = proxy.create(name, "{}:{}".format(*listener.getsockname()), wire=wire).address
+        proxy.add_toxic(name, "bitflip", {"text": "19.99", "bit": 3})
+        with socket.create_connection(address) as client, listener.accept()[0] as server:
+            for piece in pieces:
+                client.sendall(piece)
+                assert server.recv(len(piece), socket.MSG_WAITALL) == piece.replace(b"19.99", b"99.99")
+    (receipt,) = proxy.receipts(name)
+    proxy.delete(name)
+    assert (receipt.identity, receipt.field) == named
+
+
+def test_a_fault_of_whole_messages_cannot_be_aimed_at_a_text(upstream, proxy):
+    """It needs to know where the message ends."""
+    with pytest.raises(ProxyError, match="message"):
+        proxy.add_toxic(upstream.name, "duplicate", {"text": "19.99"})
+
+
+@pytest.mark.parametrize(("value", "bit"), [("19.99", 3), ("80", 0), ("-5", 10), ("é a/b=*", 27), ("+", 0)])
+def test_the_default_bit_leaves_a_plausible_value(value, bit):
+    """The flip id has both."""
+    flip = Flip.parse(str(BitFlip("web:db", value=value)))
+    assert dict(flip.aim.attributes) == {"bit": str(bit), "text": value}
+
+
+@pytest.mark.parametrize("aim", [{}, {"value": ""}, {"value": 19.99}, {"value": "1", "field": "body"}])
+def test_an_aim_is_a_text_or_a_field(aim):
+    """The error shows an example."""
+    with pytest.raises(FlipIdError, match=r'"19\.99"'):
+        BitFlip("web:db", **aim)
