@@ -17,9 +17,13 @@ from straybit.campaign.spec import Aimed, Setup, TrialSpec
 from straybit.journal.records import Trial
 from straybit.outcome import Outcome
 from straybit.targets.reference.campaigns import play_steps
-from straybit.targets.reference.stepped.network import SimNet
-from straybit.targets.reference.stepped.on_virtual_time import SimMembers
+from straybit.targets.reference.cluster import Spec
+from straybit.targets.reference.stepped.cores import Cores
+from straybit.targets.reference.stepped.on_cluster import ClusterMembers
+from straybit.targets.reference.stepped.on_cores import CoreMembers
 from straybit.targets.reference.stepped.record import record_message
+from straybit.targets.reference.stepped.script import STEPPED
+from straybit.targets.reference.virtual.backend import SimBackend
 from straybit_faults.wire import Direction
 from straybit_nodes.defences import GROUPS
 from straybit_nodes.gossip.rules import Rules
@@ -50,6 +54,7 @@ def main() -> int:
     rows = Rows()
     trials_a_second(rows, 60 if small else 600)
     every_bit(rows, limit=100 if small else None)
+    whole_programs(rows, every=100 if small else 10)
     controls(rows, 200 if small else 10_000)
     cost = {n: merged(n, seconds=0.5 if small or n > 300 else 2.0) for n in ((50, 100) if small else (100, 1000))}
     (few, cheap), (many, dear) = cost.items()
@@ -89,6 +94,30 @@ def every_bit(rows: Rows, limit: int | None) -> None:
     rows.add(f"census of one state message, {len(specs)} bits", "at most 30 s", f"{took_s:.1f} s ({seen})")
 
 
+def whole_programs(rows: Rows, every: int) -> None:
+    """The same trials on bare cores and on whole node programs, in turns."""
+    cores_s = programs_s = 0.0
+    same = []
+    with SimBackend() as backend:
+        members = _Pausing(backend.launch(Spec(topology=Topology.gossip_only(3), rules=STEPPED, ticks=False)))
+        for spec in _bits(Setup())[::every]:
+            began = time.process_time()
+            outcome = _played(spec).outcome
+            between = time.process_time()
+            same.append(members.prove_clean() and play_steps(members, spec).outcome is outcome)
+            cores_s += between - began
+            programs_s += time.process_time() - between
+    measured = f"{programs_s / cores_s:.1f}x the time, {sum(same)} of {len(same)} outcomes alike"
+    rows.add("whole node programs instead of cores", "all alike", measured, ok=all(same))
+
+
+class _Pausing(ClusterMembers):
+    def _settle(self) -> None:
+        """Wait on virtual time, which is cheaper than asking the nodes whether they are done."""
+        self._seen = None
+        self.backend.clock.pause(0.6)
+
+
 def controls(rows: Rows, count: int) -> None:
     """Control trials with every defence on, over seeds and both directions: whoever notices anything is wrong."""
     alarms: list[str] = []
@@ -116,7 +145,7 @@ def _control(setup: Setup, number: int) -> list[str]:
 
 def _played(spec: TrialSpec) -> Trial:
     setup = spec.setup
-    return play_steps(SimMembers(setup.nodes, defences=setup.defences, seed=setup.seed), spec)
+    return play_steps(CoreMembers(setup.nodes, defences=setup.defences, seed=setup.seed), spec)
 
 
 def _bits(setup: Setup) -> list[TrialSpec]:
@@ -126,15 +155,14 @@ def _bits(setup: Setup) -> list[TrialSpec]:
 
 def merged(nodes: int, *, seconds: float) -> float:
     """Microseconds of CPU for each entry that is merged in a sound cluster of gossip nodes alone."""
-    net = SimNet(Topology.gossip_only(nodes), rules=Rules(), seed=1)
-    net.resume()
-    net.run(1.0)
+    net = Cores(Topology.gossip_only(nodes), rules=Rules(), seed=1)
+    net.loop.run_until(1.0)
     before, began = _marks(net), time.process_time()
-    net.run(1.0 + seconds)
+    net.loop.run_until(1.0 + seconds)
     return 1e6 * (time.process_time() - began) / (_marks(net) - before)
 
 
-def _marks(net: SimNet) -> int:
+def _marks(net: Cores) -> int:
     return sum(host.core.view.mark for host in net.hosts.values())
 
 

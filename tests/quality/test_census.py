@@ -9,7 +9,7 @@ from straybit.campaign.spec import Aimed, Setup, TrialSpec
 from straybit.journal.records import TrialKind
 from straybit.outcome import Outcome
 from straybit.targets.reference.campaigns import play_steps
-from straybit.targets.reference.stepped.on_virtual_time import SimMembers
+from straybit.targets.reference.stepped.on_cores import CoreMembers
 from straybit.targets.reference.stepped.record import record_message
 from straybit_faults.flip import Flip
 
@@ -30,7 +30,7 @@ def surveyed(parts, *defences, repair=False, fields=()):
         plan = census(message, setup, repair=repair, fields=fields)
         guards = {field.name for field in message.fields if field.guard and not field.name.endswith(".digest")}
         specs = [spec for spec in plan.trials() if _worth(spec, guards)]
-        trials = [play_steps(SimMembers(defences=defences, record="framer" in parts), spec) for spec in specs]
+        trials = [play_steps(CoreMembers(defences=defences), spec) for spec in specs]
     return draw_map(plan, trials, backend="sim"), trials
 
 
@@ -113,5 +113,5 @@ def test_damage_that_waits_on_a_disk_is_latent():
     setup = Setup(defences=("entry-digest", "gossip-crc"), rounds=1, aftershock=False)
     spec = TrialSpec(id="t1", flips=next(t for t in trials if t.outcome is Outcome.LATENT).flips, setup=setup)
     with weak.planted(core=weak.WrittenUnread):
-        again = play_steps(SimMembers(defences=setup.defences), spec)
+        again = play_steps(CoreMembers(defences=setup.defences), spec)
     assert again.outcome is Outcome.MASKED

@@ -8,7 +8,7 @@ from straybit.campaign.space import census
 from straybit.campaign.spec import Aimed, Setup
 from straybit.outcome import DANGEROUS, Outcome
 from straybit.targets.reference.campaigns import play_steps
-from straybit.targets.reference.stepped.on_virtual_time import SimMembers
+from straybit.targets.reference.stepped.on_cores import CoreMembers
 from straybit.targets.reference.stepped.record import record_message
 from straybit_nodes.defences import parse_defences
 
@@ -20,7 +20,7 @@ def surveyed(defences, *, repair=False, every=1):
     """The map of those fields, every bit of them or every so manieth."""
     setup = Setup(defences=tuple(sorted(parse_defences(defences))))
     plan = census(record_message(AIMED, setup), setup, repair=repair, fields=FIELDS)
-    trials = [play_steps(SimMembers(defences=setup.defences), spec) for spec in plan.trials()[::every]]
+    trials = [play_steps(CoreMembers(defences=setup.defences), spec) for spec in plan.trials()[::every]]
     found = draw_map(plan, trials, backend="sim")
     assert found.detected.control_detected == found.invalid == 0
     return found

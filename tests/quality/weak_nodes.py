@@ -9,7 +9,7 @@ import google_crc32c
 import msgspec
 import pytest
 
-from straybit.targets.reference.stepped import connections, network, proxies
+from straybit.targets.reference.stepped import cores
 from straybit_nodes.gossip.codec import Bad, Framer, encode
 from straybit_nodes.gossip.core import Core
 from straybit_nodes.gossip.layout import CHECKSUM_AT, GUARD_AT, HEADER
@@ -18,8 +18,8 @@ from straybit_nodes.gossip.seal import Seals
 
 TYPE_AT, FLAGS_AT, LENGTH_AT = (HEADER.offset(name) for name in ("type", "flags", "length"))
 SIZE = HEADER.packed.size
-USED = {"core": (network, "Core"), "framer": (proxies, "Framer"), "encode": (connections, "encode")}
-"""The module that uses each part of a simulated node, and the part's name there."""
+USED = {"core": "Core", "framer": "Framer", "encode": "encode"}
+"""The name of each part of a simulated node."""
 
 
 @contextmanager
@@ -27,7 +27,7 @@ def planted(**parts):
     """Replace parts of all simulated nodes that are created in this block."""
     with pytest.MonkeyPatch.context() as patch:
         for name, part in parts.items():
-            patch.setattr(*USED[name], part)
+            patch.setattr(cores, USED[name], part)
         yield
 
 

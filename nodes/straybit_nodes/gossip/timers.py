@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable
 from enum import IntEnum
 from heapq import heappop, heappush
-from math import inf
 
 
 class Due(IntEnum):
@@ -35,12 +34,8 @@ class Timers:
     @property
     def next(self) -> float | None:
         """Return the time of the next timer, or None if there is none."""
-        return self.before(inf)
-
-    def before(self, limit: float) -> float | None:
-        """Return the time of the next timer, or None if there is none before `limit`."""
         heap = self._heap
-        while heap and heap[0][0] < limit:
+        while heap:
             at, _, due, number = heap[0]
             if self._live(due, number):
                 return at

@@ -8,7 +8,7 @@ import pytest
 from straybit import BitFlip, Outcome
 from straybit.campaign.spec import Setup, TrialSpec
 from straybit.targets.reference.campaigns import play_steps
-from straybit.targets.reference.stepped.on_virtual_time import SimMembers
+from straybit.targets.reference.stepped.on_cores import CoreMembers
 from straybit_faults.wire import FieldClass
 from straybit_nodes.defences import DEFENCES
 from straybit_nodes.gossip.wire import WIRE
@@ -46,6 +46,6 @@ def test_a_thousand_controls_raise_nothing():
     """With every defence of gossip on, each control is delivered and ends MASKED, noticed by nobody."""
     ends = Counter()
     for spec in controls(1):
-        trial = play_steps(SimMembers(NODES, defences=SETUP.defences), spec)
+        trial = play_steps(CoreMembers(NODES, defences=SETUP.defences), spec)
         ends[trial.outcome, trial.kind, trial.detected_by, len(trial.receipts)] += 1
     assert ends == {(Outcome.MASKED, "control", (), 1): TRIALS}

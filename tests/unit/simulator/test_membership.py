@@ -2,18 +2,18 @@
 
 import pytest
 
-from straybit.targets.reference.stepped.network import SimNet
+from straybit.targets.reference.stepped.cores import Cores
 from straybit_nodes.gossip import core as core_module
 from straybit_nodes.gossip import messages as m
+from straybit_nodes.gossip.core import Core
 from straybit_nodes.gossip.rules import Rules
 from straybit_nodes.gossip.silence import Silence
 from straybit_nodes.topology import GENERATION, Topology
 
 
 def running(nodes=5, **how):
-    net = SimNet(Topology.gossip_only(nodes), rules=how.pop("rules", Rules()), **how)
-    net.resume()
-    net.run(2.0)
+    net = Cores(Topology.gossip_only(nodes), rules=how.pop("rules", Rules()), **how)
+    net.loop.run_until(2.0)
     return net
 
 
@@ -47,10 +47,10 @@ def test_a_silent_member_is_found_though_nobody_talks_to_it(on):
     for name in net.hosts:
         for peer in net.hosts:
             if name != peer:
-                net.exchange(name, peer)
-    net.run(2.2)
-    net.crash("gossip-3")
-    net.run(9.0)
+                net.begin_exchange(name, peer)
+    net.loop.run_until(2.2)
+    net.kill("gossip-3")
+    net.loop.run_until(9.0)
     assert {name for name, host in net.hosts.items() if "gossip-3" in host.core.jobs.marks} == (
         {"gossip-1", "gossip-2"} if on else set()
     )
@@ -60,7 +60,7 @@ def test_a_silent_member_is_found_though_nobody_talks_to_it(on):
 def test_nobody_is_silent_in_a_clean_run():
     """In a minute without faults no member is suspected, for silence or anything else."""
     net = running(nodes=8)
-    net.run(60.0)
+    net.loop.run_until(60.0)
     assert net.log == []
 
 
@@ -82,10 +82,10 @@ def test_a_paused_member_suspects_nobody_for_its_own_pause(cluster):
 def leave(net, name):
     host = net.hosts[name]
     for peer in host.core.leave():
-        net.exchange(name, peer)
-    net.run(net.now + 0.5)
-    net.stop(name)
-    net.run(net.now + 3.0)
+        net.begin_exchange(name, peer)
+    net.loop.run_until(net.loop.time() + 0.5)
+    net.call(host, Core.stop)
+    net.loop.run_until(net.loop.time() + 3.0)
 
 
 def test_one_that_leaves_is_nobodys_failure():
@@ -93,7 +93,7 @@ def test_one_that_leaves_is_nobodys_failure():
     net = running()
     leave(net, "gossip-2")
     assert {entry.status for entry in views(net, "gossip-2").values()} == {m.LEFT}
-    net.run(net.now + 30.0)
+    net.loop.run_until(net.loop.time() + 30.0)
     assert net.log == []
     for host in net.hosts.values():
         assert "gossip-2" not in host.core.peers.known()
@@ -103,20 +103,20 @@ def test_one_that_leaves_is_nobodys_failure():
 def test_one_that_did_not_say_so_is_a_failure():
     """The same absence without a word: everybody marks it."""
     net = running()
-    net.crash("gossip-2")
-    net.run(net.now + 10.0)
+    net.kill("gossip-2")
+    net.loop.run_until(net.loop.time() + 10.0)
     assert all("gossip-2" in host.core.jobs.marks for host in net.hosts.values() if host.up)
 
 
 def test_an_old_word_does_not_bring_back_who_left():
     """A member that was cut off and still believes it is up learns of the tombstone, and teaches nobody else."""
     net = running()
-    net.crash("gossip-5")
+    net.kill("gossip-5")
     leave(net, "gossip-2")
     old = m.Entry("gossip-2", 9, m.UP, 0, GENERATION, 1)
     core = net.hosts["gossip-1"].core
-    core.received(core.accepted(net.now), "gossip-5", m.State((old,)), net.now)
-    net.run(net.now + 2.0)
+    core.received(core.accepted(net.loop.time()), "gossip-5", m.State((old,)), net.loop.time())
+    net.loop.run_until(net.loop.time() + 2.0)
     assert {entry.status for entry in views(net, "gossip-2").values()} == {m.LEFT}
 
 
@@ -127,11 +127,11 @@ def test_one_that_returns_is_taken_back(how):
     for time in (1, 2):
         leave(net, "gossip-2")
         if how == "restart":
-            net.crash("gossip-2")
-            net.restart("gossip-2")
+            net.kill("gossip-2")
+            net.start("gossip-2")
         else:
-            net.resume(["gossip-2"])
-        net.run(net.now + 3.0)
+            net.call(net.hosts["gossip-2"], lambda core, now: core.resume(now, None, ticks=True))
+        net.loop.run_until(net.loop.time() + 3.0)
         assert {(entry.status, entry.generation) for entry in views(net, "gossip-2").values()} == {
             (m.UP, GENERATION + time)
         }
@@ -145,7 +145,7 @@ def test_tombstones_do_not_last_for_ever(monkeypatch):
     net = running()
     leave(net, "gossip-2")
     assert set(views(net, "gossip-2").values()) != {None}
-    net.run(net.now + 12.0)
+    net.loop.run_until(net.loop.time() + 12.0)
     assert set(views(net, "gossip-2").values()) == {None}
     for host in net.hosts.values():
         assert "gossip-2" not in host.core.peers.known()
@@ -154,6 +154,6 @@ def test_tombstones_do_not_last_for_ever(monkeypatch):
 def test_only_who_runs_can_leave():
     """A stopped member has nobody to tell."""
     net = running()
-    net.stop("gossip-1")
+    net.call(net.hosts["gossip-1"], Core.stop)
     with pytest.raises(ValueError, match="resume it"):
         net.hosts["gossip-1"].core.leave()

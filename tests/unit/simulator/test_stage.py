@@ -4,14 +4,10 @@ import msgspec
 import pytest
 
 from straybit.targets.reference.beliefs import Originated, wrong_values
-from straybit.targets.reference.stepped import network
-from straybit.targets.reference.stepped.on_virtual_time import SimMembers
+from straybit.targets.reference.stepped import cores
+from straybit.targets.reference.stepped.on_cores import CoreMembers
 from straybit.trial.flips import BitFlip, toxic_of
-from straybit_faults.flip import Link
-from straybit_faults.wire import Direction
-from straybit_nodes.gossip.codec import checksum
 from straybit_nodes.gossip.core import Core
-from straybit_nodes.gossip.layout import CHECKSUM_AT
 from straybit_nodes.topology import GENERATION
 
 LINK = "gossip-1:gossip-2"
@@ -44,7 +40,7 @@ def wrong(stage):
 
 
 def flipped(defences=(), field="gossip-3.version", bit=62, **how):
-    stage = introduced(SimMembers(3, defences=defences))
+    stage = introduced(CoreMembers(3, defences=defences))
     arm(stage, BitFlip(LINK, message="state", field=field, bit=bit, **how))
     went_well = stage.exchange("gossip-1", "gossip-2")
     stage.proxy.reset()
@@ -132,40 +128,12 @@ def test_a_restart_keeps_the_generation_and_forgets_the_rest():
     assert view["gossip-3"].generation != GENERATION
 
 
-def test_carrying_every_message_as_bytes_changes_nothing():
-    """Objects on links without a toxic are a short cut: views, times and receipts are those of bytes everywhere."""
-    one, two = (introduced(SimMembers(6, defences=["gossip-crc"], record=each)) for each in (False, True))
-    for stage in (one, two):
-        arm(stage, BitFlip(LINK, message="state", field="gossip-5.address", bit=3))
-        for caller, callee in (("gossip-1", "gossip-2"), ("gossip-2", "gossip-6"), ("gossip-5", "gossip-2")):
-            stage.exchange(caller, callee)
-    assert one.views() == two.views()
-    assert one.now() == two.now()
-    assert one.proxy.receipts() == two.proxy.receipts()
-    assert one.notices() == two.notices()
-
-
-def test_recorded_frames_are_those_that_the_nodes_send():
-    """What is heard is the frame as sent, sealed where checksums are on, with its ordinal."""
-    stage = introduced(SimMembers(3, defences=["gossip-crc"], record=True))
-    stage.watch(Link.parse(LINK), Direction.UP)
-    stage.exchange("gossip-1", "gossip-2")
-    heard = [each for each in stage.heard() if each.link == LINK]
-    assert [(each.direction, each.kind, each.ordinal) for each in heard] == [
-        ("up", "digest", 0),
-        ("down", "state", 0),
-        ("up", "state", 0),
-    ]
-    for each in heard:
-        assert int.from_bytes(each.frame[CHECKSUM_AT : CHECKSUM_AT + 4]) == checksum(each.frame)
-
-
 def test_two_runs_of_a_seed_are_identical_to_the_byte():
     """Everything that can be seen of two stages of a seed encodes to the same bytes."""
 
     def seen():
         stage, _ = flipped(["gossip-crc", "value-bounds"], field="gossip-3.generation", bit=50, repair=True)
-        return msgspec.json.encode([stage.proxy.receipts(), stage.notices(), stage.views(), stage.net.log, stage.now()])
+        return msgspec.json.encode([stage.proxy.receipts(), stage.notices(), stage.views(), stage.now()])
 
     assert seen() == seen()
 
@@ -181,8 +149,8 @@ class Touchy(Core):
 
 def test_an_exception_in_a_nodes_code_is_raised(monkeypatch):
     """It is not mistaken for the outcome of a flip."""
-    monkeypatch.setattr(network, "Core", Touchy)
-    stage = introduced(SimMembers(3))
+    monkeypatch.setattr(cores, "Core", Touchy)
+    stage = introduced(CoreMembers(3))
     arm(stage, BitFlip(LINK, message="state", field="gossip-3.load", bit=12))
     with pytest.raises(MemoryError, match="no room for so much load"):
         stage.exchange("gossip-1", "gossip-2")

@@ -18,7 +18,7 @@ from straybit.targets.reference.cluster import Spec
 from straybit.targets.reference.clusters import wanted_cluster
 from straybit.targets.reference.shrink import paste, shrink
 from straybit.targets.reference.stepped import script
-from straybit.targets.reference.stepped.on_virtual_time import SimMembers
+from straybit.targets.reference.stepped.on_cores import CoreMembers
 from straybit.targets.reference.stepped.record import record_message
 from straybit.targets.reference.stepped.script import STEPPED
 from straybit.targets.reference.virtual.backend import SimBackend
@@ -126,7 +126,7 @@ def test_damage_that_waits_on_a_disk_is_latent():
         setup = Setup(defences=("entry-digest", "gossip-crc"), rounds=1, aftershock=aftershock)
         spec = TrialSpec(id="t1", flips=(STATE + "gossip-3.address/20/repair",), setup=setup)
         with planted(core=WrittenUnread):
-            ends.append(play_steps(SimMembers(defences=setup.defences), spec).outcome)
+            ends.append(play_steps(CoreMembers(defences=setup.defences), spec).outcome)
     assert ends == [Outcome.LATENT, Outcome.MASKED]
 
 
@@ -160,14 +160,14 @@ def test_luck_is_no_catch():
 def test_flips_that_undo_each_other_prove_nothing():
     """The same bit under two names is flipped twice, and so not at all."""
     spec = TrialSpec(id="t1", flips=(STATE + "version/62", STATE + "gossip-1.version/62"))
-    trial = play_steps(SimMembers(), spec)
+    trial = play_steps(CoreMembers(), spec)
     assert (trial.outcome, trial.why[:29]) == (Outcome.INVALID, "the flips cancel each other: ")
 
 
 def test_a_message_that_never_came_is_invalid_and_says_what_did():
     """Neither green nor red, however often it is tried."""
     spec = TrialSpec(id="t1", flips=("1/gossip-1:gossip-2/up/state/3/gossip-3.version/62",))
-    attempts = retried(spec, lambda _: play_steps(SimMembers(), spec))
+    attempts = retried(spec, lambda _: play_steps(CoreMembers(), spec))
     assert [trial.outcome for trial in attempts] == [Outcome.INVALID] * ATTEMPTS
     assert not any(trial.sticky or trial.survives_restart for trial in attempts)
     assert "no message came that matches 1/gossip-1:gossip-2/up/state/3" in attempts[0].why
@@ -177,7 +177,7 @@ def test_a_message_that_never_came_is_invalid_and_says_what_did():
 NEVER = "never steady again: "
 
 
-class Failing(SimMembers):
+class Failing(CoreMembers):
     """A stage whose host fails."""
 
     def exchange(self, caller, peer):
@@ -199,6 +199,21 @@ def test_a_cluster_without_timers_plays_like_its_model(monkeypatch):
     assert asked == [("process", wanted)]
     model = stepped(*spec.flips, nodes=4, defences="value-bounds", seed=5)
     assert (real.outcome, real.reached, real.unread) == (model.outcome, model.reached, ())
+
+
+@pytest.mark.slow
+def test_cores_and_whole_node_programs_agree(monkeypatch):
+    """Campaigns leave out the programs around the cores. That changes no outcome, also of toxics that flip no bit."""
+    specs = [*census(record_message(Aimed.parse("gossip-1:gossip-2/state"), Setup()), Setup()).trials()[::97]]
+    for toxic in ("latency/latency=20", "limit_data/bytes=30", "reset_peer/timeout=0", "slicer/average_size=9"):
+        specs.append(TrialSpec(id="t1", flips=(f"3/gossip-1:gossip-2/up/toxic/{toxic}",)))
+    player = Player()
+    with SimBackend() as backend:
+        monkeypatch.setattr(player.clusters, "launch", lambda wanted: backend.launch(wanted[1]))
+        for spec in specs:
+            (whole,), (bare,) = player.attempts("process", spec), player.attempts("sim", spec)
+            assert (bare.outcome, bare.reached) == (whole.outcome, whole.reached), spec.flips
+        player.close()
 
 
 def test_the_seed_decides_who_talks_to_whom():
@@ -232,7 +247,7 @@ def test_the_replay_line_of_a_trial_without_aftershock_says_so():
 def test_a_trial_that_the_host_failed_is_played_again_at_most_twice():
     """Every try is told; the one that counts is the last."""
     spec = TrialSpec(id="t1", flips=(STATE + "gossip-3.version/62",))
-    attempts = retried(spec, lambda number: play_steps(Failing() if number < 2 else SimMembers(), spec))
+    attempts = retried(spec, lambda number: play_steps(Failing() if number < 2 else CoreMembers(), spec))
     assert [str(trial.outcome) for trial in attempts] == ["INVALID", "INVALID", "SPREAD"]
     assert (attempts[0].why, attempts[0].flips) == ("the host failed: out of memory", spec.flips)
     assert [str(trial.outcome) for trial in retried(spec, lambda _: play_steps(Failing(), spec))] == ["INVALID"] * 3
@@ -249,26 +264,26 @@ def test_a_trial_that_the_host_failed_is_played_again_at_most_twice():
             {"gossip-3": {"gossip-1"}},
             "DEGRADED",
             "ignored",
-            "never steady again: gossip-3 holds gossip-1 for failed",
+            "never steady again: gossip-3 has marked gossip-1 as failed",
         ),
     ],
 )
 def test_what_becomes_of_the_nodes_is_the_outcome(monkeypatch, method, answer, outcome, local, why):
-    """Nobody believes anything wrong, and yet a node hangs, is gone, or holds a healthy one for failed."""
-    usual = getattr(SimMembers, method)
-    monkeypatch.setattr(SimMembers, method, lambda self: answer if self.proxy.receipts() else usual(self))
+    """Nobody believes anything wrong, and yet a node hangs, is gone, or marks a healthy one as failed."""
+    usual = getattr(CoreMembers, method)
+    monkeypatch.setattr(CoreMembers, method, lambda self: answer if self.proxy.receipts() else usual(self))
     trial = stepped(STATE + "gossip-1.load/3")
     assert (trial.outcome, trial.local, trial.why) == (outcome, local, why)
 
 
-class Deaf(SimMembers):
+class Deaf(CoreMembers):
     """A stage whose first exchange with a flip in wait does not even begin, as on a host that stands still."""
 
     waiting = heard = False
 
     def watch(self, link, direction):
         super().watch(link, direction)
-        self.waiting = bool(link.caller)
+        self.waiting = True
 
     def exchange(self, caller, peer):
         if self.waiting and not self.heard:
@@ -280,12 +295,12 @@ class Deaf(SimMembers):
 def test_an_exchange_that_carried_nothing_is_the_hosts_failure():
     """No flip was in it that could have stopped it; so it is tried again."""
     spec = TrialSpec(id="t1", flips=(STATE + "gossip-3.version/62",))
-    attempts = retried(spec, lambda number: play_steps(SimMembers() if number else Deaf(), spec))
+    attempts = retried(spec, lambda number: play_steps(CoreMembers() if number else Deaf(), spec))
     assert [str(trial.outcome) for trial in attempts] == ["INVALID", "SPREAD"]
     assert attempts[0].why.endswith("what came: nothing")
 
 
-class Told(SimMembers):
+class Told(CoreMembers):
     """A stage that keeps the script; a member is its number, and an exchange `caller>peer`."""
 
     def __init__(self, nodes):
@@ -309,7 +324,7 @@ class Told(SimMembers):
         super().start(name)
 
     def watch(self, link, direction):
-        self.calls += ["arm"] if link.caller else []
+        self.calls += ["arm"]
         super().watch(link, direction)
 
 
@@ -382,7 +397,7 @@ def test_a_trial_shrinks_to_the_least_that_ends_the_same():
     """Six nodes, three bits and four rounds become two nodes, one bit and none: its owner believes it second-hand."""
     setup = Setup(nodes=6, rounds=4)
     spec = TrialSpec(id="t1", flips=("1/gossip-5:gossip-4/up/state/0/gossip-5.version/1+60+61",), setup=setup)
-    found = shrink(spec, lambda one: play_steps(SimMembers(one.setup.nodes), one))
+    found = shrink(spec, lambda one: play_steps(CoreMembers(one.setup.nodes), one))
     assert (found.spec.setup.nodes, found.spec.setup.rounds, found.spec.setup.aftershock) == (2, 0, False)
     (flip,) = map(Flip.parse, found.spec.flips)
     assert str(flip.link) == "gossip-1:gossip-2"
@@ -393,7 +408,7 @@ def test_a_trial_shrinks_to_the_least_that_ends_the_same():
 def test_what_needs_all_of_it_stays_as_it_is():
     """A trial that nothing smaller equals is its own smallest."""
     spec = TrialSpec(id="t1", flips=(STATE + "magic/0",), setup=Setup(nodes=2, rounds=0, aftershock=False))
-    found = shrink(spec, lambda one: play_steps(SimMembers(one.setup.nodes), one))
+    found = shrink(spec, lambda one: play_steps(CoreMembers(one.setup.nodes), one))
     assert found.spec == spec
 
 
@@ -401,7 +416,7 @@ def test_an_invalid_trial_is_not_shrunk():
     """There is no outcome to keep."""
     spec = TrialSpec(id="t1", flips=("1/gossip-1:gossip-2/up/state/9/gossip-3.version/62",))
     with pytest.raises(ValueError, match="shrinking it proves nothing"):
-        shrink(spec, lambda one: play_steps(SimMembers(), one))
+        shrink(spec, lambda one: play_steps(CoreMembers(), one))
 
 
 @pytest.mark.parametrize(
@@ -411,7 +426,7 @@ def test_the_test_it_prints_runs_as_it_is(flip, defences, fails, pytester):
     """At most 15 lines; red while the trial ends dangerously, green where it holds a good end fast."""
     names = () if defences == "none" else ("gossip-crc",)
     spec = TrialSpec(id="t1", flips=(STATE + flip,), setup=Setup(defences=names))
-    text = paste(shrink(spec, lambda one: play_steps(SimMembers(one.setup.nodes, defences=names), one)))
+    text = paste(shrink(spec, lambda one: play_steps(CoreMembers(one.setup.nodes, defences=names), one)))
     assert len(text.splitlines()) <= 15
     assert f'"""It ended {"SPREAD: gossip-" if fails else "DETECTED: noticed by gossip-crc, and"}' in text
     pytester.makepyfile(text)
@@ -437,7 +452,7 @@ def test_the_flips_of_an_agreement_are_spread_as_the_rules_ask():
 
 
 def _played(specs):
-    return {spec.id: play_steps(SimMembers(defences=spec.setup.defences), spec) for spec in specs}
+    return {spec.id: play_steps(CoreMembers(defences=spec.setup.defences), spec) for spec in specs}
 
 
 def test_a_disagreement_is_listed_with_both_records(samples_of_two):

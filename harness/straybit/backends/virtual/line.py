@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Sequence
 from contextvars import Context
 from typing import Any, Protocol
 
-from straybit.backends.virtual.loop import Call, VirtualLoop
+from straybit.backends.virtual.loop import ScheduledCall, VirtualLoop
 from straybit_faults.proxy.editor import Editor
 from straybit_faults.receipt import Receipt
 from straybit_faults.toxics import Armed, Next, Stage
@@ -14,7 +14,7 @@ from straybit_faults.toxics.base import renew_chain
 from straybit_faults.wire import Direction
 
 
-class Sender(Protocol):
+class SendingEnd(Protocol):
     """The end of a connection from which the direction leads."""
 
     def send(self, data: bytes, receipts: Sequence[Receipt]) -> None:
@@ -30,14 +30,14 @@ class Sender(Protocol):
         """Break the connection at both ends."""
 
 
-class Line:
-    """Implements `toxics.Line` and `proxies.Stream`; its timers are nobody's, since a proxy outlives what it connects.
+class VirtualLine:
+    """Implements `toxics.Line` and `EditorStream`. Its timers belong to no process, because a proxy outlives both ends.
 
     `random` returns numbers in [0, 1).
     """
 
     def __init__(
-        self, loop: VirtualLoop, sender: Sender, direction: Direction, number: int, random: Callable[[], float]
+        self, loop: VirtualLoop, sender: SendingEnd, direction: Direction, number: int, random: Callable[[], float]
     ) -> None:
         self.direction = direction
         self.number = number
@@ -89,7 +89,7 @@ class Line:
         """Return virtual seconds."""
         return self._loop.time()
 
-    def at(self, when: float, callback: Callable[[], None]) -> Call:
+    def at(self, when: float, callback: Callable[[], None]) -> ScheduledCall:
         """Call back at `when`."""
         return self._loop.call_at(when, callback, context=Context())
 

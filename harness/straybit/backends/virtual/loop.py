@@ -18,6 +18,7 @@ from collections import deque
 from collections.abc import Callable, Coroutine
 from contextvars import Context, ContextVar, copy_context
 from heapq import heappop, heappush
+from math import inf
 from typing import Any, Protocol, TypeVar, TypeVarTuple, Unpack
 
 from greenlet import greenlet
@@ -41,7 +42,7 @@ class Process:
         self.name = name
         self.paused = False
         self.ended = False
-        self.held: list[Call] = []
+        self.held: list[ScheduledCall] = []
 
 
 PROCESS: ContextVar[Process | None] = ContextVar("process", default=None)
@@ -58,7 +59,7 @@ class Network(Protocol):
         """Accept connections from now on. Raises OSError when the address is taken."""
 
 
-class Call(asyncio.TimerHandle):
+class ScheduledCall(asyncio.TimerHandle):
     """A call at a time."""
 
     __slots__ = ("args", "at", "callback", "context")
@@ -90,8 +91,8 @@ class VirtualLoop(asyncio.AbstractEventLoop):
 
     def __init__(self) -> None:
         self._now = 0.0
-        self._soon: deque[Call] = deque()
-        self._later: list[tuple[float, int, Call]] = []
+        self._soon: deque[ScheduledCall] = deque()
+        self._later: list[tuple[float, int, ScheduledCall]] = []
         self._numbers = itertools.count()
         self._zombies: set[asyncio.Task[Any]] = set()
 
@@ -101,46 +102,50 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         """Return virtual seconds."""
         return self._now
 
-    def call_soon(self, callback: Callable[[Unpack[Ts]], object], *args: *Ts, context: Context | None = None) -> Call:
+    def call_soon(
+        self, callback: Callable[[Unpack[Ts]], object], *args: *Ts, context: Context | None = None
+    ) -> ScheduledCall:
         """See asyncio."""
-        call = Call(self._now, callback, args, copy_context() if context is None else context)
+        call = ScheduledCall(self._now, callback, args, copy_context() if context is None else context)
         self._soon.append(call)
         return call
 
     def call_later(
         self, delay: float, callback: Callable[[Unpack[Ts]], object], *args: *Ts, context: Context | None = None
-    ) -> Call:
+    ) -> ScheduledCall:
         """See asyncio."""
         return self.call_at(self._now + delay, callback, *args, context=context)
 
     def call_at(
         self, when: float, callback: Callable[[Unpack[Ts]], object], *args: *Ts, context: Context | None = None
-    ) -> Call:
+    ) -> ScheduledCall:
         """See asyncio."""
-        call = Call(when, callback, args, copy_context() if context is None else context)
+        call = ScheduledCall(when, callback, args, copy_context() if context is None else context)
         heappush(self._later, (when, next(self._numbers), call))
         return call
 
     def run_forever(self) -> None:
         """Make every call in its time. Raises DeadlockError when none is left."""
-        soon, later = self._soon, self._later
         asyncio._set_running_loop(self)
         try:
-            while True:
-                if soon:
-                    call = soon.popleft()
-                elif later:
-                    when, _, call = heappop(later)
-                    if call.callback is not None and when > self._now:
-                        self._now = when
-                else:
-                    raise DeadlockError("every task waits for something, and nothing is left to happen")
-                if call.callback is not None:
-                    self._make(call, call.callback)
+            self.run_until(inf)
         finally:
             asyncio._set_running_loop(None)
+        raise DeadlockError("every task waits for something, and nothing is left to happen")
 
-    def _make(self, call: Call, callback: Callable[..., object]) -> None:
+    def run_until(self, deadline: float) -> bool:
+        """Make the calls that are due up to `deadline`, and return whether none is left. Time stops at the last one."""
+        soon, later = self._soon, self._later
+        while soon or later:
+            if not soon and later[0][0] > deadline and later[0][2].callback is not None:
+                return False
+            call = soon.popleft() if soon else heappop(later)[2]
+            if call.callback is not None:
+                self._now = max(self._now, call.at)
+                self._make(call, call.callback)
+        return True
+
+    def _make(self, call: ScheduledCall, callback: Callable[..., object]) -> None:
         process = call.context.get(PROCESS)
         if process is not None and (process.paused or process.ended):
             if not process.ended:

@@ -8,10 +8,10 @@ from collections.abc import Mapping, Sequence
 from contextvars import Context, copy_context
 from random import Random
 
-from straybit.backends.virtual.line import Line
+from straybit.backends.virtual.line import VirtualLine
 from straybit.backends.virtual.loop import PROCESS, Connected, Process, ProtocolFactory, VirtualLoop
 from straybit.backends.virtual.network_noise import Noise
-from straybit.backends.virtual.proxies import Link, Proxies
+from straybit.backends.virtual.proxies import Proxies, VirtualLink
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Conversation, Direction
 from straybit_faults.wires import find_wire
@@ -44,7 +44,7 @@ class Network:
         listener = self.listeners.get(callee)
         if listener is None:
             raise ConnectionRefusedError(f"nobody listens at {host}:{port}")
-        connection = Connection(self, self.proxies.links.setdefault(name, Link(name)), wire)
+        connection = Connection(self, self.proxies.links.setdefault(name, VirtualLink(name)), wire)
         connection.far.accept(listener.factory, listener.context.copy())
         connection.near.begin(factory(), copy_context())
         return connection.near, connection.near.get_protocol()
@@ -102,7 +102,7 @@ class Listener:
 class Connection:
     """Two ends, and the toxics between them."""
 
-    def __init__(self, network: Network, link: Link, wire: str) -> None:
+    def __init__(self, network: Network, link: VirtualLink, wire: str) -> None:
         self.network = network
         self.link = link
         self.lost = False
@@ -118,19 +118,12 @@ class Connection:
 
     def arm(self) -> None:
         """Put the link's toxics into both directions."""
+        wire = find_wire(self._wire)
+        self._conversation = self._conversation or wire.open()
         for end, direction in ((self.near, Direction.UP), (self.far, Direction.DOWN)):
             if end.line is None:
-                end.line = Line(self.network.loop, end, direction, self._number, self.network.random)
-            self._edit(end.line, self.link)
-            end.line.arm(self.link.timing(direction))
-
-    def _edit(self, line: Line, link: Link) -> None:
-        if line.editor is not None:
-            line.editor.arm(link.matchers(line.direction))
-        elif link.is_edited:
-            wire = find_wire(self._wire)
-            self._conversation = self._conversation or wire.open()
-            line.editor = self.network.proxies.edit(link, line, wire, self._conversation)
+                end.line = VirtualLine(self.network.loop, end, direction, self._number, self.network.random)
+            self.network.proxies.arm(self.link, end.line, wire, self._conversation)
 
     def reset(self) -> None:
         """Break the connection at both ends."""
@@ -168,7 +161,7 @@ class End(asyncio.Transport):
     def __init__(self, connection: Connection) -> None:
         super().__init__({"peername": ("127.0.0.1", 0)})
         self.connection = connection
-        self.line: Line | None = None
+        self.line: VirtualLine | None = None
         self._loop = connection.network.loop
         self._protocol: asyncio.BaseProtocol | None = None
         self._clear_at = 0.0
@@ -249,7 +242,7 @@ class End(asyncio.Transport):
     # What is under way
 
     def send(self, data: bytes | bytearray | memoryview, receipts: Sequence[Receipt] = ()) -> None:
-        """See line.Sender."""
+        """See line.SendingEnd."""
         segment = self._segment()
         if segment is not None:
             segment.data += data
@@ -258,17 +251,17 @@ class End(asyncio.Transport):
                 self._loop.call_at(self._clear_at, self._acknowledge, receipts, context=Context())
 
     def send_end(self) -> None:
-        """See line.Sender."""
+        """See line.SendingEnd."""
         segment = self._segment()
         if segment is not None:
             segment.ended = True
 
     def hang_up(self) -> None:
-        """See line.Sender."""
+        """See line.SendingEnd."""
         self.peer.send_end()
 
     def reset(self) -> None:
-        """See line.Sender."""
+        """See line.SendingEnd."""
         self.connection.reset()
 
     def _segment(self) -> Segment | None:

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import Any, Protocol, TypeVar
+from typing import Any, TypeVar
 
+from straybit.backends.virtual.line import VirtualLine
 from straybit_faults.client import ProxyError, ProxyInfo, ProxyServer, Stream, ToxicInfo
 from straybit_faults.proxy.editor import Editor
 from straybit_faults.proxy.events import EventLog, Log
-from straybit_faults.proxy.recorder import EditorStream, await_data
+from straybit_faults.proxy.recorder import await_data
 from straybit_faults.receipt import Receipt
-from straybit_faults.toxics import TOXICS, Armed, Content, Matcher, Next
+from straybit_faults.toxics import TOXICS, Armed, Content, Matcher
 from straybit_faults.toxics.attributes import read_attributes
 from straybit_faults.wire import Conversation, Direction, Wire
 
@@ -19,11 +20,7 @@ T = TypeVar("T")
 STREAMS: dict[Stream, Direction] = {"upstream": Direction.UP, "downstream": Direction.DOWN}
 
 
-class Edited(EditorStream, Next, Protocol):
-    """One direction of a connection: what an editor works on, and what it hands its bytes to."""
-
-
-class Link:
+class VirtualLink:
     """One link: its toxics, and the number of its next connection."""
 
     def __init__(self, name: str) -> None:
@@ -32,19 +29,6 @@ class Link:
         self.toxics: dict[str, ToxicInfo] = {}
         """Toxics as the API lists them."""
         self.armed: dict[str, Armed[Any]] = {}
-
-    @property
-    def is_edited(self) -> bool:
-        """Whether a toxic changes messages, in whichever direction."""
-        return any(isinstance(armed, Matcher) for armed in self.armed.values())
-
-    def matchers(self, direction: Direction) -> list[Matcher]:
-        """Return the toxics that change messages of that direction."""
-        return [a for a in self.armed.values() if a.direction is direction and isinstance(a, Matcher)]
-
-    def timing(self, direction: Direction) -> list[Armed[Any]]:
-        """Return the other toxics of that direction."""
-        return [a for a in self.armed.values() if a.direction is direction and not isinstance(a, Matcher)]
 
 
 class Proxies(ProxyServer):
@@ -55,7 +39,7 @@ class Proxies(ProxyServer):
 
     def __init__(self, names: frozenset[str] | None = None, rearm: Callable[[str], None] = lambda _: None) -> None:
         self.host, self.port = "sim", 0
-        self.links: dict[str, Link] = {}
+        self.links: dict[str, VirtualLink] = {}
         self._names = names
         self._rearm = rearm
         self._book: Log[Receipt] = Log()
@@ -93,7 +77,7 @@ class Proxies(ProxyServer):
             checked = read_attributes(kind, info.attributes, STREAMS[stream])
         except ValueError as error:
             raise ProxyError(f"toxic {info.name} on {proxy}: {error}") from None
-        link = self.links.setdefault(proxy, Link(proxy))
+        link = self.links.setdefault(proxy, VirtualLink(proxy))
         if info.name in link.toxics:
             raise ProxyError(f"toxic {info.name} on {proxy} is there already")
         make = Matcher if isinstance(checked, Content) else Armed
@@ -125,10 +109,13 @@ class Proxies(ProxyServer):
     def _call(self, method: str, path: str, answer: Callable[[bytes], T] | None, **rest: object) -> T:
         raise ProxyError(f"a simulated proxy has no {method.upper()} {path}; use --backend process")
 
-    def edit(self, link: Link, stream: Edited, wire: Wire, conversation: Conversation) -> Editor:
-        """Return an editor at work on `stream`, from its next byte on, with the link's toxics."""
-        editor = Editor(stream, self._book, self._events, proxy=link.name)
-        editor.next = stream
-        editor.follow(wire, conversation.up if stream.direction is Direction.UP else conversation.down)
-        editor.arm(link.matchers(stream.direction))
-        return editor
+    def arm(self, link: VirtualLink, line: VirtualLine, wire: Wire, conversation: Conversation) -> None:
+        """Apply the link's current toxics to one direction of a connection, from its next byte on."""
+        if line.editor is None and any(isinstance(armed, Matcher) for armed in link.armed.values()):
+            line.editor = Editor(line, self._book, self._events, proxy=link.name)
+            line.editor.next = line
+            line.editor.follow(wire, conversation.up if line.direction is Direction.UP else conversation.down)
+        toxics = [armed for armed in link.armed.values() if armed.direction is line.direction]
+        if line.editor is not None:
+            line.editor.arm([armed for armed in toxics if isinstance(armed, Matcher)])
+        line.arm(armed for armed in toxics if not isinstance(armed, Matcher))

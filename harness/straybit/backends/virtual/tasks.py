@@ -17,7 +17,7 @@ from typing import Any, TypeVar
 
 from greenlet import getcurrent, greenlet
 
-from straybit.backends.virtual.loop import Call, VirtualLoop
+from straybit.backends.virtual.loop import ScheduledCall, VirtualLoop
 
 T = TypeVar("T")
 U = TypeVar("U")
@@ -61,7 +61,7 @@ class Tasks:
             if within_s is not None:
                 timers.append(self.loop.call_later(within_s, over, None))
 
-        timers: list[Call] = []
+        timers: list[ScheduledCall] = []
         self.wait_for(begin)
         for timer in timers:
             timer.cancel()

@@ -19,7 +19,7 @@ from straybit.targets.reference.control import ControlError
 from straybit.targets.reference.settings import defences_word
 from straybit.targets.reference.stepped.members import Members
 from straybit.targets.reference.stepped.on_cluster import ClusterMembers
-from straybit.targets.reference.stepped.on_virtual_time import SimMembers
+from straybit.targets.reference.stepped.on_cores import CoreMembers
 from straybit.targets.reference.stepped.script import STEPPED
 from straybit.targets.reference.stepped.system import SteppedSystem
 from straybit.targets.reference.system import ClusterSystem
@@ -69,7 +69,7 @@ class Player:
     def _play_stepped(self, backend: str, spec: TrialSpec, _: int) -> Record:
         setup = spec.setup
         if backend == "sim":
-            return play_steps(SimMembers(setup.nodes, defences=setup.defences, seed=setup.seed), spec)
+            return play_steps(CoreMembers(setup.nodes, defences=setup.defences, seed=setup.seed), spec)
         topology, defences = Topology.gossip_only(setup.nodes), frozenset(setup.defences)
         wanted = backend, Spec(topology=topology, defences=defences, rules=STEPPED, seed=setup.seed, ticks=False)
         return play_steps(self.clusters.get(wanted, lambda: self._members(wanted)), spec, backend)

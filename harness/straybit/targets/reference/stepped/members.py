@@ -46,7 +46,7 @@ class Members(Protocol):
         """Return what each member that is up believes."""
 
     def marked(self) -> Mapping[str, frozenset[str]]:
-        """Return the peers that each member that is up holds for failed."""
+        """Return the peers that each member that is up has marked as failed."""
 
     def silent(self) -> tuple[str, ...]:
         """Return the members that are up and do not answer."""

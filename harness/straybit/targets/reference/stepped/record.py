@@ -6,7 +6,7 @@ import google_crc32c
 
 from straybit.campaign.space import Recorded, describe_message
 from straybit.campaign.spec import Aimed, NeverCameError, Setup
-from straybit.targets.reference.stepped.on_virtual_time import SimMembers
+from straybit.targets.reference.stepped.on_cores import CoreMembers
 from straybit.targets.reference.stepped.system import SteppedSystem
 from straybit.trial.flips import check_link
 from straybit_faults.flip import Flip, Link, OffsetAim
@@ -19,15 +19,16 @@ def record_message(aimed: Aimed, setup: Setup) -> Recorded:
     """Return the message that a flip of `aimed` would hit. Raises NeverCameError, FlipIdError for an unknown link."""
     flip = Flip(Link.parse(aimed.link), aimed.direction, OffsetAim(0, 0, 0))
     check_link(flip.link, Topology.gossip_only(setup.nodes))
-    members = SimMembers(setup.nodes, defences=setup.defences, seed=setup.seed, record=True)
+    members = CoreMembers(setup.nodes, defences=setup.defences, seed=setup.seed)
     system = SteppedSystem(members)
-    for _ in system.prepare([flip]), system.drive(aimed.link):
-        pass
-    came = [heard for heard in members.heard() if heard.link == aimed.link and heard.direction is aimed.direction]
-    for heard in came:
-        if (heard.kind, heard.ordinal) == (aimed.kind, aimed.ordinal):
-            return describe_message(aimed, _read(heard.frame), heard.frame, f"{google_crc32c.value(heard.frame):08x}")
-    there = ", ".join(f"{heard.kind}/{heard.ordinal}" for heard in came) or "nothing"
+    system.prepare([flip])
+    system.drive(aimed.link)
+    frames = [members.cores.encode(*sent) for sent in members.cores.sent]
+    frames = [frame for frame in frames if _read(frame).kind == aimed.kind]
+    if aimed.ordinal < len(frames):
+        frame = frames[aimed.ordinal]
+        return describe_message(aimed, _read(frame), frame, f"{google_crc32c.value(frame):08x}")
+    there = ", ".join(f"{kind}/{n}" for kind, count in members.came().items() for n in range(count)) or "nothing"
     raise NeverCameError(f"message {aimed} never came; what came on that link, in that direction: {there}")
 
 

@@ -80,10 +80,10 @@ class SteppedSystem(System):
         return state | dict.fromkeys(self.members.silent()) if self.members.silent() else state
 
     def steady(self) -> Iterable[str]:
-        """Return who does not answer, and who holds a healthy peer for failed."""
+        """Return who does not answer, and who has marked a healthy peer as failed."""
         yield from (f"{name} does not answer" for name in self.members.silent())
         for name, marked in self.members.marked().items():
-            yield from (f"{name} holds {peer} for failed" for peer in sorted(marked))
+            yield from (f"{name} has marked {peer} as failed" for peer in sorted(marked))
 
     def notices(self) -> Iterable[Notice]:
         """Return what members refused: nothing but the flips can have caused it."""

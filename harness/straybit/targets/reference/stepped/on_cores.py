@@ -1,8 +1,9 @@
-"""Stepped gossip nodes on virtual time: what campaigns play thousands of trials on."""
+"""Stepped gossip cores on virtual time, on which campaigns play their trials."""
 
 from __future__ import annotations
 
 import itertools
+from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from typing import cast
 
@@ -10,51 +11,46 @@ from straybit.backends.stalls import HostWatch
 from straybit.target import Exit, Notice
 from straybit.targets.reference.beliefs import View
 from straybit.targets.reference.notices import notice_of
-from straybit.targets.reference.stepped.network import SimNet
-from straybit.targets.reference.stepped.proxies import Heard
+from straybit.targets.reference.stepped.cores import Cores
 from straybit.targets.reference.stepped.script import STEPPED
 from straybit_faults.flip import Link
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction
 from straybit_nodes.topology import Topology
 
+SETTLE_S = 600.0
+"""Virtual seconds in which everything that a step sets off must end."""
 
-class SimMembers:
-    """`nodes` gossip nodes without timers.
 
-    With `record`, all messages are carried as bytes and recorded, for `heard`.
-    """
+class CoreMembers:
+    """`nodes` gossip cores without timers. Implements `Members`, and is its own `Backend` and `Time`."""
 
-    name = "sim"
     fronted = False
 
-    def __init__(self, nodes: int = 3, *, defences: Iterable[str] = (), seed: int = 0, record: bool = False) -> None:
+    def __init__(self, nodes: int = 3, *, defences: Iterable[str] = (), seed: int = 0) -> None:
         self.topology = self.links = Topology.gossip_only(nodes)
         self.backend = self.clock = self
-        self.net = SimNet(self.topology, rules=STEPPED, defences=defences, seed=seed, ticks=False, record=record)
-        self.net.resume()
-        self.net.settle()
-        self.proxy = self.net.proxies
+        self.cores = Cores(self.topology, STEPPED, defences=defences, seed=seed, ticks=False)
+        self.proxy = self.cores.proxies
         self.serials = itertools.count()
-        self.watch(Link("", ""), Direction.UP)
 
     def watch(self, link: Link, direction: Direction) -> None:
         """See Members."""
-        self._mark = len(self.net.log)
-        self._watched = str(link), direction
-        self.net.proxies.count_anew()
+        self.cores.watched = str(link), direction
+        self.cores.sent.clear()
+        self.cores.log.clear()
 
-    # Time, of which nothing but a step lets any pass
+    # Time, which only passes during a step
 
     def now(self) -> float:
-        """See Clock."""
-        return self.net.now
+        """See Time."""
+        return self.cores.loop.time()
 
     def pause(self, seconds: float) -> None:
-        """See Clock."""
+        """See Time."""
 
     def wait_until(self, done: Callable[[], bool], within_s: float, *, every_s: float = 0.0) -> bool:
-        """See Clock."""
+        """See Time."""
         return done()
 
     def watch_host(self) -> HostWatch:
@@ -65,24 +61,28 @@ class SimMembers:
 
     def exchange(self, caller: str, peer: str) -> bool:
         """See Members."""
-        ended: list[str | None] = []
-        self.net.exchange(caller, peer, ended.append)
-        self.net.settle()
-        return ended == [None]
+        self.cores.done.clear()
+        self.cores.begin_exchange(caller, peer)
+        self._settle()
+        return [done.error for done in self.cores.done] == [None]
 
     def heartbeat(self, name: str) -> None:
         """See Members."""
-        self.net.heartbeat(name)
+        self.cores.call(self.cores.hosts[name], lambda core, _: core.heartbeat())
 
     def kill(self, name: str) -> None:
         """See Members."""
-        self.net.crash(name)
-        self.net.settle()
+        self.cores.kill(name)
+        self._settle()
 
     def start(self, name: str) -> None:
         """See Members."""
-        self.net.restart(name)
-        self.net.settle()
+        self.cores.start(name)
+        self._settle()
+
+    def _settle(self) -> None:
+        if not self.cores.loop.run_until(self.now() + SETTLE_S):
+            raise RuntimeError(f"the cores did not come to rest within {SETTLE_S:g} virtual seconds")
 
     # What is seen
 
@@ -95,7 +95,7 @@ class SimMembers:
         return ()
 
     def doubts(self) -> tuple[str, ...]:
-        """See Backend: none, since every trial has a new net."""
+        """See Backend: none, since every trial has new cores."""
         return ()
 
     def exits(self) -> tuple[Exit, ...]:
@@ -104,13 +104,13 @@ class SimMembers:
 
     def views(self) -> Mapping[str, View]:
         """See Members."""
-        hosts = self.net.hosts.items()
+        hosts = self.cores.hosts.items()
         # a core's entries have the fields of an oracle's; copying each would cost as much as the exchange
         return {name: cast("View", dict(host.core.view.entries)) for name, host in hosts if host.up}
 
     def marked(self) -> Mapping[str, frozenset[str]]:
         """See Members."""
-        return {name: frozenset(host.core.jobs.marks) for name, host in self.net.hosts.items() if host.up}
+        return {name: frozenset(host.core.jobs.marks) for name, host in self.cores.hosts.items() if host.up}
 
     def silent(self) -> tuple[str, ...]:
         """See Members: none, since no code here waits for anything."""
@@ -118,19 +118,14 @@ class SimMembers:
 
     def came(self) -> Mapping[str, int]:
         """See Members."""
-        return self.net.proxies.came(*self._watched)
-
-    def heard(self) -> tuple[Heard, ...]:
-        """Return the frames that passed since `watch`, where they are recorded."""
-        return tuple(self.net.proxies.heard)
+        return Counter(type(message).__name__.lower() for message, _ in self.cores.sent)
 
     def felt(self, receipt: Receipt) -> float | None:
         """See Members."""
         caller, _, callee = receipt.proxy.partition(":")
-        frames = self.net.hosts[callee if receipt.direction is Direction.UP else caller].frames
-        return next((at for at, crc in frames if f"{crc:08x}" == receipt.crc), None)
+        return self.cores.hosts[callee if receipt.direction is Direction.UP else caller].frames.get(receipt.crc or "")
 
     def notices(self) -> list[Notice]:
         """See Members."""
-        lines, self._mark = self.net.log[self._mark :], len(self.net.log)
+        lines, self.cores.log = self.cores.log, []
         return [notice for line in lines if (notice := notice_of(line, is_sure=True)) is not None]

@@ -1,0 +1,223 @@
+"""Gossip cores on the simulator's loop and links, without the node programs around them.
+
+Theory of operation.
+A core is called with what arrived and the time, and then its effects are carried out.
+Messages travel as objects. Only on a link with a toxic do they travel as bytes, through a `VirtualLine`.
+
+Stepped trials have the same outcomes on whole node programs (`on_cluster.py`), but take four times as long there.
+No single part is to blame: tasks, transports, control calls and encoding each take a share.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from contextvars import Context
+from dataclasses import dataclass, field
+from random import Random
+from typing import Any
+
+import msgspec
+
+from straybit.backends.observers import Observation
+from straybit.backends.virtual.line import VirtualLine
+from straybit.backends.virtual.loop import ScheduledCall, VirtualLoop
+from straybit.backends.virtual.network_noise import FAIR
+from straybit.backends.virtual.proxies import Proxies
+from straybit_faults.receipt import Receipt
+from straybit_faults.wire import Direction
+from straybit_nodes.gossip import effects as fx
+from straybit_nodes.gossip.codec import Bad, Frame, Framer, encode
+from straybit_nodes.gossip.core import Core, Origin
+from straybit_nodes.gossip.messages import Message
+from straybit_nodes.gossip.rules import Rules
+from straybit_nodes.gossip.seal import key_of
+from straybit_nodes.gossip.wire import WIRE
+from straybit_nodes.topology import GENERATION, Topology
+
+
+class _StrictLoop(VirtualLoop):
+    def call_exception_handler(self, context: dict[str, Any]) -> None:
+        """Raise an error of a core, so that it is not taken for the effect of a flip."""
+        raise context["exception"]
+
+
+@dataclass(slots=True, eq=False)
+class CoreHost:
+    """One member. `origin.kept` is its disk; `frames` says when it read each frame that came as bytes, by CRC32C."""
+
+    origin: Origin
+    core: Core
+    up: bool = True
+    ends: dict[int, _End] = field(default_factory=dict)
+    frames: dict[str, float] = field(default_factory=dict)
+    alarm: ScheduledCall | None = None
+
+
+class Cores:
+    """The running gossip nodes of `topology`. Without `ticks`, they only talk when `begin_exchange` tells them to.
+
+    `sent` collects the messages of the link and direction that are `watched`. `done` has the exchanges that ended.
+    """
+
+    def __init__(
+        self, topology: Topology, rules: Rules, *, defences: Iterable[str] = (), seed: int = 0, ticks: bool = True
+    ) -> None:
+        self.loop = _StrictLoop()  # type: ignore[abstract]  # it lacks what no program here asks for
+        self.proxies = Proxies()
+        self.log: list[Observation] = []
+        self.done: list[fx.Done] = []
+        self.watched: tuple[str, Direction] | None = None
+        self.sent: list[tuple[Message, str]] = []
+        self._rules, self._defences, self._seed, self._ticks = rules, frozenset(defences), seed, ticks
+        self._sealed = "gossip-crc" in self._defences
+        self._context = Context()
+        self._random = Random(f"{seed}/noise").random
+        self._names = {member.address: member.name for member in topology.members()}
+        self.hosts: dict[str, CoreHost] = {}
+        for address, name in self._names.items():
+            self._boot(Origin(name=name, address=address, generation=GENERATION, key=key_of(seed)))
+
+    def begin_exchange(self, name: str, peer: str) -> None:
+        """Start one exchange, if the caller is up."""
+        self.call(self.hosts[name], lambda core, now: core.jobs.round(now, peer, done=1))
+
+    def kill(self, name: str) -> None:
+        """End a member at once, and reset its connections."""
+        host = self.hosts[name]
+        host.up = False
+        self._set_alarm(host, None)
+        for end in [*host.ends.values()]:
+            end.reset()
+
+    def start(self, name: str) -> None:
+        """Start a killed member with an empty memory and the same disk."""
+        self._boot(msgspec.structs.replace(self.hosts[name].origin, age_s=self.loop.time()))
+
+    def encode(self, message: Message, sender: str) -> bytes:
+        """Return the frame that a node sends for a message."""
+        return encode(message, sender, sealed=self._sealed)
+
+    def call(self, host: CoreHost, work: Callable[[Core, float], object]) -> None:
+        """If the member is up, call `work` with its core and the time, and carry out the effects."""
+        if host.up:
+            work(host.core, self.loop.time())
+            while effects := host.core.out.drain():
+                for effect in effects:
+                    self._carry_out(host, effect)
+            self._set_alarm(host, host.core.timers.next)
+
+    def deliver(self, host: CoreHost, work: Callable[[Core, float], object]) -> None:
+        """Do the same as `call`, after the latency of a link."""
+        self.loop.call_at(self.loop.time() + FAIR.latency_s, self.call, host, work, context=self._context)
+
+    def _boot(self, origin: Origin) -> None:
+        others = {name: address for address, name in self._names.items() if name != origin.name}
+        rng = Random(f"{self._seed}/{origin.name}")
+        core = Core(origin, others, self._rules, self._defences, rng, now=self.loop.time())
+        self.hosts[origin.name] = host = CoreHost(origin, core)
+        self.call(host, lambda core, now: core.resume(now, None, ticks=self._ticks))
+
+    def _set_alarm(self, host: CoreHost, at: float | None) -> None:
+        if host.alarm is not None:
+            if host.alarm.at == at:
+                return
+            host.alarm.cancel()
+        host.alarm = None if at is None else self.loop.call_at(at, self.call, host, Core.wake, context=self._context)
+
+    def _carry_out(self, host: CoreHost, effect: fx.Effect) -> None:
+        match effect:
+            case fx.Send() if effect.id in host.ends:
+                host.ends[effect.id].write(effect.message)
+            case fx.Close() if effect.id in host.ends:
+                host.ends.pop(effect.id).close()
+            case fx.Dial():
+                self._dial(host, effect.id, self.hosts.get(self._names.get(effect.address, "")))
+            case fx.Done():
+                self.done.append(effect)
+            case fx.Keep():
+                host.origin = msgspec.structs.replace(host.origin, kept=effect)
+            case fx.Log():
+                self.log.append(Observation(self.loop.time(), host.origin.name, effect.event, effect.fields))
+
+    def _dial(self, host: CoreHost, number: int, callee: CoreHost | None) -> None:
+        if callee is not None and callee.up:
+            self.deliver(callee, lambda core, now: self._connect(host, number, callee, core.accepted(now)))
+        elif callee is not None or not self._rules.slow_failure:
+            self.deliver(host, lambda core, now: core.lost(number, now, "refused"))
+
+    def _connect(self, caller: CoreHost, number: int, callee: CoreHost, accepted: int) -> None:
+        name = f"{caller.origin.name}:{callee.origin.name}"
+        near = caller.ends[number] = _End(self, caller, number, (name, Direction.UP))
+        far = callee.ends[accepted] = _End(self, callee, accepted, (name, Direction.DOWN))
+        near.peer, far.peer = far, near
+        link = self.proxies.links.get(name)
+        if link is not None and link.toxics:
+            conversation = WIRE.open()
+            for end in (near, far):
+                end.framer = Framer(checked=self._sealed)
+                end.line = VirtualLine(self.loop, end, end.way[1], link.number, self._random)
+                self.proxies.arm(link, end.line, WIRE, conversation)
+            link.number += 1
+        self.deliver(caller, lambda core, now: core.connected(number, now))
+
+
+@dataclass(slots=True, eq=False)
+class _End:
+    """One end of a connection, which its core knows by `number`. Implements `line.SendingEnd`."""
+
+    cores: Cores
+    host: CoreHost
+    number: int
+    way: tuple[str, Direction]
+    line: VirtualLine | None = None
+    peer: _End = field(init=False)
+    framer: Framer = field(init=False)
+
+    def write(self, message: Message) -> None:
+        peer, name = self.peer, self.host.origin.name
+        if self.way == self.cores.watched:
+            self.cores.sent.append((message, name))
+        if self.line is None:
+            self.cores.deliver(peer.host, lambda core, now: core.received(peer.number, name, message, now))
+        else:
+            self.line.first.push(memoryview(bytearray(self.cores.encode(message, name))))
+
+    def close(self) -> None:
+        if self.line is None:
+            self.send_end()
+        else:
+            self.line.first.end()
+
+    def send(self, data: bytes, receipts: Sequence[Receipt]) -> None:
+        def arrive(_: Core, now: float) -> None:
+            for receipt in receipts:
+                receipt.delivered = now
+            for frame in self.peer.framer.feed(data):
+                self.peer.read(frame, now)
+
+        self.cores.deliver(self.peer.host, arrive)
+
+    def send_end(self, how: str = "closed") -> None:
+        self.cores.deliver(self.peer.host, lambda _, now: self.peer.lose(how, now))
+
+    def hang_up(self) -> None:
+        self.peer.send_end()
+
+    def reset(self) -> None:
+        self.send_end("reset")
+        self.peer.send_end("reset")
+
+    def read(self, frame: Frame | Bad, now: float) -> None:
+        self.host.frames.setdefault(f"{frame.crc:08x}", now)
+        if self.number not in self.host.ends:
+            return
+        if isinstance(frame, Bad):
+            self.host.core.refused(self.number, frame, now)
+        else:
+            self.host.core.received(self.number, frame.sender, frame.message, now, frame.crc)
+
+    def lose(self, how: str, now: float) -> None:
+        if self.line is not None and (cut_short := self.framer.end()) is not None:
+            self.read(cut_short, now)
+        if self.host.ends.pop(self.number, None) is not None:
+            self.host.core.lost(self.number, now, how)
