@@ -355,7 +355,7 @@ def added(figures: dict[str, list[float]]) -> dict[str, list[float]]:
 def report(results: dict[str, Any]) -> list[dict[str, Any]]:
     """One row for each work; printed, and answered."""
     rows = []
-    works = {**results["throughput"], "rtt": added(results["rtt"])}
+    works = {**results["throughput"], "rtt": added(results.get("rtt", {}))}
     print(f"{'work':46} {'goal':>7} {'ours/toxiproxy':>22} {'haproxy/toxiproxy':>18} {'ours/direct':>12} {'CPU':>19}")
     for key, (title, sign, goal) in GOALS.items():
         figures = works.get(key)
@@ -428,6 +428,9 @@ def measure(options: argparse.Namespace) -> dict[str, Any]:
             "load_average": os.getloadavg(),
             "rounds": options.rounds,
         }
+        if options.throughput:
+            results |= {"throughput": throughput(bench, options.rounds), "cpu_s": bench.cpu_s}
+            return results | {"rows": report(results)}
         proxies = list(bench.apis)
         results["idle_kb"] = {name: memory(bench, name, "hold", "echo", 2000) for name in proxies}
         results["stalled_kb"] = {name: memory(bench, name, "stall", "source", 300) for name in proxies}
@@ -449,10 +452,12 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--rounds", type=int, default=11)
     parser.add_argument("--crowd", type=int, default=10_000, help="idle connections; twice as many descriptors")
+    parser.add_argument("--throughput", action="store_true", help="only bulk, new and busy connections: two minutes")
     parser.add_argument("--json", type=Path)
     options = parser.parse_args()
     results = measure(options)
     if options.json is not None:
+        options.json.parent.mkdir(parents=True, exist_ok=True)
         options.json.write_text(json.dumps(results, indent=2) + "\n")
     return 0
 

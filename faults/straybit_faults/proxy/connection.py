@@ -33,6 +33,7 @@ UNNAMED = (
 """Why replies have no identity if a wire began to read in the middle of a connection."""
 
 _OPENING = 1_024  # number of bytes in which a wire can recognise a request
+_UP, _DOWN = Direction  # looking up a member of an enum is slow
 _RESET = struct.pack("ii", 1, 0)  # SO_LINGER with no time: close() sends RST
 
 
@@ -41,12 +42,12 @@ class Connection:
     """A client, its upstream, and a stream for each direction."""
 
     proxy: Proxy
-    client: socket.socket
-    upstream: socket.socket
+    client: socket.SocketType
+    upstream: socket.SocketType
     number: int
     source: str
     gone: Callable[[Connection], None]
-    dial: Callable[[tuple[str, ...]], tuple[socket.socket, tuple[str, ...]]]
+    dial: Callable[[tuple[str, ...]], tuple[socket.SocketType, tuple[str, ...]]]
     addresses: tuple[str, ...]
     """Addresses of the upstream to `dial` if this one refuses the connection."""
     loop: Loop = field(init=False)
@@ -69,8 +70,8 @@ class Connection:
     def __post_init__(self) -> None:
         self.loop = self.proxy.server.loop
         self.guesses = self.proxy.recognises
-        self.up = Stream(self, Direction.UP, self.client, self.upstream)
-        self.down = Stream(self, Direction.DOWN, self.upstream, self.client)
+        self.up = Stream(self, _UP, self.client, self.upstream)
+        self.down = Stream(self, _DOWN, self.upstream, self.client)
         self.up.back, self.down.back = self.down, self.up
         if self.proxy.armed or self.proxy.wire is not None or self.guesses:
             self.arm()
@@ -248,14 +249,16 @@ class Connection:
                     sock.shutdown(socket.SHUT_RDWR)
         self._linger(time.monotonic() + LINGER_S)
 
-    def reset(self, broken: socket.socket | None = None) -> None:
+    def reset(self, broken: socket.SocketType | None = None) -> None:
         """Close both ends with RST, except the one that is `broken` already."""
         if not self._leave():
             return
         for sock in (self.client, self.upstream):
             if sock is not broken:
-                with suppress(OSError):  # the peer had already reset the connection
+                try:
                     sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, _RESET)
+                except OSError:  # the peer had already reset the connection
+                    continue
         self._close_sockets()
 
     def _leave(self) -> bool:

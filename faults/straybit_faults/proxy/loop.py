@@ -81,7 +81,7 @@ class Loop:
         handlers = self.handlers
         poll = self.poller.poll
         while self.running:
-            for fd, bits in poll(self._patience()):
+            for fd, bits in poll(self._patience() if self.soon or self.timers else None):
                 ready = handlers.get(fd)
                 if ready is not None:
                     try:
@@ -90,8 +90,9 @@ class Loop:
                         self.failed(error)
             if self.timers:
                 self._fire()
-            for _ in range(min(len(self.soon), _MOST_CALLS)):
-                self._try(self.soon.popleft())
+            if self.soon:
+                for _ in range(min(len(self.soon), _MOST_CALLS)):
+                    self._try(self.soon.popleft())
 
     def stop(self) -> None:
         """Make `run` return after the current turn."""

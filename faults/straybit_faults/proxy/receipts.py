@@ -27,7 +27,7 @@ _SO_NWRITE = 0x1024  # macOS: bytes not yet sent or acknowledged
 class Sender(Protocol):
     """One direction of one connection, seen as a sender."""
 
-    sink: socket.socket
+    sink: socket.SocketType
     sent: int
     """Number of bytes that the kernel has accepted so far."""
 
@@ -99,14 +99,14 @@ class DeliveryWatch:
             self.timer = None
 
 
-def unacknowledged(sock: socket.socket) -> int:
+def unacknowledged(sock: socket.SocketType) -> int:
     """Return how many sent bytes the peer's kernel has not acknowledged (tcp(7), SIOCOUTQ)."""
     if sys.platform == "linux":
         return _asked(sock, _SIOCOUTQ)
     return sock.getsockopt(socket.SOL_SOCKET, _SO_NWRITE)
 
 
-def is_there(sock: socket.socket) -> bool:
+def is_there(sock: socket.SocketType) -> bool:
     """Return whether the peer is on this machine and has not closed the connection.
 
     If so, what the kernel sends now is in the peer's socket at once.
@@ -120,6 +120,6 @@ def is_there(sock: socket.socket) -> bool:
         return False
 
 
-def _asked(sock: socket.socket, what: int) -> int:
+def _asked(sock: socket.SocketType, what: int) -> int:
     answer: int = struct.unpack("i", fcntl.ioctl(sock.fileno(), what, b"\0\0\0\0"))[0]
     return answer

@@ -40,7 +40,7 @@ _BROKEN = 0x8  # EPOLLERR alone
 _IN = READ | ERROR | HANGUP
 _BUSY = READ | WRITE  # the bits of nearly every event
 _OPENING = 8
-_ROUNDS = 16  # reads of one direction before other connections get their turn
+_ROUNDS = range(16)  # reads of one direction before other connections get their turn
 _SHORT = 32_768  # a spliced read of fewer bytes is short
 _SHORT_READS = 4  # number of consecutive short reads that ends splicing
 
@@ -82,8 +82,8 @@ class Stream:
 
     connection: Ends
     direction: Direction
-    source: socket.socket
-    sink: socket.socket
+    source: socket.SocketType
+    sink: socket.SocketType
     recv_into: Callable[[memoryview], int] = field(init=False)
     send: Callable[[bytes | bytearray | memoryview], int] = field(init=False)
     pump: Callable[[], None] = field(init=False)
@@ -117,8 +117,9 @@ class Stream:
     def ready(self, bits: int) -> None:
         """Handle an event of `source`, to which the other direction sends."""
         back = self.back
-        if bits == _BUSY and back.left is None and back.pipe is None:
-            self.pump()
+        if bits | READ == _BUSY and back.left is None and back.pipe is None:
+            if bits & READ:
+                self.pump()
             return
         if bits & HANGUP:
             self.hung = True
@@ -137,7 +138,7 @@ class Stream:
     # -- modes ---------------------------------------------------------------------------------------------------
 
     def _read(self) -> None:
-        for _ in range(_ROUNDS):
+        for _ in _ROUNDS:
             if self.left is not None or self.ended or self.held >= self.room or self.connection.closed:
                 return
             try:
@@ -150,10 +151,11 @@ class Stream:
             if not count:
                 self.stop()
                 return
+            data = self.buffer[:count]
             if not self.received:
-                self.opening = bytes(self.buffer[: min(count, _OPENING)])
+                self.opening = data[:_OPENING].tobytes()
             self.received += count
-            self.first.push(self.buffer[:count])
+            self.first.push(data)
             self.connection.speaker = self
             if count >= BUFFER:
                 if CAN_SPLICE and self.left is None and self._enter_splice():
@@ -174,7 +176,7 @@ class Stream:
         if pipe is None or self.ended:
             return
         source, sink = self.source.fileno(), self.sink.fileno()
-        for _ in range(_ROUNDS):
+        for _ in _ROUNDS:
             try:
                 if not pipe.filled:
                     clear = self._clear()

@@ -1,4 +1,8 @@
-"""A TCP proxy: a listener, and a connection to the upstream for each client."""
+"""A TCP proxy: a listener, and a connection to the upstream for each client.
+
+Connections use `socket.SocketType`, the built-in base of `socket.socket`.
+Python takes half of the time of a new connection, and the subclass adds to that whenever it opens or closes a socket.
+"""
 
 from __future__ import annotations
 
@@ -32,13 +36,6 @@ _WAITING = (0, errno.EINPROGRESS)
 _NONBLOCK = getattr(socket, "SOCK_NONBLOCK", 0)  # saves a system call, where it exists
 
 
-class _Listener(socket.socket):
-    """A listening socket whose `accept` does not look up `family` and `type` each time, which takes longer."""
-
-    family = socket.AF_INET
-    type = socket.SOCK_STREAM
-
-
 class TcpProxy(Proxy):
     """A TCP proxy; see the module."""
 
@@ -48,6 +45,7 @@ class TcpProxy(Proxy):
         super().__init__(server, name, listen, upstream)
         self.connections: dict[int, Connection] = {}
         self.is_breathing = False
+        self._family = socket.AF_INET
         self._arrivals = select.poll()
         """Tells whether another client waits, in a tenth of the time of an `accept` in vain."""
 
@@ -61,8 +59,8 @@ class TcpProxy(Proxy):
 
     def open_listener(self, host: str, port: int) -> socket.socket:
         """Return a listening socket. Raises OSError."""
-        listener = _Listener(fileno=listen(host, port, BACKLOG).detach())
-        listener.family = family_of(host)
+        listener = listen(host, port, BACKLOG)
+        self._family = listener.family
         listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         listener.setblocking(False)
         self._arrivals = select.poll()
@@ -82,11 +80,12 @@ class TcpProxy(Proxy):
 
     def ready(self) -> None:
         """Accept waiting clients."""
+        most = self.server.most_descriptors
         for _ in range(_ACCEPTS):
             if self.listener is None or self.is_breathing:
                 return
             try:
-                client, address = self.listener.accept()
+                fd, address = self.listener._accept()  # type: ignore[attr-defined]  # `accept` without its wrapper
             except BlockingIOError:
                 return
             except OSError as error:
@@ -94,8 +93,9 @@ class TcpProxy(Proxy):
                     self._full(os.strerror(error.errno))
                     return
                 continue  # the client closed the connection while it waited
+            client = socket.SocketType(self._family, socket.SOCK_STREAM, 0, fd)
             client.setblocking(False)
-            if client.fileno() >= self.server.most_descriptors:
+            if fd >= most:
                 client.close()
                 self._full("no descriptors left but those the API needs")
                 return
@@ -113,7 +113,7 @@ class TcpProxy(Proxy):
         self.is_breathing = False
         self.ready()
 
-    def _dial(self, client: socket.socket, source: str) -> None:
+    def _dial(self, client: socket.SocketType, source: str) -> None:
         number = self.number
         self.number += 1
         if self.addresses:
@@ -121,14 +121,14 @@ class TcpProxy(Proxy):
         else:
             self.server.resolve(self.target[0], lambda found: self._resolved(client, number, source, found))
 
-    def _resolved(self, client: socket.socket, number: int, source: str, found: Future[tuple[str, ...]]) -> None:
+    def _resolved(self, client: socket.SocketType, number: int, source: str, found: Future[tuple[str, ...]]) -> None:
         if found.exception() is not None or self.listener is None:
             self.event("refused", connection=number, reason=f"{self.upstream}: {found.exception()}")
             client.close()
         else:
             self._connect(client, number, source, found.result())
 
-    def _connect(self, client: socket.socket, number: int, source: str, addresses: tuple[str, ...]) -> None:
+    def _connect(self, client: socket.SocketType, number: int, source: str, addresses: tuple[str, ...]) -> None:
         try:
             upstream, left = self.dial(addresses)
         except OSError as error:
@@ -143,23 +143,23 @@ class TcpProxy(Proxy):
         if self.server.verbose:
             self.event("connected", connection=number, reason=f"from {source}")
 
-    def dial(self, addresses: tuple[str, ...]) -> tuple[socket.socket, tuple[str, ...]]:
+    def dial(self, addresses: tuple[str, ...]) -> tuple[socket.SocketType, tuple[str, ...]]:
         """Begin to connect to the first address that does not fail at once; return the socket and the addresses left.
 
         Raises OSError if all of them fail.
         """
-        host, *left = addresses
-        upstream = socket.socket(family_of(host), socket.SOCK_STREAM | _NONBLOCK)
+        host, left = addresses[0], addresses[1:]
+        upstream = socket.SocketType(family_of(host), socket.SOCK_STREAM | _NONBLOCK)
         if not _NONBLOCK:
             upstream.setblocking(False)
         upstream.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         code = upstream.connect_ex((host, self.target[1]))
         if code in _WAITING:
-            return upstream, tuple(left)
+            return upstream, left
         upstream.close()
         if not left:
             raise OSError(code, os.strerror(code))
-        return self.dial(tuple(left))
+        return self.dial(left)
 
     def gone(self, connection: Connection) -> None:
         """Add the byte counts of a closed connection to the proxy's totals."""
