@@ -13,7 +13,7 @@ from pathlib import Path
 import msgspec
 
 from straybit.campaign.conduct import conduct
-from straybit.campaign.executors import Here, Lanes, Processes
+from straybit.campaign.executors import Here, Lanes, ProcessLanes
 from straybit.campaign.golden import golden
 from straybit.campaign.map import draw_map
 from straybit.campaign.space import census
@@ -61,7 +61,7 @@ def _asked() -> argparse.Namespace:
 
 
 def _lanes(count: int) -> Lanes:
-    return Here(Player) if count == 1 else Processes(Player, count)
+    return Here(Player) if count == 1 else ProcessLanes(Player, count)
 
 
 def _one(backend: str, count: int, defences: str, nodes: int, *, repair: bool, out: Path) -> dict[str, object]:

@@ -31,7 +31,7 @@ from botocore.config import Config
 from straybit.journal.head import machine
 from straybit_nodes.config import NodeConfig
 from straybit_nodes.defences import GROUPS
-from straybit_nodes.topology import Kind, Service
+from straybit_nodes.topology import Service, ServiceKind
 
 BODY = os.urandom(1024 * 1024)
 KEYS = 40
@@ -128,10 +128,10 @@ def _report(figures: dict[str, Any]) -> bool:
 
 
 def _node(root: Path, port: int) -> list[str]:
-    service = Service("storage-1", Kind.STORAGE, "eu", 1, 1)
+    service = Service("storage-1", ServiceKind.STORAGE, "eu", 1, 1)
     config = NodeConfig(
         service=service,
-        members=(Service("gossip-1", Kind.GOSSIP, "eu", 1, 1),),
+        members=(Service("gossip-1", ServiceKind.GOSSIP, "eu", 1, 1),),
         dials=(),
         listen=("127.0.0.1", port),
         control=("127.0.0.1", 0),

@@ -5,14 +5,14 @@ from __future__ import annotations
 import msgspec
 
 from straybit_nodes.gossip.rules import Rules
-from straybit_nodes.topology import GENERATION, Kind, Service
+from straybit_nodes.topology import GENERATION, Service, ServiceKind
 
 
 class Dial(msgspec.Struct, frozen=True):
     """One row of a dial table: to reach `role` at `address`, connect to `host`:`port`, where a proxy listens."""
 
     address: int
-    role: Kind
+    role: ServiceKind
     host: str
     port: int
 

@@ -16,7 +16,7 @@ import msgspec
 from straybit_nodes.config import Dial, NodeConfig
 from straybit_nodes.defences import parse_defences
 from straybit_nodes.gossip.rules import Rules
-from straybit_nodes.topology import Kind, Topology
+from straybit_nodes.topology import ServiceKind, Topology
 
 NET = "10.208.0"
 """The first three numbers of every address, unless the environment overrides them."""
@@ -72,7 +72,7 @@ class Layout:
             {
                 "name": link.name,
                 "listen": f"0.0.0.0:{self.ports[link.name]}",
-                "upstream": f"{self.address(link.callee)}:{GOSSIP if link.role is Kind.GOSSIP else LISTEN}",
+                "upstream": f"{self.address(link.callee)}:{GOSSIP if link.role is ServiceKind.GOSSIP else LISTEN}",
                 "wire": link.wire,
             }
             for link in self.topology.links()
@@ -103,9 +103,9 @@ def node_config(name: str, environment: Mapping[str, str], *, token: str) -> Nod
         service=service,
         members=layout.topology.members(),
         dials=layout.dials(name),
-        listen=(layout.address(name), GOSSIP if service.kind is Kind.GOSSIP else LISTEN),
+        listen=(layout.address(name), GOSSIP if service.kind is ServiceKind.GOSSIP else LISTEN),
         control=("0.0.0.0", CONTROL),
-        gossip_listen=(layout.address(name), GOSSIP) if service.kind is Kind.BALANCER else None,
+        gossip_listen=(layout.address(name), GOSSIP) if service.kind is ServiceKind.BALANCER else None,
         token=token,
         data_dir=f"{DATA}/{name}",
         defences=tuple(sorted(parse_defences(environment.get("STRAYBIT_DEFENCES") or "all"))),

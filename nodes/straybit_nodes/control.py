@@ -16,7 +16,7 @@ from straybit_nodes.web import HttpListener
 _BODY_LIMIT = 64 * 1024
 
 
-class ControlError(Exception):
+class BadCommandError(Exception):
     """Raised to refuse a command with an HTTP status of 4xx and a message."""
 
     def __init__(self, status: int, message: str) -> None:
@@ -30,12 +30,12 @@ class Ask(msgspec.Struct, frozen=True):
     arguments: Mapping[str, Any]
 
     def get(self, name: str, kind: Any, default: object = None) -> Any:  # noqa: ANN401 - a value of the type `kind`
-        """Return an argument; `default` replaces a missing one. Raises ControlError 400."""
+        """Return an argument; `default` replaces a missing one. Raises BadCommandError 400."""
         value = self.arguments.get(name, default)
         try:
             return msgspec.convert(value, kind, strict=not isinstance(value, str))
         except msgspec.ValidationError as error:
-            raise ControlError(400, f"{name} cannot be {value!r}: {error}") from None
+            raise BadCommandError(400, f"{name} cannot be {value!r}: {error}") from None
 
 
 Route = Callable[[Ask], object]
@@ -70,7 +70,7 @@ class Node(Protocol):
         """Stop all traffic to other servers and refuse requests; return when no request is in progress."""
 
     async def clear(self) -> None:
-        """Forget all state from gossip. Raises ControlError 409 unless the node is stopped."""
+        """Forget all state from gossip. Raises BadCommandError 409 unless the node is stopped."""
 
     async def resume(self, contacts: tuple[str, ...] | None) -> None:
         """Start the node; `contacts` limits which members are contacted first."""
@@ -101,10 +101,10 @@ class ControlServer:
         self.listener = HttpListener(self._handle)
 
     async def answer(self, method: str, path: str, ask: Ask) -> bytes:
-        """Handle a request; return the body of the reply: JSON, or the text of /metrics. Raises ControlError."""
+        """Handle a request; return the body of the reply: JSON, or the text of /metrics. Raises BadCommandError."""
         route = self._routes.get((method, path))
         if route is None:
-            raise ControlError(404, f"this node has no {method} {path}")
+            raise BadCommandError(404, f"this node has no {method} {path}")
         answer = route(ask)
         if isinstance(answer, Awaitable):
             answer = await answer
@@ -115,7 +115,7 @@ class ControlServer:
         try:
             self._authorize(request)
             status, body = 200, await self.answer(method, path, Ask({**request.query, **await _read(request)}))
-        except ControlError as error:
+        except BadCommandError as error:
             status, body = error.status, msgspec.json.encode({"error": str(error)})
         kind = CONTENT_TYPE if status == 200 and path == "/metrics" else "application/json"
         return web.Response(status=status, body=body, headers={"Content-Type": kind})
@@ -123,7 +123,7 @@ class ControlServer:
     def _authorize(self, request: web.BaseRequest) -> None:
         given = request.headers.get("Authorization", "").encode(errors="surrogateescape")
         if not hmac.compare_digest(given, self._secret):
-            raise ControlError(401, "this port wants the run's token as Authorization: Bearer TOKEN")
+            raise BadCommandError(401, "this port wants the run's token as Authorization: Bearer TOKEN")
 
 
 _OBJECT = msgspec.json.Decoder(dict[str, Any])
@@ -132,8 +132,8 @@ _OBJECT = msgspec.json.Decoder(dict[str, Any])
 async def _read(request: web.BaseRequest) -> dict[str, Any]:
     data = await request.read()
     if len(data) > _BODY_LIMIT:
-        raise ControlError(413, f"the body is longer than {_BODY_LIMIT} bytes")
+        raise BadCommandError(413, f"the body is longer than {_BODY_LIMIT} bytes")
     try:
         return _OBJECT.decode(data or b"{}")
     except msgspec.DecodeError as error:
-        raise ControlError(400, f"the body is not a JSON object: {error}") from None
+        raise BadCommandError(400, f"the body is not a JSON object: {error}") from None

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Iterable
 
 from straybit_nodes.config import Dial
-from straybit_nodes.topology import Kind
+from straybit_nodes.topology import ServiceKind
 
 STREAM_LIMIT = 64 * 1024
 """Number of bytes that a stream reads ahead; limits the memory of a stalled connection."""
@@ -25,7 +25,7 @@ class DialTable:
         self._timeout_s = connect_timeout_s
         self._slow = slow_failure
 
-    async def find(self, address: int, role: Kind) -> tuple[str, int]:
+    async def find(self, address: int, role: ServiceKind) -> tuple[str, int]:
         """Return the host and port for `role` at `address`; for a black hole, wait until cancelled.
 
         Raises ConnectionRefusedError for an unknown address if `slow_failure` is off.
@@ -37,7 +37,7 @@ class DialTable:
             raise ConnectionRefusedError(f"nobody has the role {role} at address {address}")
         return place
 
-    async def connect(self, address: int, role: Kind) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+    async def connect(self, address: int, role: ServiceKind) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         """Open a new connection.
 
         Raises TimeoutError after `connect_timeout_s`, and OSError if the host refuses the connection.

@@ -31,7 +31,7 @@ class NoReply(HttpError):
     """Raised if the connection ends before the first byte of a reply."""
 
 
-class Reply(msgspec.Struct, frozen=True):
+class HttpReply(msgspec.Struct, frozen=True):
     """A complete reply; header names are unchanged."""
 
     status: int
@@ -63,7 +63,7 @@ async def talk(
     request: Request,
     limit: int,
     on_head: Callable[[int, int], None] = lambda _status, _size: None,
-) -> Reply:
+) -> HttpReply:
     """Send one request on `stream`, read its reply of at most `limit` bytes, and close the stream.
 
     `on_head` is called with the status and the size of the body as soon as the head of the reply has arrived.
@@ -95,7 +95,9 @@ def _head(request: Request) -> bytes:
     return "\r\n".join(lines).encode("utf-8", "surrogateescape")
 
 
-async def _read(reader: asyncio.StreamReader, method: str, limit: int, on_head: Callable[[int, int], None]) -> Reply:
+async def _read(
+    reader: asyncio.StreamReader, method: str, limit: int, on_head: Callable[[int, int], None]
+) -> HttpReply:
     for _ in range(_INTERIM_MAX + 1):
         status, reason, headers = _parse(await _read_head(reader))
         if status >= 200:
@@ -106,7 +108,7 @@ async def _read(reader: asyncio.StreamReader, method: str, limit: int, on_head: 
     length = 0 if method == "HEAD" or status in {204, 304} else _length(headers, limit)
     on_head(status, length)
     try:
-        return Reply(status, reason, headers, await reader.readexactly(length))
+        return HttpReply(status, reason, headers, await reader.readexactly(length))
     except (asyncio.IncompleteReadError, ConnectionError):
         raise HttpError("the reply ended early") from None
 

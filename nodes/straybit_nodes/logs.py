@@ -17,7 +17,7 @@ _WAITING_MAX = 64 * 1024
 _encode = msgspec.json.Encoder(enc_hook=str).encode
 
 
-class Log:
+class NodeLog:
     """Lines `{"t", "service", "event", ...fields}`, appended to the file `path`; None means standard output.
 
     `t` is the machine's monotonic clock in seconds, which every node of a run shares.

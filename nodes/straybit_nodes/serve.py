@@ -10,7 +10,7 @@ import signal
 from straybit_nodes.config import NodeConfig
 from straybit_nodes.control import ControlServer, Node, control_routes
 from straybit_nodes.edges import Edges
-from straybit_nodes.topology import Kind
+from straybit_nodes.topology import ServiceKind
 
 _PR_SET_PDEATHSIG = 1
 
@@ -75,7 +75,7 @@ async def _run(config: NodeConfig) -> None:
 
 def _make(config: NodeConfig, edges: Edges) -> Node:
     """Return a node of the configured kind; a process only loads the modules of its own kind."""
-    if config.service.kind is Kind.STORAGE:
+    if config.service.kind is ServiceKind.STORAGE:
         from straybit_nodes.gossip.sibling import Sibling  # noqa: PLC0415 - see above
         from straybit_nodes.storage.server import StorageNode  # noqa: PLC0415 - see above
 
@@ -83,7 +83,7 @@ def _make(config: NodeConfig, edges: Edges) -> Node:
     from straybit_nodes.gossip.member import GossipMember  # noqa: PLC0415 - see above
 
     member = GossipMember(config, edges)
-    if config.service.kind is Kind.GOSSIP:
+    if config.service.kind is ServiceKind.GOSSIP:
         return member
     from straybit_nodes.balancer.server import BalancerNode  # noqa: PLC0415 - see above
 

@@ -19,7 +19,7 @@ GENERATION = 1_216_540_800
 """The first generation of every member, in seconds since 1970: 2008-07-20 08:00 UTC, fixed for reproducible runs."""
 
 
-class Kind(StrEnum):
+class ServiceKind(StrEnum):
     """The kind of a service, also its role in dial tables.
 
     A storage node and its gossip node have the same address.
@@ -35,7 +35,7 @@ class Service(msgspec.Struct, frozen=True):
     """One process or container. `number` pairs `storage-3` with `gossip-3`; `address` is that of the server."""
 
     name: str
-    kind: Kind
+    kind: ServiceKind
     region: str
     number: int
     address: int
@@ -43,7 +43,7 @@ class Service(msgspec.Struct, frozen=True):
     @property
     def member(self) -> str:
         """Return the service's gossip member: `gossip-3` for `storage-3`, a balancer for itself."""
-        return f"gossip-{self.number}" if self.kind is Kind.STORAGE else self.name
+        return f"gossip-{self.number}" if self.kind is ServiceKind.STORAGE else self.name
 
 
 class LinkSpec(msgspec.Struct, frozen=True):
@@ -51,7 +51,7 @@ class LinkSpec(msgspec.Struct, frozen=True):
 
     caller: str
     callee: str
-    role: Kind
+    role: ServiceKind
     wire: str
 
     @property
@@ -123,36 +123,38 @@ class Topology(msgspec.Struct, frozen=True):
         services = self.services()
         members = self.members()
         if only in (None, CLIENT):
-            for balancer in (s for s in services if s.kind is Kind.BALANCER):
-                yield LinkSpec(CLIENT, balancer.name, Kind.BALANCER, "http1")
+            for balancer in (s for s in services if s.kind is ServiceKind.BALANCER):
+                yield LinkSpec(CLIENT, balancer.name, ServiceKind.BALANCER, "http1")
         for caller in (s for s in services if only in (None, s.name)):
-            if caller.kind is Kind.STORAGE:
-                yield LinkSpec(caller.name, caller.member, Kind.GOSSIP, "gossip")
+            if caller.kind is ServiceKind.STORAGE:
+                yield LinkSpec(caller.name, caller.member, ServiceKind.GOSSIP, "gossip")
             else:
                 yield from (
-                    LinkSpec(caller.name, m.name, Kind.GOSSIP, "gossip") for m in members if m.name != caller.name
+                    LinkSpec(caller.name, m.name, ServiceKind.GOSSIP, "gossip")
+                    for m in members
+                    if m.name != caller.name
                 )
-            if caller.kind is not Kind.GOSSIP:
+            if caller.kind is not ServiceKind.GOSSIP:
                 for callee in services:
-                    near = callee.kind is Kind.STORAGE and callee.region == caller.region
+                    near = callee.kind is ServiceKind.STORAGE and callee.region == caller.region
                     if near and callee.name != caller.name:
-                        yield LinkSpec(caller.name, callee.name, Kind.STORAGE, "http1")
+                        yield LinkSpec(caller.name, callee.name, ServiceKind.STORAGE, "http1")
 
 
 @lru_cache(maxsize=16)
 def _services(topology: Topology) -> tuple[Service, ...]:
-    kinds = [Kind.STORAGE, Kind.GOSSIP] if topology.storage else [Kind.GOSSIP]
+    kinds = [ServiceKind.STORAGE, ServiceKind.GOSSIP] if topology.storage else [ServiceKind.GOSSIP]
     servers = _numbered([(r.name, r.servers) for r in topology.regions], lambda at: (at // 250, at % 250 or 250))
     balancers = _numbered([(r.name, r.balancers) for r in topology.regions], lambda at: (128, at))
     return (
         *(Service(f"{kind}-{number}", kind, region, number, at) for kind in kinds for region, number, at in servers),
-        *(Service(f"lb-{number}", Kind.BALANCER, region, number, at) for region, number, at in balancers),
+        *(Service(f"lb-{number}", ServiceKind.BALANCER, region, number, at) for region, number, at in balancers),
     )
 
 
 @lru_cache(maxsize=16)
 def _members(topology: Topology) -> tuple[Service, ...]:
-    return tuple(s for s in topology.services() if s.kind is not Kind.STORAGE)
+    return tuple(s for s in topology.services() if s.kind is not ServiceKind.STORAGE)
 
 
 def _numbered(counts: list[tuple[str, int]], low: Callable[[int], tuple[int, int]]) -> list[tuple[str, int, int]]:

@@ -13,7 +13,7 @@ from lanes_samples import Deadly
 
 from straybit.backends.clock import LIVE
 from straybit.campaign import executors
-from straybit.campaign.executors import Dask, ExecutorError, Here, Processes
+from straybit.campaign.executors import Dask, ExecutorError, Here, ProcessLanes
 from straybit.campaign.spec import Setup, TrialSpec
 from straybit.targets.reference.campaigns import Player
 
@@ -38,7 +38,7 @@ def alone():
 
 def test_lanes_change_nothing(alone):
     """Two processes end every trial as one does, to the last key, each exactly once."""
-    lanes = Processes(Player, 2)
+    lanes = ProcessLanes(Player, 2)
     try:
         played = list(lanes.run("sim", SPECS))
     finally:
@@ -51,7 +51,7 @@ def test_lanes_change_nothing(alone):
 @pytest.mark.slow
 def test_a_worker_that_dies_takes_no_trial_with_it(alone):
     """A SIGKILL in the middle: what it was at is played again, and nothing counts twice."""
-    lanes = Processes(Player, 2)
+    lanes = ProcessLanes(Player, 2)
     played = []
     try:
         with closing(lanes.run("sim", SPECS)) as ended:
@@ -68,7 +68,7 @@ def test_a_worker_that_dies_takes_no_trial_with_it(alone):
 @pytest.mark.slow
 def test_a_trial_that_kills_its_workers_is_invalid_and_the_others_are_not(alone):
     """It is found out by playing suspects one at a time, and given up after three deaths."""
-    lanes = Processes(Deadly, 2)
+    lanes = ProcessLanes(Deadly, 2)
     try:
         found = outcomes(lanes.run("sim", SPECS[:8]))
     finally:

@@ -5,7 +5,7 @@ import threading
 import pytest
 
 from straybit.targets.reference.probe import wait_steady
-from straybit.workload.ledger import Ledger, Verdict
+from straybit.workload.ledger import Ledger, ReadVerdict
 from straybit.workload.s3_clients import S3
 
 BUCKET = "durability"
@@ -80,9 +80,9 @@ def test_killing_a_storage_node_loses_no_acknowledged_object(cluster, victim):
     acknowledged = writers.ledger.acknowledged()
     assert len(acknowledged) >= AFTER
     verdicts = {key: writers.ledger.check(key, writers.read(key)) for key in acknowledged}
-    assert set(verdicts.values()) == {Verdict.RIGHT}
+    assert set(verdicts.values()) == {ReadVerdict.RIGHT}
     cluster.restart(victim)
     wait_steady(cluster, budget_s=20)
     verdicts = {key: writers.ledger.check(key, writers.read(key)) for key in acknowledged}
-    assert set(verdicts.values()) == {Verdict.RIGHT}
+    assert set(verdicts.values()) == {ReadVerdict.RIGHT}
     writers.close()

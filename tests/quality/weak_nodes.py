@@ -13,7 +13,7 @@ from straybit.targets.reference.stepped import cores
 from straybit_nodes.gossip.codec import Bad, Framer, encode
 from straybit_nodes.gossip.core import Core
 from straybit_nodes.gossip.layout import CHECKSUM_AT, GUARD_AT, HEADER
-from straybit_nodes.gossip.messages import State
+from straybit_nodes.gossip.messages import StateMessage
 from straybit_nodes.gossip.seal import Seals
 
 TYPE_AT, FLAGS_AT, LENGTH_AT = (HEADER.offset(name) for name in ("type", "flags", "length"))
@@ -137,7 +137,7 @@ class OwnCore(Core):
         super().__init__(origin, members, rules, defences, rng, now)
 
     def received(self, conn, sender, message, now, crc=0):
-        entries = message.entries if isinstance(message, State) else ()
+        entries = message.entries if isinstance(message, StateMessage) else ()
         damaged = [entry for entry in entries if self.seals_of_mine.check(entry) is not None]
         message = self.before(message, damaged)
         super().received(conn, sender, message, now, crc)
@@ -205,7 +205,7 @@ class WrittenUnread(OwnCore):
             self.view.put(entry)
 
     def before(self, message, damaged):
-        if not isinstance(message, State):
+        if not isinstance(message, StateMessage):
             return message
         return msgspec.structs.replace(message, entries=tuple(e for e in message.entries if e not in damaged))
 

@@ -68,7 +68,7 @@ _LOG.propagate = False  # a full stderr pipe must not block the API; problems ar
 _identifiers = itertools.count(1)
 
 
-class Command(NamedTuple):
+class ApiCall(NamedTuple):
     """A call that the data thread handles; `run` gets the server, the names in the path, and the body."""
 
     status: int
@@ -79,19 +79,19 @@ class Command(NamedTuple):
 _PROXY, _TOXICS, _TOXIC = "/proxies/{proxy}", "/proxies/{proxy}/toxics", "/proxies/{proxy}/toxics/{toxic}"
 
 COMMANDS = {
-    ("GET", "/proxies"): Command(
+    ("GET", "/proxies"): ApiCall(
         200, lambda server: {name: describe_proxy(one) for name, one in sorted(server.proxies.items())}
     ),
-    ("POST", "/proxies"): Command(201, lambda server, body: describe_proxy(server.create(body)), ProxyBody),
-    ("GET", _PROXY): Command(200, lambda server, name: describe_proxy(server.proxy(name))),
-    ("POST|PATCH", _PROXY): Command(200, lambda server, *what: describe_proxy(server.update(*what)), ProxyBody),
-    ("DELETE", _PROXY): Command(204, Server.delete),
-    ("GET", _TOXICS): Command(200, lambda server, name: describe_toxics(server.proxy(name))),
-    ("POST", _TOXICS): Command(200, lambda server, *what: describe_toxic(*server.add_toxic(*what)), ToxicBody),
-    ("GET", _TOXIC): Command(200, lambda server, *names: describe_toxic(*server.toxic(*names))),
-    ("POST|PATCH", _TOXIC): Command(200, lambda server, *what: describe_toxic(*server.update_toxic(*what)), ToxicPatch),
-    ("DELETE", _TOXIC): Command(204, Server.remove_toxic),
-    ("POST", "/reset"): Command(204, Server.reset),
+    ("POST", "/proxies"): ApiCall(201, lambda server, body: describe_proxy(server.create(body)), ProxyBody),
+    ("GET", _PROXY): ApiCall(200, lambda server, name: describe_proxy(server.proxy(name))),
+    ("POST|PATCH", _PROXY): ApiCall(200, lambda server, *what: describe_proxy(server.update(*what)), ProxyBody),
+    ("DELETE", _PROXY): ApiCall(204, Server.delete),
+    ("GET", _TOXICS): ApiCall(200, lambda server, name: describe_toxics(server.proxy(name))),
+    ("POST", _TOXICS): ApiCall(200, lambda server, *what: describe_toxic(*server.add_toxic(*what)), ToxicBody),
+    ("GET", _TOXIC): ApiCall(200, lambda server, *names: describe_toxic(*server.toxic(*names))),
+    ("POST|PATCH", _TOXIC): ApiCall(200, lambda server, *what: describe_toxic(*server.update_toxic(*what)), ToxicPatch),
+    ("DELETE", _TOXIC): ApiCall(204, Server.remove_toxic),
+    ("POST", "/reset"): ApiCall(204, Server.reset),
 }
 """Toxiproxy's own API, by method and path."""
 
@@ -222,7 +222,7 @@ class Api:
         self.server.loop.submit(run)
         return await asyncio.wrap_future(future)
 
-    async def _obey(self, command: Command, request: web.Request) -> web.Response:
+    async def _obey(self, command: ApiCall, request: web.Request) -> web.Response:
         """Run a command from the table; if it has no answer, the query of GET /traffic also returns the traffic."""
         arguments: list[object] = [*request.match_info.values()]
         if command.body is not None:

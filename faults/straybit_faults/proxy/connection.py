@@ -16,7 +16,7 @@ from straybit_faults.proxy.loop import Loop
 from straybit_faults.proxy.proxy import Proxy
 from straybit_faults.proxy.reader import Reader, UnreadableError
 from straybit_faults.proxy.receipts import LAST_POLL_S
-from straybit_faults.proxy.stream import Stream
+from straybit_faults.proxy.stream import TcpStream
 from straybit_faults.wire import Direction, Wire
 from straybit_faults.wires import find_wire, recognise_wire
 
@@ -38,7 +38,7 @@ _RESET = struct.pack("ii", 1, 0)  # SO_LINGER with no time: close() sends RST
 
 
 @dataclass(slots=True, eq=False)
-class Connection:
+class TcpConnection:
     """A client, its upstream, and a stream for each direction."""
 
     proxy: Proxy
@@ -46,14 +46,14 @@ class Connection:
     upstream: socket.SocketType
     number: int
     source: str
-    gone: Callable[[Connection], None]
+    gone: Callable[[TcpConnection], None]
     dial: Callable[[tuple[str, ...]], tuple[socket.SocketType, tuple[str, ...]]]
     addresses: tuple[str, ...]
     """Addresses of the upstream to `dial` if this one refuses the connection."""
     loop: Loop = field(init=False)
-    up: Stream = field(init=False)
-    down: Stream = field(init=False)
-    speaker: Stream | None = None
+    up: TcpStream = field(init=False)
+    down: TcpStream = field(init=False)
+    speaker: TcpStream | None = None
     closed: bool = False
     finished_streams: int = 0
     followed: set[str] = field(default_factory=set)
@@ -70,8 +70,8 @@ class Connection:
     def __post_init__(self) -> None:
         self.loop = self.proxy.server.loop
         self.guesses = self.proxy.recognises
-        self.up = Stream(self, _UP, self.client, self.upstream)
-        self.down = Stream(self, _DOWN, self.upstream, self.client)
+        self.up = TcpStream(self, _UP, self.client, self.upstream)
+        self.down = TcpStream(self, _DOWN, self.upstream, self.client)
         self.up.back, self.down.back = self.down, self.up
         if self.proxy.armed or self.proxy.wire is not None or self.guesses:
             self.arm()
@@ -80,7 +80,7 @@ class Connection:
 
     # -- requests from streams -----------------------------------------------------------------------------------
 
-    def finished(self, stream: Stream) -> None:
+    def finished(self, stream: TcpStream) -> None:
         """Handle the end of `stream`: close the receiver's half, or the connection if both directions have ended."""
         self.finished_streams += 1
         if self.finished_streams == 2:
@@ -94,7 +94,7 @@ class Connection:
         if stream.closing:
             stream.back.stop()
 
-    def broken(self, stream: Stream, error: OSError) -> None:
+    def broken(self, stream: TcpStream, error: OSError) -> None:
         """Handle a read error from the sender of `stream`: a refused connection, or a reset that is passed on."""
         if self.redial(error):
             return

@@ -10,14 +10,14 @@ from straybit_faults.flip import Aim, DataAim, FieldAim, Flip, FlipIdError, Link
 from straybit_faults.proxy.application import Application
 from straybit_faults.proxy.events import Event, EventLog, Log
 from straybit_faults.receipt import Receipt
-from straybit_faults.toxics import Armed, Clock, Matcher, Whole
+from straybit_faults.toxics import Armed, LineClock, Matcher, Whole
 from straybit_faults.wire import Direction
 
 CONTEXT = 32
 """Number of bytes in a receipt's context."""
 
 
-class EditorStream(Clock, Protocol):
+class EditorStream(LineClock, Protocol):
     """The stream that an editor changes."""
 
     direction: Direction

@@ -60,13 +60,13 @@ class Ends(Protocol):
     loop: Loop
     number: int
     closed: bool
-    speaker: Stream | None
+    speaker: TcpStream | None
     """The direction that received data last."""
 
-    def finished(self, stream: Stream) -> None:
+    def finished(self, stream: TcpStream) -> None:
         """Handle the end of a stream after everything was sent."""
 
-    def broken(self, stream: Stream, error: OSError) -> None:
+    def broken(self, stream: TcpStream, error: OSError) -> None:
         """Handle an error while reading from the sender."""
 
     def redial(self, error: OSError) -> bool:
@@ -77,7 +77,7 @@ class Ends(Protocol):
 
 
 @dataclass(slots=True, eq=False)
-class Stream:
+class TcpStream:
     """Bytes from `source` to `sink`; both the last stage of its own chain and the `Line` of its stages."""
 
     connection: Ends
@@ -93,7 +93,7 @@ class Stream:
     reasons: Reasons | None = None
     stages: Sequence[Stage[Any]] = ()
     watch: DeliveryWatch | None = None
-    back: Stream = field(init=False)
+    back: TcpStream = field(init=False)
     """The other direction."""
     left: bytearray | None = None
     pipe: Pipe | None = None

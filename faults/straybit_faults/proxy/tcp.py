@@ -16,7 +16,7 @@ from concurrent.futures import Future
 from typing import Any
 
 from straybit_faults.proxy.address import family_of
-from straybit_faults.proxy.connection import Connection
+from straybit_faults.proxy.connection import TcpConnection
 from straybit_faults.proxy.errors import ApiError
 from straybit_faults.proxy.proxy import Proxy
 from straybit_faults.proxy.shared import Shared
@@ -43,7 +43,7 @@ class TcpProxy(Proxy):
 
     def __init__(self, server: Shared, name: str, listen: str, upstream: str) -> None:
         super().__init__(server, name, listen, upstream)
-        self.connections: dict[int, Connection] = {}
+        self.connections: dict[int, TcpConnection] = {}
         self.is_breathing = False
         self._family = socket.AF_INET
         self._arrivals = select.poll()
@@ -137,7 +137,7 @@ class TcpProxy(Proxy):
             self.event("full" if is_full else "refused", connection=number, reason=reason)
             client.close()
             return
-        connection = Connection(self, client, upstream, number, source, self.gone, self.dial, left)
+        connection = TcpConnection(self, client, upstream, number, source, self.gone, self.dial, left)
         if not connection.closed:
             self.connections[number] = connection
         if self.server.verbose:
@@ -161,7 +161,7 @@ class TcpProxy(Proxy):
             raise OSError(code, os.strerror(code))
         return self.dial(left)
 
-    def gone(self, connection: Connection) -> None:
+    def gone(self, connection: TcpConnection) -> None:
         """Add the byte counts of a closed connection to the proxy's totals."""
         self.connections.pop(connection.number, None)
         for stream in (connection.up, connection.down):
@@ -190,7 +190,7 @@ class TcpProxy(Proxy):
             connection.arm()
 
 
-def _reason(connection: Connection, armed: Armed[Any]) -> str | None:
+def _reason(connection: TcpConnection, armed: Armed[Any]) -> str | None:
     """Return why a toxic may not find its message on a connection, if there is a reason."""
     reasons = (connection.up if armed.direction is Direction.UP else connection.down).reasons
     if reasons is None or not isinstance(armed.attributes, Content):

@@ -2,11 +2,23 @@
 
 from importlib import import_module
 
-from straybit_faults.toxics.base import Armed, Clock, Line, Next, Stage, Timer, Toxic
+from straybit_faults.toxics.base import Armed, LineClock, Next, Stage, Timer, Toxic, ToxicLine
 from straybit_faults.toxics.content import Content, Matcher
 from straybit_faults.toxics.whole import Whole
 
-__all__ = ["TOXICS", "Armed", "Clock", "Content", "Line", "Matcher", "Next", "Stage", "Timer", "Toxic", "Whole"]
+__all__ = [
+    "TOXICS",
+    "Armed",
+    "Content",
+    "LineClock",
+    "Matcher",
+    "Next",
+    "Stage",
+    "Timer",
+    "Toxic",
+    "ToxicLine",
+    "Whole",
+]
 
 _CLASSES = {
     "bandwidth": "Bandwidth",

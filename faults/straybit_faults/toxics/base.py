@@ -32,7 +32,7 @@ class Next(Protocol):
         """Handle the end of the stream: the sender has closed its half."""
 
 
-class Clock(Protocol):
+class LineClock(Protocol):
     """The clock and timers of a connection."""
 
     def now(self) -> float:
@@ -45,7 +45,7 @@ class Clock(Protocol):
         """Call `callback` soon, unless the connection is closed by then."""
 
 
-class Line(Clock, Protocol):
+class ToxicLine(LineClock, Protocol):
     """One direction of one connection, as a stage sees it."""
 
     held: int
@@ -124,7 +124,7 @@ class Stage(Generic[T]):
 
     timer: Timer | None = None
 
-    def __init__(self, armed: Armed[T], line: Line) -> None:
+    def __init__(self, armed: Armed[T], line: ToxicLine) -> None:
         self.armed = armed
         self.line = line
         self.next: Next

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from straybit_faults.toxics.whole import Claim, Copies, Natural, State, Whole
+from straybit_faults.toxics.whole import Claim, Copies, Memory, Natural, Whole
 
 
 class Delay(Whole, kw_only=True, omit_defaults=True):
@@ -12,7 +12,7 @@ class Delay(Whole, kw_only=True, omit_defaults=True):
     has_flip_id = False
     delay: Natural = 0
 
-    def replace(self, state: State, claim: Claim) -> Copies:
+    def replace(self, state: Memory, claim: Claim) -> Copies:
         """Return the message after the delay, or immediately for a control."""
         if self.delay == 0 or (claim.decision is not None and claim.decision.control):
             return (claim.copy,)

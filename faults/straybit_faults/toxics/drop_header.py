@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 from straybit_faults.aim import check_aim
-from straybit_faults.toxics.whole import Claim, Copies, State, Whole
+from straybit_faults.toxics.whole import Claim, Copies, Memory, Whole
 from straybit_faults.wire import Direction
 from straybit_faults.wires import find_wire
 
@@ -27,7 +27,7 @@ class DropHeader(Whole, kw_only=True, omit_defaults=True):
         """Return the fault's name in flip ids."""
         return f"drop_header:{self.name.lower()}"
 
-    def replace(self, state: State, claim: Claim) -> Copies:
+    def replace(self, state: Memory, claim: Claim) -> Copies:
         """Return the message without the header's line."""
         copy = claim.copy
         field = copy.message.field(f"header.{self.name.lower()}")

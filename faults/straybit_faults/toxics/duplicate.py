@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from straybit_faults.toxics.whole import Claim, Copies, State, Whole
+from straybit_faults.toxics.whole import Claim, Copies, Memory, Whole
 
 
 class Duplicate(Whole, kw_only=True, omit_defaults=True):
@@ -10,6 +10,6 @@ class Duplicate(Whole, kw_only=True, omit_defaults=True):
 
     fault = "duplicate"
 
-    def replace(self, state: State, claim: Claim) -> Copies:
+    def replace(self, state: Memory, claim: Claim) -> Copies:
         """Return the message twice; other toxics change both copies alike."""
         return (claim.copy, claim.copy)

@@ -6,7 +6,7 @@ from abc import ABC, abstractmethod
 from collections import deque
 from typing import TypeVar
 
-from straybit_faults.toxics.base import Armed, Line, Stage, Toxic
+from straybit_faults.toxics.base import Armed, Stage, Toxic, ToxicLine
 
 T = TypeVar("T", bound=Toxic)
 
@@ -14,7 +14,7 @@ T = TypeVar("T", bound=Toxic)
 class HoldingStage(Stage[T], ABC):
     """The base of such stages; subclasses implement `advance`, which decides which bytes are due."""
 
-    def __init__(self, armed: Armed[T], line: Line) -> None:
+    def __init__(self, armed: Armed[T], line: ToxicLine) -> None:
         super().__init__(armed, line)
         self.queue: deque[memoryview] = deque()
         self.ended = False

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections import deque
 
-from straybit_faults.toxics.base import Armed, Line, Toxic
+from straybit_faults.toxics.base import Armed, Toxic, ToxicLine
 from straybit_faults.toxics.holding import HoldingStage
 
 
 class _LatencyStage(HoldingStage["Latency"]):
     room = 33_554_432  # bandwidth x delay: 3 s at 10 MB/s, as much as Toxiproxy's 1,024 chunks
 
-    def __init__(self, armed: Armed[Latency], line: Line) -> None:
+    def __init__(self, armed: Armed[Latency], line: ToxicLine) -> None:
         super().__init__(armed, line)
         self.arrivals: deque[tuple[float, float]] = deque()  # time and random number of each piece in the queue
         self.last = 0.0  # when the last byte was passed on; the order is kept despite jitter

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from straybit_faults.toxics.whole import Claim, Copies, State, Whole
+from straybit_faults.toxics.whole import Claim, Copies, Memory, Whole
 
 
 class Loss(Whole, kw_only=True, omit_defaults=True):
@@ -11,6 +11,6 @@ class Loss(Whole, kw_only=True, omit_defaults=True):
     fault = "loss"
     has_flip_id = False
 
-    def replace(self, state: State, claim: Claim) -> Copies:
+    def replace(self, state: Memory, claim: Claim) -> Copies:
         """Return no message."""
         return ()

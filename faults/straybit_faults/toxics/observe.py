@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from straybit_faults.toxics.base import Armed, Line, Stage, Toxic
+from straybit_faults.toxics.base import Armed, Stage, Toxic, ToxicLine
 from straybit_faults.wire import Direction
 
 
 class _ObserveStage(Stage["Observe"]):
     observes = True
 
-    def __init__(self, armed: Armed[Observe], line: Line) -> None:
+    def __init__(self, armed: Armed[Observe], line: ToxicLine) -> None:
         super().__init__(armed, line)
         self.log = line.log()
         self.is_over = False

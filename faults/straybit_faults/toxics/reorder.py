@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from straybit_faults.toxics.whole import Claim, Copies, Decision, State, Whole
+from straybit_faults.toxics.whole import Claim, Copies, Decision, Memory, Whole
 
 
 class Reorder(Whole, kw_only=True, omit_defaults=True):
@@ -12,11 +12,11 @@ class Reorder(Whole, kw_only=True, omit_defaults=True):
     has_flip_id = False
     patience: int = 1000
 
-    def wants(self, state: State, decision: Decision | None, connection: int) -> bool:
+    def wants(self, state: Memory, decision: Decision | None, connection: int) -> bool:
         """Return whether the message was selected, or follows a selected one."""
         return decision is not None or str(connection) in state
 
-    def replace(self, state: State, claim: Claim) -> Copies:
+    def replace(self, state: Memory, claim: Claim) -> Copies:
         """Hold the message until the next one arrives, then send it after that one."""
         first: Claim | None = state.pop(str(claim.connection), None)
         if first is not None and first.answer is None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from straybit_faults.toxics.copies import Copy
-from straybit_faults.toxics.whole import Claim, Copies, Decision, State, Whole
+from straybit_faults.toxics.whole import Claim, Copies, Decision, Memory, Whole
 
 
 class Stale(Whole, kw_only=True, omit_defaults=True):
@@ -11,11 +11,11 @@ class Stale(Whole, kw_only=True, omit_defaults=True):
 
     fault = "stale"
 
-    def wants(self, state: State, decision: Decision | None, connection: int) -> bool:
+    def wants(self, state: Memory, decision: Decision | None, connection: int) -> bool:
         """Return True, since any message may be needed later as the older one."""
         return True
 
-    def replace(self, state: State, claim: Claim) -> Copies:
+    def replace(self, state: Memory, claim: Claim) -> Copies:
         """Return the previous message."""
         older: Copy | None = state.get("older")
         state["older"] = claim.copy.without_receipts()

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from straybit_faults.toxics.whole import Claim, Copies, Decision, State, Whole
+from straybit_faults.toxics.whole import Claim, Copies, Decision, Memory, Whole
 
 PATIENCE_S = 5.0
 """How long a message waits for another one; after that it is passed on unchanged and reported as missed."""
@@ -14,14 +14,14 @@ class Swap(Whole, kw_only=True, omit_defaults=True):
     fault = "swap"
     exchanges = True
 
-    def wants(self, state: State, decision: Decision | None, connection: int) -> bool:
+    def wants(self, state: Memory, decision: Decision | None, connection: int) -> bool:
         """Return whether the message was selected, or is the first one on another connection while a message waits."""
         first: Claim | None = state.get("first")
         if first is None or first.answer is not None:
             return decision is not None
         return first.connection != connection
 
-    def replace(self, state: State, claim: Claim) -> Copies:
+    def replace(self, state: Memory, claim: Claim) -> Copies:
         """Return the other message."""
         first: Claim | None = state.get("first")
         if first is not None and first.answer is None:

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from straybit_faults.toxics.base import Armed, Line, Stage, Toxic
+from straybit_faults.toxics.base import Armed, Stage, Toxic, ToxicLine
 
 
 class _TimeoutStage(Stage["Timeout"]):
-    def __init__(self, armed: Armed[Timeout], line: Line) -> None:
+    def __init__(self, armed: Armed[Timeout], line: ToxicLine) -> None:
         super().__init__(armed, line)
         self.update()  # the time starts now; data does not restart it
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from straybit_faults.toxics.copies import Run
-from straybit_faults.toxics.whole import Claim, Copies, Natural, State, Whole
+from straybit_faults.toxics.whole import Claim, Copies, Memory, Natural, Whole
 
 
 class Truncate(Whole, kw_only=True, omit_defaults=True):
@@ -17,7 +17,7 @@ class Truncate(Whole, kw_only=True, omit_defaults=True):
         """Return the fault's name in flip ids."""
         return f"truncate:{self.bytes}"
 
-    def replace(self, state: State, claim: Claim) -> Copies:
+    def replace(self, state: Memory, claim: Claim) -> Copies:
         """Return the message up to the cut."""
         left, copy = self.bytes, claim.copy
         for _, start, length in copy.runs.get(self.field or "body", [Run(0, 0, len(copy.original))]):

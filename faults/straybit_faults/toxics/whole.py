@@ -6,15 +6,15 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any, ClassVar
 
-from straybit_faults.toxics.base import Clock, Timer
+from straybit_faults.toxics.base import LineClock, Timer
 from straybit_faults.toxics.content import Content, Decision, Natural
 from straybit_faults.toxics.copies import Copy
 from straybit_faults.wire import Direction
 
-__all__ = ["Claim", "Copies", "Decision", "Natural", "State", "Whole"]
+__all__ = ["Claim", "Copies", "Decision", "Memory", "Natural", "Whole"]
 
 
-State = dict[str, Any]
+Memory = dict[str, Any]
 """Data that a toxic keeps between messages."""
 Copies = Sequence[Copy] | None
 """The messages to send instead of the original; None if the toxic has not decided yet."""
@@ -31,7 +31,7 @@ class Claim:
     copy: Copy
     decision: Decision | None
     connection: int
-    clock: Clock
+    clock: LineClock
     missed: Callable[[str], None]
     resume: Callable[[], None]
     answer: Copies = None
@@ -83,6 +83,6 @@ class Whole(Content, kw_only=True, omit_defaults=True):
         if self.wire == "raw":
             raise ValueError(f"{self.fault} needs whole messages, and the only one of raw never ends")
 
-    def replace(self, state: State, claim: Claim) -> Copies:
+    def replace(self, state: Memory, claim: Claim) -> Copies:
         """Return the messages to send instead, or None to decide later. Raises ValueError if the toxic cannot act."""
         raise NotImplementedError  # implemented by each toxic

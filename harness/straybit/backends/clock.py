@@ -8,10 +8,10 @@ from __future__ import annotations
 import threading
 import time
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Protocol, TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
 import tenacity
 
@@ -19,20 +19,11 @@ from straybit.backends.stalls import HostWatch
 from straybit.backends.threads import Workers as Threads
 from straybit.backends.waiting import StopAt
 from straybit.workload import load
-from straybit.workload.s3_clients import S3, Mode
 
 if TYPE_CHECKING:
     from botocore.awsrequest import AWSPreparedRequest, AWSResponse
 
 T = TypeVar("T")
-U = TypeVar("U")
-
-
-class Workers(load.Workers, Protocol):
-    """Workers that run at the same time."""
-
-    def each(self, work: Callable[[T], U], items: Iterable[T]) -> list[U]:
-        """Call `work` for every item and return the results in order. Raises the first error when all have ended."""
 
 
 class Clock(ABC):
@@ -51,11 +42,11 @@ class Clock(ABC):
         """Return the current date and time."""
 
     @abstractmethod
-    def event(self) -> load.Event:
+    def event(self) -> load.Signal:
         """Return an event that workers and others can wait for."""
 
     @abstractmethod
-    def workers(self, size: int, name: str) -> Workers:
+    def workers(self, size: int, name: str) -> load.WorkerPool:
         """Return `size` workers; close them at the end."""
 
     @abstractmethod
@@ -65,10 +56,6 @@ class Clock(ABC):
     def transport(self, deadline_s: float) -> Callable[[AWSPreparedRequest], AWSResponse] | None:
         """Return the network of S3 clients, or None for the machine's own."""
         return None
-
-    def s3(self, endpoint: str, mode: Mode, deadline_s: float, keys: tuple[str, str]) -> S3:
-        """Return a client for the balancer at `endpoint`, with timeout `deadline_s`. It signs requests with `keys`."""
-        return S3(endpoint, mode, deadline_s=deadline_s, keys=keys, answer=self.transport(deadline_s))
 
     def wait_until(self, done: Callable[[], bool], within_s: float, *, every_s: float = 0.05) -> bool:
         """Return whether `done()` became true within `within_s`. It is called at least once, and `every_s` apart."""

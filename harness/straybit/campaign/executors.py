@@ -18,7 +18,7 @@ from itertools import islice
 from typing import Any, Protocol
 
 from straybit.campaign.spec import TrialSpec
-from straybit.campaign.worker import Done, NewPlayer, close_player, play, this_version
+from straybit.campaign.worker import Attempts, NewPlayer, close_player, play, this_version
 from straybit.journal.records import Trial
 from straybit.outcome import Outcome
 
@@ -36,7 +36,7 @@ class ExecutorError(RuntimeError):
 class Lanes(Protocol):
     """Plays trials concurrently."""
 
-    def run(self, backend: str, specs: Iterable[TrialSpec]) -> Generator[Done, None, None]:
+    def run(self, backend: str, specs: Iterable[TrialSpec]) -> Generator[Attempts, None, None]:
         """Play every spec once and yield the results as they finish. Closing the generator drops unfinished trials."""
 
     def close(self) -> None:
@@ -49,7 +49,7 @@ class Here:
     def __init__(self, new_player: NewPlayer) -> None:
         self._new_player = new_player
 
-    def run(self, backend: str, specs: Iterable[TrialSpec]) -> Generator[Done, None, None]:
+    def run(self, backend: str, specs: Iterable[TrialSpec]) -> Generator[Attempts, None, None]:
         """See Lanes."""
         for spec in specs:
             yield play(self._new_player, backend, spec)
@@ -67,10 +67,10 @@ class _Pooled(ABC):
     def __init__(self, new_player: NewPlayer) -> None:
         self._new_player = new_player
 
-    def run(self, backend: str, specs: Iterable[TrialSpec]) -> Generator[Done, None, None]:
+    def run(self, backend: str, specs: Iterable[TrialSpec]) -> Generator[Attempts, None, None]:
         """See Lanes."""
         left = iter(specs)
-        flying: dict[Future[Done], TrialSpec] = {}
+        flying: dict[Future[Attempts], TrialSpec] = {}
         try:
             while True:
                 for spec in islice(left, AHEAD * self.lanes - len(flying)):
@@ -91,7 +91,7 @@ class _Pooled(ABC):
             for future in flying:
                 future.cancel()
 
-    def _alone(self, backend: str, spec: TrialSpec) -> Done:
+    def _alone(self, backend: str, spec: TrialSpec) -> Attempts:
         """Play a trial whose worker died while no other trial runs, to find out if it kills its workers."""
         for _ in range(DEATHS_MAX):
             future = self._executor().submit(play, self._new_player, backend, spec)
@@ -109,23 +109,23 @@ class _Pooled(ABC):
         """See Lanes."""
 
 
-def _broken(future: Future[Done]) -> bool:
+def _broken(future: Future[Attempts]) -> bool:
     return isinstance(future.exception(), BrokenProcessPool)
 
 
-def _killer(spec: TrialSpec) -> Done:
+def _killer(spec: TrialSpec) -> Attempts:
     why = f"the host failed: {DEATHS_MAX} workers died at this trial"
-    return Done((Trial(id=spec.id, outcome=Outcome.INVALID, flips=spec.flips, why=why),), 0)
+    return Attempts((Trial(id=spec.id, outcome=Outcome.INVALID, flips=spec.flips, why=why),), 0)
 
 
-def _done(future: Future[Done], spec: TrialSpec) -> Done:
+def _done(future: Future[Attempts], spec: TrialSpec) -> Attempts:
     error = future.exception()
     if error is not None and type(error).__name__ == "KilledWorker":  # Dask's exception; Dask may not be installed
         return _killer(spec)
     return future.result()
 
 
-class Processes(_Pooled):
+class ProcessLanes(_Pooled):
     """Plays trials in `lanes` processes on this machine, each with its own systems."""
 
     def __init__(self, new_player: NewPlayer, lanes: int) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterable
 
-from straybit.campaign.worker import Done
+from straybit.campaign.worker import Attempts
 from straybit.journal.records import Trial, TrialKind
 from straybit.outcome import DANGEROUS, Outcome
 
@@ -28,7 +28,7 @@ class Tally:
         for trial in before:
             self._count(trial)
 
-    def add(self, done: Done) -> None:
+    def add(self, done: Attempts) -> None:
         """Count a trial of this session, and new verdicts of earlier ones."""
         self.played += 1
         self.elapsed_s = self._clock() - self._began

@@ -16,7 +16,7 @@ from straybit.campaign.spec import TrialSpec
 from straybit.journal.records import Trial
 
 
-class Player(Protocol):
+class TrialPlayer(Protocol):
     """Plays trials on systems that keep running between trials."""
 
     def attempts(self, backend: str, spec: TrialSpec) -> tuple[Trial, ...]:
@@ -26,21 +26,21 @@ class Player(Protocol):
         """Stop all systems."""
 
 
-NewPlayer = Callable[[], Player]
+NewPlayer = Callable[[], TrialPlayer]
 """Creates a player: a class or function of a module that workers can import."""
 _TURN = threading.Lock()
 """Held during a trial: a Dask worker may have several threads, but a system can play only one trial at a time."""
 
 
 @cache
-def _player(new_player: NewPlayer) -> Player:
+def _player(new_player: NewPlayer) -> TrialPlayer:
     """Return this process's player."""
     player = new_player()
     util.Finalize(player, player.close, exitpriority=100)  # processes of a pool exit without running atexit handlers
     return player
 
 
-class Done(msgspec.Struct, frozen=True):
+class Attempts(msgspec.Struct, frozen=True):
     """The result of one spec: all attempts, of which the last one counts, and the process id of the worker."""
 
     attempts: tuple[Trial, ...]
@@ -52,13 +52,13 @@ class Done(msgspec.Struct, frozen=True):
         return self.attempts[-1]
 
 
-def play(new_player: NewPlayer, backend: str, spec: TrialSpec) -> Done:
+def play(new_player: NewPlayer, backend: str, spec: TrialSpec) -> Attempts:
     """Play one trial in this process, on a system that keeps running for the next one.
 
     Raises FlipIdError and BackendError.
     """
     with _TURN:
-        return Done(_player(new_player).attempts(backend, spec), os.getpid())
+        return Attempts(_player(new_player).attempts(backend, spec), os.getpid())
 
 
 def close_player(new_player: NewPlayer) -> None:

@@ -92,16 +92,16 @@ def _run(raised: list[Terminated]) -> int:
         code = 2
     except click.ClickException as error:
         click.echo(f"Error: {' '.join(error.format_message().split())}", err=True)
-        code = code_of(_told(raised, error))
+        code = code_of(_find_interrupt(raised, error))
     except (KeyboardInterrupt, click.Abort) as end:
-        told = _told(raised, end)
+        told = _find_interrupt(raised, end)
         click.echo(words_for(end, told), err=True)
         code = code_of(told)
     except BrokenPipeError:
         sys.stderr.close()
         code = 2
     except Exception as error:
-        told = _told(raised, error)
+        told = _find_interrupt(raised, error)
         if told is not None:
             click.echo(words_for(error, told), err=True)
         else:
@@ -110,7 +110,7 @@ def _run(raised: list[Terminated]) -> int:
     return code if isinstance(code, int) else 0
 
 
-def _told(raised: list[Terminated], error: BaseException) -> KeyboardInterrupt | None:
+def _find_interrupt(raised: list[Terminated], error: BaseException) -> KeyboardInterrupt | None:
     """What told the process to end, if anything did: a signal before Ctrl-C."""
     return raised[-1] if raised else interruption(error)
 

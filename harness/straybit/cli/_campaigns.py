@@ -12,7 +12,7 @@ import click
 
 from straybit.backends import BackendError
 from straybit.campaign.diff import MapError
-from straybit.campaign.executors import Dask, ExecutorError, Here, Lanes, Processes
+from straybit.campaign.executors import Dask, ExecutorError, Here, Lanes, ProcessLanes
 from straybit.campaign.spec import Setup
 from straybit.campaign.store import StoreError
 from straybit.cli._options import defences_option, seed_option, together
@@ -89,7 +89,7 @@ backend_option = click.option("--backend", type=click.Choice(list(BACKENDS)), de
 
 def lanes_of(lanes: int, scheduler: str | None = None) -> Lanes:
     """Return the executor that these options ask for. Raises ExecutorError."""
-    return Dask(Player, scheduler) if scheduler else Here(Player) if lanes == 1 else Processes(Player, lanes)
+    return Dask(Player, scheduler) if scheduler else Here(Player) if lanes == 1 else ProcessLanes(Player, lanes)
 
 
 def say(text: str, *, as_json: bool) -> None:

@@ -35,7 +35,7 @@ from straybit.trial.budgets import options_of
 from straybit_nodes.defences import parse_defences
 
 
-class Part(NamedTuple):
+class DemoRun(NamedTuple):
     """One of the demo's runs, its expected verdict, and what is printed before it begins."""
 
     scenario: str
@@ -54,25 +54,25 @@ class Part(NamedTuple):
 
 
 PARTS = (
-    Part(
+    DemoRun(
         "june-2008",
         "none",
         Verdict.NOT_MET,
         "June 2008, as it happened: a load balancer changes single bytes of customers' objects.",
     ),
-    Part(
+    DemoRun(
         "june-2008",
         "2008",
         Verdict.MET,
         "June 2008 again, but storage nodes verify the checksums that clients send:",
     ),
-    Part(
+    DemoRun(
         "july-2008",
         "none",
         Verdict.NOT_MET,
         "July 2008, as it happened: six bits flip in messages between servers, which have no checksum.",
     ),
-    Part("july-2008", "2008", Verdict.MET, "July 2008 again, but every message has a checksum:"),
+    DemoRun("july-2008", "2008", Verdict.MET, "July 2008 again, but every message has a checksum:"),
 )
 
 
@@ -104,11 +104,11 @@ def command(settings: Settings, out: Path | None, as_json: bool) -> None:
 def play_all(folder: Path, settings: Settings, backend: AbstractContextManager[ClusterBackend], screen: Screen) -> None:
     """Play the four runs, one after another, each in a folder of its own, under one journal that expects them all."""
     with Journal(folder / "journal.ndjson") as journal:
-        journal.write(_started(folder.name, settings))
+        journal.write(_describe_demo(folder.name, settings))
         with on_record(journal, "demo"):
             played = 0
             try:
-                with backend as runner, _begun(settings, folder) as begun:
+                with backend as runner, _begin_all(settings, folder) as begun:
                     for part in PARTS:
                         screen.say(part.shows)
                         journal.write(records.SubRun(folder=part.folder, expect=part.expect))
@@ -136,7 +136,7 @@ def play_all(folder: Path, settings: Settings, backend: AbstractContextManager[C
 
 
 @contextmanager
-def _begun(settings: Settings, folder: Path) -> Iterator[dict[Part, Future[RunResult]]]:
+def _begin_all(settings: Settings, folder: Path) -> Iterator[dict[DemoRun, Future[RunResult]]]:
     """Begin all runs at once where they cannot disturb each other: on virtual time, each in a process of its own."""
     if settings.backend != "sim":
         yield {}
@@ -153,13 +153,13 @@ def _leave_interrupts() -> None:
     signal.signal(signal.SIGINT, signal.SIG_IGN)
 
 
-def _play_alone(part: Part, settings: Settings, folder: Path, command: str) -> RunResult:
+def _play_alone(part: DemoRun, settings: Settings, folder: Path, command: str) -> RunResult:
     with open_backend(settings.backend) as runner:
         scenario, own = find_scenario(part.scenario), part.settings(settings)
         return perform(scenario, own, runner, folder / part.folder, command=command)
 
 
-def _started(id: str, settings: Settings) -> records.RunStarted:
+def _describe_demo(id: str, settings: Settings) -> records.RunStarted:
     command = ["straybit", "demo", *options_of(settings.backend, settings.seed, settings.budgets)]
     return started(
         "demo",

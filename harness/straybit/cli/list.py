@@ -18,19 +18,19 @@ from straybit_faults.wires import UnknownWireError, find_wire, wire_names
 from straybit_nodes.defences import DEFENCES
 from straybit_nodes.topology import Topology
 
-Row = dict[str, object]
+_Row = dict[str, object]
 
 
-def _scenarios() -> list[Row]:
+def _scenarios() -> list[_Row]:
     found = [find_scenario(name) for name in SCENARIOS]
     return [{"name": s.name, "what": s.title, "incident": s.incident} for s in found]
 
 
-def _defences() -> list[Row]:
+def _defences() -> list[_Row]:
     return [{"name": d.name, "of": d.of, "kind": str(d.kind), "what": d.what} for d in DEFENCES.values()]
 
 
-def _links() -> list[Row]:
+def _links() -> list[_Row]:
     return [{"name": s.name, "wire": s.wire, "role": str(s.role)} for s in Topology().links()]
 
 
@@ -43,11 +43,11 @@ def _wires() -> Iterator[tuple[str, Wire]]:
             click.echo(f"{name} is left out: {error}", err=True)
 
 
-def _messages() -> list[Row]:
+def _messages() -> list[_Row]:
     return [{"name": kind, "wire": name} for name, wire in _wires() for kind in wire.kinds]
 
 
-def _fields() -> list[Row]:
+def _fields() -> list[_Row]:
     return [
         {"name": field, "message": kind, "wire": name, "class": str(cls), "bits": size}
         for name, wire in _wires()
@@ -56,7 +56,7 @@ def _fields() -> list[Row]:
     ]
 
 
-def _faults() -> list[Row]:
+def _faults() -> list[_Row]:
     titles = {name: (sys.modules[toxic.__module__].__doc__ or "").partition("\n")[0] for name, toxic in TOXICS.items()}
     return [{"name": name, "what": title.partition(": ")[2].rstrip(".")} for name, title in titles.items()]
 

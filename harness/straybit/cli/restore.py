@@ -9,8 +9,8 @@ import click
 
 from straybit.cli._options import emit, json_option
 from straybit.cli.cluster import cluster_option
-from straybit.targets.reference.restore import RestoreError, Stage, restore
-from straybit.targets.reference.restore_plan import Step, staged_plan
+from straybit.targets.reference.restore import RestoreError, StageResult, restore
+from straybit.targets.reference.restore_plan import RestoreStep, staged_plan
 from straybit.targets.reference.standing import attach, read_card
 
 BUDGET_S = 60.0
@@ -45,12 +45,12 @@ def command(folder: Path, only_plan: bool, batch: int, budget_s: float, as_json:
     sys.exit(_restore(folder, plan, batch, budget_s, as_json=as_json))
 
 
-def _restore(folder: Path, plan: tuple[Step, ...], batch: int, budget_s: float, *, as_json: bool) -> int:
-    stages: list[Stage] = []
+def _restore(folder: Path, plan: tuple[RestoreStep, ...], batch: int, budget_s: float, *, as_json: bool) -> int:
+    stages: list[StageResult] = []
     error = ""
     culprits: tuple[str, ...] = ()
 
-    def heard(stage: Stage) -> None:
+    def heard(stage: StageResult) -> None:
         stages.append(stage)
         click.echo(_line(stage, len(stages), len(plan)), err=as_json)
 
@@ -72,12 +72,12 @@ def _restore(folder: Path, plan: tuple[Step, ...], batch: int, budget_s: float, 
     return 1 if error else 0
 
 
-def _line(stage: Stage, number: int, of: int) -> str:
+def _line(stage: StageResult, number: int, of: int) -> str:
     took = f"{stage.ended - stage.began:5.2f} s"
     return f"{number:2}/{of} {took}  {'ok    ' if stage.ok else 'FAILED'}  {stage.name}: {stage.note}"
 
 
-def _show_plan(plan: tuple[Step, ...], *, as_json: bool) -> None:
+def _show_plan(plan: tuple[RestoreStep, ...], *, as_json: bool) -> None:
     if as_json:
         emit({"plan": plan})
         return
@@ -86,7 +86,7 @@ def _show_plan(plan: tuple[Step, ...], *, as_json: bool) -> None:
         click.echo(f"{number:2}. {step.name} ({who})\n      step   {step.does}\n      check  {step.gate}")
 
 
-def _emit(stages: list[Stage], error: str, culprits: tuple[str, ...]) -> None:
+def _emit(stages: list[StageResult], error: str, culprits: tuple[str, ...]) -> None:
     began = stages[0].began if stages else 0.0
     rows = [
         {

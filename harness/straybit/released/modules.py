@@ -47,18 +47,25 @@ MOVED = {
 
 RENAMED = {
     # 0.1
-    "NurseryError": "ForkServerError",
+    "straybit.backends.nursery.NurseryError": "ForkServerError",
+    "straybit.control.Sample": "MetricSample",
+    "straybit.ledger.Digest": "ValueDigest",
+    "straybit.ledger.Verdict": "ReadVerdict",
+    "straybit.load.Sample": "RequestResult",
+    "straybit.restore.Stage": "StageResult",
 }
+"""Today's names of what had another one."""
 
 
 def finder_of(module: str) -> Callable[[str], object]:
     """Return a `__getattr__` for a module of `MOVED`, which finds its earlier names."""
 
     def find(name: str) -> object:
+        today = RENAMED.get(f"{module}.{name}", name)
         for home in [] if name.startswith("__") else MOVED[module].split():
             found = import_module(f"straybit.{home}")
-            if hasattr(found, RENAMED.get(name, name)):
-                return getattr(found, RENAMED.get(name, name))
+            if hasattr(found, today):
+                return getattr(found, today)
         raise AttributeError(f"module {module!r} has no attribute {name!r}")
 
     return find

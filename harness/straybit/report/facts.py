@@ -72,7 +72,7 @@ def sentence(result: RunResult) -> str:
     if result.verdict is Verdict.NO_VERDICT:
         more = f" (and {len(result.reasons) - 1} more)" if len(result.reasons) > 1 else ""
         return f"No verdict: {_line(result.reasons[0]) if result.reasons else 'nothing is known'}{more}."
-    told = [_passed(result.runs)] if result.runs else [*_told(result)]
+    told = [_passed(result.runs)] if result.runs else [*_describe_flips(result)]
     missed = [expectation.text for expectation in result.expectations if not expectation.met]
     if missed and not any(_unexpected(trial) for trial in counted(result)):
         more = f" (and {len(missed) - 1} more)" if len(missed) > 1 else ""
@@ -103,7 +103,7 @@ def _how_many(runs: Sequence[RunResult]) -> str:
     return f"{every} {'passed' if count else 'failed'}"
 
 
-def _told(result: RunResult) -> Iterator[str]:
+def _describe_flips(result: RunResult) -> Iterator[str]:
     """Yield what the corrupted messages did; a trial may corrupt several."""
     trials = counted(result)
     total = sum(len(trial.flips) for trial in trials)

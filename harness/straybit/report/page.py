@@ -31,7 +31,7 @@ class Shown(msgspec.Struct, frozen=True):
 
     group: facts.Group
     first: Trial | None
-    changes: tuple[tuple[Receipt, values.Change | None, tuple[values.Row, ...]], ...]
+    changes: tuple[tuple[Receipt, values.ValueChange | None, tuple[values.DumpRow, ...]], ...]
     others: tuple[Trial, ...]
     replay: str
     alike: bool

@@ -25,7 +25,7 @@ _DID = {
 }
 
 
-class Node(msgspec.Struct, frozen=True):
+class DrawnService(msgspec.Struct, frozen=True):
     """A service. `css` is `wrong`, `right`, or empty if nothing happened to it; `said` describes what happened."""
 
     name: str
@@ -44,7 +44,7 @@ class Arrow(msgspec.Struct, frozen=True):
 class Picture(msgspec.Struct, frozen=True):
     """The services and links to draw; `hidden` counts the services that did not fit."""
 
-    nodes: tuple[Node, ...]
+    nodes: tuple[DrawnService, ...]
     arrows: tuple[Arrow, ...]
     hidden: int = 0
 
@@ -69,7 +69,7 @@ def picture_of(run: RunResult, trials: Sequence[Trial]) -> Picture | None:
         links[(caller, callee) if receipt.direction != "down" else (callee, caller)] += 1
     if not links:
         return None
-    told = dict(_told(trials))
+    told = dict(_label_services(trials))
     involved = dict.fromkeys([*(name for link in links for name in link), *told])
     around = max(run.services, key=lambda group: len(involved.keys() & {*group}), default=())
     names = [*dict.fromkeys([*(name for name in around if name in involved), *involved])]
@@ -77,13 +77,13 @@ def picture_of(run: RunResult, trials: Sequence[Trial]) -> Picture | None:
     shown = {*names[:SERVICES], *calm[: max(0, SERVICES - len(names))]}
     ring = [name for name in dict.fromkeys([*around, *names]) if name in shown]
     return Picture(
-        nodes=tuple(Node(name, *told.get(name, ("", ""))) for name in ring),
+        nodes=tuple(DrawnService(name, *told.get(name, ("", ""))) for name in ring),
         arrows=tuple(Arrow(*link, count) for link, count in links.items() if shown.issuperset(link)),
         hidden=len(names) + len(calm) - len(ring),
     )
 
 
-def _told(trials: Sequence[Trial]) -> Iterator[tuple[str, tuple[str, str]]]:
+def _label_services(trials: Sequence[Trial]) -> Iterator[tuple[str, tuple[str, str]]]:
     """Yield what happened to each service: first the receivers, then the others that the wrong value reached."""
     hit: Counter[tuple[str, Local]] = Counter()
     first: dict[str, float] = {}

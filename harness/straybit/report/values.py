@@ -23,7 +23,7 @@ _SPACE = re.compile(rb"[\x00-\x20\"'{}\[\](),;&=<>\\]|(?<=[\"']):")
 _DIGIT = re.compile(rb"\d")
 
 
-class Change(msgspec.Struct, frozen=True):
+class ValueChange(msgspec.Struct, frozen=True):
     """A value before and after the flip. `field` is its name, and `place` says which byte and bits changed."""
 
     field: str
@@ -40,14 +40,14 @@ class Cell(msgspec.Struct, frozen=True):
     changed: bool
 
 
-class Row(msgspec.Struct, frozen=True):
+class DumpRow(msgspec.Struct, frozen=True):
     """Up to eight bytes, starting at stream offset `at`."""
 
     at: int
     cells: tuple[Cell, ...]
 
 
-def change_of(receipt: Receipt) -> Change | None:
+def change_of(receipt: Receipt) -> ValueChange | None:
     """Return what the flip changed; None if it changed nothing, or the receipt does not say."""
     changed = _changed(receipt)
     if not changed:
@@ -68,7 +68,7 @@ def change_of(receipt: Receipt) -> Change | None:
         texts = _number(receipt, bytes(sent), data, at) or readable(bytes(sent[value]), data[value], at - value.start)
         if all(text.isascii() and text.isprintable() and "\\x" not in text for text in texts):
             before, after = texts
-    return Change(receipt.field or "", before, after, place)
+    return ValueChange(receipt.field or "", before, after, place)
 
 
 def _number(receipt: Receipt, before: bytes, after: bytes, at: int) -> tuple[str, str] | None:
@@ -118,7 +118,7 @@ def _text(value: bytes) -> str:
     return text if text.isprintable() else repr(text)[1:-1]
 
 
-def rows_of(receipt: Receipt) -> tuple[Row, ...]:
+def rows_of(receipt: Receipt) -> tuple[DumpRow, ...]:
     """Return the bytes around the change, in rows; none if the receipt has no readable bytes."""
     data, at = _context(receipt)
     changed = {offset for offset, _, _ in _changed(receipt)}
@@ -126,7 +126,7 @@ def rows_of(receipt: Receipt) -> tuple[Row, ...]:
         Cell(f"{byte:02x}", chr(byte) if 0x20 <= byte < 0x7F else "·", at + place in changed)
         for place, byte in enumerate(data)
     ]
-    return tuple(Row(at + first, tuple(cells[first : first + WIDTH])) for first in range(0, len(cells), WIDTH))
+    return tuple(DumpRow(at + first, tuple(cells[first : first + WIDTH])) for first in range(0, len(cells), WIDTH))
 
 
 def _context(receipt: Receipt) -> tuple[bytes, int]:

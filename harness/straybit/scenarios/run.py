@@ -19,14 +19,14 @@ from straybit.journal.file import Journal
 from straybit.outcome import DANGEROUS
 from straybit.released.clusters import RunAttributes
 from straybit.targets.reference.cluster import Cluster
-from straybit.targets.reference.restore import Recovery, RestoreError, Stage, restore
+from straybit.targets.reference.restore import Recovery, RestoreError, StageResult, restore
 from straybit.trial.trial import Trial
 from straybit.workload.checked_client import BUCKET, LedgerClient, Stored
 from straybit.workload.ledger import Ledger
-from straybit.workload.load import Load, Sample
+from straybit.workload.load import Load, RequestResult
 from straybit.workload.s3_clients import Reply
 from straybit_faults.flip import Flip
-from straybit_nodes.topology import Kind
+from straybit_nodes.topology import ServiceKind
 
 __all__ = ["BIN_S", "Run", "Stored"]
 
@@ -138,7 +138,7 @@ class Run(RunAttributes):
     def balancers(self, region: str | None = None) -> list[str]:
         """Return the names of the load balancers, of one region or of all."""
         services = self.topology.services()
-        return [s.name for s in services if s.kind is Kind.BALANCER and region in (None, s.region)]
+        return [s.name for s in services if s.kind is ServiceKind.BALANCER and region in (None, s.region)]
 
     def regions(self) -> tuple[str, ...]:
         """Return the names of the regions, the smaller one first."""
@@ -193,7 +193,7 @@ class Run(RunAttributes):
         deadline_s = self.cluster.spec.rules.deadline_s
         return Load(request, rates=rates, deadline_s=deadline_s, now=self.now, clock=self.cluster.clock)
 
-    def record_samples(self, samples: Iterable[Sample]) -> None:
+    def record_samples(self, samples: Iterable[RequestResult]) -> None:
         """Record how many requests succeeded over time, by region."""
         bins: dict[tuple[str, int], list[bool]] = {}
         for sample in samples:
@@ -223,7 +223,7 @@ class Run(RunAttributes):
         """Restore the cluster. Return whether that succeeded, and when it began."""
         began = self.now()
 
-        def on_stage(stage: Stage) -> None:
+        def on_stage(stage: StageResult) -> None:
             self._progress(stage.name)
             self.record(
                 records.RestoreStage(

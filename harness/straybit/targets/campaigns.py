@@ -35,7 +35,7 @@ CAME_S = 10.0
 STREAMS: tuple[Stream, ...] = ("upstream", "downstream")
 
 
-class Played(msgspec.Struct, frozen=True):
+class PlayedTrial(msgspec.Struct, frozen=True):
     """A trial that was played on the running system, and when it began, on the system's clock."""
 
     spec: TrialSpec
@@ -49,7 +49,7 @@ class TargetPlayer:
     def __init__(self) -> None:
         self._pool = Pool()
         self._system: System | None = None
-        self._played: list[Played] = []
+        self._played: list[PlayedTrial] = []
 
     def system(self, name: str, seed: int) -> System:
         """Return the running system of the target called `name`. Raises TargetError and BackendError."""
@@ -77,7 +77,7 @@ class TargetPlayer:
             if trial.record is None or trial.record.outcome not in CLEAN:
                 self._pool.forget((spec.setup.target, spec.setup.seed))
         assert trial.record is not None, "a trial that was left without another error has been judged"
-        self._played.append(Played(spec, trial.record, began))
+        self._played.append(PlayedTrial(spec, trial.record, began))
         return trial.record
 
     def attribute(self, spec: TrialSpec) -> tuple[Record, ...]:
@@ -100,7 +100,7 @@ class TargetPlayer:
 
 
 def attributed(
-    played: Sequence[Played], until: float, play_alone: Callable[[TrialSpec, float], Record]
+    played: Sequence[PlayedTrial], until: float, play_alone: Callable[[TrialSpec, float], Record]
 ) -> tuple[Record, ...]:
     """Make sure that the effect of the last trial comes from its own flip, and return the corrected records.
 

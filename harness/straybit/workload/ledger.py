@@ -21,7 +21,7 @@ Outcome = bytes | None | Exception
 """The result of a read: a body, None if there is no object, or an error."""
 
 
-class Verdict(StrEnum):
+class ReadVerdict(StrEnum):
     """The ledger's verdict on one read."""
 
     RIGHT = "right"
@@ -32,7 +32,7 @@ class Verdict(StrEnum):
     ERROR = "error"
 
 
-class Digest(msgspec.Struct, frozen=True):
+class ValueDigest(msgspec.Struct, frozen=True):
     """A value's size, its MD5 (to compare with an ETag) and its SHA-256 (which decides)."""
 
     size: int
@@ -45,7 +45,7 @@ class Write(msgspec.Struct, frozen=True):
 
     id: int
     key: str
-    value: Digest | None
+    value: ValueDigest | None
     began: int
 
 
@@ -59,10 +59,10 @@ def payload(seed: int, key: str, size: int, number: int = 0) -> bytes:
     return hashlib.shake_128(f"{seed}/{key}/{number}".encode()).digest(size)
 
 
-def digest(data: bytes) -> Digest:
+def digest(data: bytes) -> ValueDigest:
     """Return the size and the digests of `data`."""
     md5 = hashlib.md5(data, usedforsecurity=False).hexdigest()
-    return Digest(len(data), md5, hashlib.sha256(data).hexdigest())
+    return ValueDigest(len(data), md5, hashlib.sha256(data).hexdigest())
 
 
 class Ledger:
@@ -104,7 +104,7 @@ class Ledger:
         with self._lock:
             return next(self._clock)
 
-    def expected(self, key: str, since: int | None = None) -> frozenset[Digest | None]:
+    def expected(self, key: str, since: int | None = None) -> frozenset[ValueDigest | None]:
         """Return the valid values (None: no object) for a read that started at `since`, by default for one made now."""
         with self._lock:
             acked = self._acked.get(key, [])
@@ -114,14 +114,14 @@ class Ledger:
             values |= {write.value for write in self._open.get(key, {}).values()}
         return frozenset(values if latest else values | {None})
 
-    def check(self, key: str, outcome: Outcome, since: int | None = None) -> Verdict:
+    def check(self, key: str, outcome: Outcome, since: int | None = None) -> ReadVerdict:
         """Judge one read of `key`; for `since`, see `expected`."""
         if isinstance(outcome, Exception):
-            return Verdict.ERROR
+            return ReadVerdict.ERROR
         value = None if outcome is None else digest(outcome)
         if value in self.expected(key, since):
-            return Verdict.RIGHT
-        return Verdict.LOST if value is None else Verdict.WRONG
+            return ReadVerdict.RIGHT
+        return ReadVerdict.LOST if value is None else ReadVerdict.WRONG
 
     def keys(self) -> tuple[str, ...]:
         """Return every key for which a write has started, sorted by name."""

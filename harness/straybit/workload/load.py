@@ -4,18 +4,21 @@ from __future__ import annotations
 
 import itertools
 import threading
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from functools import partial
-from typing import Protocol, Self
+from typing import Protocol, Self, TypeVar
 
 import msgspec
+
+T = TypeVar("T")
+U = TypeVar("U")
 
 WIDTH = 4
 """Number of clients for each request that a region starts within one deadline; more would only queue."""
 
 
-class Sample(msgspec.Struct, frozen=True):
+class RequestResult(msgspec.Struct, frozen=True):
     """One finished request: when it began, on the run's clock, and whether it succeeded."""
 
     region: str
@@ -35,7 +38,7 @@ class Success(msgspec.Struct, frozen=True):
         return self.ok / self.total if self.total else 0.0
 
 
-class Event(Protocol):
+class Signal(Protocol):
     """An event that happens once, such as `threading.Event`."""
 
     def set(self) -> None:
@@ -45,27 +48,30 @@ class Event(Protocol):
         """Wait for the event for at most `timeout` seconds, and return whether it has happened."""
 
 
-class Workers(Protocol):
+class WorkerPool(Protocol):
     """Workers that run at the same time."""
 
     def submit(self, work: Callable[[], object]) -> None:
         """Run `work` as soon as a worker is free."""
 
+    def each(self, work: Callable[[T], U], items: Iterable[T]) -> list[U]:
+        """Call `work` for every item and return the results in order. Raises the first error when all have ended."""
+
     def close(self) -> None:
         """Wait for running work."""
 
 
-class Clock(Protocol):
+class Scheduler(Protocol):
     """What a load needs of the clock of its cluster."""
 
     def now(self) -> float:
         """Return seconds of a monotonic clock."""
 
-    def event(self) -> Event:
+    def event(self) -> Signal:
         """Return a new event."""
 
-    def workers(self, size: int, name: str) -> Workers:
-        """Return a new workers of `size` workers."""
+    def workers(self, size: int, name: str) -> WorkerPool:
+        """Return `size` new workers."""
 
 
 class Load:
@@ -84,14 +90,14 @@ class Load:
         rates: Mapping[str, float],
         deadline_s: float,
         now: Callable[[], float],
-        clock: Clock,
+        clock: Scheduler,
     ) -> None:
         self._request = request
         self._rates = dict(rates)
         self._widths = {region: width(rate, deadline_s) for region, rate in rates.items()}
         self._now = now
         self._clock = clock
-        self._samples: list[Sample] = []
+        self._samples: list[RequestResult] = []
         self._under_way: dict[tuple[str, int], float] = {}
         self._lock = threading.Lock()
         self.started_s = now()
@@ -116,7 +122,7 @@ class Load:
         """The regions that get requests."""
         return tuple(self._rates)
 
-    def samples(self) -> tuple[Sample, ...]:
+    def samples(self) -> tuple[RequestResult, ...]:
         """Return all finished requests, in the order in which they finished."""
         with self._lock:
             return tuple(self._samples)
@@ -164,12 +170,12 @@ class Load:
             if begins:
                 self._under_way[region, number] = at_s
             else:
-                self._samples.append(Sample(region, at_s, ok=False))
+                self._samples.append(RequestResult(region, at_s, ok=False))
         return begins
 
     def _ended(self, region: str, number: int, ok: bool) -> None:
         with self._lock:
-            self._samples.append(Sample(region, self._under_way.pop((region, number)), ok))
+            self._samples.append(RequestResult(region, self._under_way.pop((region, number)), ok))
 
 
 def width(rate: float, deadline_s: float) -> int:

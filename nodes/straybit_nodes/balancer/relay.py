@@ -18,14 +18,14 @@ from straybit_nodes import machine
 from straybit_nodes.balancer.account import Account
 from straybit_nodes.balancer.budget import RetryBudget
 from straybit_nodes.dial import DialTable
-from straybit_nodes.http1 import HttpError, NoReply, Reply, Request, talk
+from straybit_nodes.http1 import HttpError, HttpReply, NoReply, Request, talk
 from straybit_nodes.storage.conditions import COPY_SOURCE
 from straybit_nodes.storage.errors import S3Error
 from straybit_nodes.storage.gathering import RATE
-from straybit_nodes.storage.legs import Places
+from straybit_nodes.storage.legs import PlaceSource
 from straybit_nodes.storage.record import STAMP_HEADER, Stamps, sealed_stamp, unsealed_stamp
 from straybit_nodes.storage.request import MAX_BODY
-from straybit_nodes.topology import Kind
+from straybit_nodes.topology import ServiceKind
 
 TRIES = 0.95
 """Share of the client's deadline for all tries of a request, without its data, until the head of a reply arrives."""
@@ -60,7 +60,7 @@ class Relay:
     """
 
     def __init__(
-        self, places: Places, dials: DialTable, on_failure: Callable[[str, str], None], *, deadline_s: float
+        self, places: PlaceSource, dials: DialTable, on_failure: Callable[[str, str], None], *, deadline_s: float
     ) -> None:
         self._tries_s = TRIES * deadline_s
         self._try_s = TRY * deadline_s
@@ -72,7 +72,7 @@ class Relay:
 
     async def send(
         self, request: Request, candidates: Sequence[tuple[str, str]], account: Account, hold: Callable[[int], None]
-    ) -> Reply:
+    ) -> HttpReply:
         """Relay the request to the first of `candidates`, pairs of storage node and gossip member, that replies.
 
         `account` records the coordinator that replied and the number of tries.
@@ -109,7 +109,9 @@ class Relay:
             stamp = self._stamps.make(newest)
         raise S3Error("ServiceUnavailable", "No storage node answered; please try again.")
 
-    async def _try(self, request: Request, node: str, member: str, left: float, hold: Callable[[int], None]) -> Reply:
+    async def _try(
+        self, request: Request, node: str, member: str, left: float, hold: Callable[[int], None]
+    ) -> HttpReply:
         loop = asyncio.get_running_loop()
         talking = sent = replied = False
         limit = asyncio.timeout(left)
@@ -127,7 +129,7 @@ class Relay:
         try:
             async with limit, self._places.place(member) as address:
                 talking = True
-                stream = await self._dials.connect(address, Kind.STORAGE)
+                stream = await self._dials.connect(address, ServiceKind.STORAGE)
                 sent = True
                 return await talk(stream, request, 2 * MAX_BODY, on_head)
         except (OSError, HttpError) as error:

@@ -8,7 +8,7 @@ from straybit_nodes.gossip.messages import UP
 from straybit_nodes.storage.errors import S3Error
 from straybit_nodes.storage.placement import holders
 from straybit_nodes.storage.request import parse_request
-from straybit_nodes.topology import Kind, Service
+from straybit_nodes.topology import Service, ServiceKind
 
 TRIES = 3
 
@@ -24,7 +24,7 @@ class Router:
     def __init__(
         self, own: Service, members: Collection[Service], order: Callable[[Sequence[str]], Sequence[str]]
     ) -> None:
-        near = [m for m in members if m.kind is Kind.GOSSIP and m.region == own.region]
+        near = [m for m in members if m.kind is ServiceKind.GOSSIP and m.region == own.region]
         self._members = {f"storage-{member.number}": member.name for member in near}
         self._nodes = tuple(sorted(self._members))
         self._order = order

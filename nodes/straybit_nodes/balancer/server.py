@@ -17,7 +17,7 @@ from straybit_nodes.config import NodeConfig
 from straybit_nodes.control import Routes
 from straybit_nodes.edges import Edges
 from straybit_nodes.gossip.member import GossipMember, member_routes
-from straybit_nodes.http1 import Framing, Reply, Request
+from straybit_nodes.http1 import Framing, HttpReply, Request
 from straybit_nodes.storage.body import FRAMING, read_raw
 from straybit_nodes.storage.digests import checksum_header
 from straybit_nodes.storage.errors import S3Error, error_code
@@ -142,7 +142,7 @@ def _relayed_request(request: web.BaseRequest, body: bytes) -> Request:
     return Request(request.method, request.raw_path, headers, body, framing)
 
 
-def _response(reply: Reply) -> web.Response:
+def _response(reply: HttpReply) -> web.Response:
     reason = reply.reason if reply.reason.isprintable() and reply.reason else None
     response = web.Response(status=reply.status, reason=reason, body=reply.body)
     for name, value in reply.headers:

@@ -34,14 +34,14 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import TypeVar
 
-from straybit_nodes.gossip.messages import Entry, Row
+from straybit_nodes.gossip.messages import DigestRow, GossipEntry
 
 ALLOWANCE_S = 86_400.0
 """A lower value refuses clusters whose members first started further apart; a higher one accepts more flipped bits."""
 OLDER = 2.0
 """Allowed ratio of the cluster's age to this member's estimate; a lower value tolerates less downtime."""
 
-V = TypeVar("V", Entry, Row)
+V = TypeVar("V", GossipEntry, DigestRow)
 
 
 class Bounds:

@@ -7,10 +7,10 @@ from typing import TypeVar
 
 from straybit_nodes.gossip.bounds import Bounds
 from straybit_nodes.gossip.effects import Outbox
-from straybit_nodes.gossip.messages import Entry, Row
+from straybit_nodes.gossip.messages import DigestRow, GossipEntry
 from straybit_nodes.gossip.seal import Seals
 
-V = TypeVar("V", Entry, Row)
+V = TypeVar("V", GossipEntry, DigestRow)
 
 
 class Checks:
@@ -22,11 +22,11 @@ class Checks:
         self._bounds = bounds
         self._out = out
 
-    def seal(self, entry: Entry) -> Entry:
+    def seal(self, entry: GossipEntry) -> GossipEntry:
         """Return this member's own entry with its digest, if `entry-digest` is enabled."""
         return entry if self._seals is None else self._seals.sealed(entry)
 
-    def passed(self, entries: Sequence[Entry], sender: str, now: float, crc: int) -> Sequence[Entry]:
+    def passed(self, entries: Sequence[GossipEntry], sender: str, now: float, crc: int) -> Sequence[GossipEntry]:
         """Return the entries of a message that pass all checks; `crc` is the checksum of its frame, for the log."""
         if self._seals is not None:
             checked = [(entry, self._seals.check(entry)) for entry in entries]

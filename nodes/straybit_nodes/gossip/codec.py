@@ -14,7 +14,7 @@ import struct
 from collections.abc import Callable, Iterable
 from functools import lru_cache
 from struct import Struct
-from typing import Any, get_args
+from typing import Any
 
 import google_crc32c
 import msgspec
@@ -31,7 +31,7 @@ _ROWS = {kind: tuple(table.packed for _, table in body.lists) for kind, body in 
 _SEALED = 1
 
 
-class Frame(msgspec.Struct, frozen=True):
+class ValidFrame(msgspec.Struct, frozen=True):
     """A valid frame; `crc` is the CRC32C of its raw bytes, `size` their number."""
 
     kind: str
@@ -72,7 +72,7 @@ def reseal(frame: bytearray) -> bool:
 
 def encode(message: m.Message, sender: str, *, sealed: bool) -> bytes:
     """Encode a message, with a checksum if `sealed`. Raises ValueError if a name or number does not fit."""
-    kind = type(message).__name__.lower()
+    kind = m.KIND_OF[type(message)]
     try:
         body = _PACK.get(kind, _pack_plain)(message)
         flags = _SEALED if sealed else 0
@@ -103,12 +103,12 @@ class Framer:
         self._buffer = bytearray()
         self._lost = False
 
-    def feed(self, data: bytes | bytearray | memoryview) -> list[Frame | Bad]:
+    def feed(self, data: bytes | bytearray | memoryview) -> list[ValidFrame | Bad]:
         """Take the next bytes and return the complete frames; a `Bad` is always the last."""
         if self._lost:
             return []
         self._buffer += data
-        found: list[Frame | Bad] = []
+        found: list[ValidFrame | Bad] = []
         while self._buffer and not self._lost:
             frame = self._next()
             if frame is None:
@@ -124,7 +124,7 @@ class Framer:
         self._lost = True
         return self._bad("parse", f"cut short after {len(self._buffer)} bytes", bytes(self._buffer))
 
-    def _next(self) -> Frame | Bad | None:
+    def _next(self) -> ValidFrame | Bad | None:
         buffer = self._buffer
         if self._checked and len(buffer) >= CHECKSUM_AT and (right := _guard(buffer)) != buffer[GUARD_AT:CHECKSUM_AT]:
             why = f"guard {buffer[GUARD_AT:CHECKSUM_AT].hex()}, header has {right.hex()}"
@@ -139,7 +139,7 @@ class Framer:
             return self._early(size)
         raw = bytes(buffer[:size])
         del buffer[:size]
-        return self._judge(raw)
+        return self._check_frame(raw)
 
     def _early(self, size: int) -> Bad | None:
         """Return an error visible before `size` bytes have arrived; always None if frames have checksums."""
@@ -153,7 +153,7 @@ class Framer:
             return self._bad("parse", f"length {size - _HEADER.size} contradicts the counts: {implied}", raw)
         return None
 
-    def _judge(self, raw: bytes) -> Frame | Bad:
+    def _check_frame(self, raw: bytes) -> ValidFrame | Bad:
         crc = google_crc32c.value(raw)
         if self._checked:
             stored = int.from_bytes(raw[CHECKSUM_AT:_CHECKSUM_END])
@@ -164,7 +164,7 @@ class Framer:
             kind, sender, message = _parse(raw)
         except _Malformed as error:
             return self._bad("parse", str(error), raw)
-        return Frame(kind, sender, message, crc, len(raw))
+        return ValidFrame(kind, sender, message, crc, len(raw))
 
     def _bad(self, by: str, why: str, raw: bytes) -> Bad:
         kind, sender = "", ""
@@ -241,17 +241,17 @@ def _sized(body: Body, raw: bytes) -> tuple[Any, ...]:
 def _unpack_digest(body: Body, raw: bytes) -> m.Digest:
     *marks, _ = _sized(body, raw)
     rows = _ROWS["digest"][0].iter_unpack(raw[_HEADER.size + _FIXED["digest"].size :])
-    return m.Digest(tuple([m.Row(_name(row[0]), *row[1:]) for row in rows]), *marks)
+    return m.Digest(tuple([m.DigestRow(_name(row[0]), *row[1:]) for row in rows]), *marks)
 
 
-def _unpack_state(body: Body, raw: bytes) -> m.State:
+def _unpack_state(body: Body, raw: bytes) -> m.StateMessage:
     replace, everything, upto, count, _ = _sized(body, raw)
     entry, wanted = _ROWS["state"]
     at = _HEADER.size + _FIXED["state"].size
     split = at + count * entry.size
-    entries = tuple([m.Entry(_name(row[0]), *row[1:]) for row in entry.iter_unpack(raw[at:split])])
+    entries = tuple([m.GossipEntry(_name(row[0]), *row[1:]) for row in entry.iter_unpack(raw[at:split])])
     names = tuple([_name(row[0]) for row in wanted.iter_unpack(raw[split:])])
-    return m.State(entries, names, bool(replace & 1), bool(everything & 1), upto)
+    return m.StateMessage(entries, names, bool(replace & 1), bool(everything & 1), upto)
 
 
 def _unpack_plain(body: Body, raw: bytes) -> m.Message:
@@ -267,7 +267,7 @@ def _pack_digest(message: m.Digest) -> bytes:
     return _FIXED["digest"].pack(*marks, len(rows)) + b"".join(rows)
 
 
-def _pack_state(message: m.State) -> bytes:
+def _pack_state(message: m.StateMessage) -> bytes:
     entry, wanted = _ROWS["state"]
     counts = len(message.entries), len(message.wanted)
     head = _FIXED["state"].pack(message.replace, message.everything, message.upto, *counts)
@@ -280,10 +280,10 @@ def _pack_state(message: m.State) -> bytes:
 
 def _pack_plain(message: m.Message) -> bytes:
     values = msgspec.structs.astuple(message)
-    fixed = _FIXED[type(message).__name__.lower()]
+    fixed = _FIXED[m.KIND_OF[type(message)]]
     return fixed.pack(*(_packed_name(value) if isinstance(value, str) else value for value in values))
 
 
-_RECORDS: dict[str, Callable[..., m.Message]] = {record.__name__.lower(): record for record in get_args(m.Message)}
+_RECORDS: dict[str, Callable[..., m.Message]] = {kind: record for record, kind in m.KIND_OF.items()}
 _PACK: dict[str, Callable[[Any], bytes]] = {"digest": _pack_digest, "state": _pack_state}
 _UNPACK: dict[str, Callable[[Body, bytes], m.Message]] = {"digest": _unpack_digest, "state": _unpack_state}

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from typing import Protocol
 
-from straybit_nodes.gossip.codec import Bad, Frame, Framer
+from straybit_nodes.gossip.codec import Bad, Framer, ValidFrame
 
 _UNREAD_MAX = 4 << 20
 """Maximum number of bytes waiting for a peer that does not read; beyond that, it is disconnected."""
@@ -14,17 +14,17 @@ _UNREAD_MAX = 4 << 20
 class Hearer(Protocol):
     """The owner of connections."""
 
-    def made(self, connection: Connection) -> None:
+    def made(self, connection: GossipConnection) -> None:
         """Handle a new connection."""
 
-    def heard(self, connection: Connection, frames: list[Frame | Bad]) -> None:
+    def heard(self, connection: GossipConnection, frames: list[ValidFrame | Bad]) -> None:
         """Handle received frames; a `Bad` is always the last."""
 
-    def gone(self, connection: Connection) -> None:
+    def gone(self, connection: GossipConnection) -> None:
         """Handle the end of a connection."""
 
 
-class Connection(asyncio.Protocol):
+class GossipConnection(asyncio.Protocol):
     """`id` is the owner's number for the connection; `checked` requires checksums on received frames."""
 
     __slots__ = ("_framer", "_hearer", "id", "open", "transport")

@@ -42,7 +42,7 @@ from straybit_nodes.gossip.seal import Seals
 from straybit_nodes.gossip.silence import Silence
 from straybit_nodes.gossip.sync import Sync
 from straybit_nodes.gossip.timers import Due, Timers
-from straybit_nodes.gossip.view import View
+from straybit_nodes.gossip.view import EntryTable
 
 __all__ = ["ANSWER_FACTOR", "IDLE_FACTOR", "LEAVE_FANOUT", "TOMBSTONE_BEATS", "Core", "Origin"]
 
@@ -79,7 +79,7 @@ class Core:
         bounds = Bounds(origin.generation, age_s, now, rules.heartbeat_interval_s, members=len(members) + 1)
         self.name = origin.name
         self.rules = rules
-        self.view = View(_memory(origin, now))
+        self.view = EntryTable(_memory(origin, now))
         self.peers = Peers(origin.name, members, self.view, rng)
         self.out = Outbox()
         self.timers = Timers(self._live)
@@ -209,7 +209,7 @@ class Core:
         self.originate(LEFT)
         return self.peers.audience(self.name, LEAVE_FANOUT, self.jobs.marks)
 
-    def _adopt_own(self, entry: m.Entry) -> None:
+    def _adopt_own(self, entry: m.GossipEntry) -> None:
         """Store an entry about this member like any other; with the rule `owner_refutes`, correct it first."""
         if self.rules.owner_refutes and (entry.address, entry.status) != (self.own.address, self.own.status):
             entry = self.own.next(entry, self.own.address, self.own.status, entry.load)
@@ -219,7 +219,7 @@ class Core:
 
     # Entries of other members
 
-    def _merge(self, entries: Sequence[m.Entry], sender: str, now: float, crc: int) -> bool:
+    def _merge(self, entries: Sequence[m.GossipEntry], sender: str, now: float, crc: int) -> bool:
         """Store the entries that the rules prefer; return whether no entry was refused."""
         urgent, whole = False, True
         view, marks, heard = self.view, self.jobs.marks, self._silence.heard
@@ -247,7 +247,7 @@ class Core:
         self._push(urgent=urgent or not self._ticks)
         return whole
 
-    def _joined_or_left(self, entry: m.Entry) -> None:
+    def _joined_or_left(self, entry: m.GossipEntry) -> None:
         """Handle the new entry of a member that joined, left or returned."""
         owner = entry.owner
         self.peers.changed()
@@ -277,13 +277,13 @@ class Core:
         if not urgent or not self._changed:
             return
         if self.subscribers:
-            changed = m.State(tuple([self.view.entries[owner] for owner in self._changed]), (), replace)
+            changed = m.StateMessage(tuple([self.view.entries[owner] for owner in self._changed]), (), replace)
             for conn in sorted(self.subscribers):
                 self.out.add(fx.Send(conn, changed))
         self._changed.clear()
 
     def _send_view(self, conn: int) -> None:
-        self.out.add(fx.Send(conn, m.State(tuple(self.view.entries.values()), (), replace=True)))
+        self.out.add(fx.Send(conn, m.StateMessage(tuple(self.view.entries.values()), (), replace=True)))
 
     # Connections, inbound and outbound
 
@@ -350,7 +350,7 @@ class Core:
     def _take_answer(self, job: Job, sender: str, message: m.Message, now: float, crc: int) -> None:
         """Handle a peer's answer to a job."""
         match message:
-            case m.State() if job.about is None and not job.granted:
+            case m.StateMessage() if job.about is None and not job.granted:
                 quiet = self.view.mark == job.mark
                 whole = self._merge(message.entries, sender, now, crc)
                 last = self._sync.reply(job.peer, job.mark, message, quiet=quiet, whole=whole)
@@ -362,7 +362,7 @@ class Core:
                 self.jobs.leave(job, now)
             case _:
                 self.out.add(fx.Close(job.id))
-                self.jobs.failed(job, now, f"answered with {type(message).__name__}")
+                self.jobs.failed(job, now, f"answered with {m.KIND_OF[type(message)]}")
 
     def _answer(self, conn: int, sender: str, message: m.Message, now: float, crc: int) -> None:
         """Answer a message on a connection that another member opened."""
@@ -374,7 +374,7 @@ class Core:
                 state = self._sync.answer(sender, message)
                 self._pending[conn] = sender, state.upto
                 self.out.add(fx.Send(conn, state))
-            case m.State():
+            case m.StateMessage():
                 whole = self._merge(message.entries, sender, now, crc)
                 if (pending := self._pending.pop(conn, None)) is not None:
                     self._sync.end(*pending, message, whole=whole)
@@ -382,7 +382,7 @@ class Core:
             case m.Failed(owner, _, _):
                 self.out.add(fx.Send(conn, m.Ok()))
                 self._finish(conn)
-                self.jobs.told(owner, now)
+                self.jobs.check_rumour(owner, now)
             case m.Subscribe():
                 self.subscribers.add(conn)
                 self._send_view(conn)
@@ -392,7 +392,7 @@ class Core:
     def serve(self, conn: int, message: m.Message, now: float) -> None:
         """Handle a request of a storage node, or of this process."""
         match message:
-            case m.Place(number, peer):
+            case m.PlaceMessage(number, peer):
                 self.jobs.request(number, peer, now, conn)
             case m.Release(number):
                 self.jobs.release(number, now, conn)

@@ -13,7 +13,7 @@ HERE = 0
 """The connection number of requests from this process; all others begin at 1."""
 
 
-class Dial(msgspec.Struct, frozen=True, gc=False):
+class Connect(msgspec.Struct, frozen=True, gc=False):
     """Connect to the gossip node at `address`; the new connection gets the number `id`."""
 
     id: int
@@ -52,14 +52,14 @@ class Keep(msgspec.Struct, frozen=True, gc=False):
     heartbeats: int = 0
 
 
-class Log(msgspec.Struct, frozen=True):
+class WriteLog(msgspec.Struct, frozen=True):
     """Write one structured line to the log."""
 
     event: str
     fields: dict[str, object]
 
 
-Effect = Dial | Send | Close | Done | Keep | Log
+Effect = Connect | Send | Close | Done | Keep | WriteLog
 
 LOGGED_MAX = 16
 """Maximum number of log lines for one message: a flip damages one or two entries, an invalid sender thousands."""
@@ -84,7 +84,7 @@ class Outbox:
 
     def log(self, event: str, fields: dict[str, object]) -> None:
         """Write a structured line."""
-        self._effects.append(Log(event, fields))
+        self._effects.append(WriteLog(event, fields))
 
     def refused(self, defence: str, sender: str, kind: str, crc: int, whys: Sequence[str]) -> None:
         """Count and log what a defence refused in one message: a few lines, and one for the number of the rest."""

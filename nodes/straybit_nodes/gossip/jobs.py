@@ -121,7 +121,7 @@ class Jobs:
             self.verifications[number] = (job.peer, job.retries - 1)
             self._timers.add(now + self._rules.verify_after_s, Due.VERIFY, number)
 
-    def told(self, peer: str, now: float) -> None:
+    def check_rumour(self, peer: str, now: float) -> None:
         """Handle a message from another member that it could not reach `peer`."""
         if peer != self._origin.name and peer not in self.marks and self._peers.address(peer) is not None:
             self.verify(peer, self._rules.verify_retries, now)
@@ -171,7 +171,7 @@ class Jobs:
             self._begin(job, now)
 
     def _begin(self, job: Job, now: float) -> None:
-        self._out.add(fx.Dial(job.id, self._peers.address(job.peer) or 0))
+        self._out.add(fx.Connect(job.id, self._peers.address(job.peer) or 0))
         self._timers.add(now + self._rules.connect_timeout_s, Due.CONNECT, job.id)
 
     def _grant(self, job: Job, address: int) -> None:

@@ -40,7 +40,7 @@ class Item(msgspec.Struct, frozen=True):
         return not self.code.endswith("s")
 
 
-class Table(msgspec.Struct, frozen=True):
+class FieldTable(msgspec.Struct, frozen=True):
     """Consecutive fields, without gaps."""
 
     items: tuple[Item, ...]
@@ -69,13 +69,13 @@ class Body(msgspec.Struct, frozen=True):
 
     kind: str
     type: int
-    fixed: Table = Table(())
-    lists: tuple[tuple[str, Table], ...] = ()
+    fixed: FieldTable = FieldTable(())
+    lists: tuple[tuple[str, FieldTable], ...] = ()
     way: Direction | None = Direction.UP
 
 
-def _table(*items: Item) -> Table:
-    return Table(items)
+def _table(*items: Item) -> FieldTable:
+    return FieldTable(items)
 
 
 HEADER = _table(

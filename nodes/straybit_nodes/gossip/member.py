@@ -13,20 +13,20 @@ from typing import Any
 
 from straybit_nodes import machine
 from straybit_nodes.config import NodeConfig
-from straybit_nodes.control import Ask, ControlError, Routes
+from straybit_nodes.control import Ask, BadCommandError, Routes
 from straybit_nodes.edges import Edges
 from straybit_nodes.gossip import effects as fx
-from straybit_nodes.gossip.codec import Bad, Frame, encode
-from straybit_nodes.gossip.connection import Connection
+from straybit_nodes.gossip.codec import Bad, ValidFrame, encode
+from straybit_nodes.gossip.connection import GossipConnection
 from straybit_nodes.gossip.core import Core, Origin
 from straybit_nodes.gossip.kept import Kept
-from straybit_nodes.gossip.messages import Message
+from straybit_nodes.gossip.messages import KIND_OF, Message
 from straybit_nodes.gossip.ring import FrameRing
 from straybit_nodes.gossip.seal import key_of
 from straybit_nodes.gossip.tickets import Tickets
 from straybit_nodes.gossip.view import shown
 from straybit_nodes.listening import Listener
-from straybit_nodes.topology import Kind
+from straybit_nodes.topology import ServiceKind
 
 INBOUND_MAX = 1024
 """Maximum number of inbound connections; further ones are closed at once."""
@@ -54,7 +54,7 @@ class GossipMember:
                 name=service.name,
                 address=service.address,
                 generation=config.generation,
-                balancer=service.kind is Kind.BALANCER,
+                balancer=service.kind is ServiceKind.BALANCER,
                 kept=self._kept.last,
                 age_s=self._kept.age_s,
                 key=key_of(config.seed),
@@ -69,8 +69,8 @@ class GossipMember:
         self._metrics.update = self._measure
         self.listener = Listener()
         self._closing = False
-        self._connections: dict[int, Connection] = {}
-        self._open: set[Connection] = set()
+        self._connections: dict[int, GossipConnection] = {}
+        self._open: set[GossipConnection] = set()
         self._dialling: dict[int, asyncio.Task[None]] = {}
         self._timer: asyncio.TimerHandle | None = None
         self.frames = FrameRing()
@@ -84,7 +84,7 @@ class GossipMember:
     async def open(self) -> None:
         """Listen for other members, and start unless held. Raises OSError if the port is taken."""
         address = self._config.gossip_listen or self._config.listen
-        await self.listener.listen(lambda: Connection(self, checked=self._sealed), *address)
+        await self.listener.listen(lambda: GossipConnection(self, checked=self._sealed), *address)
         if not self._config.held:
             await self.resume(None)
 
@@ -117,17 +117,17 @@ class GossipMember:
         await self._silence()
 
     async def leave(self) -> None:
-        """Tell a few other members that this one leaves, then stop. Raises ControlError 409 unless it is running."""
+        """Tell a few other members that this one leaves, then stop. Raises BadCommandError 409 unless it is running."""
         if self.state != "running":
-            raise ControlError(409, f"this member is {self.state}; only a running one can leave")
+            raise BadCommandError(409, f"this member is {self.state}; only a running one can leave")
         audience = self.core.leave()
         await asyncio.gather(*(self.exchange(peer) for peer in audience))
         await self.stop()
 
     async def clear(self) -> None:
-        """Forget every entry and mark, in memory and on disk. Raises ControlError 409 while running."""
+        """Forget every entry and mark, in memory and on disk. Raises BadCommandError 409 while running."""
         if self.state == "running":
-            raise ControlError(409, "this member is running; stop it before it is cleared")
+            raise BadCommandError(409, "this member is running; stop it before it is cleared")
         self.core.clear()
         self._carry_out()
         self._log.write("state", state=self.state, cleared=True)
@@ -182,11 +182,11 @@ class GossipMember:
         }
 
     async def exchange(self, peer: str | None) -> str | None:
-        """Exchange with `peer`, or a random member; return an error message, or None. Raises ControlError."""
+        """Exchange with `peer`, or a random member; return an error message, or None. Raises BadCommandError."""
         if self.state != "running":
-            raise ControlError(409, f"this member is {self.state}; resume it first")
+            raise BadCommandError(409, f"this member is {self.state}; resume it first")
         if peer is not None and (peer == self.core.name or self.core.peers.address(peer) is None):
-            raise ControlError(400, f"{peer!r} is no other member; there are {', '.join(self.core.peers.known())}")
+            raise BadCommandError(400, f"{peer!r} is no other member; there are {', '.join(self.core.peers.known())}")
         number = self.core.out.number()
         over: asyncio.Future[str | None] = asyncio.get_running_loop().create_future()
         self._exchanges[number] = over
@@ -200,9 +200,9 @@ class GossipMember:
         self._carry_out()
 
     async def originate(self, status: int) -> None:
-        """Set the own status. Raises ControlError 400 if it is invalid."""
+        """Set the own status. Raises BadCommandError 400 if it is invalid."""
         if not 0 <= status <= 0xFF:
-            raise ControlError(400, f"status must be 0 to 255, not {status}")
+            raise BadCommandError(400, f"status must be 0 to 255, not {status}")
         self.core.originate(status)
         self._carry_out()
 
@@ -217,7 +217,7 @@ class GossipMember:
 
     # Connections
 
-    def made(self, connection: Connection) -> None:
+    def made(self, connection: GossipConnection) -> None:
         """See Hearer."""
         now = machine.monotonic()
         self._open.add(connection)
@@ -234,7 +234,7 @@ class GossipMember:
             self._connections[connection.id] = connection
         self._carry_out()
 
-    def heard(self, connection: Connection, frames: list[Frame | Bad]) -> None:
+    def heard(self, connection: GossipConnection, frames: list[ValidFrame | Bad]) -> None:
         """See Hearer."""
         now = machine.monotonic()
         for frame in frames:
@@ -248,7 +248,7 @@ class GossipMember:
                 self.core.received(connection.id, frame.sender, frame.message, now, frame.crc)
         self._carry_out()
 
-    def gone(self, connection: Connection) -> None:
+    def gone(self, connection: GossipConnection) -> None:
         """See Hearer."""
         self._open.discard(connection)
         if self._connections.pop(connection.id, None) is not None:
@@ -268,9 +268,9 @@ class GossipMember:
             self._log.write("state", state=self.state, why=f"{len(self._open)} connections would not close")
 
     async def _dial(self, number: int, address: int) -> None:
-        connection = Connection(self, checked=self._sealed, number=number)
+        connection = GossipConnection(self, checked=self._sealed, number=number)
         try:
-            place = await self._dials.find(address, Kind.GOSSIP)
+            place = await self._dials.find(address, ServiceKind.GOSSIP)
             await asyncio.get_running_loop().create_connection(lambda: connection, *place)
         except OSError as error:
             self.core.lost(number, machine.monotonic(), str(error))
@@ -305,10 +305,10 @@ class GossipMember:
                 connection = self._connections.get(number)
                 if connection is not None:
                     connection.send(encode(message, self.core.name, sealed=self._sealed))
-                    self._metrics.count("frames", "out", type(message).__name__.lower())
+                    self._metrics.count("frames", "out", KIND_OF[type(message)])
             case fx.Close(number):
                 self._drop(number)
-            case fx.Dial(number, address):
+            case fx.Connect(number, address):
                 self._dialling[number] = asyncio.get_running_loop().create_task(self._dial(number, address))
             case fx.Done(number, error):
                 over = self._exchanges.pop(number, None)
@@ -316,7 +316,7 @@ class GossipMember:
                     over.set_result(error)
             case fx.Keep():
                 self._kept.keep(effect)
-            case fx.Log(event, fields):
+            case fx.WriteLog(event, fields):
                 self._log.write(event, **fields)
 
     def _drop(self, number: int) -> None:

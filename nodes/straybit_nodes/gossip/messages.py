@@ -5,6 +5,7 @@ from __future__ import annotations
 from enum import IntEnum
 from hashlib import blake2b
 from struct import Struct
+from typing import get_args
 
 import msgspec
 
@@ -17,7 +18,7 @@ LEFT = 0xFE
 _HASHED = Struct(">IBHQQ")
 
 
-class Row(msgspec.Struct, frozen=True, gc=False):
+class DigestRow(msgspec.Struct, frozen=True, gc=False):
     """A digest's row for one entry: the owner, the generation and version, and a hash of the entry."""
 
     owner: str
@@ -26,7 +27,7 @@ class Row(msgspec.Struct, frozen=True, gc=False):
     hash: int
 
 
-class Entry(msgspec.Struct, frozen=True):
+class GossipEntry(msgspec.Struct, frozen=True):
     """The state of one member as another one knows it; the generation is in seconds since 1970.
 
     `digest` is computed by the owner (see `seal`); it is 0 if `entry-digest` is off.
@@ -40,11 +41,11 @@ class Entry(msgspec.Struct, frozen=True):
     generation: int
     version: int
     digest: int = 0
-    row: Row = Row("", 0, 0, 0)
+    row: DigestRow = DigestRow("", 0, 0, 0)
 
     def __post_init__(self) -> None:
         hashed = blake2b(self.packed + self.owner.encode(), digest_size=8).digest()
-        row = Row(self.owner, self.generation, self.version, int.from_bytes(hashed))
+        row = DigestRow(self.owner, self.generation, self.version, int.from_bytes(hashed))
         msgspec.structs.force_setattr(self, "row", row)
 
     @property
@@ -60,21 +61,21 @@ class Digest(msgspec.Struct, frozen=True):
     and `summary` a hash of all the caller's entries. `sync` explains their use.
     """
 
-    rows: tuple[Row, ...]
+    rows: tuple[DigestRow, ...]
     since: int = 0
     upto: int = 0
     heard: int = 0
     summary: int = 0
 
 
-class State(msgspec.Struct, frozen=True):
+class StateMessage(msgspec.Struct, frozen=True):
     """Entries for the receiver, and the owners whose entries the sender requests.
 
     `replace` tells a subscriber to forget all entries that are not included.
     `everything` requests all entries; `upto` is the sender's mark up to which the receiver now has its changes.
     """
 
-    entries: tuple[Entry, ...]
+    entries: tuple[GossipEntry, ...]
     wanted: tuple[str, ...] = ()
     replace: bool = False
     everything: bool = False
@@ -89,7 +90,7 @@ class Failed(msgspec.Struct, frozen=True):
     version: int
 
 
-class Place(msgspec.Struct, frozen=True):
+class PlaceMessage(msgspec.Struct, frozen=True):
     """A storage node requests a place for talking to `peer` from its gossip node; `id` is its own number for it."""
 
     id: int
@@ -133,4 +134,6 @@ class Ok(msgspec.Struct, frozen=True):
     """Confirms that `Failed` was received."""
 
 
-Message = Digest | State | Failed | Place | Granted | Denied | Release | Subscribe | Ok
+Message = Digest | StateMessage | Failed | PlaceMessage | Granted | Denied | Release | Subscribe | Ok
+KIND_OF: dict[type, str] = {record: record.__name__.removesuffix("Message").lower() for record in get_args(Message)}
+"""The name of each kind of message, as in flip ids."""

@@ -8,7 +8,7 @@ from collections.abc import Callable
 import msgspec
 
 from straybit_nodes.gossip.effects import Keep
-from straybit_nodes.gossip.messages import UP, Entry
+from straybit_nodes.gossip.messages import UP, GossipEntry
 
 SAID_KEPT = 64
 """Number of (generation, status) pairs that a member remembers from its own entries; each leave adds two."""
@@ -39,24 +39,26 @@ class OwnEntry:
     `said` holds all (generation, status) pairs of its entries, for checking what other members believe about it.
     """
 
-    def __init__(self, origin: Origin, seal: Callable[[Entry], Entry]) -> None:
+    def __init__(self, origin: Origin, seal: Callable[[GossipEntry], GossipEntry]) -> None:
         self.name, self.address, self.status = origin.name, origin.address, origin.status
         self.left, self.heartbeats = origin.kept.left, origin.kept.heartbeats
         self.generation = origin.generation + self.left
         self.said: deque[tuple[int, int]] = deque(maxlen=SAID_KEPT)
         self._seal = seal
 
-    def first(self, kept_generation: int = 0) -> Entry:
+    def first(self, kept_generation: int = 0) -> GossipEntry:
         """Return the first entry of a member, which has the true values and is newer than the one kept on disk."""
         self._remember()
-        return self._seal(Entry(self.name, self.address, self.status, 0, max(self.generation, kept_generation), 0))
+        return self._seal(
+            GossipEntry(self.name, self.address, self.status, 0, max(self.generation, kept_generation), 0)
+        )
 
-    def next(self, held: Entry, address: int, status: int, load: int) -> Entry:
+    def next(self, held: GossipEntry, address: int, status: int, load: int) -> GossipEntry:
         """Return an entry newer than `held` with these values, even if they are wrong."""
         self._remember()
         self.heartbeats += 1
         version = min(held.version + 1, _VERSION_MAX)
-        return self._seal(Entry(self.name, address, status, load, held.generation, version))
+        return self._seal(GossipEntry(self.name, address, status, load, held.generation, version))
 
     def _remember(self) -> None:
         if (self.generation, self.status) not in self.said:

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable, Mapping
 from random import Random
 
 from straybit_nodes.gossip.messages import LEFT
-from straybit_nodes.gossip.view import View
+from straybit_nodes.gossip.view import EntryTable
 
 PROBE_EVERY = 10
 """One of this many rounds goes to a marked member, to find those that are up again."""
@@ -15,7 +15,7 @@ PROBE_EVERY = 10
 class Peers:
     """All other members in the view, and the `configured` ones (name: address) even before they are in the view."""
 
-    def __init__(self, own: str, configured: Mapping[str, int], view: View, rng: Random) -> None:
+    def __init__(self, own: str, configured: Mapping[str, int], view: EntryTable, rng: Random) -> None:
         self._own = own
         self._configured = dict(configured)
         self._view = view

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import deque
 from typing import Any
 
-from straybit_nodes.gossip.codec import Bad, Frame
+from straybit_nodes.gossip.codec import Bad, ValidFrame
 
 FRAMES_KEPT = 4096
 
@@ -17,7 +17,7 @@ class FrameRing:
         self._frames: deque[dict[str, Any]] = deque(maxlen=FRAMES_KEPT)
         self._next = 0
 
-    def add(self, frame: Frame | Bad, now: float) -> None:
+    def add(self, frame: ValidFrame | Bad, now: float) -> None:
         """Add a frame; `now` is on the monotonic clock."""
         seen = {"seq": self._next, "t": now, "from": frame.sender, "kind": frame.kind, "crc": frame.crc}
         self._next += 1

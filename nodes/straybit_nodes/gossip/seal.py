@@ -15,7 +15,7 @@ from hashlib import blake2b
 
 import msgspec
 
-from straybit_nodes.gossip.messages import Entry
+from straybit_nodes.gossip.messages import GossipEntry
 
 SIZE = 8
 """Size of a digest in bytes: one in 2**64 damaged entries would be accepted."""
@@ -32,15 +32,15 @@ class Seals:
     def __init__(self, key: bytes) -> None:
         self._key = key
 
-    def sealed(self, entry: Entry) -> Entry:
+    def sealed(self, entry: GossipEntry) -> GossipEntry:
         """Return the entry with its owner's digest; only the owner may call this."""
         return msgspec.structs.replace(entry, digest=self._right(entry))
 
-    def check(self, entry: Entry) -> str | None:
+    def check(self, entry: GossipEntry) -> str | None:
         """Return why an entry's digest is wrong, or None if it is correct."""
         right = self._right(entry)
         return None if entry.digest == right else f"digest {entry.digest:016x}, the entry has {right:016x}"
 
-    def _right(self, entry: Entry) -> int:
+    def _right(self, entry: GossipEntry) -> int:
         made = blake2b(entry.packed, digest_size=SIZE, key=self._key, person=entry.owner.encode())
         return int.from_bytes(made.digest())

@@ -10,14 +10,14 @@ from straybit_nodes import machine
 from straybit_nodes.background import Background
 from straybit_nodes.config import NodeConfig
 from straybit_nodes.edges import Edges
-from straybit_nodes.gossip.codec import Bad, Frame, encode
-from straybit_nodes.gossip.connection import Connection
-from straybit_nodes.gossip.messages import Entry, Message, State, Subscribe
+from straybit_nodes.gossip.codec import Bad, ValidFrame, encode
+from straybit_nodes.gossip.connection import GossipConnection
+from straybit_nodes.gossip.messages import GossipEntry, Message, StateMessage, Subscribe
 from straybit_nodes.gossip.ring import FrameRing
 from straybit_nodes.gossip.seal import Seals, key_of
 from straybit_nodes.gossip.tickets import Tickets
 from straybit_nodes.gossip.view import shown
-from straybit_nodes.topology import Kind
+from straybit_nodes.topology import ServiceKind
 
 _AGAIN_AFTER_S = 0.05
 
@@ -31,10 +31,10 @@ class Sibling:
         self._sealed = "gossip-crc" in config.defences
         self._seals = Seals(key_of(config.seed)) if "entry-digest" in config.defences else None
         self._edges = edges
-        self._entries: dict[str, Entry] = {}
+        self._entries: dict[str, GossipEntry] = {}
         self.frames = FrameRing()
         self._places = Tickets(self._send)
-        self._connection: Connection | None = None
+        self._connection: GossipConnection | None = None
         self._gone = asyncio.Event()
         self._background = Background(self._stay)
 
@@ -74,12 +74,12 @@ class Sibling:
 
     # The connection
 
-    def made(self, connection: Connection) -> None:
+    def made(self, connection: GossipConnection) -> None:
         """See Hearer."""
         self._connection = connection
         self._send(Subscribe())
 
-    def heard(self, connection: Connection, frames: list[Frame | Bad]) -> None:
+    def heard(self, connection: GossipConnection, frames: list[ValidFrame | Bad]) -> None:
         """See Hearer."""
         now = machine.monotonic()
         for frame in frames:
@@ -91,7 +91,7 @@ class Sibling:
             else:
                 self._take(frame)
 
-    def gone(self, connection: Connection) -> None:
+    def gone(self, connection: GossipConnection) -> None:
         """See Hearer."""
         if connection is self._connection:
             self._places.deny_all("the line to the gossip node broke")
@@ -102,21 +102,21 @@ class Sibling:
         while True:
             with contextlib.suppress(OSError):
                 self._gone.clear()
-                place = await self._edges.dials.find(self._address, Kind.GOSSIP)
-                await loop.create_connection(lambda: Connection(self, checked=self._sealed), *place)
+                place = await self._edges.dials.find(self._address, ServiceKind.GOSSIP)
+                await loop.create_connection(lambda: GossipConnection(self, checked=self._sealed), *place)
                 await self._gone.wait()
             await asyncio.sleep(_AGAIN_AFTER_S)
 
-    def _take(self, frame: Frame) -> None:
+    def _take(self, frame: ValidFrame) -> None:
         match frame.message:
-            case State(entries, _, replace):
+            case StateMessage(entries, _, replace):
                 if replace:
                     self._entries.clear()
                 self._entries.update((entry.owner, entry) for entry in entries if self._whole(entry, frame))
             case answer:
                 self._places.take_answer(answer)
 
-    def _whole(self, entry: Entry, frame: Frame) -> bool:
+    def _whole(self, entry: GossipEntry, frame: ValidFrame) -> bool:
         why = self._seals.check(entry) if self._seals is not None else None
         if why is not None:
             self._refuse(Bad("entry-digest", f"{entry.owner}: {why}", frame.kind, frame.sender, frame.crc))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 
 from straybit_nodes.gossip.alarm import FailureAlarm
-from straybit_nodes.gossip.messages import Entry
+from straybit_nodes.gossip.messages import GossipEntry
 from straybit_nodes.gossip.rules import Rules
 
 PERIOD_S = 2.0
@@ -42,7 +42,7 @@ class Suspicion:
         """Record the result of an exchange with `peer`; return an alarm if one starts."""
         return self._alarm.record(peer, ok=ok) if self._alarm is not None else None
 
-    def news(self, entry: Entry) -> bool:
+    def news(self, entry: GossipEntry) -> bool:
         """Return whether this entry is newer than its owner's mark, and therefore reopens the case."""
         mark = self.marks.get(entry.owner)
         return mark is not None and self._rules.reopen_on_news and (entry.generation, entry.version) > mark

@@ -18,14 +18,14 @@ So a flipped mark, or an exchange whose end was refused, costs one more exchange
 
 from __future__ import annotations
 
-from straybit_nodes.gossip.messages import Digest, Entry, State
-from straybit_nodes.gossip.view import View, same_memory
+from straybit_nodes.gossip.messages import Digest, GossipEntry, StateMessage
+from straybit_nodes.gossip.view import EntryTable, same_memory
 
 
 class Sync:
     """The marks of one member's exchanges: up to where peers have its changes, and up to where it has theirs."""
 
-    def __init__(self, own: str, view: View) -> None:
+    def __init__(self, own: str, view: EntryTable) -> None:
         self._own = own
         self._view = view
         self._told: dict[str, int] = {}
@@ -40,7 +40,7 @@ class Sync:
         since = 0 if changed is None else since
         return Digest(rows, since, view.mark, self._heard.get(peer, 0), view.summary)
 
-    def answer(self, sender: str, digest: Digest) -> State:
+    def answer(self, sender: str, digest: Digest) -> StateMessage:
         """Return the callee's message: entries that the caller lacks, its own entry, and the owners it requests."""
         view = self._view
         told, send, want = self._compare(digest)
@@ -54,9 +54,9 @@ class Sync:
             joined, send = False, list(view.entries.values())
         if all(entry.owner != self._own for entry in send):
             send.append(view.entries[self._own])
-        return State(tuple(send), tuple(want), everything=not joined, upto=view.mark)
+        return StateMessage(tuple(send), tuple(want), everything=not joined, upto=view.mark)
 
-    def reply(self, peer: str, opened: int, state: State, *, quiet: bool, whole: bool) -> State:
+    def reply(self, peer: str, opened: int, state: StateMessage, *, quiet: bool, whole: bool) -> StateMessage:
         """Return the caller's last message, after merging `state`. `opened` is the `upto` of the caller's digest.
 
         `quiet` means that only `state` has changed the view since the digest, so the peer knows everything.
@@ -67,9 +67,9 @@ class Sync:
         _note(self._told, peer, upto)
         _note(self._heard, peer, state.upto if whole else 0)
         entries = tuple(view.entries.values()) if state.everything else view.pick(state.wanted, self._own)
-        return State(entries, upto=upto)
+        return StateMessage(entries, upto=upto)
 
-    def end(self, peer: str, upto: int, last: State, *, whole: bool) -> None:
+    def end(self, peer: str, upto: int, last: StateMessage, *, whole: bool) -> None:
         """Complete an exchange after the callee has merged the last message; `upto` is that of its own message."""
         _note(self._told, peer, upto)
         _note(self._heard, peer, last.upto if whole else 0)
@@ -84,21 +84,21 @@ class Sync:
         self._told.clear()
         self._heard.clear()
 
-    def _compare(self, digest: Digest) -> tuple[set[str], list[Entry], list[str]]:
+    def _compare(self, digest: Digest) -> tuple[set[str], list[GossipEntry], list[str]]:
         """Return the owners of the rows, the entries that are newer here, and the owners whose entries are newer there.
 
         If versions are equal but hashes differ, the entry is both sent and requested.
         """
         find = self._view.entries.get
         told = {row.owner for row in digest.rows}
-        send: dict[str, Entry] = {}  # by owner, since a damaged or invalid digest may name one many times
+        send: dict[str, GossipEntry] = {}  # by owner, since a damaged or invalid digest may name one many times
         want: dict[str, None] = {}
         # most rows match the stored entries, and a comprehension skips them twice as fast as a loop
         for row in [row for row in digest.rows if (held := find(row.owner)) is None or held.row is not row]:
             owner = row.owner
             held = find(owner)
             if held is None:
-                if len(want) < View.LIMIT:
+                if len(want) < EntryTable.LIMIT:
                     want[owner] = None
                 continue
             mine = held.row
@@ -114,7 +114,7 @@ class Sync:
 
 def _note(marks: dict[str, int], peer: str, mark: int) -> None:
     """Store the mark, unless it is 0 or there are already as many peers as a view can hold."""
-    if mark and (peer in marks or len(marks) < View.LIMIT):
+    if mark and (peer in marks or len(marks) < EntryTable.LIMIT):
         marks[peer] = mark
     else:
         marks.pop(peer, None)

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 
-from straybit_nodes.gossip.messages import Denied, Granted, Message, Place, Reason, Release
+from straybit_nodes.gossip.messages import Denied, Granted, Message, PlaceMessage, Reason, Release
 
 _NUMBER_MAX = 0xFFFFFFFF
 
@@ -28,7 +28,7 @@ class Tickets:
         """
         number = self._number = self._number % _NUMBER_MAX + 1
         answer = self._waiting[number] = asyncio.get_running_loop().create_future()
-        self._send(Place(number, peer))
+        self._send(PlaceMessage(number, peer))
         try:
             yield await answer
         finally:

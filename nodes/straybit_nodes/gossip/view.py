@@ -4,18 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from straybit_nodes.gossip.messages import LEFT, Entry, Row
+from straybit_nodes.gossip.messages import LEFT, DigestRow, GossipEntry
 
 _COUNT_BITS = 40
 """Bits of a mark that count changes: enough for 2,000 per second for 17 years. The other 24 identify the memory."""
 
 
-def shown(entry: Entry) -> dict[str, int]:
+def shown(entry: GossipEntry) -> dict[str, int]:
     """Return an entry in the format of /view."""
     return {name: getattr(entry, name) for name in ("address", "status", "load", "generation", "version")}
 
 
-class View:
+class EntryTable:
     """Entries by owner. New entries are ignored beyond `LIMIT` owners, so that the view always fits into a frame.
 
     `mark` identifies the memory and counts its changes, so changes before and after a mark can be distinguished,
@@ -27,13 +27,13 @@ class View:
     LIMIT = 16_384
 
     def __init__(self, memory: int = 1) -> None:
-        self.entries: dict[str, Entry] = {}
+        self.entries: dict[str, GossipEntry] = {}
         self.summary = 0
         self.mark = (memory % (1 << 24) or 1) << _COUNT_BITS
         self._changed: dict[str, int] = {}
-        self._rows: tuple[Row, ...] | None = None
+        self._rows: tuple[DigestRow, ...] | None = None
 
-    def put(self, entry: Entry) -> None:
+    def put(self, entry: GossipEntry) -> None:
         """Store an entry, replacing any earlier one."""
         owner = entry.owner
         held = self.entries.get(owner)
@@ -54,7 +54,7 @@ class View:
             del self._changed[owner]
             self._rows = None
 
-    def better(self, entry: Entry) -> bool:
+    def better(self, entry: GossipEntry) -> bool:
         """Return whether the rules prefer this entry to the stored one; tombstones of unknown members are ignored."""
         held = self.entries.get(entry.owner)
         if held is None:
@@ -69,20 +69,20 @@ class View:
         self.summary = 0
         self.mark = 1 << _COUNT_BITS
 
-    def rows(self) -> tuple[Row, ...]:
+    def rows(self) -> tuple[DigestRow, ...]:
         """Return the rows of a digest that covers all entries."""
         if self._rows is None:
             self._rows = tuple([entry.row for entry in self.entries.values()])
         return self._rows
 
-    def since(self, mark: int) -> list[Entry] | None:
+    def since(self, mark: int) -> list[GossipEntry] | None:
         """Return the entries that changed after `mark`, the latest first, or None if the mark is of another memory."""
         if not same_memory(mark, self.mark) or mark > self.mark:
             return None
         entries = self.entries
         return [entries[owner] for owner, at in reversed(self._changed.items()) if at > mark]
 
-    def pick(self, owners: Iterable[str], own: str) -> tuple[Entry, ...]:
+    def pick(self, owners: Iterable[str], own: str) -> tuple[GossipEntry, ...]:
         """Return the known entries of `owners`, and always the entry of `own`."""
         wanted = {*owners, own}
         return tuple([self.entries[owner] for owner in sorted(wanted) if owner in self.entries])
@@ -93,7 +93,7 @@ def same_memory(one: int, other: int) -> bool:
     return one >> _COUNT_BITS == other >> _COUNT_BITS
 
 
-def wins(theirs: Entry, ours: Entry) -> bool:
+def wins(theirs: GossipEntry, ours: GossipEntry) -> bool:
     """Return whether `theirs` replaces `ours`; both must have the same owner.
 
     The larger generation wins, then the larger version.
@@ -107,5 +107,5 @@ def wins(theirs: Entry, ours: Entry) -> bool:
     return (theirs.address, theirs.status, theirs.load) > (ours.address, ours.status, ours.load)
 
 
-def _share(entry: Entry) -> int:
+def _share(entry: GossipEntry) -> int:
     return 0 if entry.status == LEFT else entry.row.hash

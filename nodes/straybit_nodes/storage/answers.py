@@ -21,7 +21,7 @@ OWNER = {"ID": "straybit", "DisplayName": "straybit"}
 _OWNED = {"Initiator": OWNER, "Owner": OWNER, "StorageClass": "STANDARD"}
 
 
-class Answer(msgspec.Struct, frozen=True):
+class S3Reply(msgspec.Struct, frozen=True):
     """A reply. `length` is the Content-Length if it differs from the size of the body (HEAD)."""
 
     status: int

@@ -54,7 +54,7 @@ from straybit_nodes.storage.listing import MAX_KEYS, ListQuery, Page, Summary, c
 from straybit_nodes.storage.parts import home
 from straybit_nodes.storage.placement import holders, quorum
 from straybit_nodes.storage.record import Record, Stamps, make_stamp
-from straybit_nodes.storage.replica import Replica, Stale
+from straybit_nodes.storage.replica import Replica, StaleVersionError
 
 _STAMPS = 3
 """Maximum number of stamps for one write: one more than is needed if a clock is behind."""
@@ -326,7 +326,7 @@ class Coordinator:
         """
         try:
             await self.replicas[node].put(record, data)
-        except Stale as error:
+        except StaleVersionError as error:
             newer.append(error.stamp)
             raise
         except (OSError, asyncio.CancelledError):

@@ -9,14 +9,14 @@ from dataclasses import dataclass
 import msgspec
 from aiohttp import web
 
-from straybit_nodes.storage.answers import Answer
+from straybit_nodes.storage.answers import S3Reply
 from straybit_nodes.storage.body import announcing, read_body
 from straybit_nodes.storage.conditions import COPY_SOURCE
 from straybit_nodes.storage.digests import PREFIX, check, md5_hex
 from straybit_nodes.storage.documents import MAX_DOCUMENT
 from straybit_nodes.storage.errors import S3Error
 from straybit_nodes.storage.record import STAMP_HEADER, unsealed_stamp
-from straybit_nodes.storage.request import MAX_BODY, Call, Operation
+from straybit_nodes.storage.request import MAX_BODY, Operation, S3Call
 from straybit_nodes.storage.service import S3Service
 from straybit_nodes.storage.sigv2 import is_presigned, verify_url
 from straybit_nodes.storage.sigv4 import Credentials, Signed, verify
@@ -40,7 +40,7 @@ class Front:
     credentials: Credentials | None
     now_ns: Callable[[], int]
 
-    async def answer(self, request: web.BaseRequest, call: Call, hold: Callable[[int], None]) -> Answer:
+    async def answer(self, request: web.BaseRequest, call: S3Call, hold: Callable[[int], None]) -> S3Reply:
         """Answer a client; `hold` is called with the size of data before it is read.
 
         Raises S3Error; Refused if the body does not match its digests.
@@ -82,7 +82,7 @@ async def _digested(
     return await asyncio.gather(asyncio.to_thread(check, body, digests, trailers), asyncio.to_thread(md5_hex, body))
 
 
-def _of_the_body(headers: Mapping[str, str], call: Call) -> Mapping[str, str]:
+def _of_the_body(headers: Mapping[str, str], call: S3Call) -> Mapping[str, str]:
     """Return the headers without digests that do not cover the body, but the object created by a completion or copy."""
     if call.operation is Operation.COMPLETE_MULTIPART_UPLOAD or COPY_SOURCE in headers:
         return {name.lower(): value for name, value in headers.items() if not name.lower().startswith(PREFIX)}

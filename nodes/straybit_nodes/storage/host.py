@@ -3,17 +3,17 @@
 from __future__ import annotations
 
 from straybit_nodes import machine
-from straybit_nodes.control import Ask, ControlError, Routes
+from straybit_nodes.control import Ask, BadCommandError, Routes
 from straybit_nodes.storage.mender import Mender
 from straybit_nodes.storage.parts import is_parts
 from straybit_nodes.storage.scrub import Scrubber
-from straybit_nodes.storage.store import Store
+from straybit_nodes.storage.store import ObjectStore
 
 _SCRUB_RATE = 1e9
 """Bytes per second for a scrub that was requested through the control port."""
 
 
-class Clock:
+class HostClock:
     """The host's clock, which is wrong by `offset_s`."""
 
     def __init__(self) -> None:
@@ -24,7 +24,7 @@ class Clock:
         return max(0, machine.time_ns() + int(self.offset_s * 1e9))
 
 
-def changed_host(store: Store, clock: Clock) -> list[str]:
+def changed_host(store: ObjectStore, clock: HostClock) -> list[str]:
     """Return the active faults of this host, one line each."""
     faults = {
         f"its disk is {store.disk.delay_s:g} s slower": store.disk.delay_s,
@@ -34,7 +34,7 @@ def changed_host(store: Store, clock: Clock) -> list[str]:
     return [line for line, there in faults.items() if there]
 
 
-def host_routes(store: Store, clock: Clock, scrubber: Scrubber, mender: Mender) -> Routes:
+def host_routes(store: ObjectStore, clock: HostClock, scrubber: Scrubber, mender: Mender) -> Routes:
     """Return the control routes for a storage node's host. Each fault returns the values before and after."""
 
     def objects(_: Ask) -> object:
@@ -48,14 +48,14 @@ def host_routes(store: Store, clock: Clock, scrubber: Scrubber, mender: Mender) 
                 ask.get("bucket", str), ask.get("key", str), ask.get("offset", int), ask.get("bit", int)
             )
         except LookupError as error:
-            raise ControlError(404, str(error)) from None
+            raise BadCommandError(404, str(error)) from None
         return {"before": before, "after": after}
 
     def disk(ask: Ask) -> object:
         before = {"delay_ms": round(store.disk.delay_s * 1000), "free": store.disk.free}
         delay_ms, free = ask.get("delay_ms", int, 0), ask.get("free", int, -1)
         if not 0 <= delay_ms <= 60_000 or free < -1:
-            raise ControlError(400, "delay_ms must be 0 to 60000, free bytes from 0 up, or -1 for a disk with room")
+            raise BadCommandError(400, "delay_ms must be 0 to 60000, free bytes from 0 up, or -1 for a disk with room")
         store.disk.delay_s = delay_ms / 1000
         store.disk.free = None if free < 0 else free
         return {"before": before, "after": {"delay_ms": delay_ms, "free": store.disk.free}}

@@ -25,13 +25,13 @@ import google_crc32c
 import msgspec
 
 from straybit_nodes.dial import DialTable
-from straybit_nodes.http1 import HttpError, Reply, Request, talk
+from straybit_nodes.http1 import HttpError, HttpReply, Request, talk
 from straybit_nodes.storage.listing import Batch
 from straybit_nodes.storage.parts import home, is_parts, split_part_key
 from straybit_nodes.storage.record import Record, decode_record
-from straybit_nodes.storage.replica import ReplicaError, Stale
+from straybit_nodes.storage.replica import ReplicaError, StaleVersionError
 from straybit_nodes.storage.request import MAX_BODY
-from straybit_nodes.topology import Kind
+from straybit_nodes.topology import ServiceKind
 
 T = TypeVar("T")
 
@@ -43,7 +43,7 @@ RECORD_HEADER = "x-straybit-record"
 CRC_HEADER = "x-straybit-crc32c"
 
 
-class Places(Protocol):
+class PlaceSource(Protocol):
     """Provides places for talking to peers, according to the gossip rules."""
 
     def place(self, peer: str) -> AbstractAsyncContextManager[int]:
@@ -63,7 +63,7 @@ class RemoteReplica:
 
     node: str
     member: str
-    places: Places
+    places: PlaceSource
     dials: DialTable
     token: str
     checksums: bool
@@ -74,12 +74,12 @@ class RemoteReplica:
         """See Replica."""
         method = "DELETE" if record.deleted else "PUT"
 
-        def newer(reply: Reply) -> Record | None:
+        def newer(reply: HttpReply) -> Record | None:
             return _record(reply, record.bucket, record.key) if reply.status == 409 else None
 
         found = await self._call(method, target_of(record.bucket, record.key), newer, record=record, body=data)
         if found is not None:
-            raise Stale(found.stamp)
+            raise StaleVersionError(found.stamp)
 
     async def find(self, bucket: str, key: str) -> Record | None:
         """See Replica."""
@@ -88,7 +88,7 @@ class RemoteReplica:
     async def fetch(self, bucket: str, key: str, span: range | None = None) -> tuple[Record, bytes] | None:
         """See Replica."""
 
-        def found(reply: Reply) -> tuple[Record, bytes] | None:
+        def found(reply: HttpReply) -> tuple[Record, bytes] | None:
             record = _record(reply, bucket, key)
             return None if record is None else (record, reply.body)
 
@@ -111,7 +111,7 @@ class RemoteReplica:
         self,
         method: str,
         target: str,
-        read: Callable[[Reply], T],
+        read: Callable[[HttpReply], T],
         *,
         record: Record | None = None,
         body: bytes = b"",
@@ -123,7 +123,7 @@ class RemoteReplica:
         """
         try:
             async with self.places.place(self.member) as address:
-                stream = await self.dials.connect(address, Kind.STORAGE)
+                stream = await self.dials.connect(address, ServiceKind.STORAGE)
                 text = pack_record(record) if record else ""
                 crc = leg_crc(f"{method} {target}{span}", text, body) if self.checksums else ""
                 own = (("Host", self.node), (TOKEN_HEADER, self.token))
@@ -143,7 +143,7 @@ class RemoteReplica:
                 raise self._failed(f"the reply cannot be read: {error}") from error
         raise self._failed(f"{method} was answered {reply.status}")
 
-    def _check(self, method: str, target: str, span: str, reply: Reply) -> None:
+    def _check(self, method: str, target: str, span: str, reply: HttpReply) -> None:
         right = leg_crc(f"{reply.status} {method} {target}{span}", reply.header(RECORD_HEADER), reply.body)
         if self.checksums and reply.header(CRC_HEADER) != right:
             why = f"the reply of {self.node} does not have its checksum"
@@ -155,7 +155,7 @@ class RemoteReplica:
         return ReplicaError(f"{self.node}: {why}")
 
 
-def _record(reply: Reply, bucket: str, key: str) -> Record | None:
+def _record(reply: HttpReply, bucket: str, key: str) -> Record | None:
     return None if reply.status == 404 else unpack_record(reply.header(RECORD_HEADER), bucket, key)
 
 

@@ -9,7 +9,7 @@ import msgspec
 from aiohttp import web
 
 from straybit_nodes import machine
-from straybit_nodes.logs import Log
+from straybit_nodes.logs import NodeLog
 from straybit_nodes.storage.errors import Outdated, S3Error, error_xml
 from straybit_nodes.storage.record import STAMP_HEADER, sealed_stamp
 from straybit_nodes.web import HttpListener, send
@@ -35,7 +35,7 @@ class S3Listener(HttpListener):
     The function raises S3Error SlowDown if there is not enough memory left.
     """
 
-    def __init__(self, answer: Answer, log: Log, limits: Limits) -> None:
+    def __init__(self, answer: Answer, log: NodeLog, limits: Limits) -> None:
         super().__init__(self._handle, lambda why: log.write("parse-error", target="", why=why))
         self._limits = limits
         self._free = limits.memory

@@ -24,7 +24,7 @@ from straybit_nodes.storage.errors import S3Error
 from straybit_nodes.storage.parts import parts_bucket
 from straybit_nodes.storage.placement import REPLICAS, quorum
 from straybit_nodes.storage.replica import Replica, is_over
-from straybit_nodes.storage.store import Store
+from straybit_nodes.storage.store import ObjectStore
 
 KEYS_MAX = 4096
 """Maximum number of queued keys; beyond that, a full comparison is made instead."""
@@ -51,7 +51,7 @@ class Mender:
     `on_mended` is called with (bucket, key) of each key that was copied.
     """
 
-    def __init__(self, coordinator: Coordinator, store: Store, on_mended: Callable[[str, str], None]) -> None:
+    def __init__(self, coordinator: Coordinator, store: ObjectStore, on_mended: Callable[[str, str], None]) -> None:
         self._node = coordinator.node
         self._coordinator = coordinator
         self._replicas = coordinator.replicas

@@ -19,7 +19,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from straybit_nodes import machine
-from straybit_nodes.storage.answers import XML, Answer, complete_xml, copy_xml, parts_xml, upload_xml, uploads_xml
+from straybit_nodes.storage.answers import XML, S3Reply, complete_xml, copy_xml, parts_xml, upload_xml, uploads_xml
 from straybit_nodes.storage.conditions import COPY_SOURCE
 from straybit_nodes.storage.coordinator import Coordinator
 from straybit_nodes.storage.digests import PREFIX, compute, md5_hex
@@ -30,7 +30,7 @@ from straybit_nodes.storage.metadata import checksum_headers, stored_headers
 from straybit_nodes.storage.objects import asked_algorithm, check_existing, fetch_source
 from straybit_nodes.storage.parts import MAX_PARTS, part_key, parts_bucket, split_part_key, stored_name
 from straybit_nodes.storage.record import Record
-from straybit_nodes.storage.request import MAX_BODY, Call, parse_number, parse_range
+from straybit_nodes.storage.request import MAX_BODY, S3Call, parse_number, parse_range
 
 MIN_PART = 5 * 1024 * 1024
 """Minimum size in bytes of all parts but the last (S3 User Guide, "Amazon S3 multipart upload limits")."""
@@ -47,16 +47,16 @@ class UploadService:
         self._coordinator = coordinator
         self._checksums = checksums
 
-    async def create_multipart_upload(self, call: Call) -> Answer:
+    async def create_multipart_upload(self, call: S3Call) -> S3Reply:
         """CreateMultipartUpload."""
         kept = stored_headers(call.headers) | _checksum_kind(call.headers)
         bucket = await self._coordinator.need_bucket(call.bucket)
         upload = machine.token_hex(16)
         await self._put(call, upload, 0, stamp="", etag=bucket.stamp, headers=kept)
         told = {name: kept[name] for name in (_ALGORITHM, _TYPE) if name in kept}
-        return Answer(200, {**XML, **told}, upload_xml(call.bucket, call.key, upload))
+        return S3Reply(200, {**XML, **told}, upload_xml(call.bucket, call.key, upload))
 
-    async def upload_part(self, call: Call) -> Answer:
+    async def upload_part(self, call: S3Call) -> S3Reply:
         """UploadPart, or UploadPartCopy if the headers name a source."""
         upload = call.query["uploadId"]
         number = parse_number("Part number", call.query.get("partNumber", ""), MAX_PARTS, least=1)
@@ -72,18 +72,18 @@ class UploadService:
             )
         record = await self._put(call, upload, number, call.body, etag=call.md5, checksums=call.checksums)
         checksums = {PREFIX + name: value for name, value in record.checksums.items()}
-        return Answer(200, {"ETag": f'"{record.etag}"', **checksums})
+        return S3Reply(200, {"ETag": f'"{record.etag}"', **checksums})
 
-    async def list_parts(self, call: Call) -> Answer:
+    async def list_parts(self, call: S3Call) -> S3Reply:
         """ListParts."""
         await self._need(call)
         marker = parse_number("part-number-marker", call.query.get("part-number-marker") or "0", MAX_PARTS)
         limit = parse_limit(call.query, "max-parts")
         parts = {number: part for number, part in (await self._parts(call)).items() if number > marker}
         upload = call.query["uploadId"]
-        return Answer(200, XML, parts_xml(call.bucket, call.key, upload, parts=parts, limit=limit, marker=marker))
+        return S3Reply(200, XML, parts_xml(call.bucket, call.key, upload, parts=parts, limit=limit, marker=marker))
 
-    async def list_multipart_uploads(self, call: Call) -> Answer:
+    async def list_multipart_uploads(self, call: S3Call) -> S3Reply:
         """ListMultipartUploads, sorted by key and upload; uploads after the first 10,000 or so parts are missing."""
         if call.query.get("delimiter"):
             raise S3Error("NotImplemented", "This server does not offer a delimiter on a list of uploads.")
@@ -94,9 +94,9 @@ class UploadService:
         uploads = sorted((key, upload, stamp) for (key, upload, number), stamp in named if number == 0)
         after = (call.query.get("key-marker", ""), call.query.get("upload-id-marker", "") or "~")
         behind = [upload for upload in uploads if not after[0] or upload[:2] > after]
-        return Answer(200, XML, uploads_xml(call.bucket, call.query, behind, limit))
+        return S3Reply(200, XML, uploads_xml(call.bucket, call.query, behind, limit))
 
-    async def complete_multipart_upload(self, call: Call) -> Answer:
+    async def complete_multipart_upload(self, call: S3Call) -> S3Reply:
         """CompleteMultipartUpload."""
         named = await asyncio.to_thread(parse_complete, call.body)
         begun = await self._find(call)
@@ -126,15 +126,15 @@ class UploadService:
         )
         record = await self._coordinator.write(record, data)
         await self._end(call)
-        return Answer(200, {**XML, **checksum_headers(record)}, complete_xml(call.bucket, call.key, record))
+        return S3Reply(200, {**XML, **checksum_headers(record)}, complete_xml(call.bucket, call.key, record))
 
-    async def abort_multipart_upload(self, call: Call) -> Answer:
+    async def abort_multipart_upload(self, call: S3Call) -> S3Reply:
         """AbortMultipartUpload."""
         await self._need(call)
         await self._end(call)
-        return Answer(204)
+        return S3Reply(204)
 
-    async def _copy_part(self, call: Call, begun: Record, number: int) -> Answer:
+    async def _copy_part(self, call: S3Call, begun: Record, number: int) -> S3Reply:
         source, data = await fetch_source(self._coordinator, call)
         if text := call.headers.get("x-amz-copy-source-range"):
             ranged = parse_range(text, source.size)
@@ -149,29 +149,29 @@ class UploadService:
         )
         etag = await asyncio.to_thread(md5_hex, data)
         kept = await self._put(call, call.query["uploadId"], number, data, etag=etag, checksums=checksums)
-        return Answer(200, XML, copy_xml("CopyPartResult", kept))
+        return S3Reply(200, XML, copy_xml("CopyPartResult", kept))
 
-    async def _put(self, call: Call, upload: str, number: int, data: bytes = b"", **fields: Any) -> Record:  # noqa: ANN401 - as Record
+    async def _put(self, call: S3Call, upload: str, number: int, data: bytes = b"", **fields: Any) -> Record:  # noqa: ANN401 - as Record
         """Store a part, or the upload itself as number 0; `fields` are those of its record."""
         name = {"bucket": parts_bucket(call.bucket), "key": part_key(call.key, upload, number), "stamp": call.stamp}
         return await self._coordinator.write(Record(**name | fields), data)
 
-    async def _end(self, call: Call) -> None:
+    async def _end(self, call: S3Call) -> None:
         await self._put(call, call.query["uploadId"], 0, stamp="", deleted=True)
 
-    async def _find(self, call: Call) -> Record | None:
+    async def _find(self, call: S3Call) -> Record | None:
         bucket = await self._coordinator.need_bucket(call.bucket)
         name = stored_name(call.bucket, call.key, {"uploadId": call.query["uploadId"]})
         record = await self._coordinator.find(*name)
         return record if record is not None and record.etag >= bucket.stamp else None
 
-    async def _need(self, call: Call) -> Record:
+    async def _need(self, call: S3Call) -> Record:
         record = await self._find(call)
         if record is None:
             raise S3Error("NoSuchUpload", "The specified multipart upload does not exist.")
         return record
 
-    async def _parts(self, call: Call) -> dict[int, Summary]:
+    async def _parts(self, call: S3Call) -> dict[int, Summary]:
         """Return the parts of an upload by number, in order."""
         prefix = part_key(call.key, call.query["uploadId"], 0)[:-5]
         found = await self._scan(parts_bucket(call.bucket), prefix)
@@ -181,7 +181,7 @@ class UploadService:
         page = await self._coordinator.page(bucket, ListQuery(prefix=prefix, max_keys=MAX_PARTS + 1))
         return page.contents
 
-    async def _named(self, call: Call, named: Sequence[NamedPart]) -> list[tuple[Record, bytes]]:
+    async def _named(self, call: S3Call, named: Sequence[NamedPart]) -> list[tuple[Record, bytes]]:
         """Return the parts that the client named, with their data. Raises S3Error if they cannot be joined."""
         parts: list[tuple[Record, bytes]] = []
 
@@ -212,7 +212,7 @@ class UploadService:
         return begun.headers.get(_ALGORITHM, "").lower() if composite else ""
 
     def _object_checksums(
-        self, call: Call, begun: Record, data: bytes, parts: Sequence[Record]
+        self, call: S3Call, begun: Record, data: bytes, parts: Sequence[Record]
     ) -> tuple[dict[str, str], bool]:
         """Return the object's checksum, and whether it is composite. Raises S3Error BadDigest."""
         algorithm = begun.headers.get(_ALGORITHM, "").lower()
@@ -225,12 +225,12 @@ class UploadService:
             raise S3Error("BadDigest", f"The {algorithm.upper()} you specified did not match the calculated checksum.")
         return {algorithm: value}, composite
 
-    async def _completed_before(self, call: Call, named: Sequence[NamedPart]) -> Answer:
+    async def _completed_before(self, call: S3Call, named: Sequence[NamedPart]) -> S3Reply:
         etag = _joint_etag([part.etag for part in named])
         record = await self._coordinator.find(call.bucket, call.key)
         if record is None or record.etag != etag:
             raise S3Error("NoSuchUpload", "The specified multipart upload does not exist.")
-        return Answer(200, {**XML, **checksum_headers(record)}, complete_xml(call.bucket, call.key, record))
+        return S3Reply(200, {**XML, **checksum_headers(record)}, complete_xml(call.bucket, call.key, record))
 
 
 def _checksum_kind(headers: Mapping[str, str]) -> dict[str, str]:

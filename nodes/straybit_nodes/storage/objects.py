@@ -7,7 +7,7 @@ from collections.abc import Mapping
 
 import msgspec
 
-from straybit_nodes.storage.answers import XML, Answer, attributes_xml, copy_xml, delete_xml, http_date
+from straybit_nodes.storage.answers import XML, S3Reply, attributes_xml, copy_xml, delete_xml, http_date
 from straybit_nodes.storage.conditions import (
     COPY_SOURCE,
     WRITE_CONDITIONS,
@@ -23,7 +23,7 @@ from straybit_nodes.storage.errors import S3Error
 from straybit_nodes.storage.metadata import asked_checksum, checksum_headers, object_headers, stored_headers
 from straybit_nodes.storage.parts import MAX_PARTS
 from straybit_nodes.storage.record import Record
-from straybit_nodes.storage.request import Call, check_key, check_version, parse_number, parse_range, parse_target
+from straybit_nodes.storage.request import S3Call, check_key, check_version, parse_number, parse_range, parse_target
 
 _DELETES_AT_ONCE = 8
 """Concurrent deletions of one DeleteObjects; each needs two places, and a node has only a few."""
@@ -35,7 +35,7 @@ class ObjectService:
     def __init__(self, coordinator: Coordinator) -> None:
         self._coordinator = coordinator
 
-    async def put_object(self, call: Call) -> Answer:
+    async def put_object(self, call: S3Call) -> S3Reply:
         """PutObject, or CopyObject if the headers name a source."""
         if COPY_SOURCE in call.headers:
             return await self._copy(call)
@@ -43,51 +43,51 @@ class ObjectService:
         await self._coordinator.need_bucket(call.bucket)
         await check_existing(self._coordinator, call)
         record = await self._coordinator.write(_version(call, call.md5, kept, call.checksums), call.body)
-        return Answer(200, {"ETag": f'"{record.etag}"', **checksum_headers(record)})
+        return S3Reply(200, {"ETag": f'"{record.etag}"', **checksum_headers(record)})
 
-    async def get_object(self, call: Call) -> Answer:
+    async def get_object(self, call: S3Call) -> S3Reply:
         """GetObject, or one part of it if `partNumber` is given."""
 
         def wanted(record: Record) -> range | None:
-            span = _described(record, call)[1]
+            span = _describe(record, call)[1]
             call.hold(len(span or ()))
             return span
 
         got = await self._coordinator.fetch(call.bucket, call.key, wanted)
         if got is None:
             raise await _absent(self._coordinator, call.bucket)
-        answer, span = _described(got[0], call)
+        answer, span = _describe(got[0], call)
         if span is None:
             return answer
         headers = {**answer.headers, **await _part_checksum(*got, call)}
         return msgspec.structs.replace(answer, headers=headers, body=got[1], length=None)
 
-    async def head_object(self, call: Call) -> Answer:
+    async def head_object(self, call: S3Call) -> S3Reply:
         """HeadObject."""
-        return _described(await self._need(call), call)[0]
+        return _describe(await self._need(call), call)[0]
 
-    async def get_object_attributes(self, call: Call) -> Answer:
+    async def get_object_attributes(self, call: S3Call) -> S3Reply:
         """GetObjectAttributes."""
         record = await self._need(call)
         asked = {name.strip() for name in call.headers.get("x-amz-object-attributes", "").split(",")}
-        return Answer(200, {**XML, "Last-Modified": http_date(record.stamp)}, attributes_xml(record, asked))
+        return S3Reply(200, {**XML, "Last-Modified": http_date(record.stamp)}, attributes_xml(record, asked))
 
-    async def delete_object(self, call: Call) -> Answer:
+    async def delete_object(self, call: S3Call) -> S3Reply:
         """DeleteObject; deleting a missing object is not an error."""
         await self._coordinator.need_bucket(call.bucket)
         await check_existing(self._coordinator, call)
         await self._delete(call, call.key)
-        return Answer(204)
+        return S3Reply(204)
 
-    async def delete_objects(self, call: Call) -> Answer:
+    async def delete_objects(self, call: S3Call) -> S3Reply:
         """DeleteObjects: keys are deleted independently, and the answer lists those that could not be deleted."""
         items, quiet = await asyncio.to_thread(parse_delete, call.body)
         await self._coordinator.need_bucket(call.bucket)
         slots = asyncio.Semaphore(_DELETES_AT_ONCE)
         errors = await asyncio.gather(*(self._deleted(slots, call, item) for item in items))
-        return Answer(200, XML, delete_xml(zip(items, errors, strict=True), quiet=quiet))
+        return S3Reply(200, XML, delete_xml(zip(items, errors, strict=True), quiet=quiet))
 
-    async def _copy(self, call: Call) -> Answer:
+    async def _copy(self, call: S3Call) -> S3Reply:
         directive = call.headers.get("x-amz-metadata-directive", "COPY").upper()
         if directive not in {"COPY", "REPLACE"}:
             raise S3Error("InvalidArgument", "Unknown metadata directive.")
@@ -106,9 +106,9 @@ class ObjectService:
         checksums = {name: await asyncio.to_thread(compute, name, data) for name in algorithms}
         headers = source.headers if directive == "COPY" else kept
         version = _version(call, await asyncio.to_thread(md5_hex, data), headers, checksums)
-        return Answer(200, XML, copy_xml("CopyObjectResult", await self._coordinator.write(version, data)))
+        return S3Reply(200, XML, copy_xml("CopyObjectResult", await self._coordinator.write(version, data)))
 
-    async def _deleted(self, slots: asyncio.Semaphore, call: Call, item: NamedObject) -> S3Error | None:
+    async def _deleted(self, slots: asyncio.Semaphore, call: S3Call, item: NamedObject) -> S3Error | None:
         try:
             check_key(item.key)
             check_version(item.version or "null")
@@ -120,26 +120,26 @@ class ObjectService:
             return error
         return None
 
-    async def _delete(self, call: Call, key: str) -> None:
+    async def _delete(self, call: S3Call, key: str) -> None:
         await self._coordinator.write(Record(bucket=call.bucket, key=key, stamp=call.stamp, deleted=True))
 
-    async def _need(self, call: Call) -> Record:
+    async def _need(self, call: S3Call) -> Record:
         record = await self._coordinator.find(call.bucket, call.key)
         if record is None:
             raise await _absent(self._coordinator, call.bucket)
         return record
 
 
-def _version(call: Call, etag: str, headers: dict[str, str], checksums: dict[str, str]) -> Record:
+def _version(call: S3Call, etag: str, headers: dict[str, str], checksums: dict[str, str]) -> Record:
     named = Record(bucket=call.bucket, key=call.key, stamp=call.stamp)
     return msgspec.structs.replace(named, etag=etag, headers=headers, checksums=checksums)
 
 
-def _described(record: Record, call: Call) -> tuple[Answer, range | None]:
+def _describe(record: Record, call: S3Call) -> tuple[S3Reply, range | None]:
     """Return the reply to a read without its body, and the range of bytes to add, or None if there is no body."""
     headers = object_headers(record, call.query)
     if not_modified(record, call.headers):
-        return Answer(304, {name: value for name, value in headers.items() if name != "Content-Type"}), None
+        return S3Reply(304, {name: value for name, value in headers.items() if name != "Content-Type"}), None
     span = parse_range(call.headers.get("range"), record.size) if range_applies(record, call.headers) else None
     if "partNumber" in call.query:
         if span is not None:
@@ -147,13 +147,13 @@ def _described(record: Record, call: Call) -> tuple[Answer, range | None]:
         span = _part(record, parse_number("Part number", call.query["partNumber"], MAX_PARTS, least=1))
         headers |= {"x-amz-mp-parts-count": str(len(record.parts))} if record.parts else {}
     if span is None:
-        answer = Answer(200, {**headers, **asked_checksum(record, call.headers)}, length=record.size)
+        answer = S3Reply(200, {**headers, **asked_checksum(record, call.headers)}, length=record.size)
         return answer, range(record.size)
     headers |= {"Content-Range": f"bytes {span.start}-{span.stop - 1}/{record.size}"} if span else {}
-    return Answer(206, headers, length=len(span)), span
+    return S3Reply(206, headers, length=len(span)), span
 
 
-async def _part_checksum(record: Record, data: bytes, call: Call) -> dict[str, str]:
+async def _part_checksum(record: Record, data: bytes, call: S3Call) -> dict[str, str]:
     """Return the checksum of one part with the content `data`, if the client requests it."""
     if "partNumber" not in call.query or not asked_checksum(record, call.headers):
         return {}
@@ -170,7 +170,7 @@ def _part(record: Record, number: int) -> range:
     return range(first, first + sizes[number - 1])
 
 
-async def fetch_source(coordinator: Coordinator, call: Call) -> tuple[Record, bytes]:
+async def fetch_source(coordinator: Coordinator, call: S3Call) -> tuple[Record, bytes]:
     """Return the source object of a copy, if it meets the conditions in the headers.
 
     Raises S3Error InvalidArgument, NoSuchBucket, NoSuchKey, NoSuchVersion, PreconditionFailed, SlowDown.
@@ -192,7 +192,7 @@ async def fetch_source(coordinator: Coordinator, call: Call) -> tuple[Record, by
     return got
 
 
-async def check_existing(coordinator: Coordinator, call: Call) -> None:
+async def check_existing(coordinator: Coordinator, call: S3Call) -> None:
     """Check the conditions of a write against the existing version. Raises the same errors as `check_write`."""
     if any(name in call.headers for name in WRITE_CONDITIONS):
         record = await coordinator.find(call.bucket, call.key)

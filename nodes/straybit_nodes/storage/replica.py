@@ -10,7 +10,7 @@ from typing import Protocol
 from straybit_nodes.storage.listing import Batch
 from straybit_nodes.storage.parts import is_parts, part_key, split_part_key
 from straybit_nodes.storage.record import Damaged, Record
-from straybit_nodes.storage.store import Store
+from straybit_nodes.storage.store import ObjectStore
 
 _INLINE = 64 * 1024
 """Maximum size in bytes of an object that is read in the event loop, since using a thread would take longer."""
@@ -20,7 +20,7 @@ class ReplicaError(OSError):
     """Raised if another node cannot be reached, has no valid answer, or cannot store a version."""
 
 
-class Stale(ReplicaError):
+class StaleVersionError(ReplicaError):
     """Raised if a replica refuses a version because it has a newer one, of `stamp`; it never stored the refused one."""
 
     def __init__(self, stamp: str) -> None:
@@ -39,7 +39,7 @@ class Replica(Protocol):
         """Return the node's name."""
 
     async def put(self, record: Record, data: bytes) -> None:
-        """Store a version durably; storing the same version again is not an error. Raises Stale."""
+        """Store a version durably; storing the same version again is not an error. Raises StaleVersionError."""
 
     async def find(self, bucket: str, key: str) -> Record | None:
         """Return the newest record, which may be a delete marker; if the key is empty, return the bucket's record."""
@@ -63,7 +63,9 @@ class LocalReplica:
     Storing the delete marker of an upload removes its parts.
     """
 
-    def __init__(self, node: str, store: Store, *, verify: bool, on_damage: Callable[[str, str, str], None]) -> None:
+    def __init__(
+        self, node: str, store: ObjectStore, *, verify: bool, on_damage: Callable[[str, str, str], None]
+    ) -> None:
         self.node = node
         self.store = store
         self._verify = verify
@@ -115,12 +117,12 @@ class LocalReplica:
                 return
             replaced = self.store.replaced(record.bucket, record.key)
             if replaced < record.stamp:
-                raise Stale(known.stamp)
+                raise StaleVersionError(known.stamp)
             if replaced > record.stamp:
                 raise ReplicaError("newer versions are there, and this one may have been here before them")
 
 
-def is_over(store: Store, bucket: str, key: str) -> bool:
+def is_over(store: ObjectStore, bucket: str, key: str) -> bool:
     """Return whether this is a part of an upload that has ended, and is therefore no longer needed."""
     if not is_parts(bucket) or not key:
         return False

@@ -7,12 +7,12 @@ from collections.abc import Callable, Mapping
 
 import msgspec
 
-from straybit_nodes.storage.answers import Answer
+from straybit_nodes.storage.answers import S3Reply
 from straybit_nodes.storage.errors import Refused, S3Error
 from straybit_nodes.storage.legs import CRC_HEADER, RECORD_HEADER, leg_crc, pack_record, unpack_record
 from straybit_nodes.storage.parts import stored_name
 from straybit_nodes.storage.record import Record
-from straybit_nodes.storage.replica import LocalReplica, Stale
+from straybit_nodes.storage.replica import LocalReplica, StaleVersionError
 from straybit_nodes.storage.request import parse_number, parse_range, parse_target
 
 _SCAN_LIMIT = 1000
@@ -30,7 +30,7 @@ class ReplicaService:
 
     async def handle(
         self, method: str, target: str, headers: Mapping[str, str], body: bytes, *, hold: Callable[[int], None]
-    ) -> Answer:
+    ) -> S3Reply:
         """Answer one request with this method and raw target; `headers` must be looked up in lower case.
 
         `hold` is called with the size of the data before it is read.
@@ -54,14 +54,14 @@ class ReplicaService:
         except OSError as error:
             raise S3Error("InternalError", str(error)) from error
 
-    async def _put(self, record: Record, body: bytes) -> Answer:
+    async def _put(self, record: Record, body: bytes) -> S3Reply:
         try:
             await self._local.put(record, body)
-        except Stale:
+        except StaleVersionError:
             return _answer(await self._local.find(record.bucket, record.key), status=409)
-        return Answer(200)
+        return S3Reply(200)
 
-    async def _fetch(self, bucket: str, key: str, span: str | None, hold: Callable[[int], None]) -> Answer:
+    async def _fetch(self, bucket: str, key: str, span: str | None, hold: Callable[[int], None]) -> S3Reply:
         record = await self._local.find(bucket, key)
         wanted = parse_range(span, sys.maxsize)
         if record is not None:
@@ -69,7 +69,7 @@ class ReplicaService:
         got = await self._local.fetch(bucket, key, wanted)
         return _answer(status=404) if got is None else _answer(got[0], body=got[1])
 
-    async def _read(self, method: str, bucket: str, key: str, query: Mapping[str, str]) -> Answer:
+    async def _read(self, method: str, bucket: str, key: str, query: Mapping[str, str]) -> S3Reply:
         local = self._local
         if not bucket:
             return _answer(body=msgspec.json.encode(await local.buckets()))
@@ -83,12 +83,12 @@ class ReplicaService:
             return _answer(record, status=404 if record is None else 200)
         raise S3Error("MethodNotAllowed", f"No leg has the method {method}.")
 
-    def _sealed(self, answer: Answer, subject: str) -> Answer:
+    def _sealed(self, answer: S3Reply, subject: str) -> S3Reply:
         if not self._checksums:
             return answer
         crc = leg_crc(f"{answer.status} {subject}", answer.headers.get(RECORD_HEADER, ""), answer.body)
-        return Answer(answer.status, {**answer.headers, CRC_HEADER: crc}, answer.body)
+        return S3Reply(answer.status, {**answer.headers, CRC_HEADER: crc}, answer.body)
 
 
-def _answer(record: Record | None = None, *, status: int = 200, body: bytes = b"") -> Answer:
-    return Answer(status, {RECORD_HEADER: pack_record(record)} if record is not None else {}, body)
+def _answer(record: Record | None = None, *, status: int = 200, body: bytes = b"") -> S3Reply:
+    return S3Reply(status, {RECORD_HEADER: pack_record(record)} if record is not None else {}, body)

@@ -66,7 +66,7 @@ _OPTIONS = ("partNumber", "list-type")
 _METHODS = frozenset({"GET", "HEAD", "PUT", "POST", "DELETE"})
 
 
-class Call(msgspec.Struct, frozen=True):
+class S3Call(msgspec.Struct, frozen=True):
     """A parsed request; `bucket` and `key` are empty if the request does not name them.
 
     The other fields are set when its body was received and verified; `headers` must be looked up in lower case.
@@ -87,14 +87,14 @@ class Call(msgspec.Struct, frozen=True):
     hold: Callable[[int], None] = lambda _: None
 
 
-def parse_request(method: str, target: str) -> Call:
+def parse_request(method: str, target: str) -> S3Call:
     """Parse the method and raw target of a request.
 
     Raises S3Error InvalidURI, InvalidBucketName, KeyTooLongError, MethodNotAllowed, NotImplemented,
     InvalidArgument or NoSuchVersion.
     """
     bucket, key, query = parse_target(target)
-    return Call(_operation(method, query, 2 if key else 1 if bucket else 0), bucket, key, query)
+    return S3Call(_operation(method, query, 2 if key else 1 if bucket else 0), bucket, key, query)
 
 
 def parse_target(target: str) -> tuple[str, str, dict[str, str]]:

@@ -11,7 +11,7 @@ from collections.abc import Callable
 
 from straybit_nodes.background import Background
 from straybit_nodes.storage.record import Damaged
-from straybit_nodes.storage.store import Store
+from straybit_nodes.storage.store import ObjectStore
 
 RATE = 4 * 1024 * 1024
 """Bytes per second; a higher value finds damage sooner, but slows down clients' requests."""
@@ -32,7 +32,7 @@ class Scrubber:
     `on_damage` is called with (bucket, key, why) for each file that is moved to quarantine.
     """
 
-    def __init__(self, store: Store, on_damage: Callable[[str, str, str], None]) -> None:
+    def __init__(self, store: ObjectStore, on_damage: Callable[[str, str, str], None]) -> None:
         self._store = store
         self._on_damage = on_damage
         self.background = Background(self._run)

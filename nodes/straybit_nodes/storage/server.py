@@ -13,16 +13,16 @@ from aiohttp import web
 
 from straybit_nodes import machine
 from straybit_nodes.config import NodeConfig
-from straybit_nodes.control import ControlError, Routes
+from straybit_nodes.control import BadCommandError, Routes
 from straybit_nodes.edges import Edges
 from straybit_nodes.gossip.sibling import Sibling
-from straybit_nodes.storage.answers import Answer
+from straybit_nodes.storage.answers import S3Reply
 from straybit_nodes.storage.body import announcing, read_raw
 from straybit_nodes.storage.coordinator import Coordinator
 from straybit_nodes.storage.errors import Refused, S3Error
 from straybit_nodes.storage.findings import Findings
 from straybit_nodes.storage.front import Front
-from straybit_nodes.storage.host import Clock, changed_host, host_routes
+from straybit_nodes.storage.host import HostClock, changed_host, host_routes
 from straybit_nodes.storage.legs import TOKEN_HEADER, RemoteReplica
 from straybit_nodes.storage.listener import Limits, S3Listener, own_headers
 from straybit_nodes.storage.mender import Mender
@@ -32,8 +32,8 @@ from straybit_nodes.storage.request import MAX_BODY, parse_request
 from straybit_nodes.storage.scrub import Scrubber
 from straybit_nodes.storage.service import S3Service
 from straybit_nodes.storage.sigv4 import Credentials
-from straybit_nodes.storage.store import Store
-from straybit_nodes.topology import Kind, Service
+from straybit_nodes.storage.store import ObjectStore
+from straybit_nodes.topology import Service, ServiceKind
 
 
 class StorageNode:
@@ -48,14 +48,14 @@ class StorageNode:
         self._edges = edges
         self._beside = beside
         self._findings = Findings(edges)
-        self._store = Store(Path(config.data_dir))
-        self._clock = Clock()
+        self._store = ObjectStore(Path(config.data_dir))
+        self._clock = HostClock()
         self._checksums = "content-checksum" in config.defences
         name = config.service.name
         local = LocalReplica(
             name, self._store, verify="read-verify" in config.defences, on_damage=partial(self._damaged, "read-verify")
         )
-        others = (m for m in config.members if m.kind is Kind.GOSSIP and m.region == config.service.region)
+        others = (m for m in config.members if m.kind is ServiceKind.GOSSIP and m.region == config.service.region)
         remote = [self._remote(member) for member in others if member.number != config.service.number]
         self._coordinator = Coordinator(
             name,
@@ -130,7 +130,7 @@ class StorageNode:
     async def clear(self) -> None:
         """See Node. Objects are kept; only the state from gossip is forgotten."""
         if self.state != "stopped":
-            raise ControlError(409, f"this node is {self.state}; stop it before it is cleared")
+            raise BadCommandError(409, f"this node is {self.state}; stop it before it is cleared")
         self._beside.clear()
 
     async def resume(self, contacts: tuple[str, ...] | None) -> None:
@@ -155,7 +155,7 @@ class StorageNode:
         self._edges.metrics.count("requests", str(response.status))
         return response
 
-    async def _answer(self, request: web.BaseRequest, hold: Callable[[int], None]) -> Answer:
+    async def _answer(self, request: web.BaseRequest, hold: Callable[[int], None]) -> S3Reply:
         if self.state != "running":
             raise S3Error("ServiceUnavailable", f"The node is {self.state}.")
         self.listener.admit()
@@ -164,7 +164,7 @@ class StorageNode:
             return await self._answer_leg(request, token, hold)
         return await self._front.answer(request, parse_request(request.method, request.raw_path), hold)
 
-    async def _answer_leg(self, request: web.BaseRequest, token: str, hold: Callable[[int], None]) -> Answer:
+    async def _answer_leg(self, request: web.BaseRequest, token: str, hold: Callable[[int], None]) -> S3Reply:
         if not hmac.compare_digest(token.encode(errors="replace"), self._config.token.encode()):
             raise S3Error("AccessDenied", "Access Denied")
         body = await read_raw(request, hold, MAX_BODY) if request.method == "PUT" else b""
@@ -185,7 +185,7 @@ class StorageNode:
         )
 
 
-def _response(answer: Answer) -> web.Response:
+def _response(answer: S3Reply) -> web.Response:
     headers = {**own_headers(), **answer.headers}
     if answer.length is not None:
         headers["Content-Length"] = str(answer.length)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from straybit_nodes.storage.answers import XML, Answer, buckets_xml, list_v1_xml, list_xml, versions_xml
+from straybit_nodes.storage.answers import XML, S3Reply, buckets_xml, list_v1_xml, list_xml, versions_xml
 from straybit_nodes.storage.coordinator import Coordinator
 from straybit_nodes.storage.documents import parse_create_bucket
 from straybit_nodes.storage.errors import S3Error
@@ -12,7 +12,7 @@ from straybit_nodes.storage.listing import ListQuery, Page, parse_list
 from straybit_nodes.storage.multipart import UploadService
 from straybit_nodes.storage.objects import ObjectService
 from straybit_nodes.storage.record import Record
-from straybit_nodes.storage.request import Call, Operation
+from straybit_nodes.storage.request import Operation, S3Call
 from straybit_nodes.storage.xml import document
 
 _FIRST_PLACE = "us-east-1"
@@ -36,18 +36,18 @@ class S3Service:
         self._coordinator = coordinator
         self._services = (self, ObjectService(coordinator), UploadService(coordinator, checksums=checksums))
 
-    async def handle(self, call: Call) -> Answer:
+    async def handle(self, call: S3Call) -> S3Reply:
         """Carry out the operation of a call."""
         name = call.operation.name.lower()
         carry_out = next(getattr(service, name) for service in self._services if hasattr(service, name))
-        answer: Answer = await carry_out(call)
+        answer: S3Reply = await carry_out(call)
         return answer
 
-    async def list_buckets(self, _call: Call) -> Answer:
+    async def list_buckets(self, _call: S3Call) -> S3Reply:
         """ListBuckets."""
-        return Answer(200, XML, buckets_xml(await self._coordinator.buckets()))
+        return S3Reply(200, XML, buckets_xml(await self._coordinator.buckets()))
 
-    async def create_bucket(self, call: Call) -> Answer:
+    async def create_bucket(self, call: S3Call) -> S3Reply:
         """CreateBucket."""
         place = parse_create_bucket(call.body)
         there = await self._coordinator.bucket(call.bucket)
@@ -55,16 +55,16 @@ class S3Service:
             raise S3Error("BucketAlreadyOwnedByYou", "Your previous request to create the named bucket succeeded.")
         if there is None:
             await self._coordinator.write(Record(bucket=call.bucket, key="", stamp=call.stamp))
-        return Answer(200, {"Location": f"/{call.bucket}"})
+        return S3Reply(200, {"Location": f"/{call.bucket}"})
 
-    async def head_bucket(self, call: Call) -> Answer:
+    async def head_bucket(self, call: S3Call) -> S3Reply:
         """HeadBucket, GetBucketLocation and GetBucketVersioning."""
         await self._coordinator.need_bucket(call.bucket)
-        return Answer(200, XML, _DESCRIPTIONS.get(call.operation, b""))
+        return S3Reply(200, XML, _DESCRIPTIONS.get(call.operation, b""))
 
     get_bucket_location = get_bucket_versioning = head_bucket
 
-    async def delete_bucket(self, call: Call) -> Answer:
+    async def delete_bucket(self, call: S3Call) -> S3Reply:
         """DeleteBucket."""
         await self._coordinator.need_bucket(call.bucket)
         page = await self._coordinator.page(call.bucket, ListQuery(max_keys=1))
@@ -73,20 +73,20 @@ class S3Service:
         if page.contents:
             raise S3Error("BucketNotEmpty", "The bucket you tried to delete is not empty")
         await self._coordinator.write(Record(bucket=call.bucket, key="", stamp=call.stamp, deleted=True))
-        return Answer(204)
+        return S3Reply(204)
 
-    async def list_objects_v2(self, call: Call) -> Answer:
+    async def list_objects_v2(self, call: S3Call) -> S3Reply:
         """ListObjectsV2."""
         return await self._list(call, parse_list(call.query), list_xml)
 
-    async def list_objects(self, call: Call) -> Answer:
+    async def list_objects(self, call: S3Call) -> S3Reply:
         """ListObjects."""
         return await self._list(call, parse_list(call.query, "marker"), list_v1_xml)
 
-    async def list_object_versions(self, call: Call) -> Answer:
+    async def list_object_versions(self, call: S3Call) -> S3Reply:
         """ListObjectVersions."""
         return await self._list(call, parse_list(call.query, "key-marker"), versions_xml)
 
-    async def _list(self, call: Call, query: ListQuery, write: Callable[[str, ListQuery, Page], bytes]) -> Answer:
+    async def _list(self, call: S3Call, query: ListQuery, write: Callable[[str, ListQuery, Page], bytes]) -> S3Reply:
         await self._coordinator.need_bucket(call.bucket)
-        return Answer(200, XML, write(call.bucket, query, await self._coordinator.page(call.bucket, query)))
+        return S3Reply(200, XML, write(call.bucket, query, await self._coordinator.page(call.bucket, query)))

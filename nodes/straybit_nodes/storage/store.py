@@ -41,7 +41,7 @@ from straybit_nodes.storage.record import (
 )
 
 
-class Store:
+class ObjectStore:
     """One node's objects in the folder `root`. Safe to use from several threads of one process."""
 
     def __init__(self, root: Path) -> None:

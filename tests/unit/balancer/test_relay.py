@@ -14,7 +14,7 @@ from straybit_nodes.gossip.rules import Rules
 from straybit_nodes.storage.listener import Limits
 from straybit_nodes.storage.placement import holders
 from straybit_nodes.storage.record import STAMP_HEADER, make_stamp, sealed_stamp, unsealed_stamp
-from straybit_nodes.topology import Kind, Topology
+from straybit_nodes.topology import ServiceKind, Topology
 
 TOPOLOGY = Topology.sized()
 OK = b'HTTP/1.1 200 OK\r\nContent-Length: 2\r\nETag: "x"\r\nX-Odd-Case: 1\r\n\r\nok'
@@ -101,7 +101,7 @@ async def _talk(tmp_path, script, requests, member, rules, limits):
     config = NodeConfig(
         service=TOPOLOGY.service("lb-2"),
         members=TOPOLOGY.members(),
-        dials=tuple(Dial(m.address, Kind.STORAGE, "127.0.0.1", port) for m in TOPOLOGY.members()),
+        dials=tuple(Dial(m.address, ServiceKind.STORAGE, "127.0.0.1", port) for m in TOPOLOGY.members()),
         listen=("127.0.0.1", 0),
         control=("127.0.0.1", 0),
         gossip_listen=("127.0.0.1", 0),

@@ -8,7 +8,7 @@ from straybit.backends import BackendError
 from straybit.campaign.golden import golden
 from straybit.campaign.space import census
 from straybit.campaign.spec import Setup
-from straybit.campaign.worker import Done
+from straybit.campaign.worker import Attempts
 from straybit_faults.flip import Flip
 from straybit_faults.receipt import Receipt
 
@@ -26,7 +26,7 @@ class Lanes:
         for spec, change in zip(specs, self.changes, strict=True):
             self.specs.append(spec)
             trial = one(spec, {}, receipts=(RECEIPT,), why="all quiet", requests=6)
-            yield Done((msgspec.structs.replace(trial, **change),), 1)
+            yield Attempts((msgspec.structs.replace(trial, **change),), 1)
 
 
 def test_it_is_the_plans_first_flip_as_a_control_twice():

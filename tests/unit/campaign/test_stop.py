@@ -8,7 +8,7 @@ from campaign_samples import FIELDS, PLAN, one
 
 from straybit.campaign.figures import Tally
 from straybit.campaign.stop import Stop, read_duration, read_stop
-from straybit.campaign.worker import Done
+from straybit.campaign.worker import Attempts
 from straybit.outcome import Outcome
 
 
@@ -57,7 +57,7 @@ def test_the_count_knows_its_rate_and_what_is_left():
     tally = Tally(len(specs), [one(spec, {}) for spec in specs[:11]], lambda: now)
     for spec in specs[11:21]:
         now = next(clock)
-        tally.add(Done((one(spec, dict.fromkeys(FIELDS, "SPREAD")),), 1))
+        tally.add(Attempts((one(spec, dict.fromkeys(FIELDS, "SPREAD")),), 1))
     assert (tally.done, tally.played) == (21, 10)
     assert tally.left_s == pytest.approx(120)
     assert (tally.elapsed_s, tally.per_second) == (10.0, 1.0)
@@ -77,6 +77,6 @@ def test_a_trial_with_a_new_verdict_is_counted_once():
     """Its damage showed up late, and the next trial brought the news."""
     first, second = [spec for spec in PLAN.trials() if not spec.parsed()[0].control][:2]
     tally = Tally(2, [one(first, {})], lambda: 7.0)
-    tally.add(Done((one(first, dict.fromkeys(FIELDS, "CRASH")), one(second, {})), 1))
+    tally.add(Attempts((one(first, dict.fromkeys(FIELDS, "CRASH")), one(second, {})), 1))
     assert (tally.done, tally.played, tally.dangerous) == (2, 1, 1)
     assert tally.counts == Counter({Outcome.CRASH: 1, Outcome.MASKED: 1})

@@ -13,7 +13,7 @@ from straybit.campaign.space import census
 from straybit.campaign.spec import Setup
 from straybit.campaign.stop import Stop
 from straybit.campaign.store import DATABASE, Store, StoreError, journal_paths, read_campaign
-from straybit.campaign.worker import Done
+from straybit.campaign.worker import Attempts
 from straybit.journal.file import read_journal
 from straybit.journal.records import Interrupted
 from straybit.outcome import Outcome
@@ -33,7 +33,7 @@ class Lanes:
             if len(self.played) == self.dies_at:
                 raise self.error
             self.played.append(spec.id)
-            yield Done((one(spec, self.ends),), 77)
+            yield Attempts((one(spec, self.ends),), 77)
 
     def close(self):
         pass
@@ -164,7 +164,7 @@ def test_every_try_is_in_the_journal_and_one_counts(store, tmp_path):
             for spec in list(specs)[:1]:
                 bad = replace(one(spec, {}), outcome="INVALID", why="the host failed: no")
                 bad = msgspec.convert(msgspec.to_builtins(bad), type(bad))
-                yield Done((bad, bad, one(spec, {})), 1)
+                yield Attempts((bad, bad, one(spec, {})), 1)
 
     conduct(store, tmp_path, Hard())
     assert journal_paths(tmp_path)[0].read_bytes().count(b'"event":"trial"') == 3

@@ -8,17 +8,17 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from straybit_nodes.gossip import messages as m
-from straybit_nodes.gossip.codec import Bad, Frame, Framer, checksum, encode
+from straybit_nodes.gossip.codec import Bad, Framer, ValidFrame, checksum, encode
 from straybit_nodes.gossip.layout import BODIES, HEADER, MAX_BODY
 
 U8, U16, U32, U64 = (st.integers(0, 2**bits - 1) for bits in (8, 16, 32, 64))
 NAMES = st.from_regex(r"[A-Za-z0-9._-]{1,16}", fullmatch=True)
-ENTRIES = st.builds(m.Entry, NAMES, U32, U8, U16, U64, U64, U64)
-ROWS = st.builds(m.Row, NAMES, U64, U64, U64)
+ENTRIES = st.builds(m.GossipEntry, NAMES, U32, U8, U16, U64, U64, U64)
+ROWS = st.builds(m.DigestRow, NAMES, U64, U64, U64)
 MESSAGES = st.one_of(
     st.builds(m.Digest, st.lists(ROWS, max_size=5).map(tuple), U64, U64, U64, U64),
     st.builds(
-        m.State,
+        m.StateMessage,
         st.lists(ENTRIES, max_size=5).map(tuple),
         st.lists(NAMES, max_size=3).map(tuple),
         st.booleans(),
@@ -26,19 +26,19 @@ MESSAGES = st.one_of(
         U64,
     ),
     st.builds(m.Failed, NAMES, U64, U64),
-    st.builds(m.Place, U32, NAMES),
+    st.builds(m.PlaceMessage, U32, NAMES),
     st.builds(m.Granted, U32, U32),
     st.builds(m.Denied, U32, U8),
     st.builds(m.Release, U32),
     st.just(m.Subscribe()),
     st.just(m.Ok()),
 )
-ENTRY = m.Entry("gossip-2", 0x0A010002, m.UP, 7, 1_216_540_800, 41)
+ENTRY = m.GossipEntry("gossip-2", 0x0A010002, m.UP, 7, 1_216_540_800, 41)
 SAMPLES = [
-    m.Digest((ENTRY.row, m.Row("lb-1", 1, 2, 3))),
-    m.State((ENTRY,), ("gossip-3", "lb-1")),
+    m.Digest((ENTRY.row, m.DigestRow("lb-1", 1, 2, 3))),
+    m.StateMessage((ENTRY,), ("gossip-3", "lb-1")),
     m.Failed("gossip-3", 1_216_540_800, 9),
-    m.Place(1, "gossip-3"),
+    m.PlaceMessage(1, "gossip-3"),
     m.Granted(1, 0x0A010003),
     m.Denied(1, m.Reason.FULL),
     m.Release(1),
@@ -57,7 +57,7 @@ def test_a_message_comes_back_as_it_was(message, sealed):
     """Decoding what was encoded gives the same message and sender, with a checksum and without."""
     frame = encode(message, "gossip-1", sealed=sealed)
     (found,) = Framer(checked=sealed).feed(frame)
-    assert isinstance(found, Frame)
+    assert isinstance(found, ValidFrame)
     assert (found.message, found.sender, found.size) == (message, "gossip-1", len(frame))
 
 
@@ -112,7 +112,7 @@ def test_a_frame_without_checksum_is_refused_where_one_is_due():
 
 def test_without_the_defence_a_flipped_value_is_believed():
     """With checksums off, a payload bit passes, whatever the flags and the checksum say."""
-    sent = m.State((ENTRY,))
+    sent = m.StateMessage((ENTRY,))
     frame = bytearray(encode(sent, "gossip-1", sealed=True))
     frame[-9] ^= 1
     (found,) = Framer(checked=False).feed(frame)
@@ -152,7 +152,7 @@ def test_rubbish_never_raises(data, checked):
     """Any bytes are answered with frames or one refusal, never an exception."""
     framer = Framer(checked=checked)
     found = framer.feed(data)
-    assert all(isinstance(each, Frame | Bad) for each in found)
+    assert all(isinstance(each, ValidFrame | Bad) for each in found)
     assert sum(isinstance(each, Bad) for each in found) + (framer.end() is not None) <= 1
 
 
@@ -160,7 +160,7 @@ def test_rubbish_never_raises(data, checked):
 def test_a_name_that_cannot_go_is_refused(name):
     """Names that the layout cannot hold are an error of the caller, not a damaged frame."""
     with pytest.raises(ValueError, match="member's name"):
-        encode(m.Place(1, name), "gossip-1", sealed=False)
+        encode(m.PlaceMessage(1, name), "gossip-1", sealed=False)
 
 
 def test_an_entry_is_as_long_as_the_layout_says():

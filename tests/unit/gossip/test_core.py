@@ -32,11 +32,11 @@ def made(rules=None, *, defences=(), balancer=False, ticks=False, **origin):
 
 def entry(owner="gossip-2", **values):
     base = {"address": int(owner[-1]), "status": m.UP, "load": 0, "generation": GENERATION, "version": 1}
-    return m.Entry(owner, **(base | values))
+    return m.GossipEntry(owner, **(base | values))
 
 
 def dials(core):
-    return [effect for effect in core.out.drain() if isinstance(effect, fx.Dial)]
+    return [effect for effect in core.out.drain() if isinstance(effect, fx.Connect)]
 
 
 def sent(core):
@@ -53,7 +53,7 @@ def begin(core, peer="gossip-2", now=0.0):
 
 
 def learn(core, *entries, sender="gossip-6", now=0.0):
-    core.received(core.accepted(now), sender, m.State(entries), now)
+    core.received(core.accepted(now), sender, m.StateMessage(entries), now)
 
 
 def fail(core, peer="gossip-2", now=0.0):
@@ -70,7 +70,7 @@ def test_an_exchange_from_the_callers_side():
     core.out.drain()
     conn = begin(core)
     assert {row.owner for row in sent(core)[0].rows} == {"gossip-1", "gossip-3"}
-    core.received(conn, "gossip-2", m.State((entry(),), ("gossip-3",)), 0.1)
+    core.received(conn, "gossip-2", m.StateMessage((entry(),), ("gossip-3",)), 0.1)
     send, close = core.out.drain()[:2]
     assert [each.owner for each in send.message.entries] == ["gossip-1", "gossip-3"]
     assert close == fx.Close(conn)
@@ -89,7 +89,7 @@ def test_an_exchange_from_the_callees_side_takes_no_slot():
     (answer,) = sent(core)
     assert [each.owner for each in answer.entries] == ["gossip-1"]
     assert answer.wanted == ("gossip-3",)
-    core.received(conn, "gossip-3", m.State((entry("gossip-3"),)), 0.0)
+    core.received(conn, "gossip-3", m.StateMessage((entry("gossip-3"),)), 0.0)
     assert "gossip-3" in core.view.entries
     assert core.inflight == 1
 
@@ -222,7 +222,7 @@ def test_a_successful_exchange_unmarks():
     fail(core)
     core.out.drain()
     conn = begin(core)
-    core.received(conn, "gossip-2", m.State((entry(),)), 0.0)
+    core.received(conn, "gossip-2", m.StateMessage((entry(),)), 0.0)
     assert core.jobs.marks == {}
 
 
@@ -236,7 +236,7 @@ def test_an_answer_settles_what_was_to_be_verified():
     assert core.timers.next == 0.2
     (conn,) = core.jobs.places.busy
     core.connected(conn, 0.0)
-    core.received(conn, "gossip-2", m.State((entry(),)), 0.0)
+    core.received(conn, "gossip-2", m.StateMessage((entry(),)), 0.0)
     assert not core.jobs.places.waiting
     assert not core.jobs.places.busy
     assert core.timers.next == 2.0
@@ -272,7 +272,7 @@ def test_a_leg_waits_for_place_and_exchange_and_holds_its_slot():
     core.jobs.request(8, "gossip-3", 0.0)
     (dial,) = dials(core)
     core.connected(dial.id, 0.0)
-    core.received(dial.id, "gossip-2", m.State((entry(),)), 0.0)
+    core.received(dial.id, "gossip-2", m.StateMessage((entry(),)), 0.0)
     assert fx.Send(fx.HERE, m.Granted(7, 2)) in core.out.drain()
     assert dials(core) == []
     core.lost(dial.id, 0.0, "closed")
@@ -296,7 +296,7 @@ def test_why_a_place_is_denied(peer, reason):
     conn = core.accepted(0.0)
     core.received(conn, "storage-1", m.Subscribe(), 0.0)
     core.out.drain()
-    core.received(conn, "storage-1", m.Place(1, peer), 0.0)
+    core.received(conn, "storage-1", m.PlaceMessage(1, peer), 0.0)
     assert sent(core) == [m.Denied(1, reason)]
 
 
@@ -364,15 +364,15 @@ def test_subscribers_hear_of_changes():
     core = made(ticks=True)
     conn = core.accepted(0.0)
     core.received(conn, "storage-1", m.Subscribe(), 0.0)
-    assert sent(core) == [m.State((entry("gossip-1", version=0),), (), replace=True)]
+    assert sent(core) == [m.StateMessage((entry("gossip-1", version=0),), (), replace=True)]
     learn(core, entry(address=9))
-    assert sent(core)[-1] == m.State((entry("gossip-1", version=0), entry(address=9)))
+    assert sent(core)[-1] == m.StateMessage((entry("gossip-1", version=0), entry(address=9)))
     learn(core, entry(address=9, version=2))
     assert sent(core) == []
     core.wake(core.timers.next)
     core.wake(0.15)
     assert entry(address=9, version=2) in [
-        each for state in sent(core) if isinstance(state, m.State) for each in state.entries
+        each for state in sent(core) if isinstance(state, m.StateMessage) for each in state.entries
     ]
 
 
@@ -384,7 +384,7 @@ def test_a_refused_frame_is_counted_logged_and_fails_its_exchange():
     core.refused(conn, Bad("gossip-crc", "checksum", "state", "gossip-2", 0xABCD), 0.1)
     effects = core.out.drain()
     assert fx.Close(conn) in effects
-    logged = [effect.fields for effect in effects if isinstance(effect, fx.Log) and effect.event == "refused"]
+    logged = [effect.fields for effect in effects if isinstance(effect, fx.WriteLog) and effect.event == "refused"]
     assert logged == [{"defence": "gossip-crc", "from": "gossip-2", "kind": "state", "crc": 0xABCD, "why": "checksum"}]
     assert core.out.detections == {"gossip-crc": 1}
     assert core.jobs.exchanges["failed"] == 1
@@ -431,7 +431,7 @@ def test_a_digest_that_names_one_owner_often_gets_one_answer(version):
     """A damaged or rude digest costs no more than a sound one."""
     core = made()
     conn = core.accepted(0.0)
-    row = m.Row("gossip-1", GENERATION, version, 0)
+    row = m.DigestRow("gossip-1", GENERATION, version, 0)
     core.received(conn, "gossip-3", m.Digest((row,) * 26_000), 0.0)
     (answer,) = sent(core)
     assert [each.owner for each in answer.entries] == ["gossip-1"]
@@ -443,7 +443,7 @@ def test_one_message_adds_few_lines_to_the_log(defence):
     """However many entries of a message are refused, all are counted and few are logged."""
     core = made(defences=frozenset({defence}))
     learn(core, *(entry("gossip-2", generation=2**40 + number) for number in range(5_000)))
-    lines = [effect.fields for effect in core.out.drain() if isinstance(effect, fx.Log)]
+    lines = [effect.fields for effect in core.out.drain() if isinstance(effect, fx.WriteLog)]
     assert core.out.detections[defence] == 5_000
     assert len(lines) == LOGGED_MAX + 1
     assert sum(line.get("count", 1) for line in lines) == 5_000

@@ -60,7 +60,7 @@ class Talk:
     def exchange(self, caller, callee, at, there):
         """One exchange at the caller's time `at` and the callee's `there`."""
         caller.jobs.round(at, callee.name)
-        (dial,) = [effect for effect in caller.out.drain() if isinstance(effect, fx.Dial)]
+        (dial,) = [effect for effect in caller.out.drain() if isinstance(effect, fx.Connect)]
         far = callee.accepted(there)
         caller.connected(dial.id, at)
         for _ in range(4):

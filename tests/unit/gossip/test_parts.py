@@ -8,26 +8,26 @@ from hypothesis import strategies as st
 
 from straybit_nodes.gossip.alarm import WINDOW, FailureAlarm
 from straybit_nodes.gossip.bounds import ALLOWANCE_S, Bounds
-from straybit_nodes.gossip.messages import LEFT, Entry, Row
+from straybit_nodes.gossip.messages import LEFT, DigestRow, GossipEntry
 from straybit_nodes.gossip.own import Origin, OwnEntry
 from straybit_nodes.gossip.places import Job, Places, Work
 from straybit_nodes.gossip.rules import Rules
 from straybit_nodes.gossip.suspicion import PERIOD_S, Suspicion
 from straybit_nodes.gossip.timers import Due, Timers
-from straybit_nodes.gossip.view import View, wins
+from straybit_nodes.gossip.view import EntryTable, wins
 from straybit_nodes.topology import GENERATION
 
 ORDER = ("generation", "version", "address", "status", "load")
 """Fields of an entry, the one that decides first in front."""
 ENTRIES = st.builds(
-    Entry,
+    GossipEntry,
     st.just("gossip-1"),
     *(st.integers(0, 2) for _ in range(5)),
 )
 
 
 def entry(owner="gossip-1", *, address=1, status=1, load=0, generation=GENERATION, version=1):
-    return Entry(owner, address, status, load, generation, version)
+    return GossipEntry(owner, address, status, load, generation, version)
 
 
 # Merge
@@ -70,7 +70,7 @@ def test_every_order_of_arrival_ends_the_same(entries):
     """Whatever comes first, everybody ends with the same entry."""
     ends = set()
     for order in permutations(entries):
-        view = View()
+        view = EntryTable()
         for each in order:
             if view.better(each):
                 view.put(each)
@@ -83,23 +83,23 @@ def test_every_order_of_arrival_ends_the_same(entries):
 
 def test_a_view_says_what_changed_since():
     """The latest first; nothing after its own mark; None for a mark of another memory, or one that never was."""
-    view = View(3)
+    view = EntryTable(3)
     marks = []
     for each in (entry("a"), entry("b"), entry("a", version=2)):
         view.put(each)
         marks.append(view.mark)
     assert [each.owner for each in view.since(marks[0])] == ["a", "b"]
     assert view.since(marks[2]) == []
-    assert [view.since(mark) for mark in (0, marks[2] + 1, View(4).mark)] == [None] * 3
+    assert [view.since(mark) for mark in (0, marks[2] + 1, EntryTable(4).mark)] == [None] * 3
     view.clear()
     assert view.since(marks[0]) is None
-    assert View(1).mark == view.mark
-    assert view.summary == View().summary == 0
+    assert EntryTable(1).mark == view.mark
+    assert view.summary == EntryTable().summary == 0
 
 
 def test_the_tombstone_of_a_stranger_is_not_taken():
     """Who never heard of a member need not learn that it left; of a known one it is taken, and off the summary."""
-    view = View()
+    view = EntryTable()
     assert not view.better(entry("a", status=LEFT))
     view.put(entry("a"))
     assert view.better(entry("a", status=LEFT, version=2))
@@ -111,8 +111,8 @@ def test_the_tombstone_of_a_stranger_is_not_taken():
 
 def test_a_view_is_bounded():
     """Entries of owners beyond the limit are not taken; known owners still are."""
-    view = View()
-    for number in range(View.LIMIT):
+    view = EntryTable()
+    for number in range(EntryTable.LIMIT):
         view.entries[str(number)] = entry(str(number))
     assert not view.better(entry("one more"))
     assert view.better(entry("7", version=2))
@@ -232,7 +232,7 @@ def test_no_honest_entry_is_ever_refused(uptime_s, age_s, born_s, apart_s, inter
     now = 50.0 + uptime_s
     calendar_s = age_s + uptime_s
     born_s = min(born_s, calendar_s)
-    honest = Entry("x", 1, 1, 0, mine + int(born_s), int((calendar_s - born_s + abs(apart_s)) / interval_s))
+    honest = GossipEntry("x", 1, 1, 0, mine + int(born_s), int((calendar_s - born_s + abs(apart_s)) / interval_s))
     assert not list(bounds.sift([honest], now))
 
 
@@ -315,5 +315,5 @@ def test_a_row_says_whether_any_field_differs():
     """The hash in a digest row differs as soon as any field does."""
     base = entry()
     others = [entry(**{name: getattr(base, name) + 1}) for name in ORDER] + [entry("gossip-2")]
-    assert isinstance(base.row, Row)
+    assert isinstance(base.row, DigestRow)
     assert len({each.row.hash for each in [base, *others]}) == 1 + len(others)

@@ -3,11 +3,11 @@
 import msgspec
 import pytest
 
-from straybit_nodes.gossip.messages import Entry
+from straybit_nodes.gossip.messages import GossipEntry
 from straybit_nodes.gossip.seal import Seals, key_of
 
 SEALS = Seals(key_of(7))
-ENTRY = SEALS.sealed(Entry("gossip-2", 0x0A010002, 1, 7, 1_216_540_800, 41))
+ENTRY = SEALS.sealed(GossipEntry("gossip-2", 0x0A010002, 1, 7, 1_216_540_800, 41))
 BITS = {"address": 32, "status": 8, "load": 16, "generation": 64, "version": 64, "digest": 64}
 
 

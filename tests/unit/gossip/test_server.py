@@ -11,7 +11,7 @@ import msgspec
 import pytest
 
 from straybit_nodes.config import Dial, NodeConfig
-from straybit_nodes.control import ControlError
+from straybit_nodes.control import BadCommandError
 from straybit_nodes.dial import DialTable
 from straybit_nodes.edges import Edges
 from straybit_nodes.gossip import connection, member, ring
@@ -25,7 +25,7 @@ from straybit_nodes.gossip.sibling import Sibling
 from straybit_nodes.gossip.suspicion import PERIOD_S
 from straybit_nodes.gossip.wire import WIRE
 from straybit_nodes.metrics import Metrics
-from straybit_nodes.topology import Kind, Topology
+from straybit_nodes.topology import ServiceKind, Topology
 
 TOPOLOGY = Topology.gossip_only(3)
 SERVICES = TOPOLOGY.services()
@@ -72,7 +72,7 @@ class Cluster:
     async def start(self, service):
         member = self.member(service)
         await member.open()
-        self.table.rows[service.address, Kind.GOSSIP] = ("127.0.0.1", member.listener.port)
+        self.table.rows[service.address, ServiceKind.GOSSIP] = ("127.0.0.1", member.listener.port)
         self.nodes[service.name] = member
         return member
 
@@ -116,13 +116,13 @@ async def spoken(port, data):
 
 async def say(node, *entries, sender="gossip-3"):
     """A state message from outside."""
-    await spoken(node.listener.port, encode(m.State(entries), sender, sealed=False))
+    await spoken(node.listener.port, encode(m.StateMessage(entries), sender, sealed=False))
 
 
 def poisoned(owner, **values):
     service = TOPOLOGY.service(owner)
     entry = {"address": service.address, "status": m.UP, "load": 0, "generation": 1_216_540_800, "version": 5}
-    return m.Entry(owner, **(entry | values))
+    return m.GossipEntry(owner, **(entry | values))
 
 
 @pytest.mark.parametrize("defences", [(), ("gossip-crc",)])
@@ -188,7 +188,7 @@ def test_refused_at_once_when_failure_is_fast(tmp_path):
             one, *_ = made.nodes.values()
             await spoken(
                 one.listener.port,
-                encode(m.State((poisoned("gossip-2", address=BLACK_HOLE),)), "gossip-3", sealed=False),
+                encode(m.StateMessage((poisoned("gossip-2", address=BLACK_HOLE),)), "gossip-3", sealed=False),
             )
             began = time.monotonic()
             assert "nobody" in await one.exchange("gossip-2")
@@ -204,7 +204,7 @@ def test_gossip_crc_refuses_a_flipped_version(tmp_path, on):
     async def run():
         async with cluster(tmp_path, defences=("gossip-crc",) if on else ()) as made:
             one, *_ = made.nodes.values()
-            frame = bytearray(encode(m.State((poisoned("gossip-3"),)), "gossip-2", sealed=on))
+            frame = bytearray(encode(m.StateMessage((poisoned("gossip-3"),)), "gossip-2", sealed=on))
             frame[-16] ^= 0x40
             await spoken(one.listener.port, bytes(frame))
             known = one.entries().get("gossip-3")
@@ -238,7 +238,7 @@ def test_entry_digest_refuses_what_was_damaged_before_its_checksum(tmp_path, on)
         async with cluster(tmp_path, defences=defences) as made:
             one, *_ = made.nodes.values()
             frame = bytearray(
-                encode(m.State((sealed_entry("gossip-2"), sealed_entry("gossip-3"))), "gossip-2", sealed=True)
+                encode(m.StateMessage((sealed_entry("gossip-2"), sealed_entry("gossip-3"))), "gossip-2", sealed=True)
             )
             frame[-16] ^= 0x40
             assert WIRE.reseal(frame)
@@ -262,14 +262,14 @@ def test_the_storage_node_judges_entries_as_well(tmp_path, on):
         async def tell(reader, writer):
             damaged = msgspec.structs.replace(sealed_entry("gossip-3"), address=BLACK_HOLE)
             writer.write(
-                encode(m.State((sealed_entry("gossip-2"), damaged), (), replace=True), "gossip-1", sealed=False)
+                encode(m.StateMessage((sealed_entry("gossip-2"), damaged), (), replace=True), "gossip-1", sealed=False)
             )
             await reader.read()
             writer.close()
 
         server = await asyncio.start_server(tell, "127.0.0.1", 0)
         made = Cluster(tmp_path, defences=("entry-digest",) if on else ())
-        made.table.rows[SERVICES[0].address, Kind.GOSSIP] = server.sockets[0].getsockname()
+        made.table.rows[SERVICES[0].address, ServiceKind.GOSSIP] = server.sockets[0].getsockname()
         async with server, beside(made, SERVICES[0]) as line:
             await until(lambda: line.connected and line.entries())
             assert line.entries().keys() == ({"gossip-2"} if on else {"gossip-2", "gossip-3"})
@@ -310,7 +310,7 @@ def test_gossip_alarm_fires_once_and_names_the_peer(tmp_path, on):
                 assert await one.exchange("gossip-2") is None
             await spoken(
                 one.listener.port,
-                encode(m.State((poisoned("gossip-2", address=BLACK_HOLE),)), "gossip-3", sealed=False),
+                encode(m.StateMessage((poisoned("gossip-2", address=BLACK_HOLE),)), "gossip-3", sealed=False),
             )
             for count in range(8):
                 assert await one.exchange("gossip-2") is not None
@@ -359,10 +359,10 @@ def test_rubbish_harms_nobody(tmp_path, defences):
             sealed = bool(defences)
             huge = bytearray(encode(m.Ok(), "x", sealed=sealed))
             huge[HEADER.offset("length")] = 0xFF
-            half = encode(m.State((poisoned("gossip-2"),)), "gossip-2", sealed=sealed)[:-1]
+            half = encode(m.StateMessage((poisoned("gossip-2"),)), "gossip-2", sealed=sealed)[:-1]
             for rubbish in (b"GET / HTTP/1.1\r\nHost: x\r\n\r\n", b"\0" * 100, b"sb", bytes(huge), half, b"\xff" * 9):
                 assert await spoken(one.listener.port, rubbish) == b""
-            for message in (m.Ok(), m.Granted(1, 2), m.Release(9), m.Place(1, "gossip-2")):
+            for message in (m.Ok(), m.Granted(1, 2), m.Release(9), m.PlaceMessage(1, "gossip-2")):
                 assert await spoken(one.listener.port, encode(message, "gossip-9", sealed=sealed)) == b""
             assert await one.exchange("gossip-2") is None
             assert set(one.entries()) == {"gossip-1", "gossip-2"}
@@ -483,7 +483,7 @@ def test_stop_is_silence_and_clear_wants_it(tmp_path):
         async with cluster(tmp_path) as made:
             one, two, _ = made.nodes.values()
             await one.exchange("gossip-2")
-            with pytest.raises(ControlError):
+            with pytest.raises(BadCommandError):
                 await one.clear()
             await one.stop()
             assert one.state == "stopped"
@@ -491,13 +491,13 @@ def test_stop_is_silence_and_clear_wants_it(tmp_path):
             assert await two.exchange("gossip-1") is not None
             with pytest.raises(ConnectionError, match="stopped"):
                 await one.place("gossip-2").__aenter__()
-            with pytest.raises(ControlError):
+            with pytest.raises(BadCommandError):
                 await one.exchange("gossip-2")
             await one.clear()
             assert set(one.entries()) == {"gossip-1"}
             assert one.entries()["gossip-1"]["version"] == 0
             await one.resume(("gossip-3",))
-            with pytest.raises(ControlError):
+            with pytest.raises(BadCommandError):
                 await one.exchange("gossip-1")
             await one.exchange(None)
             await until(lambda: "gossip-3" in one.entries())
@@ -519,9 +519,9 @@ def test_one_that_leaves_says_so_and_comes_back_as_another(tmp_path):
             assert two.state == "stopped"
             await until(lambda: {node.entries()["gossip-2"]["status"] for node in (one, three)} == {m.LEFT})
             await until(lambda: one.view()["inflight"] == three.view()["inflight"] == 0)
-            with pytest.raises(ControlError, match="stopped"):
+            with pytest.raises(BadCommandError, match="stopped"):
                 await two.leave()
-            with pytest.raises(ControlError, match="no other member"):
+            with pytest.raises(BadCommandError, match="no other member"):
                 await one.exchange("gossip-2")
             again = made.member(SERVICES[1])
             assert again.entries()["gossip-2"]["generation"] == 1_216_540_801
@@ -581,7 +581,7 @@ def test_a_peer_that_does_not_read_is_cut_off(monkeypatch):
         loop = asyncio.get_running_loop()
         deaf = Deaf()
         server = await loop.create_server(lambda: deaf, "127.0.0.1", 0)
-        line = connection.Connection(Owner(), checked=False)
+        line = connection.GossipConnection(Owner(), checked=False)
         await loop.create_connection(lambda: line, *server.sockets[0].getsockname())
         sent = 0
         while line.open:
@@ -623,7 +623,8 @@ def test_generation_and_heartbeats_survive_a_crash(tmp_path):
             for _ in range(3):
                 await one.heartbeat()
             await spoken(
-                one.listener.port, encode(m.State((poisoned("gossip-1", generation=1_216_540_801),)), "x", sealed=False)
+                one.listener.port,
+                encode(m.StateMessage((poisoned("gossip-1", generation=1_216_540_801),)), "x", sealed=False),
             )
             again = made.member(SERVICES[0])
             assert again.entries()["gossip-1"]["generation"] == 1_216_540_801

@@ -10,12 +10,12 @@ from hypothesis import strategies as st
 from straybit_nodes.gossip import messages as m
 from straybit_nodes.gossip.codec import encode
 from straybit_nodes.gossip.sync import Sync
-from straybit_nodes.gossip.view import View
+from straybit_nodes.gossip.view import EntryTable
 from straybit_nodes.topology import GENERATION
 
 
 def entry(owner="a", *, address=1, status=m.UP, load=0, version=1):
-    return m.Entry(owner, address, status, load, GENERATION, version)
+    return m.GossipEntry(owner, address, status, load, GENERATION, version)
 
 
 class Member:
@@ -23,7 +23,7 @@ class Member:
 
     def __init__(self, name, *entries, memory=1):
         self.name = name
-        self.view = View(memory)
+        self.view = EntryTable(memory)
         self.sync = Sync(name, self.view)
         self.put(entry(name), *entries)
 
@@ -193,7 +193,7 @@ def test_whatever_happens_in_between_all_end_level(seed):
 
 def test_marks_are_bounded(monkeypatch):
     """Marks of more talkers than a view has room for are not kept."""
-    monkeypatch.setattr(View, "LIMIT", 3)
+    monkeypatch.setattr(EntryTable, "LIMIT", 3)
     one = Member("one")
     for number in range(5):
         exchange(Member(f"x{number}"), one)

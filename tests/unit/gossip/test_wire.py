@@ -14,14 +14,14 @@ from straybit_nodes.gossip import messages as m
 from straybit_nodes.gossip.codec import Framer, encode
 from straybit_nodes.gossip.wire import WIRE
 
-OWN = m.Entry("gossip-1", 0x0A010001, m.UP, 3, 1_216_540_800, 17)
-OTHER = m.Entry("lb-1", 0x0A018001, m.UP, 0, 1_216_540_800, 4)
-STATE = m.State((OTHER, OWN), ("gossip-3",))
+OWN = m.GossipEntry("gossip-1", 0x0A010001, m.UP, 3, 1_216_540_800, 17)
+OTHER = m.GossipEntry("lb-1", 0x0A018001, m.UP, 0, 1_216_540_800, 4)
+STATE = m.StateMessage((OTHER, OWN), ("gossip-3",))
 MESSAGES = [
     m.Digest((OWN.row, OTHER.row), 1 << 40 | 3, 1 << 40 | 9, 2 << 40 | 4, 0xABCDEF),
     STATE,
     m.Failed("gossip-3", 1_216_540_800, 9),
-    m.Place(1, "gossip-3"),
+    m.PlaceMessage(1, "gossip-3"),
     m.Granted(1, 0x0A010003),
     m.Denied(1, m.Reason.FULL),
     m.Release(1),

@@ -19,7 +19,7 @@ from straybit_nodes.config import Dial, NodeConfig
 from straybit_nodes.defences import GROUPS
 from straybit_nodes.gossip.rules import Rules
 from straybit_nodes.serve import start_node
-from straybit_nodes.topology import Kind, Region, Topology
+from straybit_nodes.topology import Region, ServiceKind, Topology
 
 TOKEN = "token-of-the-test"
 QUICK = Rules(gossip_interval_s=0.05, heartbeat_interval_s=0.2)
@@ -55,7 +55,7 @@ class Mini:
         self.clients = []
         self.http = urllib3.PoolManager(retries=False, maxsize=4)
         self._main = {s.name: self.ports.take() for s in topology.services()}
-        self._gossip = {s.name: self.ports.take() for s in topology.services() if s.kind is Kind.BALANCER}
+        self._gossip = {s.name: self.ports.take() for s in topology.services() if s.kind is ServiceKind.BALANCER}
         self.configs = {s.name: self._config(s, defences, rules) for s in topology.services()}
         self._thread = threading.Thread(target=self.loop.run_forever)
         self._thread.start()
@@ -130,7 +130,7 @@ class Mini:
         for link in self.topology.links():
             if link.caller == service.name:
                 callee = self.topology.service(link.callee)
-                port = self._gossip.get(callee.name) if link.role is Kind.GOSSIP else None
+                port = self._gossip.get(callee.name) if link.role is ServiceKind.GOSSIP else None
                 dials.append(Dial(callee.address, link.role, "127.0.0.1", port or self._main[callee.name]))
         (self.folder / service.name).mkdir()
         return NodeConfig(

@@ -13,21 +13,21 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from straybit_nodes.__main__ import main
 from straybit_nodes.config import Dial
-from straybit_nodes.control import ControlError, ControlServer, control_routes
+from straybit_nodes.control import BadCommandError, ControlServer, control_routes
 from straybit_nodes.dial import DialTable
 from straybit_nodes.gossip.member import member_routes
-from straybit_nodes.logs import Log
+from straybit_nodes.logs import NodeLog
 from straybit_nodes.metrics import Metrics
-from straybit_nodes.topology import Kind
+from straybit_nodes.topology import ServiceKind
 
 
 def test_a_log_line_is_one_json_object(tmp_path):
     """Lines are appended, carry clock, service and event first, and survive anything in their fields."""
-    log = Log("storage-1", str(tmp_path / "log"))
+    log = NodeLog("storage-1", str(tmp_path / "log"))
     log.write("refused", target="/ü\n", code=7)
     log.close()
     log.write("late")
-    again = Log("storage-1", str(tmp_path / "log"))
+    again = NodeLog("storage-1", str(tmp_path / "log"))
     again.write("started", where=object)
     again.close()
     first, second = (msgspec.json.decode(line) for line in (tmp_path / "log").read_bytes().splitlines())
@@ -38,7 +38,7 @@ def test_a_log_line_is_one_json_object(tmp_path):
 
 def test_a_log_that_cannot_be_written_costs_the_line_only(tmp_path):
     """A full disk does not end a node."""
-    log = Log("storage-1", "/dev/full")
+    log = NodeLog("storage-1", "/dev/full")
     log.write("started")
     log.close()
     assert log.lost == 1
@@ -46,7 +46,7 @@ def test_a_log_that_cannot_be_written_costs_the_line_only(tmp_path):
 
 def test_a_line_that_was_cut_short_is_completed(tmp_path, monkeypatch):
     """A disk that fills up in the middle of a line delays it until there is room again; until then, it is counted."""
-    log = Log("storage-1", str(tmp_path / "log"))
+    log = NodeLog("storage-1", str(tmp_path / "log"))
     write, room = os.write, [20]
 
     def fill(file, data):
@@ -101,13 +101,13 @@ def dial(*rows, slow=True, timeout_s=0.05):
         server = await asyncio.start_server(lambda _, writer: writer.close(), "127.0.0.1", 0)
         port = server.sockets[0].getsockname()[1]
         table = DialTable(
-            [Dial(address, Kind.STORAGE, "127.0.0.1", port) for address in rows],
+            [Dial(address, ServiceKind.STORAGE, "127.0.0.1", port) for address in rows],
             connect_timeout_s=timeout_s,
             slow_failure=slow,
         )
         began = asyncio.get_running_loop().time()
         try:
-            _, writer = await table.connect(7, Kind.STORAGE)
+            _, writer = await table.connect(7, ServiceKind.STORAGE)
             writer.close()
             return "connected"
         except OSError as error:
@@ -156,7 +156,7 @@ class Recorder:
         return "no answer" if peer == "gossip-9" else None
 
     async def clear(self):
-        raise ControlError(409, "stop it first")
+        raise BadCommandError(409, "stop it first")
 
     def __getattr__(self, name):
         async def told(*arguments):

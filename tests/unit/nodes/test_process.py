@@ -10,9 +10,9 @@ import pytest
 import urllib3
 
 from straybit_nodes.config import NodeConfig
-from straybit_nodes.topology import Kind, Service
+from straybit_nodes.topology import Service, ServiceKind
 
-SERVICE = Service("storage-1", Kind.STORAGE, "eu", 1, 0x0A010001)
+SERVICE = Service("storage-1", ServiceKind.STORAGE, "eu", 1, 0x0A010001)
 HEAVY = ("boto3", "botocore", "scipy", "numpy", "docker", "hypothesis", "pytest")
 
 
@@ -21,7 +21,7 @@ def process(tmp_path):
     """A storage node started as `python -m straybit_nodes`; gives it, its url and its control port's url."""
     config = NodeConfig(
         service=SERVICE,
-        members=(Service("gossip-1", Kind.GOSSIP, "eu", 1, SERVICE.address),),
+        members=(Service("gossip-1", ServiceKind.GOSSIP, "eu", 1, SERVICE.address),),
         dials=(),
         listen=("127.0.0.1", 0),
         control=("127.0.0.1", 0),

@@ -2,11 +2,11 @@
 
 import pytest
 
-from straybit.backends import clock as driver_module
 from straybit.backends.clock import LIVE
 from straybit.journal.file import Journal
 from straybit.scenarios.run import Run
 from straybit.trial.budgets import budgets_with
+from straybit.workload import s3_clients
 from straybit.workload.s3_clients import MODES, Reply
 from straybit_nodes.topology import Topology
 
@@ -44,7 +44,7 @@ class FakeCluster:
         return f"http://{balancer}"
 
     def s3(self, balancer, mode="today-default"):
-        return self.clock.s3(self.endpoint(balancer), MODES[mode], 1.0, ("", ""))
+        return s3_clients.S3(self.endpoint(balancer), MODES[mode], deadline_s=1.0, keys=("", ""), answer=None)
 
     def watch_host(self):
         return self.clock.watch_host(0.3)
@@ -85,7 +85,7 @@ def world(monkeypatch):
         def close(self):
             world.closed.append(self.endpoint)
 
-    monkeypatch.setattr(driver_module, "S3", FakeS3)
+    monkeypatch.setattr(s3_clients, "S3", FakeS3)
     return world
 
 

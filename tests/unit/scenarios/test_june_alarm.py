@@ -11,7 +11,7 @@ from straybit.backends.observers import Observation
 from straybit.journal.records import Alarm
 from straybit.targets.reference import alarms as alarm_module
 from straybit.targets.reference.alarms import BadDigestMonitor, gossip_alarms
-from straybit.targets.reference.control import NodeSilentError, Sample
+from straybit.targets.reference.control import MetricSample, NodeSilentError
 from straybit_nodes.topology import Topology
 
 REQUESTS, REJECTED = "straybit_checksum_requests_total", "straybit_checksum_rejected_total"
@@ -30,7 +30,11 @@ class FakeControl:
         pair = next(self.pairs)
         if isinstance(pair, Exception):
             raise pair
-        return [Sample(REQUESTS, {}, pair[0]), Sample(REJECTED, {"code": "a"}, pair[1]), Sample("other", {}, 1e9)]
+        return [
+            MetricSample(REQUESTS, {}, pair[0]),
+            MetricSample(REJECTED, {"code": "a"}, pair[1]),
+            MetricSample("other", {}, 1e9),
+        ]
 
 
 class FakeCluster:
@@ -101,7 +105,7 @@ def test_a_single_broken_client_is_not_its_balancers_fault(counts, of_one_client
     """What was refused of that client does not count: a bad balancer damages what others send as well."""
     cluster = FakeCluster(lb2=iter([counts]))
     samples = cluster.controls["lb-2"].metrics()
-    cluster.controls["lb-2"].metrics = lambda: [*samples, Sample(ONE_CLIENT, {}, of_one_client)]
+    cluster.controls["lb-2"].metrics = lambda: [*samples, MetricSample(ONE_CLIENT, {}, of_one_client)]
     monitor = BadDigestMonitor(cluster, clock=lambda: 0.0)
     monitor.look()
     assert named(monitor) == culprits
@@ -167,7 +171,7 @@ def test_two_looks_at_a_time_name_a_culprit_once():
     class Meeting(FakeControl):
         def metrics(self):
             both.wait(10)
-            return [Sample(REQUESTS, {}, 100.0), Sample(REJECTED, {}, 50.0)]
+            return [MetricSample(REQUESTS, {}, 100.0), MetricSample(REJECTED, {}, 50.0)]
 
     cluster = FakeCluster()
     cluster.controls["lb-2"] = Meeting(clean())

@@ -7,10 +7,10 @@ import pytest
 from straybit.journal.records import Trial
 from straybit.outcome import Outcome
 from straybit.scenarios import run as run_module
-from straybit.targets.reference.restore import RestoreError, Stage
+from straybit.targets.reference.restore import RestoreError, StageResult
 from straybit.workload.checked_client import BUCKET
 from straybit.workload.ledger import digest
-from straybit.workload.load import Sample
+from straybit.workload.load import RequestResult
 from straybit.workload.s3_clients import Reply
 
 GONE = Reply(False, 0, "ReadTimeoutError")
@@ -85,7 +85,7 @@ def test_scan_gives_up_in_time(run, world, monkeypatch):
 def test_samples_are_put_into_their_bins(run):
     """Half-second bins by region, each sample in the bin that holds its second."""
     seconds = [("eu", 0.0, True), ("eu", 0.499, False), ("eu", 0.5, True), ("us", 0.7, True), ("us", 2.0, False)]
-    run.record_samples(Sample(region, at_s, ok) for region, at_s, ok in seconds)
+    run.record_samples(RequestResult(region, at_s, ok) for region, at_s, ok in seconds)
     assert [(s.region, s.at_s, s.ok, s.total) for s in run.told] == [
         ("eu", 0.0, 1, 2),
         ("eu", 0.5, 1, 1),
@@ -157,8 +157,8 @@ def test_phases_and_stages_are_on_record_in_the_runs_seconds(run, monkeypatch):
 
     def restores(*_, budget_s, on_stage):
         assert budget_s == 3.0
-        on_stage(Stage("stop all", run.started + 1, run.started + 2, note="14 services"))
-        on_stage(Stage("silence", run.started + 2, run.started + 4, ok=False, note="no silence"))
+        on_stage(StageResult("stop all", run.started + 1, run.started + 2, note="14 services"))
+        on_stage(StageResult("silence", run.started + 2, run.started + 4, ok=False, note="no silence"))
         raise RestoreError("no silence", ("gossip-1",))
 
     monkeypatch.setattr(run_module, "restore", restores)

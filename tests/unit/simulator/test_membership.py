@@ -113,9 +113,9 @@ def test_an_old_word_does_not_bring_back_who_left():
     net = running()
     net.kill("gossip-5")
     leave(net, "gossip-2")
-    old = m.Entry("gossip-2", 9, m.UP, 0, GENERATION, 1)
+    old = m.GossipEntry("gossip-2", 9, m.UP, 0, GENERATION, 1)
     core = net.hosts["gossip-1"].core
-    core.received(core.accepted(net.loop.time()), "gossip-5", m.State((old,)), net.loop.time())
+    core.received(core.accepted(net.loop.time()), "gossip-5", m.StateMessage((old,)), net.loop.time())
     net.loop.run_until(net.loop.time() + 2.0)
     assert {entry.status for entry in views(net, "gossip-2").values()} == {m.LEFT}
 

@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from straybit.backends.virtual.loop import DeadlockError, VirtualLoop
-from straybit.backends.virtual.tasks import Event, Tasks, Workers
+from straybit.backends.virtual.tasks import Tasks, VirtualEvent, VirtualWorkers
 
 
 @pytest.fixture
@@ -22,7 +22,7 @@ def test_tasks_take_turns_in_the_order_of_their_times(tasks):
         tasks.pause(seconds)
         seen.append((name, tasks.loop.time()))
 
-    Workers(tasks, 2).each(lambda call: wait(*call), [("slow", 2.0), ("quick", 1.0)])
+    VirtualWorkers(tasks, 2).each(lambda call: wait(*call), [("slow", 2.0), ("quick", 1.0)])
     assert seen == [("quick", 1.0), ("slow", 2.0)]
 
 
@@ -37,7 +37,7 @@ def test_the_size_of_a_crew_bounds_how_many_run(tasks):
         running.remove(number)
         return number
 
-    assert Workers(tasks, 2).each(work, range(5)) == [0, 1, 2, 3, 4]
+    assert VirtualWorkers(tasks, 2).each(work, range(5)) == [0, 1, 2, 3, 4]
     assert max(most) == 2
     assert tasks.loop.time() == 3.0
 
@@ -52,7 +52,7 @@ def test_the_first_error_is_raised_when_all_have_ended(tasks):
         raise kind(f"after {seconds} s")
 
     with pytest.raises(KeyError):
-        Workers(tasks, 2).each(lambda call: fail(*call), [(KeyError, 2.0), (IndexError, 1.0)])
+        VirtualWorkers(tasks, 2).each(lambda call: fail(*call), [(KeyError, 2.0), (IndexError, 1.0)])
     assert ended == [IndexError, KeyError]
 
 
@@ -76,7 +76,7 @@ def test_an_answer_given_at_once_needs_no_event(tasks):
 
 def test_no_calls_take_no_time(tasks):
     """Nothing to do is done."""
-    assert Workers(tasks, 1).each(str, []) == []
+    assert VirtualWorkers(tasks, 1).each(str, []) == []
     assert tasks.loop.time() == 0.0
 
 
@@ -107,7 +107,7 @@ def test_synchronous_code_may_run_a_loop_of_its_own(tasks):
         return 42
 
     tasks.pause(1.0)
-    assert Workers(tasks, 2).each(lambda _: asyncio.run(answer()), range(2)) == [42, 42]
+    assert VirtualWorkers(tasks, 2).each(lambda _: asyncio.run(answer()), range(2)) == [42, 42]
 
 
 def test_work_for_a_thread_may_wait_on_virtual_time(tasks):
@@ -128,12 +128,12 @@ def test_work_for_a_thread_may_wait_on_virtual_time(tasks):
 
 def test_an_event_wakes_everyone_who_waits_for_it(tasks):
     """Two tasks wait until it happens, and a third, which has less time, until its time is over."""
-    event, seen = Event(tasks), []
+    event, seen = VirtualEvent(tasks), []
 
     def wait(timeout):
         seen.append((event.wait(timeout), tasks.loop.time()))
 
-    workers = Workers(tasks, 3)
+    workers = VirtualWorkers(tasks, 3)
     for timeout in (9.0, 1.0, 9.0):
         workers.submit(lambda timeout=timeout: wait(timeout))
     tasks.pause(2.0)

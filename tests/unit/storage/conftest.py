@@ -17,7 +17,7 @@ from straybit_nodes.defences import GROUPS
 from straybit_nodes.edges import Edges
 from straybit_nodes.serve import RunningNode
 from straybit_nodes.storage.server import StorageNode
-from straybit_nodes.topology import Kind, Service
+from straybit_nodes.topology import Service, ServiceKind
 
 TOKEN = "token-of-the-test"
 
@@ -93,10 +93,10 @@ class Lone:
 def run_lone(folder, *, defences=GROUPS["all"], held=False, limits=None, **config):
     """Run a lone storage node over `folder` in a thread."""
     log = folder / "node.ndjson"
-    service = Service("storage-1", Kind.STORAGE, "eu", 1, 0x0A010001)
+    service = Service("storage-1", ServiceKind.STORAGE, "eu", 1, 0x0A010001)
     config = NodeConfig(
         service=service,
-        members=(Service("gossip-1", Kind.GOSSIP, "eu", 1, 0x0A010001),),
+        members=(Service("gossip-1", ServiceKind.GOSSIP, "eu", 1, 0x0A010001),),
         dials=(),
         listen=("127.0.0.1", 0),
         control=("127.0.0.1", 0),

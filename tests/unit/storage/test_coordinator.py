@@ -11,7 +11,7 @@ from straybit_nodes.storage.errors import Outdated, S3Error
 from straybit_nodes.storage.listing import Batch, Summary, parse_list
 from straybit_nodes.storage.placement import holders
 from straybit_nodes.storage.record import Record, make_stamp
-from straybit_nodes.storage.replica import ReplicaError, Stale
+from straybit_nodes.storage.replica import ReplicaError, StaleVersionError
 
 DEADLINE_S = 0.35
 """A replica that hangs costs a third of a second."""
@@ -41,7 +41,7 @@ class Fake:
         if stamp < record.stamp:
             self.kept[where], self.replaced[where] = (record, data), stamp
         elif stamp > record.stamp > self.replaced.get(where, "~"):
-            raise Stale(stamp)
+            raise StaleVersionError(stamp)
         elif stamp > record.stamp < self.replaced.get(where, "~"):
             raise ReplicaError("who knows")
 

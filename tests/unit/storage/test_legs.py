@@ -11,7 +11,7 @@ from straybit_nodes.storage.legs import RECORD_HEADER, RemoteReplica, leg_crc, p
 from straybit_nodes.storage.record import Record, make_stamp
 from straybit_nodes.storage.replica import ReplicaError
 from straybit_nodes.storage.suspects import Suspects
-from straybit_nodes.topology import Kind
+from straybit_nodes.topology import ServiceKind
 
 RECORD = Record(bucket="photos", key="k", stamp=make_stamp(1, "storage-2"), size=4)
 PACKED = pack_record(RECORD)
@@ -82,7 +82,7 @@ def play(answer, call, *, checksums=True, denied=False):
             "storage-2",
             "gossip-2",
             places=played.places,
-            dials=DialTable([Dial(7, Kind.STORAGE, "127.0.0.1", port)]),
+            dials=DialTable([Dial(7, ServiceKind.STORAGE, "127.0.0.1", port)]),
             token="t",
             checksums=checksums,
             on_failure=lambda node, why: played.failures.append((node, why)),

@@ -20,7 +20,7 @@ from hypothesis import strategies as st
 from straybit_nodes.balancer import relay as relay_module
 from straybit_nodes.balancer.account import Account
 from straybit_nodes.balancer.relay import Relay, Request
-from straybit_nodes.http1 import Reply
+from straybit_nodes.http1 import HttpReply
 from straybit_nodes.machine import MACHINE, Machine
 from straybit_nodes.storage.coordinator import Coordinator
 from straybit_nodes.storage.errors import Outdated, S3Error, error_code, error_xml
@@ -103,9 +103,9 @@ class Node:
             answer = await self.service.handle(call)
         except S3Error as error:
             newer = ((STAMP_HEADER, sealed_stamp(error.newest)),) if isinstance(error, Outdated) else ()
-            return Reply(error.status, "", newer, error_xml(error, "", ""))
+            return HttpReply(error.status, "", newer, error_xml(error, "", ""))
         await self.running.wait()
-        return Reply(answer.status, "", (), answer.body)
+        return HttpReply(answer.status, "", (), answer.body)
 
 
 class Link:

@@ -14,7 +14,7 @@ from straybit_nodes.storage.parts import part_key, parts_bucket
 from straybit_nodes.storage.record import Record, make_stamp
 from straybit_nodes.storage.replica import LocalReplica, ReplicaError
 from straybit_nodes.storage.scrub import FILE_COST, Scrubber, pause_s
-from straybit_nodes.storage.store import Store
+from straybit_nodes.storage.store import ObjectStore
 
 UPLOAD = "0" * 32
 
@@ -45,7 +45,7 @@ class Node:
         self.conflicts = []
         self.mended = []
         self.worked = asyncio.Event()
-        self.store = Store(folder / self.name)
+        self.store = ObjectStore(folder / self.name)
         self.store.open()
         self.local = LocalReplica(self.name, self.store, verify=verify, on_damage=self.on_damage)
         self.scrubber = Scrubber(self.store, self.on_damage)

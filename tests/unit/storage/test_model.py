@@ -16,14 +16,14 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, pr
 
 from straybit_nodes.storage import store as store_module
 from straybit_nodes.storage.record import Damaged, Record, crc, make_stamp
-from straybit_nodes.storage.store import Store
+from straybit_nodes.storage.store import ObjectStore
 
 STEPS = {
     "write": (store_module, "_write"),
     "sync": (os, "fsync"),
     "rename": (Path, "replace"),
     "sync folder": (Path, "replace"),
-    "quarantine": (Store, "_set_aside"),
+    "quarantine": (ObjectStore, "_set_aside"),
 }
 KEYS = st.sampled_from(["a", "b", "../c"])
 EXAMPLES = int(os.environ.get("STRAYBIT_MODEL_EXAMPLES", "25"))
@@ -70,7 +70,7 @@ class Model(RuleBasedStateMachine):
         self.open()
 
     def open(self):
-        self.store = Store(self.root)
+        self.store = ObjectStore(self.root)
         self.store.open()
 
     def write(self, key, body):
@@ -88,7 +88,7 @@ class Model(RuleBasedStateMachine):
         written = self.write(key, body)
 
         def work():
-            store = Store(self.root)
+            store = ObjectStore(self.root)
             store.open()
             die_at(step)
             store.put(*written)
@@ -183,8 +183,8 @@ def test_a_read_gives_the_models_value_or_an_error(model):
 @pytest.mark.proof
 def test_the_model_finds_a_store_that_does_not_look(model, monkeypatch):
     """The planted fault: a store that reads without verifying gives another value, and the machine says so."""
-    read = Store.read
-    monkeypatch.setattr(Store, "read", lambda self, bucket, key, *, verify: read(self, bucket, key, verify=False))
+    read = ObjectStore.read
+    monkeypatch.setattr(ObjectStore, "read", lambda self, bucket, key, *, verify: read(self, bucket, key, verify=False))
     machine = model.TestCase
     machine.settings = settings(
         max_examples=200, stateful_step_count=20, deadline=None, database=None, phases=[Phase.generate]
@@ -196,18 +196,18 @@ def test_the_model_finds_a_store_that_does_not_look(model, monkeypatch):
 @pytest.mark.parametrize("step", [*STEPS][:-1])
 def test_a_kill_at_any_step_leaves_old_or_new(tmp_path, step):
     """After a SIGKILL before each step of a write, the key has its old version or its new one, whole."""
-    store = Store(tmp_path)
+    store = ObjectStore(tmp_path)
     store.open()
     store.put(record("k", 1), b"old")
 
     def work():
-        again = Store(tmp_path)
+        again = ObjectStore(tmp_path)
         again.open()
         die_at(step)
         again.put(record("k", 2), b"new")
 
     assert in_a_process(work)
-    store = Store(tmp_path)
+    store = ObjectStore(tmp_path)
     store.open()
     assert store.read("photos", "k", verify=True)[1] == (b"new" if step == "sync folder" else b"old")
     assert not list((tmp_path / "tmp").iterdir())
@@ -215,20 +215,20 @@ def test_a_kill_at_any_step_leaves_old_or_new(tmp_path, step):
 
 def test_a_kill_in_the_middle_of_a_quarantine_leaves_the_key_damaged(tmp_path):
     """A damaged key is an error before, during and after it is moved aside."""
-    store = Store(tmp_path)
+    store = ObjectStore(tmp_path)
     store.open()
     store.put(record("k", 1), b"data")
     store.rot("photos", "k", 0, 0)
 
     def work():
-        again = Store(tmp_path)
+        again = ObjectStore(tmp_path)
         again.open()
         die_at("quarantine")
         again.quarantine("photos", "k", record("k", 1).stamp)
 
     assert in_a_process(work)
     for _ in range(2):
-        store = Store(tmp_path)
+        store = ObjectStore(tmp_path)
         store.open()
         with pytest.raises(Damaged):
             store.read("photos", "k", verify=True)
@@ -237,13 +237,13 @@ def test_a_kill_in_the_middle_of_a_quarantine_leaves_the_key_damaged(tmp_path):
 
 def test_a_damaged_key_is_known_over_restarts_and_healed_by_its_own_version(tmp_path):
     """What is in quarantine is not absent: its record is known, and only as new a version takes its place."""
-    store = Store(tmp_path)
+    store = ObjectStore(tmp_path)
     store.open()
     store.put(record("k", 2), b"data")
     store.rot("photos", "k", 0, 0)
     assert store.quarantine("photos", "k", record("k", 2).stamp)
     assert not store.quarantine("photos", "k", record("k", 2).stamp), "it is counted once"
-    store = Store(tmp_path)
+    store = ObjectStore(tmp_path)
     store.open()
     assert store.damaged() == (("photos", "k"),)
     assert store.find("photos", "k").crc == crc(b"data")

@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from straybit_nodes.storage.record import Damaged, Record, footer, make_stamp, parse_footer
-from straybit_nodes.storage.store import Store
+from straybit_nodes.storage.store import ObjectStore
 
 
 def record(key="k", stamp=1, *, bucket="photos", **fields):
@@ -17,13 +17,13 @@ def record(key="k", stamp=1, *, bucket="photos", **fields):
 
 @pytest.fixture
 def store(tmp_path):
-    store = Store(tmp_path / "node")
+    store = ObjectStore(tmp_path / "node")
     store.open()
     return store
 
 
 def reopened(store):
-    again = Store(store._root)
+    again = ObjectStore(store._root)
     again.open()
     return again
 
@@ -48,7 +48,7 @@ def test_what_was_put_is_there_after_a_restart(store):
 @given(st.lists(st.tuples(st.integers(1, 9), st.booleans()), min_size=1, max_size=8, unique_by=lambda v: v[0]))
 def test_the_newest_stamp_wins_in_any_order(tmp_path_factory, versions):
     """Versions and delete markers may come in any order: the largest stamp is what stays."""
-    store = Store(tmp_path_factory.mktemp("store"))
+    store = ObjectStore(tmp_path_factory.mktemp("store"))
     store.open()
     for stamp, deleted in versions:
         store.put(record(stamp=stamp, deleted=deleted), b"" if deleted else b"v%d" % stamp)
@@ -122,7 +122,7 @@ def test_no_key_names_a_place_outside(store, key):
 @given(st.binary(min_size=1, max_size=64), st.data())
 def test_a_bit_that_rots_is_noticed_on_reading(tmp_path_factory, body, data):
     """Any flipped bit of the stored bytes is found when reads verify, and served when they do not."""
-    store = Store(tmp_path_factory.mktemp("store"))
+    store = ObjectStore(tmp_path_factory.mktemp("store"))
     store.open()
     store.put(record(), body)
     offset, bit = data.draw(st.integers(0, len(body) - 1)), data.draw(st.integers(0, 7))

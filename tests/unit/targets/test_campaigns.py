@@ -5,13 +5,13 @@ import pytest
 from straybit.campaign.spec import TrialSpec
 from straybit.journal.records import Trial, TrialKind
 from straybit.outcome import Outcome
-from straybit.targets.campaigns import Played, attributed
+from straybit.targets.campaigns import PlayedTrial, attributed
 
 
 def played(*ends):
     """Trials that were played one after the other, each for 3 s; a name in capitals is a fault, any other a control."""
     return [
-        Played(
+        PlayedTrial(
             TrialSpec(id=str(n), flips=()),
             record(str(n), end.upper(), "fault" if end.isupper() else "control"),
             3.0 * n,

@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from straybit.targets.reference.control import Control, ControlError, NodeRefusedError, NodeSilentError
-from straybit_nodes.control import ControlError as Refusal
+from straybit_nodes.control import BadCommandError as Refusal
 from straybit_nodes.control import ControlServer, control_routes
 from straybit_nodes.gossip.member import member_routes
 from straybit_nodes.metrics import Metrics

@@ -6,7 +6,7 @@ import pytest
 
 from straybit.targets.reference.cluster import Spec
 from straybit.targets.reference.wiring import configs, ports_needed, share_out
-from straybit_nodes.topology import Kind, Topology
+from straybit_nodes.topology import ServiceKind, Topology
 
 SIZES = [Topology(), Topology.gossip_only(3), Topology.sized((3, 1), (4, 1))]
 
@@ -39,7 +39,7 @@ def test_every_dial_leads_through_a_proxy_of_the_callers_own_link(topology):
             assert caller == name
             assert topology.service(callee).address == dial.address
             target = nodes[callee]
-            gossip = dial.role is Kind.GOSSIP and target.gossip_listen is not None
+            gossip = dial.role is ServiceKind.GOSSIP and target.gossip_listen is not None
             assert upstreams[links[dial.port]] == (target.gossip_listen if gossip else target.listen)[1]
             dialled.add(links[dial.port])
     assert dialled == {link.name for link in topology.links() if link.caller != "client"}

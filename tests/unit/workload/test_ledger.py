@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from straybit.workload.ledger import Ledger, Verdict, digest, payload
+from straybit.workload.ledger import Ledger, ReadVerdict, digest, payload
 
 
 @pytest.fixture
@@ -20,46 +20,46 @@ def test_acknowledged_value_is_right(ledger):
     """What was acknowledged last is right, anything else is wrong, absence is a loss."""
     acked(ledger, "k", b"old")
     acked(ledger, "k", b"new")
-    assert ledger.check("k", b"new") is Verdict.RIGHT
-    assert ledger.check("k", b"old") is Verdict.WRONG
-    assert ledger.check("k", None) is Verdict.LOST
+    assert ledger.check("k", b"new") is ReadVerdict.RIGHT
+    assert ledger.check("k", b"old") is ReadVerdict.WRONG
+    assert ledger.check("k", None) is ReadVerdict.LOST
 
 
 def test_key_never_written_is_rightly_absent(ledger):
     """A key nobody wrote may only be absent."""
-    assert ledger.check("k", None) is Verdict.RIGHT
-    assert ledger.check("k", b"") is Verdict.WRONG
+    assert ledger.check("k", None) is ReadVerdict.RIGHT
+    assert ledger.check("k", b"") is ReadVerdict.WRONG
 
 
 def test_unanswered_write_may_be_there_or_not(ledger):
     """A write that nobody answered is neither lost nor wrong, before and after other writes."""
     acked(ledger, "k", b"old")
     ledger.begin("k", b"unanswered")
-    assert ledger.check("k", b"unanswered") is ledger.check("k", b"old") is Verdict.RIGHT
+    assert ledger.check("k", b"unanswered") is ledger.check("k", b"old") is ReadVerdict.RIGHT
     acked(ledger, "k", b"new")
-    assert ledger.check("k", b"unanswered") is ledger.check("k", b"new") is Verdict.RIGHT
-    assert ledger.check("k", b"old") is Verdict.WRONG
+    assert ledger.check("k", b"unanswered") is ledger.check("k", b"new") is ReadVerdict.RIGHT
+    assert ledger.check("k", b"old") is ReadVerdict.WRONG
 
 
 def test_refused_write_must_not_be_there(ledger):
     """A value that was refused is wrong wherever it turns up."""
     ledger.refuse(ledger.begin("k", b"refused"))
-    assert ledger.check("k", b"refused") is Verdict.WRONG
-    assert ledger.check("k", None) is Verdict.RIGHT
+    assert ledger.check("k", b"refused") is ReadVerdict.WRONG
+    assert ledger.check("k", None) is ReadVerdict.RIGHT
 
 
 def test_errors_are_no_values(ledger):
     """A read that failed says nothing about the value."""
     acked(ledger, "k", b"x")
-    assert ledger.check("k", TimeoutError()) is Verdict.ERROR
+    assert ledger.check("k", TimeoutError()) is ReadVerdict.ERROR
 
 
 def test_deleted_key_is_absent(ledger):
     """After an acknowledged delete the value is wrong and absence right."""
     acked(ledger, "k", b"x")
     acked(ledger, "k", None)
-    assert ledger.check("k", None) is Verdict.RIGHT
-    assert ledger.check("k", b"x") is Verdict.WRONG
+    assert ledger.check("k", None) is ReadVerdict.RIGHT
+    assert ledger.check("k", b"x") is ReadVerdict.WRONG
 
 
 def test_of_two_overlapping_writes_either_may_win(ledger):
@@ -67,8 +67,8 @@ def test_of_two_overlapping_writes_either_may_win(ledger):
     first, second = ledger.begin("k", b"first"), ledger.begin("k", b"second")
     ledger.ack(second)
     ledger.ack(first)
-    assert ledger.check("k", b"first") is ledger.check("k", b"second") is Verdict.RIGHT
-    assert ledger.check("k", None) is Verdict.LOST
+    assert ledger.check("k", b"first") is ledger.check("k", b"second") is ReadVerdict.RIGHT
+    assert ledger.check("k", None) is ReadVerdict.LOST
 
 
 def test_read_that_began_earlier_may_see_the_older_value(ledger):
@@ -77,8 +77,8 @@ def test_read_that_began_earlier_may_see_the_older_value(ledger):
     acked(ledger, "k", b"old")
     since = ledger.mark()
     acked(ledger, "k", b"new")
-    assert ledger.check("k", b"old", since) is ledger.check("k", b"new", since) is Verdict.RIGHT
-    assert ledger.check("k", b"oldest", since) is Verdict.WRONG
+    assert ledger.check("k", b"old", since) is ledger.check("k", b"new", since) is ReadVerdict.RIGHT
+    assert ledger.check("k", b"oldest", since) is ReadVerdict.WRONG
 
 
 def test_acknowledged_keys_are_those_that_must_be_there(ledger):

@@ -31,7 +31,7 @@ class SendingEnd(Protocol):
 
 
 class VirtualLine:
-    """Implements `toxics.Line` and `EditorStream`. Its timers belong to no process, because a proxy outlives both ends.
+    """Implements `toxics.ToxicLine` and `EditorStream`. Its timers belong to no process, since proxies outlive them.
 
     `random` returns numbers in [0, 1).
     """

@@ -20,7 +20,7 @@ Route = tuple[str, str, int]
 """The name of a link, its wire, and the port that its callee listens on."""
 
 
-class Network:
+class VirtualNetwork:
     """Who listens on which port, and who is connected to whom.
 
     `routes` has the links by the ports that their callers dial; nobody dials another one.
@@ -29,8 +29,8 @@ class Network:
     def __init__(self, loop: VirtualLoop, routes: Mapping[int, Route], noise: Noise, *, seed: int) -> None:
         self.loop = loop
         self.proxies = Proxies(frozenset(name for name, *_ in routes.values()), self.rearm)
-        self.listeners: dict[int, Listener] = {}
-        self.connections: dict[Connection, None] = {}
+        self.listeners: dict[int, VirtualListener] = {}
+        self.connections: dict[VirtualConnection, None] = {}
         self._routes = routes
         self._noise = noise
         self.random = Random(f"{seed}/noise").random
@@ -44,16 +44,16 @@ class Network:
         listener = self.listeners.get(callee)
         if listener is None:
             raise ConnectionRefusedError(f"nobody listens at {host}:{port}")
-        connection = Connection(self, self.proxies.links.setdefault(name, VirtualLink(name)), wire)
+        connection = VirtualConnection(self, self.proxies.links.setdefault(name, VirtualLink(name)), wire)
         connection.far.accept(listener.factory, listener.context.copy())
         connection.near.begin(factory(), copy_context())
         return connection.near, connection.near.get_protocol()
 
-    def listen(self, factory: ProtocolFactory, host: str, port: int) -> Listener:
+    def listen(self, factory: ProtocolFactory, host: str, port: int) -> VirtualListener:
         """See loop.Network."""
         if port in self.listeners:
             raise OSError(f"{host}:{port} is taken")
-        self.listeners[port] = Listener(self, factory, (host, port))
+        self.listeners[port] = VirtualListener(self, factory, (host, port))
         return self.listeners[port]
 
     def rearm(self, link: str) -> None:
@@ -80,10 +80,10 @@ class Network:
         return self._noise.loss > 0 and self.random() < self._noise.loss
 
 
-class Listener:
+class VirtualListener:
     """An open port, as asyncio's Server and as the one socket that it has."""
 
-    def __init__(self, network: Network, factory: ProtocolFactory, address: tuple[str, int]) -> None:
+    def __init__(self, network: VirtualNetwork, factory: ProtocolFactory, address: tuple[str, int]) -> None:
         self.factory = factory
         self.context = copy_context()
         self.sockets = (self,)
@@ -99,14 +99,14 @@ class Listener:
         self._network.listeners.pop(self._address[1], None)
 
 
-class Connection:
+class VirtualConnection:
     """Two ends, and the toxics between them."""
 
-    def __init__(self, network: Network, link: VirtualLink, wire: str) -> None:
+    def __init__(self, network: VirtualNetwork, link: VirtualLink, wire: str) -> None:
         self.network = network
         self.link = link
         self.lost = False
-        self.near, self.far = End(self), End(self)
+        self.near, self.far = VirtualTransport(self), VirtualTransport(self)
         self.near.peer, self.far.peer = self.far, self.near
         self._wire = wire
         self._conversation: Conversation | None = None
@@ -152,13 +152,13 @@ class Segment:
         self.arrived = False
 
 
-class End(asyncio.Transport):
+class VirtualTransport(asyncio.Transport):
     """One end of a connection."""
 
-    peer: End
+    peer: VirtualTransport
     context: Context
 
-    def __init__(self, connection: Connection) -> None:
+    def __init__(self, connection: VirtualConnection) -> None:
         super().__init__({"peername": ("127.0.0.1", 0)})
         self.connection = connection
         self.line: VirtualLine | None = None

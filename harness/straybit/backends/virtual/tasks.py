@@ -102,7 +102,7 @@ class Tasks:
             asyncio._set_running_loop(outside)
 
 
-class Event:
+class VirtualEvent:
     """An event that tasks can wait for."""
 
     def __init__(self, tasks: Tasks) -> None:
@@ -110,17 +110,17 @@ class Event:
         self._event = asyncio.Event()
 
     def set(self) -> None:
-        """See load.Event."""
+        """See load.Signal."""
         self._event.set()
 
     def wait(self, timeout: float) -> bool:
-        """See load.Event."""
+        """See load.Signal."""
         with suppress(TimeoutError):
             self._tasks.run(self._event.wait(), within_s=timeout)
         return self._event.is_set()
 
 
-class Workers:
+class VirtualWorkers:
     """Runs work in at most `size` tasks."""
 
     def __init__(self, tasks: Tasks, size: int) -> None:
@@ -131,14 +131,14 @@ class Workers:
         self._idle: Callable[[None], None] = lambda _: None
 
     def submit(self, work: Callable[[], object]) -> None:
-        """See load.Workers."""
+        """See load.WorkerPool."""
         self._left.append(work)
         if self._running < self._size:
             self._running += 1
             self._tasks.spawn(self._work)
 
     def each(self, work: Callable[[T], U], items: Iterable[T]) -> list[U]:
-        """See clock.Workers."""
+        """See load.WorkerPool."""
         results: dict[int, U] = {}
         errors: dict[int, Exception] = {}
 
@@ -148,7 +148,7 @@ class Workers:
             except Exception as error:
                 errors[number] = error
 
-        workers = Workers(self._tasks, self._size)
+        workers = VirtualWorkers(self._tasks, self._size)
         for number, item in enumerate(items):
             workers.submit(partial(one, number, item))
         workers.close()

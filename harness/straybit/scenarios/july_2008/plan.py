@@ -9,7 +9,7 @@ import msgspec
 
 from straybit_faults.flip import FieldAim, Flip, Link
 from straybit_faults.wire import Direction
-from straybit_nodes.topology import Kind, Service, Topology
+from straybit_nodes.topology import Service, ServiceKind, Topology
 
 ADDRESS_BITS = 32
 MESSAGES_PER_OWNER = 2
@@ -56,7 +56,7 @@ def july_plan(topology: Topology, seed: int) -> JulyPlan:
 
 
 def _servers(topology: Topology, region: str) -> list[Service]:
-    return [m for m in topology.members() if m.region == region and m.kind is Kind.GOSSIP]
+    return [m for m in topology.members() if m.region == region and m.kind is ServiceKind.GOSSIP]
 
 
 def _flips(topology: Topology, owner: Service, poisoned: tuple[str, ...], rng: random.Random) -> list[Flip]:

@@ -10,7 +10,7 @@ import msgspec
 from straybit.journal import records
 from straybit.journal.records import Detection, Local, TrialKind
 from straybit.outcome import Evidence, Outcome
-from straybit.scenarios.june_2008.plan import Write
+from straybit.scenarios.june_2008.plan import PlannedWrite
 from straybit.scenarios.june_2008.seen import Seen
 from straybit.scenarios.scenario import COMPARISON
 from straybit.targets.reference.felt import identity, request_felt
@@ -130,7 +130,7 @@ def _bad(seen: Seen) -> set[str]:
 
 
 def _trial(
-    seen: Seen, write: Write, receipts: Sequence[Receipt], noticed: Sequence[Detection], stored: Stored | None
+    seen: Seen, write: PlannedWrite, receipts: Sequence[Receipt], noticed: Sequence[Detection], stored: Stored | None
 ) -> records.Trial:
     """Return the record of one request. It proves nothing unless the object could be read afterwards."""
     by_client = {s.reply.noticed_by for s in (*seen.reads, *seen.scan) if s.key == write.key and s.reply.noticed_by}
@@ -164,14 +164,14 @@ def _trial(
     )
 
 
-def _receipts(seen: Seen, write: Write) -> Iterator[Receipt]:
+def _receipts(seen: Seen, write: PlannedWrite) -> Iterator[Receipt]:
     """Yield the request's receipts with their `felt` times."""
     for receipt in seen.receipts:
         if receipt.identity == write.identity:
             yield msgspec.structs.replace(receipt, felt=request_felt(receipt, seen.lines))
 
 
-def _noticed(seen: Seen, write: Write) -> Iterator[Detection]:
+def _noticed(seen: Seen, write: PlannedWrite) -> Iterator[Detection]:
     for line in seen.lines:
         if line.kind == "refused" and identity(line) == write.identity:
             yield Detection(by=line.fields["defence"], service=line.source, at_s=line.t, detail=line.fields["why"])

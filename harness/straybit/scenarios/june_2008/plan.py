@@ -11,7 +11,7 @@ from straybit.workload.checked_client import BUCKET
 from straybit.workload.s3_clients import MODES
 from straybit_faults.draw import Draw, draw
 from straybit_faults.wire import Direction
-from straybit_nodes.topology import Kind, Topology
+from straybit_nodes.topology import ServiceKind, Topology
 
 RATE = 0.5
 """Share of the bodies that the faulty balancer damages, high enough that `WRITES` are nearly always enough."""
@@ -29,7 +29,7 @@ SIZES = (256, 4096)
 """Minimum and maximum size of an object, in bytes."""
 
 
-class Write(msgspec.Struct, frozen=True):
+class PlannedWrite(msgspec.Struct, frozen=True):
     """One PUT of `size` bytes to `key`, in `mode`, through `balancer`. `verdict` is `hit`, `control` or `pass`."""
 
     key: str
@@ -50,19 +50,19 @@ class JunePlan(msgspec.Struct, frozen=True):
     balancer: str
     seed: int
     unit: str
-    writes: tuple[Write, ...]
+    writes: tuple[PlannedWrite, ...]
 
     @property
-    def damaged(self) -> tuple[Write, ...]:
+    def damaged(self) -> tuple[PlannedWrite, ...]:
         """Writes whose bodies are damaged."""
         return tuple(write for write in self.writes if write.verdict == "hit")
 
     @property
-    def controls(self) -> tuple[Write, ...]:
+    def controls(self) -> tuple[PlannedWrite, ...]:
         """Writes that are treated like damaged ones, but not changed."""
         return tuple(write for write in self.writes if write.verdict == "control")
 
-    def drawn(self, write: Write) -> Draw:
+    def drawn(self, write: PlannedWrite) -> Draw:
         """Return which byte of the body is changed, and how."""
         return draw(self.seed, Direction.UP, write.identity)
 
@@ -71,7 +71,7 @@ class JunePlan(msgspec.Struct, frozen=True):
         head = f"{self.balancer} damages a {self.unit} of {len(self.damaged)} of {len(self.writes)} writes"
         return (head, *(self._line(write) for write in self.damaged))
 
-    def _line(self, write: Write) -> str:
+    def _line(self, write: PlannedWrite) -> str:
         drawn = self.drawn(write)
         change = f"bit {drawn.bit()}" if self.unit == "bit" else f"mask {drawn.mask():#04x}"
         return f"{write.identity} ({write.mode}): byte {drawn.byte(write.size)} of {write.size}, {change}"
@@ -83,14 +83,14 @@ def june_plan(topology: Topology, seed: int, *, unit: str = "byte") -> JunePlan:
     `unit` is `byte`, as Amazon said, or `bit`, as some reports said.
     """
     rng = random.Random(f"june-2008/{seed}")
-    balancers = [s.name for s in topology.services() if s.kind is Kind.BALANCER]
+    balancers = [s.name for s in topology.services() if s.kind is ServiceKind.BALANCER]
     faulty = rng.choice(balancers)
-    writes: list[Write] = []
+    writes: list[PlannedWrite] = []
     while not _enough(writes):
         number = len(writes) // len(balancers)
         for balancer in balancers:
             mode = list(MODES)[number % len(MODES)]
-            write = Write(f"{mode}/{balancer}-{number}", mode, balancer, rng.randint(*SIZES))
+            write = PlannedWrite(f"{mode}/{balancer}-{number}", mode, balancer, rng.randint(*SIZES))
             if balancer == faulty:
                 verdict = draw(seed, Direction.UP, write.identity).verdict(RATE, CONTROL_RATE)
                 write = msgspec.structs.replace(write, verdict=verdict)
@@ -98,7 +98,7 @@ def june_plan(topology: Topology, seed: int, *, unit: str = "byte") -> JunePlan:
     return JunePlan(faulty, seed, unit, tuple(writes))
 
 
-def _enough(writes: list[Write]) -> bool:
+def _enough(writes: list[PlannedWrite]) -> bool:
     hit = Counter(write.mode for write in writes if write.verdict == "hit")
     covered = sum(hit[mode.name] for mode in MODES.values() if mode.checksum)
     spread = all(hit[mode] >= DAMAGED_PER_MODE for mode in MODES)

@@ -14,7 +14,7 @@ import msgspec
 from straybit.backends.stalls import HostWatch
 from straybit.journal import records
 from straybit.scenarios.june_2008.judge import comparison, expectations, false_alarms, modes, trials
-from straybit.scenarios.june_2008.plan import CONTROL_RATE, RATE, JunePlan, Write, june_plan
+from straybit.scenarios.june_2008.plan import CONTROL_RATE, RATE, JunePlan, PlannedWrite, june_plan
 from straybit.scenarios.june_2008.seen import Answered, Seen
 from straybit.scenarios.run import Run
 from straybit.scenarios.scenario import UNSTEADY, Scenario
@@ -59,7 +59,7 @@ class June:
     def golden(self) -> bool:
         """Run the same kind of load before arming, and return whether every request succeeded. If not, the run ends."""
         until_s = self.run.now() + GOLDEN_S
-        writes: list[Write] = []
+        writes: list[PlannedWrite] = []
         for turn in itertools.takewhile(lambda turn: turn == 0 or self.run.now() < until_s, itertools.count()):
             prefix = f"{GOLDEN_PREFIX}{turn}/"
             some = [msgspec.structs.replace(w, key=f"{prefix}{w.key}") for w in self.plan.writes[:GOLDEN]]
@@ -72,11 +72,11 @@ class June:
             self.run.record(records.Error(what=what, host=True))
         return not failed
 
-    def load(self, writes: Iterable[Write]) -> None:
+    def load(self, writes: Iterable[PlannedWrite]) -> None:
         """Perform `writes` in order, several at a time."""
         self.run.together(*(partial(self.request, write) for write in writes), at_once=CLIENTS)
 
-    def request(self, write: Write) -> None:
+    def request(self, write: PlannedWrite) -> None:
         """Send a PUT in its mode. Every third acknowledged object is read back at once."""
         began_s = self.run.now()
         body = self.run.ledger.payload(write.key, write.size)

@@ -10,7 +10,7 @@ from straybit.backends.observers import Observation
 from straybit.journal import records
 from straybit.scenarios.june_2008.plan import JunePlan
 from straybit.workload.checked_client import Stored
-from straybit.workload.load import Sample
+from straybit.workload.load import RequestResult
 from straybit.workload.s3_clients import Reply
 from straybit_faults.receipt import Receipt
 
@@ -55,9 +55,9 @@ class Seen(msgspec.Struct, frozen=True, kw_only=True):
         unanswered = any(one.reply.status == 0 or one.reply.status >= 500 for one in self.answered.values())
         return bool(self.excuse) and unanswered
 
-    def samples(self, regions: Mapping[str, str]) -> tuple[Sample, ...]:
+    def samples(self, regions: Mapping[str, str]) -> tuple[RequestResult, ...]:
         """Return when each write began and whether it was acknowledged. `regions` maps balancers to regions."""
         return tuple(
-            Sample(regions[w.balancer], self.answered[w.key].began_s, self.answered[w.key].reply.ok)
+            RequestResult(regions[w.balancer], self.answered[w.key].began_s, self.answered[w.key].reply.ok)
             for w in self.plan.writes
         )

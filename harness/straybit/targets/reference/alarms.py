@@ -12,7 +12,7 @@ from straybit.journal.records import Alarm
 from straybit.targets.reference.cluster import Cluster
 from straybit.targets.reference.control import Control, ControlError
 from straybit_nodes.balancer.alarm import culprits
-from straybit_nodes.topology import Kind
+from straybit_nodes.topology import ServiceKind
 
 EVERY_S = 0.25
 NAME = "bad-digest-alarm"
@@ -34,7 +34,7 @@ class BadDigestMonitor:
     def __init__(self, cluster: Cluster, *, clock: Callable[[], float]) -> None:
         self._cluster = cluster
         self._clock = clock
-        self._balancers = [s.name for s in cluster.topology.services() if s.kind is Kind.BALANCER]
+        self._balancers = [s.name for s in cluster.topology.services() if s.kind is ServiceKind.BALANCER]
         self._lock = threading.Lock()
         self._looking = ExitStack()
         self._on = NAME in cluster.defences

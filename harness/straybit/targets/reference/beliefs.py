@@ -86,7 +86,7 @@ class Oracle:
         return msgspec.structs.replace(said, heartbeats=said.heartbeats + 1 + int(max(0.0, silent_s) / self._beat_s))
 
 
-View = Mapping[str, Believed]
+Beliefs = Mapping[str, Believed]
 """One member's entries by owner."""
 
 
@@ -104,7 +104,7 @@ class Wrong(msgspec.Struct, frozen=True, order=True):
         return f"member {self.owner}" if self.field == "owner" else f"{self.owner}.{self.field}"
 
     @property
-    def told(self) -> str:
+    def description(self) -> str:
         """The wrong value, in words."""
         if self.field == "owner":
             return "one that does not exist"
@@ -112,11 +112,11 @@ class Wrong(msgspec.Struct, frozen=True, order=True):
         return f"{value}, which {self.owner} never announced"
 
     def __str__(self) -> str:
-        return f"{self.holder} holds {self.fact} = {self.told}"
+        return f"{self.holder} holds {self.fact} = {self.description}"
 
 
 def wrong_values(
-    views: Mapping[str, View], said: Mapping[str, Originated], *, outdated: bool = False
+    views: Mapping[str, Beliefs], said: Mapping[str, Originated], *, outdated: bool = False
 ) -> tuple[Wrong, ...]:
     """Return every wrong value in the views, sorted. With `outdated`, include values that were right earlier.
 
@@ -125,7 +125,7 @@ def wrong_values(
     return tuple(sorted(_wrong(views, said, outdated)))
 
 
-def _wrong(views: Mapping[str, View], said: Mapping[str, Originated], outdated: bool) -> Iterable[Wrong]:
+def _wrong(views: Mapping[str, Beliefs], said: Mapping[str, Originated], outdated: bool) -> Iterable[Wrong]:
     for holder, view in views.items():
         for owner, entry in view.items():
             truth = said.get(owner)

@@ -32,13 +32,13 @@ from straybit.targets.reference.host_faults import (
 )
 from straybit.targets.reference.network_toxics import Shown, network_toxic
 from straybit.targets.reference.views import disagreements
-from straybit.workload.s3_clients import MODES, S3Like
+from straybit.workload.s3_clients import MODES, S3, S3Like
 from straybit_faults.client import ProxyError, ProxyServer, Stream
 from straybit_faults.flip import FlipIdError
 from straybit_faults.names import what_there_is
 from straybit_nodes.gossip.messages import UP
 from straybit_nodes.gossip.rules import Rules
-from straybit_nodes.topology import Kind, Service, Topology
+from straybit_nodes.topology import Service, ServiceKind, Topology
 
 if TYPE_CHECKING:
     from straybit.trial.trial import Trial
@@ -142,7 +142,7 @@ class Cluster(ClusterMethods):
 
         Raises FlipIdError if the host cannot have this fault: only storage nodes have a disk and a clock.
         """
-        stores = [service.name for service in self.topology.services() if service.kind is Kind.STORAGE]
+        stores = [service.name for service in self.topology.services() if service.kind is ServiceKind.STORAGE]
         if isinstance(fault, BitRot | SlowDisk | FullDisk | WrongClock) and fault.host not in stores:
             raise FlipIdError(
                 f"{type(fault).__name__} needs a storage node; {what_there_is(fault.host, stores, 'there are')}"
@@ -199,7 +199,8 @@ class Cluster(ClusterMethods):
 
     def s3(self, balancer: str, mode: str = "today-default") -> S3Like:
         """Return a new S3 client for a balancer, with the timeout of the cluster's rules. Raises ValueError."""
-        return self.clock.s3(self.endpoint(balancer), MODES[mode], self.spec.rules.deadline_s, self.spec.keys)
+        url, deadline_s = self.endpoint(balancer), self.spec.rules.deadline_s
+        return S3(url, MODES[mode], deadline_s=deadline_s, keys=self.spec.keys, answer=self.clock.transport(deadline_s))
 
     def watch_host(self) -> HostWatch:
         """Return a watch on the machine, with a limit that depends on the cluster's timeouts."""
@@ -262,7 +263,7 @@ class Cluster(ClusterMethods):
         seen = self.views() if seen is None else seen
         views = {name: view for name, view in seen.items() if isinstance(view, View)}
         entries = {name: view.entries for name, view in (self._frozen | views).items()}
-        return tuple(self._judged(lambda said: wrong_values(entries, said)))
+        return tuple(self._confirm(lambda said: wrong_values(entries, said)))
 
     @compares_versions
     def disagreements(self, names: Collection[str] | None = None, *, tolerate_away: bool = False) -> tuple[str, ...]:
@@ -278,12 +279,12 @@ class Cluster(ClusterMethods):
         if not tolerate_away:
             lines += self._away(views, names)
 
-        def judge(said: Mapping[str, Originated]) -> list[str]:
+        def compare(said: Mapping[str, Originated]) -> list[str]:
             known = {name: said[name] for name in expected if name in said}
             running = (view for view in views.values() if isinstance(view, View) and view.state == "running")
             return [line for view in running for line in disagreements(view, known)]
 
-        return (*lines, *self._judged(judge))
+        return (*lines, *self._confirm(compare))
 
     def away(self) -> tuple[str, ...]:
         """Return a line for each service that takes no part: it has ended, or it is paused, held or stopped."""
@@ -296,13 +297,13 @@ class Cluster(ClusterMethods):
             if isinstance(view, View) and view.state != "running":
                 yield f"{name} is {view.state}"
 
-    def _judged(self, judge: Callable[[Mapping[str, Originated]], Sequence[T]]) -> Sequence[T]:
-        """Return the findings of `judge`. If there are any, ask the owners again and judge once more."""
-        found = judge(self.said)
+    def _confirm(self, compare: Callable[[Mapping[str, Originated]], Sequence[T]]) -> Sequence[T]:
+        """Return the findings of `compare`. If there are any, ask the owners again and compare once more."""
+        found = compare(self.said)
         if found:
             members = self.views(m.name for m in self.topology.members() if self.in_service(m.name))
             answered = {name for name, view in members.items() if isinstance(view, View)}
-            found = judge(self._oracle.allowing(answered, self.clock.now()))
+            found = compare(self._oracle.allowing(answered, self.clock.now()))
         return found
 
     def doubts(self) -> tuple[str, ...]:
@@ -319,7 +320,7 @@ class Cluster(ClusterMethods):
 
     def traces(self) -> Iterator[str]:
         """Yield a line for each change that an earlier test left behind, and for each service that does not answer."""
-        stores = (s.name for s in self.topology.services() if s.kind is Kind.STORAGE and self.in_service(s.name))
+        stores = (s.name for s in self.topology.services() if s.kind is ServiceKind.STORAGE and self.in_service(s.name))
         views, stored = self.views(), self.each(lambda control: control.objects(), stores)
         yield from (str(answer) for answer in (*views.values(), *stored.values()) if isinstance(answer, ControlError))
         yield from (f"{v.name}: {change}" for v in views.values() if isinstance(v, View) for change in v.changed)

@@ -119,7 +119,7 @@ class StoreHealth(msgspec.Struct, frozen=True):
     waiting: int
 
 
-class Sample(msgspec.Struct, frozen=True):
+class MetricSample(msgspec.Struct, frozen=True):
     """One sample of /metrics."""
 
     name: str
@@ -170,11 +170,11 @@ class Control:
         """Return the node's name and state."""
         return self._call("GET", "/healthz", _HEALTH)
 
-    def metrics(self) -> list[Sample]:
+    def metrics(self) -> list[MetricSample]:
         """Return every sample of /metrics."""
         text = self._send("GET", "/metrics").decode()
         families = text_string_to_metric_families(text)
-        return [Sample(s.name, s.labels, s.value) for family in families for s in family.samples]
+        return [MetricSample(s.name, s.labels, s.value) for family in families for s in family.samples]
 
     def metric(self, name: str, **labels: str) -> float:
         """Return the sum of the samples with this name whose labels include `labels`, or 0 if there are none."""

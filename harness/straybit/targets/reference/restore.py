@@ -23,7 +23,7 @@ from straybit.target import Time
 from straybit.targets.reference.cluster import Cluster
 from straybit.targets.reference.control import Control, ControlError, View
 from straybit.targets.reference.probe import wait_steady
-from straybit.targets.reference.restore_plan import Step, servers, staged_plan
+from straybit.targets.reference.restore_plan import RestoreStep, servers, staged_plan
 from straybit.targets.reference.views import disagreements
 from straybit.trial.steady import NotSteadyError
 
@@ -32,7 +32,7 @@ Recovery = Literal["none", "rolling", "staged"]
 LOOK_EVERY_S = 0.05
 
 
-class Stage(msgspec.Struct, frozen=True):
+class StageResult(msgspec.Struct, frozen=True):
     """One stage of a restore, on the monotonic clock. `note` says what it found, or why it is not `ok`."""
 
     name: str
@@ -46,7 +46,7 @@ class Restored(msgspec.Struct, frozen=True):
     """The result of a restore that passed every gate."""
 
     recovery: Recovery
-    stages: tuple[Stage, ...]
+    stages: tuple[StageResult, ...]
 
 
 class RestoreError(RuntimeError):
@@ -55,7 +55,7 @@ class RestoreError(RuntimeError):
     def __init__(self, message: str, culprits: tuple[str, ...]) -> None:
         super().__init__(message)
         self.culprits = culprits
-        self.stages: tuple[Stage, ...] = ()
+        self.stages: tuple[StageResult, ...] = ()
 
 
 def restore(
@@ -65,7 +65,7 @@ def restore(
     budget_s: float = 15.0,
     batch: int = 2,
     keep_state: Collection[str] = (),
-    on_stage: Callable[[Stage], None] = lambda _: None,
+    on_stage: Callable[[StageResult], None] = lambda _: None,
 ) -> Restored:
     """Recover a cluster within `budget_s`, and return the stages. Call `on_stage` after each stage.
 
@@ -93,11 +93,11 @@ def restore(
 class _Stages:
     """The stages so far, and the time that is left."""
 
-    def __init__(self, clock: Time, budget_s: float, on_stage: Callable[[Stage], None]) -> None:
+    def __init__(self, clock: Time, budget_s: float, on_stage: Callable[[StageResult], None]) -> None:
         self._clock = clock
         self._deadline = clock.now() + budget_s
         self._on_stage = on_stage
-        self.stages: list[Stage] = []
+        self.stages: list[StageResult] = []
 
     @property
     def left_s(self) -> float:
@@ -110,7 +110,7 @@ class _Stages:
             note, failure = work(), None
         except RestoreError as error:
             note, failure = str(error), error
-        stage = Stage(name, began, self._clock.now(), failure is None, note)
+        stage = StageResult(name, began, self._clock.now(), failure is None, note)
         self.stages.append(stage)
         self._on_stage(stage)
         if failure is not None:
@@ -167,7 +167,12 @@ def _staged(cluster: Cluster, log: _Stages, batch: int, keep_state: frozenset[st
 
 
 def _do(
-    cluster: Cluster, log: _Stages, step: Step, names: list[str], resumed: tuple[str, ...], keep_state: frozenset[str]
+    cluster: Cluster,
+    log: _Stages,
+    step: RestoreStep,
+    names: list[str],
+    resumed: tuple[str, ...],
+    keep_state: frozenset[str],
 ) -> str:
     match step.what:
         case "stop":

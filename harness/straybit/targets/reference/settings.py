@@ -12,7 +12,7 @@ import msgspec
 from straybit.targets.reference.restore import Recovery
 from straybit.trial.budgets import options_of
 from straybit_nodes.defences import DEFENCES, GROUPS
-from straybit_nodes.topology import Kind, Topology
+from straybit_nodes.topology import ServiceKind, Topology
 
 _USUAL = Topology()
 
@@ -35,7 +35,11 @@ def describe_cluster(topology: Topology, defences: Iterable[str]) -> dict[str, A
     on = frozenset(defences)
     regions = [region.name for region in topology.regions]
     services = sorted(topology.services(), key=lambda service: regions.index(service.region))
-    together = ({Kind.BALANCER}, {Kind.BALANCER, Kind.GOSSIP}, {Kind.BALANCER, Kind.STORAGE})
+    together = (
+        {ServiceKind.BALANCER},
+        {ServiceKind.BALANCER, ServiceKind.GOSSIP},
+        {ServiceKind.BALANCER, ServiceKind.STORAGE},
+    )
     return {
         "defences": tuple(sorted(on)),
         "defended": defended(on),

@@ -132,7 +132,7 @@ class ClusterSystem(System):
         views = self._cluster.views()
         state: dict[str, dict[str, object]] = {service.name: {} for service in self._cluster.topology.services()}
         for wrong in self._cluster.wrong(views):
-            state[wrong.holder][wrong.fact] = wrong.told
+            state[wrong.holder][wrong.fact] = wrong.description
         return {**state, **{name: None for name, view in views.items() if isinstance(view, NodeSilentError)}}
 
     def notices(self) -> Iterable[Notice]:

@@ -13,7 +13,7 @@ from straybit.workload.ledger import Ledger
 from straybit.workload.s3_clients import Reply
 from straybit_faults.flip import Link
 from straybit_nodes.storage.errors import INTEGRITY_CODES
-from straybit_nodes.topology import CLIENT, Kind
+from straybit_nodes.topology import CLIENT, ServiceKind
 
 BUCKET = "straybit-trial"
 """A bucket of its own, because a trial may run beside a workload."""
@@ -107,8 +107,8 @@ def traffic_for(cluster: Cluster, link: Link, *, name: str) -> Traffic:
     """Return traffic that sends messages over `link`."""
     services = {service.name: service for service in cluster.topology.services()}
     caller, callee = services.get(link.caller), services[link.callee]
-    if caller is not None and caller.kind is not Kind.STORAGE and callee.kind is not Kind.STORAGE:
+    if caller is not None and caller.kind is not ServiceKind.STORAGE and callee.kind is not ServiceKind.STORAGE:
         return GossipTraffic(cluster, link)
-    hit = next((s.name for s in (caller, callee) if s is not None and s.kind is Kind.BALANCER), None)
-    near = [s.name for s in services.values() if s.kind is Kind.BALANCER and s.region == callee.region]
+    hit = next((s.name for s in (caller, callee) if s is not None and s.kind is ServiceKind.BALANCER), None)
+    near = [s.name for s in services.values() if s.kind is ServiceKind.BALANCER and s.region == callee.region]
     return S3Traffic(cluster, [hit] if hit else near, name=name)

@@ -10,7 +10,7 @@ import msgspec
 from straybit.targets.reference.cluster import Spec
 from straybit_faults.client import NewProxy
 from straybit_nodes.config import Dial, NodeConfig
-from straybit_nodes.topology import CLIENT, Kind, LinkSpec, Topology
+from straybit_nodes.topology import CLIENT, LinkSpec, ServiceKind, Topology
 
 HOST = "127.0.0.1"
 
@@ -49,14 +49,14 @@ class Wiring(msgspec.Struct, frozen=True):
 
 def ports_needed(topology: Topology) -> int:
     """Return the number of ports that `share_out` needs."""
-    return sum(2 + (s.kind is Kind.BALANCER) for s in topology.services()) + len(topology.links())
+    return sum(2 + (s.kind is ServiceKind.BALANCER) for s in topology.services()) + len(topology.links())
 
 
 def share_out(topology: Topology, free: Sequence[int]) -> Wiring:
     """Assign ports from `free` to each service and each link."""
     left = iter(free)
     services = {
-        s.name: Ports(next(left), next(left), next(left) if s.kind is Kind.BALANCER else None)
+        s.name: Ports(next(left), next(left), next(left) if s.kind is ServiceKind.BALANCER else None)
         for s in topology.services()
     }
     return Wiring(topology, services, {link.name: next(left) for link in topology.links()})
@@ -96,4 +96,4 @@ def _gossip_listen(ports: Ports) -> tuple[str, int] | None:
 
 
 def _callee_port(link: LinkSpec, ports: Ports) -> int:
-    return ports.gossip if link.role is Kind.GOSSIP and ports.gossip is not None else ports.listen
+    return ports.gossip if link.role is ServiceKind.GOSSIP and ports.gossip is not None else ports.listen

@@ -49,7 +49,7 @@ class Asked(msgspec.Struct, frozen=True):
 _ASKED = msgspec.json.Decoder(Asked)
 
 
-class Answer(msgspec.Struct, frozen=True):
+class KeeperReply(msgspec.Struct, frozen=True):
     """What came of it: a line of JSON."""
 
     result: Any = None
@@ -84,23 +84,23 @@ class _Caller(socketserver.StreamRequestHandler):
         with contextlib.suppress(OSError):
             self.wfile.write(msgspec.json.encode(self._answer(self.rfile.readline(ASK_BYTES))) + b"\n")
 
-    def _answer(self, line: bytes) -> Answer:
+    def _answer(self, line: bytes) -> KeeperReply:
         try:
             asked = _ASKED.decode(line)
         except msgspec.MsgspecError as error:
-            return Answer(error=f"not understood: {error}")
+            return KeeperReply(error=f"not understood: {error}")
         if not hmac.compare_digest(asked.token.encode(), self.server.token.encode()):
-            return Answer(error="the token is wrong")
+            return KeeperReply(error="the token is wrong")
         if asked.call not in CALLS:
-            return Answer(error=f"there is no call {asked.call!r}; there are {', '.join(CALLS)}")
+            return KeeperReply(error=f"there is no call {asked.call!r}; there are {', '.join(CALLS)}")
         if asked.call == "end":
             self.server.told.set()
             self.server.gone.wait()
-            return Answer(error=self.server.left)
+            return KeeperReply(error=self.server.left)
         try:
-            return Answer(result=self.server.answer(asked))
+            return KeeperReply(result=self.server.answer(asked))
         except (BackendError, ValueError, KeyError) as error:
-            return Answer(error=str(error))
+            return KeeperReply(error=str(error))
 
 
 def keep(wanted: Settings, folder: Path, say: Callable[[str], None]) -> None:

@@ -26,7 +26,7 @@ from straybit.backends.virtual.proxies import Proxies
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction
 from straybit_nodes.gossip import effects as fx
-from straybit_nodes.gossip.codec import Bad, Frame, Framer, encode
+from straybit_nodes.gossip.codec import Bad, Framer, ValidFrame, encode
 from straybit_nodes.gossip.core import Core, Origin
 from straybit_nodes.gossip.messages import Message
 from straybit_nodes.gossip.rules import Rules
@@ -130,13 +130,13 @@ class Cores:
                 host.ends[effect.id].write(effect.message)
             case fx.Close() if effect.id in host.ends:
                 host.ends.pop(effect.id).close()
-            case fx.Dial():
+            case fx.Connect():
                 self._dial(host, effect.id, self.hosts.get(self._names.get(effect.address, "")))
             case fx.Done():
                 self.done.append(effect)
             case fx.Keep():
                 host.origin = msgspec.structs.replace(host.origin, kept=effect)
-            case fx.Log():
+            case fx.WriteLog():
                 self.log.append(Observation(self.loop.time(), host.origin.name, effect.event, effect.fields))
 
     def _dial(self, host: CoreHost, number: int, callee: CoreHost | None) -> None:
@@ -207,7 +207,7 @@ class _End:
         self.send_end("reset")
         self.peer.send_end("reset")
 
-    def read(self, frame: Frame | Bad, now: float) -> None:
+    def read(self, frame: ValidFrame | Bad, now: float) -> None:
         self.host.frames.setdefault(f"{frame.crc:08x}", now)
         if self.number not in self.host.ends:
             return

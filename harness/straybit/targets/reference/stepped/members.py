@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Protocol
 
 from straybit.target import Backend, Notice
-from straybit.targets.reference.beliefs import View
+from straybit.targets.reference.beliefs import Beliefs
 from straybit_faults.flip import Link
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction
@@ -42,7 +42,7 @@ class Members(Protocol):
     def start(self, name: str) -> None:
         """Start a member again: same disk, empty memory."""
 
-    def views(self) -> Mapping[str, View]:
+    def views(self) -> Mapping[str, Beliefs]:
         """Return what each member that is up believes."""
 
     def marked(self) -> Mapping[str, frozenset[str]]:

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator, Mapping
 
 from straybit.backends import BackendError
 from straybit.target import Notice
-from straybit.targets.reference.beliefs import View as Beliefs
+from straybit.targets.reference.beliefs import Beliefs
 from straybit.targets.reference.cluster import Cluster
 from straybit.targets.reference.control import Control, ControlError, Frame, NodeSilentError, View
 from straybit.targets.reference.felt import felt

@@ -9,13 +9,14 @@ from typing import cast
 
 from straybit.backends.stalls import HostWatch
 from straybit.target import Exit, Notice
-from straybit.targets.reference.beliefs import View
+from straybit.targets.reference.beliefs import Beliefs
 from straybit.targets.reference.notices import notice_of
 from straybit.targets.reference.stepped.cores import Cores
 from straybit.targets.reference.stepped.script import STEPPED
 from straybit_faults.flip import Link
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction
+from straybit_nodes.gossip.messages import KIND_OF
 from straybit_nodes.topology import Topology
 
 SETTLE_S = 600.0
@@ -102,11 +103,11 @@ class CoreMembers:
         """See Backend: none, since an exception in a node's code is raised."""
         return ()
 
-    def views(self) -> Mapping[str, View]:
+    def views(self) -> Mapping[str, Beliefs]:
         """See Members."""
         hosts = self.cores.hosts.items()
         # a core's entries have the fields of an oracle's; copying each would cost as much as the exchange
-        return {name: cast("View", dict(host.core.view.entries)) for name, host in hosts if host.up}
+        return {name: cast("Beliefs", dict(host.core.view.entries)) for name, host in hosts if host.up}
 
     def marked(self) -> Mapping[str, frozenset[str]]:
         """See Members."""
@@ -118,7 +119,7 @@ class CoreMembers:
 
     def came(self) -> Mapping[str, int]:
         """See Members."""
-        return Counter(type(message).__name__.lower() for message, _ in self.cores.sent)
+        return Counter(KIND_OF[type(message)] for message, _ in self.cores.sent)
 
     def felt(self, receipt: Receipt) -> float | None:
         """See Members."""

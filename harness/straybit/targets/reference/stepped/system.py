@@ -76,7 +76,7 @@ class SteppedSystem(System):
         """Return the values that a member holds and that their owners never announced."""
         state: dict[str, dict[str, object] | None] = {name: {} for name in self._names}
         for wrong in self._wrong():
-            state[wrong.holder][wrong.fact] = wrong.told  # type: ignore[index]  # None comes below
+            state[wrong.holder][wrong.fact] = wrong.description  # type: ignore[index]  # None comes below
         return state | dict.fromkeys(self.members.silent()) if self.members.silent() else state
 
     def steady(self) -> Iterable[str]:

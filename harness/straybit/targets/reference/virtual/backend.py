@@ -11,7 +11,7 @@ from straybit.backends import BackendError
 from straybit.backends.folders import cluster_folder, data_folder
 from straybit.backends.logs import Follower
 from straybit.backends.observers import Observers
-from straybit.backends.virtual.network import Network, Route
+from straybit.backends.virtual.network import Route, VirtualNetwork
 from straybit.backends.virtual.network_noise import FAIR, Noise
 from straybit.targets.reference.backends import ClusterBackend
 from straybit.targets.reference.cluster import Cluster, Spec
@@ -61,7 +61,7 @@ class SimBackend(ClusterBackend):
         data = data_folder(home, keep=spec.keep)
         wiring = share_out(spec.topology, range(FIRST_PORT, FIRST_PORT + ports_needed(spec.topology)))
         tasks = self.clock.tasks
-        tasks.loop.network = network = Network(tasks.loop, _routes(wiring), self._noise, seed=spec.seed)
+        tasks.loop.network = network = VirtualNetwork(tasks.loop, _routes(wiring), self._noise, seed=spec.seed)
         logs = {name: home / "logs" / f"{name}.ndjson" for name in wiring.services}
         unsigned = msgspec.structs.replace(spec, keys=("", ""))  # boto3 signs with the real date, which nobody here has
         services = SimServices(

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from straybit.backends.clock import Clock
 from straybit.backends.stalls import HostWatch
 from straybit.backends.virtual.loop import VirtualLoop
-from straybit.backends.virtual.tasks import Event, Tasks, Workers
+from straybit.backends.virtual.tasks import Tasks, VirtualEvent, VirtualWorkers
 from straybit_nodes.topology import GENERATION
 
 if TYPE_CHECKING:
@@ -34,13 +34,13 @@ class SimClock(Clock):
         """Return the day on which every generation begins, 2008-07-20, plus virtual time."""
         return datetime.fromtimestamp(GENERATION, UTC) + timedelta(seconds=self.now())
 
-    def event(self) -> Event:
+    def event(self) -> VirtualEvent:
         """See Clock."""
-        return Event(self.tasks)
+        return VirtualEvent(self.tasks)
 
-    def workers(self, size: int, name: str) -> Workers:
+    def workers(self, size: int, name: str) -> VirtualWorkers:
         """See Clock."""
-        return Workers(self.tasks, size)
+        return VirtualWorkers(self.tasks, size)
 
     def watch_host(self, stall_s: float) -> HostWatch:
         """Return a watch that never looks, because virtual time stands still together with the machine."""

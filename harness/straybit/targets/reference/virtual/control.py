@@ -7,7 +7,7 @@ from urllib.parse import parse_qsl, urlsplit
 
 from straybit.targets.reference.control import ANSWER_S, Control, NodeRefusedError, NodeSilentError
 from straybit.targets.reference.virtual.services import SimServices
-from straybit_nodes.control import Ask, ControlError
+from straybit_nodes.control import Ask, BadCommandError
 
 
 class SimControl(Control):
@@ -22,7 +22,7 @@ class SimControl(Control):
         ask = Ask({**dict(parse_qsl(url.query)), **(body or {})})
         try:
             return self._services.ask(self.name, method, url.path, ask, within_s=wait_s or ANSWER_S)
-        except ControlError as error:
+        except BadCommandError as error:
             why = f"{self.name}: {method} {path} was refused with {error.status}: {error}"
             raise NodeRefusedError(why, error.status) from None
         except OSError as error:

@@ -18,7 +18,7 @@ from botocore.exceptions import ConnectionClosedError, EndpointConnectionError, 
 from urllib3 import HTTPResponse
 
 from straybit.backends.virtual.tasks import Tasks
-from straybit_nodes.http1 import Framing, HttpError, Reply, Request, talk
+from straybit_nodes.http1 import Framing, HttpError, HttpReply, Request, talk
 
 if TYPE_CHECKING:
     from botocore.awsrequest import AWSPreparedRequest
@@ -58,7 +58,7 @@ class Transport:
             framing=next((framing for name, framing in FRAMING.items() if name in names), "none"),
         )
 
-        async def call() -> Reply:
+        async def call() -> HttpReply:
             return await talk(await asyncio.open_connection(url.hostname, url.port), request, LIMIT)
 
         try:

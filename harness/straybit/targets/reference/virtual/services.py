@@ -13,8 +13,8 @@ import msgspec
 
 from straybit.backends import BackendError
 from straybit.backends.virtual.loop import PROCESS, Process
-from straybit.backends.virtual.network import Network
-from straybit.backends.virtual.tasks import Tasks, Workers
+from straybit.backends.virtual.network import VirtualNetwork
+from straybit.backends.virtual.tasks import Tasks, VirtualWorkers
 from straybit.target import Exit
 from straybit_nodes.config import NodeConfig
 from straybit_nodes.control import Ask
@@ -65,7 +65,7 @@ class SimServices:
     """Implements `services.Services`. `temporary` are the folders to remove when the cluster is closed."""
 
     def __init__(
-        self, network: Network, tasks: Tasks, *, configs: Mapping[str, NodeConfig], temporary: Sequence[Path]
+        self, network: VirtualNetwork, tasks: Tasks, *, configs: Mapping[str, NodeConfig], temporary: Sequence[Path]
     ) -> None:
         self._network = network
         self._tasks = tasks
@@ -88,7 +88,7 @@ class SimServices:
         self._services[name] = _Service(process, context, node)
 
     def ask(self, name: str, method: str, path: str, ask: Ask, *, within_s: float) -> bytes:
-        """Make a call to the service's control port. Raises ControlError, TimeoutError, ConnectionRefusedError."""
+        """Make a call to the service's control port. Raises BadCommandError, TimeoutError, ConnectionRefusedError."""
         service = self._services[name]
         if service.process.ended:
             raise ConnectionRefusedError("connection refused")
@@ -141,7 +141,7 @@ class SimServices:
 
     def end(self) -> None:
         """See Services."""
-        Workers(self._tasks, len(self._services)).each(self.terminate, self._services)
+        VirtualWorkers(self._tasks, len(self._services)).each(self.terminate, self._services)
 
     def clean(self, keep: bool) -> None:
         """See Services."""
