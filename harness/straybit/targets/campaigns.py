@@ -13,7 +13,7 @@ from straybit.campaign.spec import Aimed, NeverCameError, TrialSpec
 from straybit.check.reading import Reader, Sent
 from straybit.journal.records import Trial as Record
 from straybit.journal.records import TrialKind
-from straybit.outcome import Outcome
+from straybit.outcome import DANGEROUS, Outcome
 from straybit.target import System
 from straybit.targets.find import find_target
 from straybit.targets.pool import Pool
@@ -104,25 +104,35 @@ def attributed(
 ) -> tuple[Record, ...]:
     """Make sure that the effect of the last trial comes from its own flip, and return the corrected records.
 
-    If nobody noticed the flips of earlier trials on the same system, the trial is repeated on a new one.
+    The trial is repeated on a new system if nobody noticed an earlier flip on the same one.
+    A dangerous outcome is repeated after any earlier flip, since one that was detected may have left damage too.
     If it ends better there, the earlier trials are repeated as well, the last one first, to find the cause.
     Each is watched for as long as it took until the effect was seen, which was at `until`.
     Its corrected record comes first, and that of the last trial last. There is none if nothing was in doubt.
     `play_alone` plays a trial on a new system, and watches it for so many seconds more.
     """
     *earlier, last = played
-    suspects = [one for one in earlier if one.record.kind is TrialKind.FAULT and one.record.outcome is HARMLESS]
+    suspects = [one for one in earlier if one.record.kind is TrialKind.FAULT]
+    if last.record.outcome not in DANGEROUS:
+        suspects = [one for one in suspects if one.record.outcome is HARMLESS]
     if last.record.outcome in (Outcome.INVALID, HARMLESS) or not suspects:
         return ()
     again = play_alone(last.spec, 0.0)
-    if again.outcome.rank <= last.record.outcome.rank:  # as bad as before, or INVALID
+    if again.outcome is Outcome.INVALID:
+        doubt = f"an earlier flip may be the cause; on a new system, the trial was INVALID ({again.why})"
+        return (_add_doubt(last.record, doubt),)
+    if again.outcome.rank <= last.record.outcome.rank:  # at least as bad as before
         return (again,)
     for suspect in reversed(suspects):
         found = play_alone(suspect.spec, until - suspect.began)
-        if found.outcome not in (Outcome.INVALID, HARMLESS):
+        if found.outcome not in (Outcome.INVALID, HARMLESS, suspect.record.outcome):
             return found, again
     effect = f"{last.record.outcome} ({last.record.why}), but only on a system that other trials had used"
-    return (msgspec.structs.replace(again, unattributed=(*again.unattributed, effect)),)
+    return (_add_doubt(again, effect),)
+
+
+def _add_doubt(record: Record, doubt: str) -> Record:
+    return msgspec.structs.replace(record, unattributed=(*record.unattributed, doubt))
 
 
 def record_message(system: System, aimed: Aimed) -> Recorded:

@@ -37,18 +37,31 @@ def attribute(trials, **alone):
 
 
 @pytest.mark.parametrize(
-    "ends", [("MASKED", "MASKED"), ("MASKED", "INVALID"), ("masked", "CRASH"), ("DETECTED", "CRASH"), ("CRASH",)]
+    "ends", [("MASKED", "MASKED"), ("MASKED", "INVALID"), ("masked", "CRASH"), ("DETECTED", "DETECTED"), ("CRASH",)]
 )
 def test_what_is_not_in_doubt_is_not_repeated(ends):
     """There was no effect, or nothing else that could have had it."""
     assert attribute(played(*ends)) == ([], [], ())
 
 
-@pytest.mark.parametrize("alone", ["CRASH", "SILENT", "INVALID"])
+@pytest.mark.parametrize("alone", ["CRASH", "SILENT"])
 def test_an_effect_that_a_flip_has_alone_is_its_own(alone):
-    """On a new system, it is at least as bad; or nobody can tell."""
+    """On a new system, it is at least as bad."""
     found, repeated, _ = attribute(played("MASKED", "CRASH"), t1=alone)
     assert (found, repeated) == ([("1", alone)], [("1", 0.0)])
+
+
+def test_an_effect_that_could_not_be_repeated_stays_with_a_doubt():
+    """It was seen, so it counts, and the record says that its cause is not certain."""
+    found, _, (last,) = attribute(played("MASKED", "CRASH"), t1="INVALID")
+    assert found == [("1", "CRASH")]
+    assert last.unattributed[0].startswith("an earlier flip may be the cause")
+
+
+def test_a_flip_that_was_detected_can_be_to_blame():
+    """A service logs a bad message, and crashes during a later trial. A flip that is only detected again is cleared."""
+    found, _, _ = attribute(played("DETECTED", "DETECTED", "CRASH"), t0="CRASH", t1="DETECTED")
+    assert found == [("0", "CRASH"), ("2", "MASKED")]
 
 
 def test_the_last_flip_that_does_the_damage_alone_is_to_blame():
