@@ -128,7 +128,8 @@ def test_not_cleared_while_one_cannot_be_looked_at(here):
 def test_a_batch_waits_until_its_views_agree(here, monkeypatch):
     """While one line of disagreement is left, nobody else is resumed."""
     monkeypatch.setattr(here, "disagreements", lambda names=None, **_: ("gossip-1 lacks gossip-2",))
-    stage, says, _ = shut(here)
+    stage, says, culprits = shut(here)
+    assert culprits == ("gossip-1",)
     assert stage.startswith("start ")
     assert says == "the batch does not agree: gossip-1 lacks gossip-2"
     assert {here.control(name).healthz().state for name in ("gossip-4", "lb-2")} == {"stopped"}

@@ -13,7 +13,9 @@ starts from the beginning, whether it finds nodes stopped, cleared, half resumed
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Collection
+from functools import partial
 from typing import Literal, get_args
 
 import msgspec
@@ -82,8 +84,6 @@ def restore(
                 _rolling(cluster, log)
             case "staged":
                 _staged(cluster, log, batch, frozenset(keep_state))
-            case "none":
-                pass
     except RestoreError as error:
         error.stages = tuple(log.stages)
         raise
@@ -138,7 +138,7 @@ def _rolling(cluster: Cluster, log: _Stages) -> None:
         names = [service.name for service in server]
         if not log.left_s:
             raise RestoreError(f"the rolling restart came to {names[0]} when its time was over", ())
-        log.stage(f"restart {' and '.join(names)}", lambda n=names: _restart(cluster, n))  # type: ignore[misc]
+        log.stage(f"restart {' and '.join(names)}", partial(_restart, cluster, names))
 
 
 def _restart(cluster: Cluster, names: list[str]) -> str:
@@ -162,8 +162,7 @@ def _staged(cluster: Cluster, log: _Stages, batch: int, keep_state: frozenset[st
         names = list(step.services)
         if step.what == "batch":
             resumed += names
-        so_far = tuple(resumed)
-        log.stage(step.name, lambda s=step, n=names, r=so_far: _do(cluster, log, s, n, r, keep_state))  # type: ignore[misc]
+        log.stage(step.name, partial(_do, cluster, log, step, names, tuple(resumed), keep_state))
 
 
 def _do(
@@ -255,7 +254,8 @@ def _resume(cluster: Cluster, log: _Stages, group: list[str], so_far: tuple[str,
     _everywhere(cluster, lambda control: control.resume(contacts), group)
 
     def amiss() -> dict[str, str]:
-        return {str(number): line for number, line in enumerate(cluster.disagreements(so_far))}
+        # each line begins with the name of a service
+        return {re.split(r"[ :']", line)[0]: line for line in cluster.disagreements(so_far)}
 
     log.gate("the batch does not agree", amiss)
     return f"{len(contacts)} members agree"
