@@ -70,6 +70,14 @@ class Receipt(msgspec.Struct, kw_only=True):
         """Whether the toxic acted on a message; other toxics delay or stop whatever passes."""
         return self.message is not None or bool(self.bytes)
 
+    @property
+    def field_offset(self) -> int | None:
+        """The stream offset at which the changed field begins, if it is in one piece. It is `field_size` bytes long."""
+        if self.field_bit is None:
+            return None
+        place = self.field_bit // 8
+        return self.offset - (place if self.number_size is None or self.little else self.number_size - 1 - place)
+
     def relative_to(self, start: float) -> Receipt:
         """Return a copy whose times are seconds since `start`."""
         sent, delivered, felt = (

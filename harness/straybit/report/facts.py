@@ -12,7 +12,7 @@ from straybit.journal.records import Local, Table, Trial, TrialKind, Verdict
 from straybit.journal.result import RunResult
 from straybit.outcome import DANGEROUS, Outcome, did
 from straybit.report.figures import counted, down_after, outage
-from straybit_faults.flip import DataAim, FieldAim, Flip, FlipIdError, OffsetAim, ToxicAim
+from straybit_faults.flip import Aim, DataAim, FieldAim, Flip, FlipIdError, OffsetAim, ToxicAim
 
 LIST_LIMIT = 5
 """Number of names that a sentence lists before it only counts the others."""
@@ -141,7 +141,7 @@ def _outcomes(result: RunResult, trials: Sequence[Trial], total: int) -> Iterato
     noun = (
         "corrupted upload" if asked and all(identity.startswith("PUT ") for identity in asked) else "corrupted message"
     )
-    if any(flip.startswith("3/") for trial in trials for flip in trial.flips):
+    if any(isinstance(_aim_of(flip), ToxicAim) for trial in trials for flip in trial.flips):
         noun = "fault"
     found = [outcome for outcome, _ in tally(result) if outcome is not Outcome.INVALID]
     left = total
@@ -195,15 +195,20 @@ def noticers(results: Sequence[RunResult]) -> tuple[str, ...]:
     return (*sorted(on), *sorted(did - on))
 
 
+def _aim_of(flip: str) -> Aim | None:
+    try:
+        return Flip.parse(flip).aim
+    except FlipIdError:  # written by another version
+        return None
+
+
 def fault_class(trial: Trial) -> str:
     """Return the kind of flip, such as `state address`: the message's kind, and the field without its owner."""
     if not trial.flips:
         return "no flip"
-    try:
-        aim = Flip.parse(trial.flips[0]).aim
-    except FlipIdError:  # of another version
-        return "an unknown flip"
-    match aim:
+    match _aim_of(trial.flips[0]):
+        case None:
+            return "an unknown flip"
         case ToxicAim(toxic):
             return toxic
         case OffsetAim():

@@ -63,27 +63,23 @@ def change_of(receipt: Receipt) -> ValueChange | None:
         for each, old, _ in changed:
             if 0 <= each - start < len(data):
                 sent[each - start] = old
-        begin = 0 if receipt.field_bit is None else at - receipt.field_bit // 8  # of the field
-        value = slice(max(0, begin), None if receipt.field_size is None else begin + receipt.field_size)
-        texts = _number(receipt, bytes(sent), data, at) or readable(bytes(sent[value]), data[value], at - value.start)
+        begin = 0 if receipt.field_offset is None else receipt.field_offset - start
+        size = receipt.number_size or receipt.field_size
+        value = slice(max(0, begin), None if size is None else begin + size)
+        fields = bytes(sent[value]), data[value]
+        texts = _number(receipt, *fields) or readable(*fields, at - value.start)
         if all(text.isascii() and text.isprintable() and "\\x" not in text for text in texts):
             before, after = texts
     return ValueChange(receipt.field or "", before, after, place)
 
 
-def _number(receipt: Receipt, before: bytes, after: bytes, at: int) -> tuple[str, str] | None:
-    """Return the values of a field that is a number, or an address; its changed byte is at `at`."""
-    size = receipt.number_size
-    if size is None or receipt.field_bit is None:
+def _number(receipt: Receipt, before: bytes, after: bytes) -> tuple[str, str] | None:
+    """Return the values of a field that is a number or an address, if these are all of its bytes."""
+    if receipt.field_bit is None or len(after) != receipt.number_size:
         return None
-    place = receipt.field_bit // 8
-    first = at - (place if receipt.little else size - 1 - place)
-    if first < 0 or first + size > len(after):
-        return None
-    texts = [data[first : first + size] for data in (before, after)]
-    if receipt.field_class == FieldClass.ADDRESS and size == 4:
-        return str(IPv4Address(texts[0])), str(IPv4Address(texts[1]))
-    return numbers_in(texts[0], texts[1], receipt.form, little=receipt.little)
+    if receipt.field_class == FieldClass.ADDRESS and len(after) == 4:
+        return str(IPv4Address(before)), str(IPv4Address(after))
+    return numbers_in(before, after, receipt.form, little=receipt.little)
 
 
 def numbers_in(before: bytes, after: bytes, form: Form | None, *, little: bool) -> tuple[str, str] | None:

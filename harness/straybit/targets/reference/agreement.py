@@ -14,6 +14,7 @@ from straybit.journal.records import Trial
 from straybit.outcome import Outcome
 from straybit.stats import wilson
 from straybit.targets.reference.stepped.record import record_message
+from straybit_faults.flip import Flip
 from straybit_nodes.defences import GROUPS
 
 SAME_OUTCOME_MAX = 0.6
@@ -85,7 +86,7 @@ def _gossip(size: int, nodes: int, seed: int) -> Iterator[tuple[str, Setup]]:
 
 
 def _without_controls(plan: Plan) -> list[str]:
-    return [flip for flip in plan.flips if not flip.endswith("/control")]
+    return [flip for flip in plan.flips if not Flip.parse(flip).control]
 
 
 class GroupAgreement(msgspec.Struct, frozen=True, kw_only=True):
