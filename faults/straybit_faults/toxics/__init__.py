@@ -1,4 +1,15 @@
-"""Toxics: one per module. Each class's attributes are the toxic's attributes, and all classes are registered here."""
+"""Toxics: one per module. Each class's attributes are the toxic's attributes, and all classes are registered here.
+
+Choose the base class by what the toxic acts on:
+
+- On timing, or on the connection: `Toxic`, whose `stage` is a `Stage` that sees bytes as they pass (`limit_data.py`).
+  If it passes them on later, use a `HoldingStage`, which keeps the queue and the timer (`bandwidth.py`).
+- On bytes of a field, without changing the length: `Content`. Implement `changes` (`setbyte.py`).
+- On a whole message, to drop, repeat, or replace it: `Whole`. Set `fault`, implement `replace` (`duplicate.py`).
+
+The last two inherit the attributes that aim at a message, and the proxy writes their receipts.
+Begin the module's docstring with "`NAME`: what it does", which `straybit list faults` prints.
+"""
 
 from importlib import import_module
 
