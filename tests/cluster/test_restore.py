@@ -49,7 +49,7 @@ def test_rolling_restart_restarts_everyone(cluster):
 @pytest.mark.slow
 def test_rolling_restart_keeps_its_bound(gossip):
     """A rolling restart whose time is over stops and says how far it came."""
-    with pytest.raises(RestoreError, match="came to gossip-1 when its time was over"):
+    with pytest.raises(RestoreError, match="ran out of time before gossip-1"):
         restore(gossip, "rolling", budget_s=0)
 
 

@@ -243,7 +243,7 @@ def test_poison_and_absence_are_shown_and_restored(straybit, up, folder, until):
         for link in (name for name in cluster.proxy.proxies() if name.endswith(":gossip-2")):
             cluster.proxy.add_toxic(link, "bitflip", flip | {"repair": True}, stream="upstream", name="poison")
         cluster.kill("gossip-7")
-        poison = f"gossip-3.generation = {GENERATION + 1}, which nobody originated"
+        poison = f"gossip-3.generation = {GENERATION + 1}, which its owner does not announce"
         until(lambda: any(poison in line for line in cluster.disagreements()))
         found = json.loads(straybit("cluster", "status", "--json", code=1))
         assert [node["name"] for node in found["nodes"] if node["state"] == "out of service"] == ["gossip-7"]

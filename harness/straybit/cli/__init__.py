@@ -1,4 +1,4 @@
-"""The command line: one command a file, imported when it is called."""
+"""The command line: one command per file, imported when it is called."""
 
 from __future__ import annotations
 
@@ -68,11 +68,11 @@ def cli() -> None:
 
 
 def main() -> None:
-    """Run the command line and exit with the contract's codes: 2 for anything that is no verdict.
+    """Run the command line and exit. The exit code is 2 whenever there is no verdict.
 
     Every error is one line; the environment variable STRAYBIT_DEBUG adds the traceback.
-    SIGTERM and SIGHUP end it in the same order as Ctrl-C, with 128 and the signal's number.
-    Should a library take the process down with it, where that happened is said as well.
+    SIGTERM and SIGHUP clean up as Ctrl-C does, and exit with 128 plus the signal's number.
+    If a library crashes the process, a traceback is printed.
     """
     if sys.__stderr__ is not None and not faulthandler.is_enabled():
         faulthandler.enable(sys.__stderr__)
@@ -111,12 +111,12 @@ def _run(raised: list[Terminated]) -> int:
 
 
 def _find_interrupt(raised: list[Terminated], error: BaseException) -> KeyboardInterrupt | None:
-    """What told the process to end, if anything did: a signal before Ctrl-C."""
+    """Return the signal or the Ctrl-C that ended the process, if any."""
     return raised[-1] if raised else interruption(error)
 
 
 def _say(error: Exception) -> None:
-    """One line: in the error's own words where they are written for people."""
+    """Print an error in one line. An unexpected one is reported as a bug."""
     from straybit.backends import BackendError  # noqa: PLC0415 - `straybit --help` needs none of it
 
     if os.environ.get("STRAYBIT_DEBUG"):

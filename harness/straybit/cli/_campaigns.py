@@ -24,7 +24,7 @@ from straybit_faults.flip import FlipIdError
 LANES_MAX = 256
 NODES_MAX = 1000
 INVALID_SHARE = 0.01
-"""Of the trials that may be INVALID before there is no verdict."""
+"""Share of the trials that may be INVALID before there is no verdict."""
 _OURS = (
     BackendError,
     TargetError,
@@ -40,7 +40,7 @@ _OURS = (
 
 @contextmanager
 def one_line() -> Iterator[None]:
-    """What cannot be is told in one line, and is no verdict: exit 2. What was done stays."""
+    """Turn known errors into a usage error of one line, with exit code 2."""
     try:
         yield
     except _OURS as error:
@@ -93,12 +93,12 @@ def lanes_of(lanes: int, scheduler: str | None = None) -> Lanes:
 
 
 def say(text: str, *, as_json: bool) -> None:
-    """For people: standard output, or standard error where that is for a program."""
+    """Print text to standard output, or to standard error if the output is JSON."""
     click.echo(text, file=sys.stderr if as_json else sys.stdout)
 
 
 def read_share(text: str) -> float:
-    """A share of `5%` or `0.05`. Raises ValueError."""
+    """Parse a share, such as `5%` or `0.05`. Raises ValueError."""
     number = text.removesuffix("%")
     try:
         share = float(number) / (100 if text.endswith("%") else 1)

@@ -1,4 +1,4 @@
-"""What the command line says and returns when it was told to end, in honest words about what is left."""
+"""The message and the exit code after Ctrl-C or a signal."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ NO_VERDICT = 2
 
 
 def code_of(told: KeyboardInterrupt | None) -> int:
-    """The exit code: 128 and the signal's number, as of whoever is ended by one, and no verdict after Ctrl-C."""
+    """Return the exit code: 128 plus the number of the signal, or 2 if there was none."""
     return 128 + told.number if isinstance(told, Terminated) else NO_VERDICT
 
 
 def words_for(error: BaseException, told: KeyboardInterrupt | None) -> str:
-    """One line about an end that was asked for, by `told`, and came as `error`: what may be left."""
+    """Return a line that names the interruption, and what may still be running if `error` stopped the cleanup."""
     how = f"ended by {told}" if isinstance(told, Terminated) else "interrupted"
     failed = _failure(error)
     if failed is None:
@@ -28,7 +28,7 @@ def words_for(error: BaseException, told: KeyboardInterrupt | None) -> str:
 
 
 def _failure(error: BaseException) -> tuple[BaseException, str] | None:
-    """The outermost error that says why something was not taken down, and what that is."""
+    """Return the outermost error of the cleanup, and what it left running."""
     if isinstance(error, Exception) and not isinstance(error, click.Abort):
         return error, next(filter(None, (getattr(each, "left", "") for each in chain(error))), "something")
     outermost = None

@@ -62,7 +62,7 @@ def replay_on_target(
 ) -> int:
     """Play one trial on the target `name`; return the exit code.
 
-    Raises click.BadParameter for a target that cannot be found and for flips that cannot be.
+    Raises click.BadParameter for a target that cannot be found and for impossible flips.
     """
     flips = _parsed(ids)
     try:

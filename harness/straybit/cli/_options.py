@@ -28,7 +28,7 @@ def checked(parse: Callable[[str], Any]) -> Callable[[click.Context, click.Param
         except ValueError as error:
             raise click.BadParameter(str(error)) from None
         except SystemExit:
-            raise click.BadParameter(f"{value} ends the program when it is loaded; it must only define") from None
+            raise click.BadParameter(f"{value} exits when it is loaded; it should only define a scenario") from None
 
     return callback
 
@@ -111,7 +111,7 @@ def emit(value: object) -> None:
 
 
 def read_size(servers: tuple[int, int], balancers: tuple[int, int]) -> Topology:
-    """The topology of these sizes, each of eu and us. Raises click.BadParameter."""
+    """Return the topology with these sizes for eu and us. Raises click.BadParameter."""
     try:
         return Topology.sized(eu=(servers[0], balancers[0]), us=(servers[1], balancers[1]))
     except ValueError as error:
@@ -119,7 +119,7 @@ def read_size(servers: tuple[int, int], balancers: tuple[int, int]) -> Topology:
 
 
 def fresh_folder(out: Path | None, name: str) -> Path:
-    """The folder for a run's files, made. Raises click.BadParameter where it cannot be, or holds a run already."""
+    """Create and return the folder of a run. Raises click.BadParameter if that fails, or it already has a run."""
     folder = out or Path("straybit-out") / name
     if folder.exists() and not folder.is_dir():
         raise click.BadParameter(f"{folder} is not a folder; choose another one", param_hint="--out")

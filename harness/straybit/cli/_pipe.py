@@ -1,4 +1,4 @@
-"""Standard output that survives its reader, as of `straybit run ... | head`: the exit code stays the verdict."""
+"""Standard output that survives its reader, as in `straybit run ... | head`: the exit code stays the verdict."""
 
 from __future__ import annotations
 

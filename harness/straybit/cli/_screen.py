@@ -1,4 +1,4 @@
-"""What a person sees while a run lasts: a live line on a terminal, a plain line a phase anywhere else."""
+"""The progress of a run: a live line on a terminal, or one line per phase elsewhere."""
 
 from __future__ import annotations
 
@@ -47,11 +47,11 @@ class Screen:
             yield lambda phase: progress.reset(task, description=text(phase), total=None)
 
     def say(self, text: str) -> None:
-        """A line that stays."""
+        """Print a permanent line."""
         self.console.print(text, soft_wrap=True, markup=False)
 
     def show(self, result: RunResult, folder: Path) -> None:
-        """The table of phases, the verdict, and where the report is; or the result alone, as JSON."""
+        """Print the phases, the verdict and the report's path, and the result as JSON if that was asked for."""
         print_result(result, self.console, report=folder / "report.html")
         if self.as_json:
             emit(result)

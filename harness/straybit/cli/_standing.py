@@ -1,4 +1,4 @@
-"""What people read of a standing cluster: how it is reached, and how it is."""
+"""Print the addresses and the status of a running cluster."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from straybit.targets.reference.standing.cluster_file import FOLDER, Card
 from straybit.targets.reference.standing.status import Status
 
 SHOWN = 10
-"""Lines of disagreement for people; `--json` has all of them."""
+"""Maximum number of disagreements to print; `--json` has all of them."""
 
 
 def welcome(card: Card, folder: Path) -> Iterator[str]:

@@ -1,4 +1,4 @@
-"""Stepped trials by their ids: found in a campaign's folder, or made of flips; and played again."""
+"""Find a stepped trial in a campaign's folder, or make one from flip ids, and repeat it."""
 
 from __future__ import annotations
 
@@ -59,9 +59,9 @@ def spec_of(ids: tuple[str, ...], folder: Path | None, setup: Setup) -> tuple[Tr
 
 
 def replay_stepped(ids: tuple[str, ...], folder: Path | None, setup: Setup, backend: str, *, as_json: bool) -> int:
-    """Play it again and say how it ended: exit code 0 when it ends as before, 1 when not, 2 when it was INVALID.
+    """Repeat a trial and print its outcome. Return 0 if it is the same as before, 1 if not, and 2 if it is INVALID.
 
-    Without an earlier record 1 stands for a dangerous end. `backend` empty: the one it was played on, or `sim`.
+    Without an earlier record, 1 means a dangerous outcome. An empty `backend` means the earlier one, or `sim`.
     """
     with one_line(), busy("repeating the trial"), closing(Player()) as player:
         spec, before, where = spec_of(ids, folder, setup)

@@ -26,7 +26,7 @@ from straybit_nodes.topology import Topology
 
 
 def read_backends(text: str) -> tuple[str, ...]:
-    """Names between commas; a name may come twice. Raises ValueError."""
+    """Parse names that are separated by commas; a name may occur twice. Raises ValueError."""
     names = tuple(name for name in text.split(",") if name)
     unknown = sorted(set(names) - BACKENDS.keys())
     if unknown or len(names) < 2:
@@ -92,14 +92,14 @@ def command(
 
 
 def _columns(backends: tuple[str, ...], times: int) -> Iterator[tuple[str, str]]:
-    """(name, backend) of each time that all flips are played; a name is a folder of its own."""
+    """Yield the folder name and the backend of each pass over the flips."""
     for number, backend in enumerate((*backends, *backends[-1:] * (times - 1))):
         taken = (*backends, *backends[-1:] * (times - 1))[:number].count(backend)
         yield (f"{backend}-{taken + 1}" if taken else backend), backend
 
 
 def _play(name: str, backend: str, specs: tuple[TrialSpec, ...], executor: Lanes, folder: Path) -> dict[str, Trial]:
-    """Every spec on one backend, its tries in a journal as they end."""
+    """Play every spec on one backend, and write each attempt to a journal."""
     place = folder / name
     place.mkdir()
     found: dict[str, Trial] = {}

@@ -1,4 +1,4 @@
-"""`straybit report`: the page again, from the journal alone."""
+"""`straybit report`: regenerate the reports from the journal."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`straybit restore`: July's own way back, as an operator's tool."""
+"""`straybit restore`: the staged restore of July 2008, as a tool for operators."""
 
 from __future__ import annotations
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from pkgutil import resolve_name
+
 import msgspec
 
 from straybit.scenarios.scenario import COMPARISON, Scenario
@@ -22,12 +24,9 @@ SCENARIOS = {
 
 def find_scenario(name: str) -> Scenario:
     """Return the scenario of that name. Raises ValueError, which lists the known names."""
-    from importlib import import_module  # noqa: PLC0415 - scenarios are loaded when asked for
-
     if name not in SCENARIOS:
         raise ValueError(f"there is no scenario {name!r}; {what_there_is(name, SCENARIOS, 'choose from')}")
-    module, _, attribute = SCENARIOS[name].partition(":")
-    scenario: Scenario = getattr(import_module(module), attribute)
+    scenario: Scenario = resolve_name(SCENARIOS[name])
     return scenario
 
 

@@ -109,7 +109,7 @@ def _scenario(name: str, title: str, flip: Callable[[], Flip], play: Callable[[R
 
 FLIP_UNDER_LATENCY = _scenario(
     "flip-under-latency",
-    f"a bit flips in a state message on a link with {LATENCY_MS} ms of latency each way",
+    f"a bit flips in a state message on a link with {LATENCY_MS} ms of latency",
     _state_flip,
     _one_flip(_state_flip, "latency", {"latency": LATENCY_MS, "jitter": 0}, "upstream"),
     "links so slow that gossip gives up",

@@ -157,7 +157,7 @@ class Run(RunAttributes):
         for region in self.regions():
             client = self.client(self.balancers(region)[0])
             if not self.wait_until(lambda client=client: client.create_bucket().ok, SCAN_S):  # type: ignore[misc]
-                raise RuntimeError(f"region {region} did not take the bucket {BUCKET} within {SCAN_S:g} s")
+                raise RuntimeError(f"region {region} could not create the bucket {BUCKET} within {SCAN_S:g} s")
 
     def put(self, key: str, body: bytes, *, balancer: str, mode: str = "today-default") -> Reply:
         """Write an object through this load balancer, and remember it."""

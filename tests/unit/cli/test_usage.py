@@ -163,7 +163,7 @@ def test_a_file_that_ends_the_program_is_one_clear_line(straybit, tmp_path):
     (tmp_path / "mine.py").write_text("import sys\nsys.exit(0)\n")
     done = straybit("run", "mine.py")
     assert done.returncode == 2
-    assert "mine.py ends the program when it is loaded" in done.stderr.splitlines()[-1]
+    assert "mine.py exits when it is loaded" in done.stderr.splitlines()[-1]
 
 
 @pytest.mark.parametrize("command", [["demo"], ["run", "july-2008"]])

@@ -105,7 +105,7 @@ def test_bucket_that_a_region_does_not_take_ends_the_run(run, world, monkeypatch
     world.say("", Reply(True), BUSY, Reply(True))
     run.create_buckets()
     world.say("", Reply(True), *[BUSY] * 100)
-    with pytest.raises(RuntimeError, match="region us did not take the bucket straybit within 0.12 s"):
+    with pytest.raises(RuntimeError, match="region us could not create the bucket straybit within 0.12 s"):
         run.create_buckets()
 
 

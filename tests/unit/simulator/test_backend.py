@@ -268,7 +268,7 @@ def test_signatures_are_not_verified(cluster):
 def test_there_is_one_virtual_time(backend):
     """A second cluster at the same time is refused; after the first is closed, time goes on from where it was."""
     first = backend.start(SIX)
-    with pytest.raises(BackendError, match="runs already"):
+    with pytest.raises(BackendError, match="already running"):
         backend.start(SIX)
     backend.clock.pause(10)
     first.close()

@@ -191,7 +191,7 @@ def test_trials_on_one_cluster_do_not_disturb_each_other(cluster):
 
 LEFTOVERS = {
     "its timers were switched": lambda cluster: cluster.control("gossip-3").ticks(False),
-    "says status 2": lambda cluster: cluster.control("gossip-3").originate(2),
+    "announces status 2": lambda cluster: cluster.control("gossip-3").originate(2),
     "is not in service": lambda cluster: cluster.pause("gossip-3"),
     "keeps the bucket mine": lambda cluster: cluster.s3("lb-1").create_bucket("mine"),
 }

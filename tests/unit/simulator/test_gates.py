@@ -171,7 +171,7 @@ def test_a_rolling_restart_takes_one_server_after_another(here):
     """Every process is replaced and keeps its data; out of time, the restart says how far it came."""
     order = [f"storage-{n} and gossip-{n}" for n in range(1, 7)] + ["lb-1", "lb-2"]
     assert [stage.name for stage in restore(here, "rolling").stages] == [f"restart {names}" for names in order]
-    with pytest.raises(RestoreError, match="came to storage-1 when its time was over") as caught:
+    with pytest.raises(RestoreError, match="ran out of time before storage-1") as caught:
         restore(here, "rolling", budget_s=0)
     assert caught.value.stages == ()
 

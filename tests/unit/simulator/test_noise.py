@@ -78,7 +78,7 @@ def test_a_cluster_is_steady_in_bad_weather():
 @pytest.mark.parametrize("wrong", [{"latency_s": -1.0}, {"jitter_s": -0.1}, {"loss": 1.5}])
 def test_weather_that_cannot_be_is_refused(wrong):
     """Negative times and shares beyond 1 are a mistake, said in one line."""
-    with pytest.raises(ValueError, match="cannot be"):
+    with pytest.raises(ValueError, match="is invalid"):
         Noise(**wrong)
 
 

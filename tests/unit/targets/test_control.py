@@ -228,7 +228,7 @@ def test_closed_connections_are_ended(end):
 def test_rubbish_is_said(control, node, monkeypatch):
     """An answer of another shape is an error that says so."""
     monkeypatch.setattr(node, "view", lambda: {"name": 7})
-    with pytest.raises(ControlError, match="something else"):
+    with pytest.raises(ControlError, match="unreadable reply"):
         control.view()
 
 

@@ -124,7 +124,7 @@ def behind(balancer):
             {"get": Reply(False, 200, noticed_by="client:checksum")},
             ("get through lb-1 failed: 200 client:checksum",),
         ),
-        ({"get": Reply(True, body=b"other")}, ("a get through lb-1 gave another body than was put",)),
+        ({"get": Reply(True, body=b"other")}, ("a get through lb-1 returned a different body than was written",)),
     ],
 )
 def test_what_goes_wrong_with_a_request_is_said(replies, lines):

@@ -1,4 +1,4 @@
-"""What a network does to messages by itself, drawn from its seed: it is late, it is uneven, it loses connections."""
+"""Latency, jitter and loss of a simulated network, drawn from its seed."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import msgspec
 
 
 class Noise(msgspec.Struct, frozen=True, kw_only=True):
-    """One network's habits.
+    """The latency, jitter and loss of one network.
 
     Within one direction of one connection messages keep their order, as TCP keeps it;
     between connections `jitter_s` lets later ones overtake.
@@ -16,14 +16,14 @@ class Noise(msgspec.Struct, frozen=True, kw_only=True):
     latency_s: float = 0.001
     """One way; 1 ms is what a proxy on one machine costs."""
     jitter_s: float = 0.0
-    """Up to so much more, drawn for each message; higher reorders more."""
+    """Largest extra delay, drawn for each message; a higher value reorders more messages."""
     loss: float = 0.0
     """Share of the messages that are lost."""
 
     def __post_init__(self) -> None:
-        """Raises ValueError for times below 0 and for a share that is none."""
+        """Raises ValueError for a negative time, or a loss that is not between 0 and 1."""
         if self.latency_s < 0 or self.jitter_s < 0 or not 0 <= self.loss <= 1:
-            raise ValueError(f"{self} cannot be: times are 0 or more, and the loss is a share in 0..1")
+            raise ValueError(f"{self} is invalid: times must be 0 or more, and the loss between 0 and 1")
 
 
 FAIR = Noise(jitter_s=0.002)

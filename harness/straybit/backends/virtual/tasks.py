@@ -24,7 +24,7 @@ U = TypeVar("U")
 
 
 class Tasks:
-    """The tasks beside `loop`. Whoever waits first is the first task, and its thread that of all others."""
+    """The tasks beside `loop`. All of them run in the thread that waits first."""
 
     def __init__(self, loop: VirtualLoop) -> None:
         self.loop = loop

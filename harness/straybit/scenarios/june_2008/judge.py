@@ -191,11 +191,7 @@ def _why(evidence: Evidence, seen: Seen, reply: Reply, stored: Stored | None) ->
     answer = f"answered {reply.status} {reply.code}".strip()
     if stored is None or stored.verdict == "error":
         return f"{answer}; the scan could not read it"
-    return (
-        f"{answer}; the scan read it right"
-        if stored.verdict == "right"
-        else f"{answer}; the scan read {stored.verdict}"
-    )
+    return f"{answer}; the scan read {'it right' if stored.verdict == 'right' else stored.verdict}"
 
 
 def _expect(text: str, met: bool, detail: str) -> records.Expectation:

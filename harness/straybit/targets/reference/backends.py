@@ -5,8 +5,8 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, contextmanager
-from importlib import import_module
 from pathlib import Path
+from pkgutil import resolve_name
 from typing import Any, Self
 
 from straybit.backends import BackendError
@@ -86,7 +86,5 @@ def open_backend(name: str) -> Iterator[ClusterBackend]:
     """Open the named backend, and stop its clusters at the end. Raises BackendError for an unknown name."""
     if name not in BACKENDS:
         raise BackendError(f"there is no backend {name!r}; choose from {', '.join(BACKENDS)}")
-    module, _, attribute = BACKENDS[name].partition(":")
-    backend: ClusterBackend = getattr(import_module(module), attribute)()
-    with backend:
+    with resolve_name(BACKENDS[name])() as backend:
         yield backend

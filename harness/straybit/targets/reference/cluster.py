@@ -275,7 +275,7 @@ class Cluster(ClusterMethods):
         views = self.views(names)
         expected = [m.name for m in self.topology.members() if names is None or m.name in names]
         lines = [str(view) for view in views.values() if isinstance(view, ControlError)]
-        lines += [f"{name} has not yet said what it is" for name in expected if name not in self.said]
+        lines += [f"{name} has not announced itself yet" for name in expected if name not in self.said]
         if not tolerate_away:
             lines += self._away(views, names)
 
@@ -324,7 +324,7 @@ class Cluster(ClusterMethods):
         views, stored = self.views(), self.each(lambda control: control.objects(), stores)
         yield from (str(answer) for answer in (*views.values(), *stored.values()) if isinstance(answer, ControlError))
         yield from (f"{v.name}: {change}" for v in views.values() if isinstance(v, View) for change in v.changed)
-        yield from (f"{name} says status {s.status} of itself" for name, s in self.said.items() if s.status != UP)
+        yield from (f"{name} announces status {s.status}" for name, s in self.said.items() if s.status != UP)
         for name, objects in stored.items():
             buckets = set() if isinstance(objects, ControlError) else {each.bucket for each in objects}
             yield from (f"{name} keeps the bucket {b}" for b in sorted(buckets) if not b.startswith(OWN_BUCKETS))

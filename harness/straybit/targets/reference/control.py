@@ -269,7 +269,7 @@ class Control:
         try:
             return answer.decode(data)
         except msgspec.DecodeError as error:
-            raise ControlError(f"{self.name}: {method} {path} was answered with something else: {error}") from None
+            raise ControlError(f"{self.name}: {method} {path} returned an unreadable reply: {error}") from None
 
     def _send(self, method: str, path: str, body: dict[str, Any] | None = None, wait_s: float | None = None) -> bytes:
         timeout = urllib3.Timeout(connect=CONNECT_S, read=wait_s or self._answer_s)

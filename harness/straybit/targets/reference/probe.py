@@ -71,7 +71,9 @@ class _Prober:
             got = self._s3.get(BUCKET, self._balancer)
             if not got.ok:
                 return self._line("get", got)
-            return "" if got.body == body else f"a get through {self._balancer} gave another body than was put"
+            return (
+                "" if got.body == body else f"a get through {self._balancer} returned a different body than was written"
+            )
 
     def close(self) -> None:
         self._s3.close()
@@ -81,8 +83,4 @@ class _Prober:
 
 
 def _put_and_get(cluster: Cluster, balancer: str) -> str:
-    prober = cluster.keep(
-        f"steady:{balancer}",
-        lambda: _Prober(balancer, cluster.s3(balancer)),
-    )
-    return prober.probe()
+    return cluster.keep(f"steady:{balancer}", lambda: _Prober(balancer, cluster.s3(balancer))).probe()

@@ -6,6 +6,7 @@ from straybit.backends import BackendError
 from straybit.backends.readiness import POLL_S, Watched, await_call
 from straybit.targets.reference.cluster import Cluster
 from straybit.targets.reference.control import Control, NodeSilentError
+from straybit.targets.reference.stepped.script import introductions
 
 
 def await_answer(control: Control, watched: Watched, *, state: str, budget_s: float, every_s: float = POLL_S) -> None:
@@ -51,12 +52,6 @@ def let_run(cluster: Cluster, *, budget_s: float) -> None:
     names = [service.name for service in cluster.topology.services()]
     cluster.side_by_side(lambda name: cluster.control(name).resume(), names)
     if not cluster.spec.ticks:
-        _step_until_known(cluster)
+        for caller, peer in introductions([member.name for member in cluster.topology.members()]):
+            cluster.control(caller).exchange(peer)
     await_agreement(cluster, budget_s=budget_s)
-
-
-def _step_until_known(cluster: Cluster) -> None:
-    """Introduce all members to each other without timers: each one talks to the first member, twice, in order."""
-    first, *others = (member.name for member in cluster.topology.members())
-    for name in (*others, *others):
-        cluster.control(name).exchange(first)

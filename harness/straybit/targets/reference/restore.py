@@ -137,7 +137,7 @@ def _rolling(cluster: Cluster, log: _Stages) -> None:
     for server in servers(cluster.topology):
         names = [service.name for service in server]
         if not log.left_s:
-            raise RestoreError(f"the rolling restart came to {names[0]} when its time was over", ())
+            raise RestoreError(f"the rolling restart ran out of time before {names[0]}", ())
         log.stage(f"restart {' and '.join(names)}", partial(_restart, cluster, names))
 
 

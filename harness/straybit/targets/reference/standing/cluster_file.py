@@ -25,7 +25,7 @@ class NoClusterError(BackendError):
 class Card(msgspec.Struct, frozen=True, kw_only=True):
     """`keeper` is the address of the process that keeps the cluster, and `token` opens it and every control port.
 
-    Those are asked of the keeper, since they move when a container is started again.
+    Ask the keeper for the control ports, since they change when a container restarts.
     `network` is real Toxiproxy where it stands before `proxy`, and `run` the label of containers where there are any.
     """
 
@@ -67,7 +67,7 @@ def card_of(cluster: Cluster, wanted: Settings, keeper: tuple[str, int], token: 
 
 
 def write_card(folder: Path, card: Card) -> None:
-    """Keep it, for its owner's eyes only. Raises OSError."""
+    """Write the card, readable only by its owner. Raises OSError."""
     fresh = folder / f"{NAME}.new"
     with os.fdopen(os.open(fresh, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as file:
         file.write(msgspec.json.format(msgspec.json.encode(card), indent=2))
@@ -95,5 +95,5 @@ def read_card(folder: Path) -> Card:
 
 
 def remove_card(folder: Path) -> None:
-    """There is no cluster any more."""
+    """Remove the card of a cluster that has stopped."""
     (folder / NAME).unlink(missing_ok=True)

@@ -1,9 +1,9 @@
-"""The process that keeps a standing cluster: it starts it, steers it for others, and ends it when it is told to.
+"""The process that keeps a standing cluster: it starts the cluster, controls it for other processes, and stops it.
 
 `python -m straybit.targets.reference.standing.keeper FOLDER`, with what to start as JSON on standard input.
 It says `ready`, or in one line why not, on standard output, and is silent from then on.
 
-Tolerates: the end of the terminal that started it, and callers that hang or say rubbish.
+Tolerates: the end of the terminal that started it, and callers that hang or send invalid requests.
 When it dies itself, even by SIGKILL, processes die with it; containers stay until `straybit sweep` removes them.
 """
 
@@ -50,7 +50,7 @@ _ASKED = msgspec.json.Decoder(Asked)
 
 
 class KeeperReply(msgspec.Struct, frozen=True):
-    """What came of it: a line of JSON."""
+    """The result of a call: a line of JSON."""
 
     result: Any = None
     error: str = ""
@@ -152,7 +152,7 @@ def main(arguments: list[str]) -> int:
 
 
 def _say(line: str) -> None:
-    """One line to whoever started this, who waits for it; nothing is read after it."""
+    """Send the parent process the one line that it waits for, and discard all later output."""
     with contextlib.suppress(OSError):
         os.write(1, line.encode() + b"\n")
         silence = os.open(os.devnull, os.O_WRONLY)

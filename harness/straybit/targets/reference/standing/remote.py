@@ -75,7 +75,7 @@ def end(folder: Path) -> Card:
 
 
 def attach(folder: Path) -> Cluster:
-    """The cluster in `folder`. Closing it lets go of it and ends nothing. Raises NoClusterError."""
+    """Connect to the cluster in `folder`. Closing the result does not stop the cluster. Raises NoClusterError."""
     folder = folder.resolve()
     card = read_card(folder)
     addresses = _ADDRESSES.decode(ask(card, "controls"))
@@ -108,7 +108,7 @@ def attach(folder: Path) -> Cluster:
 class Remote:
     """The services of a standing cluster, as Services; every call is the keeper's.
 
-    `controls` follow a service that is started again from here; whoever else is attached meanwhile attaches anew.
+    `controls` get the new address of a service that is restarted from here. Other processes have to attach again.
     """
 
     def __init__(self, card: Card, controls: Mapping[str, Control]) -> None:
@@ -149,7 +149,7 @@ class Remote:
         return _YES.decode(ask(self._card, "in_service", name))
 
     def end(self) -> None:
-        """Nothing: the cluster is not this process's."""
+        """Do nothing: another process owns the cluster."""
 
     def clean(self, keep: bool) -> None:
-        """Nothing: the cluster is not this process's."""
+        """Do nothing: another process owns the cluster."""

@@ -38,7 +38,7 @@ def start(wanted: Settings, folder: Path) -> Card:
         keeper.wait()
         raise
     if said != "ready":
-        raise BackendError(said or f"the keeper ended without a word; see {folder / 'keeper.err'}")
+        raise BackendError(said or f"the keeper exited without a message; see {folder / 'keeper.err'}")
     return read_card(folder)
 
 

@@ -1,4 +1,4 @@
-"""How a cluster is: every node, views that disagree, alarms."""
+"""The status of a cluster: every node, views that disagree, alarms."""
 
 from __future__ import annotations
 
@@ -16,9 +16,9 @@ from straybit.targets.reference.control import ControlError, View
 from straybit_nodes.topology import Service
 
 TAIL_BYTES = 1 << 20
-"""Of each log: an alarm further back than that is history."""
+"""Number of bytes at the end of each log that are searched for alarms."""
 RECENT_S = 60.0
-"""An alarm that old says nothing about now."""
+"""Older alarms do not affect the status."""
 
 
 class NodeStatus(msgspec.Struct, frozen=True, kw_only=True):

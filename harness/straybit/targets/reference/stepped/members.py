@@ -21,11 +21,11 @@ class Members(Protocol):
 
     @property
     def topology(self) -> Topology:
-        """Who there is."""
+        """The members and their links."""
 
     @property
     def backend(self) -> Backend:
-        """Where they run."""
+        """The backend on which the members run."""
 
     def watch(self, link: Link, direction: Direction) -> None:
         """Count messages and notices from now on; a flip on `link` follows, in that direction."""

@@ -24,7 +24,7 @@ from straybit_nodes.gossip.messages import UP
 from straybit_nodes.topology import GENERATION
 
 SETTLE_S = 5.0
-"""For whatever an exchange set off to end: ten times what the slowest, a black hole, takes."""
+"""Time limit for everything that an exchange starts: ten times the timeout of an unreachable peer."""
 LOOK_EVERY_S = 0.002
 
 

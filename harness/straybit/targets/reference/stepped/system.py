@@ -2,12 +2,12 @@
 
 Theory of operation.
 A message means the same twice only if everything before it was the same.
-So members are cleared, introduced and beaten in a fixed order, the flip is armed, and one exchange carries it.
+So members are cleared, introduced and given heartbeats in a fixed order. Then one exchange carries the flip.
 Then rings of exchanges, in an order that the seed decides, give the damage its chances to spread,
 with a look at all views after each of them.
 One more heartbeat of every owner shows whether it repeats what it was taught.
-Exchanges as requests need them show what would be lost; a rolling restart shows what survives it.
-Where nothing was seen, an ordinary bad day reveals what is latent: the hit member dies and returns, then all others.
+The exchanges that requests need show which requests would fail, and a rolling restart shows which damage survives.
+If nothing was seen, a "bad day" reveals latent damage: the receiver is killed and restarted, and then all others.
 """
 
 from __future__ import annotations
@@ -158,7 +158,7 @@ class SteppedSystem(System):
         self._said[name] = msgspec.structs.replace(said, heartbeats=said.heartbeats + 1)
 
     def _start(self, name: str) -> Pair:
-        """Start a member; what it brings from its disk is worth a look before anybody heals it."""
+        """Start a member; this is a step of its own, so that damage from its disk is seen before it heals."""
         self.members.start(name)
         return (name,)
 

@@ -24,7 +24,7 @@ from straybit.targets.reference.wiring import Wiring, configs, ports_needed, sha
 AGREE_S = 30.0
 """Virtual seconds for all views to list all members."""
 FIRST_PORT = 10_000
-"""Of ports that exist in memory only, and so are free."""
+"""The first port; simulated ports exist only in memory, so all are free."""
 TOKEN = "sim"
 
 
@@ -41,7 +41,7 @@ class SimBackend(ClusterBackend):
 
     def _launch(self, spec: Spec, folder: Path | None) -> Cluster:
         if any(not cluster.closed for cluster in self._clusters):
-            raise BackendError("a simulated cluster runs already, and there is one virtual time; close it first")
+            raise BackendError("a simulated cluster is already running; close it first")
         gc.freeze()  # collections would look at all that is imported again and again, for a tenth of the time
         cluster, services = self._build(spec, folder)
         try:
