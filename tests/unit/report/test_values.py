@@ -14,7 +14,7 @@ def flipped(data, at, mask, **about):
     """The receipt of a flip in the byte at `at`; `data` is what was sent around it."""
     sent = bytearray(data)
     sent[at] ^= mask
-    done = {"bytes": ((at, data[at], sent[at]),), "context": sent.hex(), "context_at": 0}
+    done = {"offset": at, "bytes": ((at, data[at], sent[at]),), "context": sent.hex(), "context_at": 0}
     return change_of(Receipt(link="a:b", direction=Direction.UP, field="price", **done, **about))
 
 
