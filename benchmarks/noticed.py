@@ -42,6 +42,8 @@ PACKAGES = ("harness", "faults", "nodes")
 FLAGS = ("-qq", "-s", "-p", "no:cacheprovider", "-p", "no:xdist", "--assert=plain", "--tb=native", "--reruns=0")
 MARKS = "not proof and not alone and not docker and not fetched"
 QUICK_S = 0.05
+LIKELY = 3
+"""Number of test files that are tried first for a defect in code that runs on import."""
 TEST_S = 60
 """For one test; a defect can make a loop endless."""
 MAP_S = 900
@@ -313,7 +315,13 @@ class Runner:
         Path(cache_from_source(copy / defect.path)).unlink(missing_ok=True)  # it may be as old and as long
         paths = os.pathsep.join(str(copy / package) for package in PACKAGES)
         os.environ |= {"PYTHONPATH": paths, "PYTHONDONTWRITEBYTECODE": "1"}
-        return subprocess.run([sys.executable, "-m", "pytest", *FLAGS, "-x", *tests], check=False).returncode
+        # collecting takes longer than most tests, so begin with the files that reach most of the module
+        files = sorted({*map(_file, tests)}, key=lambda file: (-len(self._map[file].lines.get(defect.path, ())), file))
+        for batch in filter(None, (files[:LIKELY], files[LIKELY:])):
+            chosen = [test for test in tests if _file(test) in batch]
+            if code := subprocess.run([sys.executable, "-m", "pytest", *FLAGS, "-x", *chosen], check=False).returncode:
+                return code
+        return 0
 
 
 def _end(process: BaseProcess, folder: str) -> None:
