@@ -76,7 +76,11 @@ def main() -> None:
         else:
             print(f"- {defect} (line {defect.line}, {tests} tests)", flush=True)
 
-    Runner(project, [*known, *tried], tell, lanes=asked.lanes, kept=asked.map).run()
+    runner = Runner(project, [*known, *tried], tell, lanes=asked.lanes, kept=asked.map)
+    runner.run()
+    if not runner.is_sound:
+        print("a test failed without any defect, so this run proves nothing: mend the runner", file=sys.stderr)
+        sys.exit(2)
     if not known or known[0] not in noticed:
         print(f"{project.known} was not noticed: mend the tests or the runner, or name another defect", file=sys.stderr)
         sys.exit(2)

@@ -134,6 +134,8 @@ class Runner:
         self._items: dict[str, pytest.Item] = {}
         self._functions: dict[CodeType, list[FunctionType]] = defaultdict(list)
         self._map: dict[str, Reached] = {}
+        self.is_sound = False
+        """Whether a test still passed without a defect at the end. If not, every defect only seemed to be noticed."""
 
     def run(self) -> None:
         """Collect the tests, map them, and try every defect."""
@@ -154,6 +156,9 @@ class Runner:
         self._update_map()
         for job, exit_code in self._in_forks(self._attempts()):
             self._tell(job.subject, exit_code != 0, len(job.arguments[0]))
+        took_s = {test: seconds for seen in self._map.values() for test, seconds in seen.took_s.items()}
+        control = Job(self._try, None, (sorted(took_s, key=took_s.__getitem__)[:1], []), TEST_S)
+        self.is_sound = [exit_code for _, exit_code in self._in_forks(iter([control]))] == [0]
         return True
 
     def _play(self, tests: Sequence[str]) -> Iterator[tuple[str, bool, float]]:

@@ -85,7 +85,9 @@ from noticed import Project, Runner
 root = Path(sys.argv[1])
 project = Project(root=root, decides=("harness/toy.py",), tests=("test_toy.py",), known="")
 tell = lambda defect, noticed, tests: print("noticed" if noticed else "survived", tests, defect.after)
-Runner(project, project.defects(), tell, lanes=1, kept=root / "map").run()
+runner = Runner(project, project.defects(), tell, lanes=1, kept=root / "map")
+runner.run()
+assert runner.is_sound
 """
 
 
@@ -125,3 +127,15 @@ def test_what_no_test_notices_is_found(tmp_path):
         "survived 1 return n >= LIMIT",
         "survived 1 return value >= n",
     ]
+
+
+def test_a_run_in_which_tests_fail_anyway_is_not_sound(tmp_path):
+    """This test passes only once, so it would seem to notice every defect."""
+    (tmp_path / "harness").mkdir()
+    (tmp_path / "harness" / "toy.py").write_text("def low(n: int) -> bool:\n    return n < 3\n")
+    (tmp_path / "test_toy.py").write_text("import os, toy\n\n\ndef test_low():\n    toy.low(1)\n    os.mkdir('once')\n")
+    path = os.pathsep.join([str(Path(mutants.__file__).parent), str(tmp_path / "harness")])
+    script = SCRIPT.replace("assert runner", "assert not runner")
+    subprocess.run(
+        [sys.executable, "-c", script, str(tmp_path)], cwd=tmp_path, env={**os.environ, "PYTHONPATH": path}, check=True
+    )
