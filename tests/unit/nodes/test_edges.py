@@ -67,7 +67,7 @@ def test_a_line_that_was_cut_short_is_completed(tmp_path, monkeypatch):
 def test_a_standard_output_that_nobody_reads_does_not_stop_a_node():
     """Lines wait for the reader of a full pipe, up to a limit; what is lost beyond it is counted."""
     code = (
-        "from straybit_nodes.logs import Log; import sys; log = Log('storage-1')\n"
+        "from straybit_nodes.logs import NodeLog; import sys; log = NodeLog('storage-1')\n"
         "for number in range(2000): log.write('refused', number=number, why='x' * 100)\n"
         "sys.stderr.write(f'{log.lost}\\n'); sys.stderr.flush(); input(); log.write('read'); log.close()"
     )
