@@ -14,7 +14,7 @@ PYTEST_ARGS ?=
 PYTEST := $(BIN)/pytest --reruns 4 --only-rerun NoVerdict -rfER
 SPREAD := -n 2 --dist worksteal
 HERE := not docker and not fetched
-LATER := $(addprefix --ignore=tests/,docs plugin quality released)
+LATER := $(addprefix --ignore=tests/,docs plugin quality released systems)
 
 SEEDS ?= 20
 TWICE_FOR ?=
@@ -82,7 +82,7 @@ clean: ## remove everything that these targets created
 	rm -rf $(VENV) $(OUT) build .mypy_cache .ruff_cache .pytest_cache .hypothesis
 
 ### More tests
-.PHONY: unit test-proofs mutants mutants-sample controls conformance commands browser s3-clients proxy-long storage-long
+.PHONY: unit test-proofs mutants mutants-sample controls conformance commands systems browser s3-clients proxy-long storage-long
 unit: $(VENV)/.ready ## run the quick tests in UNIT
 	$(PYTEST) $(SPREAD) $(UNIT) -m 'not slow and not proof and $(HERE)' $(PYTEST_ARGS)
 
@@ -105,6 +105,9 @@ conformance: $(VENV)/.dev $(TOXIPROXY) ## compare the proxy with the real Toxipr
 
 commands: $(VENV)/.dev $(S3_READY) $(MONGOD) ## run commands, and clients of databases and brokers, with flipped bits; needs the programs in .ci/run
 	STRAYBIT_AWS=$(S3_CLIENTS)/bin/aws STRAYBIT_MONGOD=$(MONGOD) $(PYTEST) tests/unit/check -m fetched $(PYTEST_ARGS)
+
+systems: $(VENV)/.dev ## repeat the main findings in etcd, NATS, PostgreSQL, Valkey and S3, with straybit and by hand; needs the programs in .ci/run
+	$(PYTEST) $(SPREAD) tests/systems $(PYTEST_ARGS)
 
 browser: $(VENV)/.dev ## test reports in Chromium: on a phone, without scripts, and from a hostile journal; needs Chromium
 	$(PYTEST) tests/unit/report/test_browser.py -m fetched $(PYTEST_ARGS)

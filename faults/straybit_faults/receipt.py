@@ -32,6 +32,7 @@ class Receipt(msgspec.Struct, kw_only=True):
     `sent` is None until the byte was passed to the kernel,
     `delivered` is None until the receiver's kernel acknowledged it,
     and `felt` is None until an observer of the receiver sets it.
+    `process` is the process group that opened the connection, if the toxic has a `group` or a `process`.
     """
 
     seq: int = 0
@@ -64,6 +65,7 @@ class Receipt(msgspec.Struct, kw_only=True):
     sent: float | None = None
     delivered: float | None = None
     felt: float | None = None
+    process: int | None = None
 
     @property
     def is_about_content(self) -> bool:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from pathlib import Path
+from signal import Signals
 from typing import TYPE_CHECKING, Any, Protocol, Self
 
 import msgspec
@@ -14,6 +15,9 @@ if TYPE_CHECKING:
     from straybit_faults.flip import Flip
 
 Address = tuple[str, int]
+
+ERRORS = r'\b(ERROR|FATAL|PANIC|CRITICAL)\b|\[(ERR|FTL|error|crit)\]|level"?[=:] ?"?(error|fatal|panic)'
+"""How the usual formats of logs mark an error."""
 
 
 class Exit(msgspec.Struct, frozen=True):
@@ -121,11 +125,31 @@ class Host(Backend, Protocol):
     def link(self, name: str, to: Address, wire: str) -> Address:
         """Put a proxy in front of `to` and return the address that the caller must use.
 
-        `name` is `CALLER:CALLEE`. Raises ValueError for an unknown wire.
+        `name` is `CALLER:CALLEE`, or `any:CALLEE` if several services share the link.
+        Raises ValueError for an unknown wire.
         """
 
-    def run(self, service: str, command: Sequence[str], *, server: str = "") -> None:
-        """Start a service in the current folder and supervise it. Services with the same `server` share a machine."""
+    def run(
+        self,
+        service: str,
+        command: Sequence[str],
+        *,
+        server: str = "",
+        env: Mapping[str, str] = {},
+        user: str = "",
+        ready: Callable[[], object] | None = None,
+        stop: Signals = Signals.SIGTERM,
+        errors: str = ERRORS,
+    ) -> None:
+        """Start a service in the current folder and supervise it. Services with the same `server` share a machine.
+
+        `env` is added to its environment. If straybit runs as root, the service runs as `user`, who then owns `folder`.
+        This call, and `restart`, wait until `ready` neither raises an exception nor returns False.
+        `stop` is the signal for an ordinary stop. Lines of its output that match `errors` are notices.
+        """
+
+    def log(self, service: str) -> str:
+        """Return everything that a service has written to its standard output and error."""
 
     def kill(self, service: str) -> None:
         """Kill a service immediately, as SIGKILL does."""

@@ -2,7 +2,7 @@
 
 Write a `Target` that starts your system, and a `System` that answers questions about it.
 Only `steady` and `drive` are required. Every other method has a default that claims nothing:
-without `state` no trial can end SPREAD, and without `notices` only clients can detect anything.
+without `state` no trial can end SPREAD, and without `notices` only clients and errors in logs detect anything.
 docs/targets.md builds one step by step.
 """
 
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from straybit_faults.receipt import Receipt
 
 __all__ = ["Address", "Answer", "Backend", "Exit", "Host", "Links", "Notice", "State", "Step", "System", "Target"]
-__all__ += ["Time", "Watch"]
+__all__ += ["Late", "Time", "Watch"]
 
 State = Mapping[str, Mapping[str, object] | None]
 """The facts that each service holds, by service and name of the fact; None if a running service does not answer."""
@@ -29,6 +29,13 @@ Step = tuple[str, ...] | None
 
 QUIET_S = 1.0
 LOOKS = 5
+
+
+class Late(dict[str, object]):
+    """The state of a service that is behind, such as a replica that has not received the last write yet.
+
+    That is no damage, but the system has not recovered until the service has caught up. If it never does, it hangs.
+    """
 
 
 class Answer(msgspec.Struct, frozen=True, kw_only=True):
@@ -79,6 +86,15 @@ class System(Managed):
     """How long nothing may be wrong before the system counts as recovered from a trial, in seconds."""
     checks: Collection[str] = ()
     """Names of all checks that can notice a corrupted message, for `expect_detected(by=NAME)`; empty means any name."""
+    restart_within_s = 60.0
+    """How long services may take to work again after the aftershock, in seconds."""
+    drives_after = 0
+    """How often `drive` is called after the flip, since some damage shows only with the next request."""
+    application_replicas: Collection[str] | None = None
+    """In an application, the services that copy data from another one. All others then count as one server.
+
+    A wrong value that a web service writes to its database is stored; it has not spread.
+    """
 
     # -- required ------------------------------------------------------------------------------------------
 
@@ -111,8 +127,15 @@ class System(Managed):
         return self.state()
 
     def notices(self) -> Iterable[Notice]:
-        """Return everything that was noticed since the last call, from log lines, counters and alarms."""
-        return ()
+        """Return everything that was noticed since the last call, from log lines, counters and alarms.
+
+        By default, these are the errors in the output of services, as `log`.
+        """
+        log = getattr(getattr(self, "backend", None), "error_log", None)
+        return [
+            Notice(by="log", service=name, at=self.backend.clock.now(), about=line)
+            for name, line in (log.take() if log else ())
+        ]
 
     def felt(self, receipt: Receipt) -> float | None:
         """Return when the receiver processed the changed message, or None if the system cannot tell.

@@ -49,7 +49,10 @@ LAYERS = (
     ("campaign",),
     ("report",),
     ("targets", "check"),
-    ("follow",),
+    (
+        "follow",
+        "systems",
+    ),
     ("scenarios",),
     ("cli", "pytest_plugin", "pytest_reports", "testing", "straybit"),
 )

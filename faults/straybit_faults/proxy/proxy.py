@@ -6,6 +6,7 @@ import os
 import socket
 from abc import ABC, abstractmethod
 from collections.abc import Iterator
+from functools import lru_cache
 from math import inf
 from typing import Any, ClassVar, Protocol
 
@@ -128,14 +129,32 @@ class Proxy(ABC):
 
     def add(self, armed: Armed[Any]) -> None:
         """Add a toxic, or replace the one of its name, also on live connections."""
+        self.server.grouped -= {self.armed.get(armed.name)}
         self.armed[armed.name] = armed
         if not isinstance(armed, Matcher):
             await_data(armed, self.server.book)
+        elif armed.attributes.group is not None or armed.attributes.process is not None:
+            armed.caller_of = lru_cache(self.find_caller)
+            self._join(armed)
         self.rearm()
+
+    def _join(self, new: Matcher) -> None:
+        """Let a toxic count on where the others of its group are, since one of them may have acted already."""
+        if new.attributes.group is None:
+            return
+        fellows = [*(one for one in self.server.grouped if one.attributes.group == new.attributes.group), new]
+        new.matched, new.taken = fellows[0].matched, fellows[0].taken
+        self.server.grouped.add(new)
+        for one in fellows:
+            one.fellows = fellows
+
+    def find_caller(self, number: int) -> int | None:
+        """Return the process group that opened the connection with this number, if it is known."""
+        return None
 
     def remove(self, name: str) -> None:
         """Remove a toxic and release the data it held back."""
-        del self.armed[name]
+        self.server.grouped -= {self.armed.pop(name)}
         self.rearm()
 
     def matchers_for(self, connection: Client, direction: Direction) -> list[Matcher]:

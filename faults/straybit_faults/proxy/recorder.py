@@ -82,6 +82,7 @@ class Recorder:
         message, field, span = application.message, application.field, application.span
         receipt = _new_receipt(application.matcher, self._book, self.stream.number)
         receipt.control = application.decision.control
+        receipt.process = application.matcher.caller_of(self.stream.number)
         receipt.offset, place = start, 0
         if message is not None:
             receipt.message, receipt.identity = message.kind, message.identity

@@ -121,7 +121,7 @@ class Server(Shared):
     def delete(self, name: str) -> None:
         """Remove a proxy and its connections. Raises ApiError."""
         self.proxy(name).stop()
-        del self.proxies[name]
+        self.grouped -= {*self.proxies.pop(name).armed.values()}
 
     def reset(self) -> None:
         """Enable every proxy and remove every toxic; connections stay open. Raises ApiError."""

@@ -13,6 +13,7 @@ from straybit_faults.proxy.loop import Loop
 from straybit_faults.proxy.pipes import PipePool
 from straybit_faults.proxy.traffic import TrafficLog
 from straybit_faults.receipt import Receipt
+from straybit_faults.toxics import Matcher
 
 RESERVED = 32
 """File descriptors reserved for the API and for the upstreams of accepted connections."""
@@ -33,6 +34,8 @@ class Shared:
         self.events = EventLog()
         self.book: Log[Receipt] = Log()
         self.traffic = TrafficLog()
+        self.grouped: set[Matcher] = set()
+        """The active toxics that belong to a group."""
         self._resolvers = ThreadPoolExecutor(_RESOLVERS, thread_name_prefix="resolver")
 
     def resolve(self, host: str, found: Callable[[Future[tuple[str, ...]]], None]) -> None:

@@ -16,6 +16,7 @@ from concurrent.futures import Future
 from typing import Any
 
 from straybit_faults.proxy.address import family_of
+from straybit_faults.proxy.callers import find_caller
 from straybit_faults.proxy.connection import TcpConnection
 from straybit_faults.proxy.errors import ApiError
 from straybit_faults.proxy.proxy import Proxy
@@ -183,6 +184,10 @@ class TcpProxy(Proxy):
         """Return the reasons why the toxic may not find its message, with the number of connections."""
         reasons = (_reason(connection, armed) for connection in self.connections.values())
         return armed.unread + Counter(filter(None, reasons))
+
+    def find_caller(self, number: int) -> int | None:
+        """See Proxy."""
+        return find_caller(self.connections[number].client) if number in self.connections else None
 
     def rearm(self) -> None:
         """Apply the current toxics to live connections."""

@@ -10,7 +10,7 @@ or at random, at a rate (`rate`, `control_rate`, `seed`), by a hash of the messa
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Annotated, Any
 
@@ -44,7 +44,11 @@ class Decision(msgspec.Struct, frozen=True):
 
 
 class Content(Toxic, kw_only=True, omit_defaults=True):
-    """The aim. `control` does everything but change the bytes; `until` is the first ordinal that is left alone."""
+    """The aim. `control` does everything but change the bytes; `until` is the first ordinal that is left alone.
+
+    Toxics of one `group` count their messages together, on whichever proxies they are.
+    `process` limits a toxic to the connections that this process group has opened.
+    """
 
     connection: Natural | None = None
     offset: Natural | None = None
@@ -64,23 +68,18 @@ class Content(Toxic, kw_only=True, omit_defaults=True):
     seed: int = 0
     control: bool = False
     repair: bool = False
+    group: str | None = None
+    process: Natural | None = None
 
     def check(self, direction: Direction) -> None:
         """Raise ValueError for an incomplete aim, and for one that no message of the wire can match."""
         if [self.offset, self.message, self.find, self.text].count(None) != 3:
             raise ValueError("aim by offset, by wire and message, or by content: exactly one of the three is needed")
+        if self.message is None and (self.group is not None or self.process is not None):
+            raise ValueError("group and process need a wire and a message")
         if self.content:
-            _alone(
-                self,
-                "find" if self.find else "text",
-                "connection",
-                "wire",
-                "identity",
-                "field",
-                "every",
-                "until",
-                "rate",
-            )
+            aim = "find" if self.find else "text"
+            _alone(self, aim, "connection", "wire", "identity", "field", "every", "until", "rate")
             return
         if self.offset is not None:
             _alone(self, "offset", "wire", "identity", "ordinal", "field", "every", "until", "rate")
@@ -171,6 +170,10 @@ class Matcher(Armed[Any]):
     """Number of messages with an entry of each owner, counted if the field is chosen at random."""
     state: dict[str, Any] = field(default_factory=dict, init=False)
     """Data that a toxic acting on whole messages keeps between messages."""
+    fellows: Sequence[Matcher] = field(default=(), init=False)
+    """All toxics of its group, including this one."""
+    caller_of: Callable[[int], int | None] = field(default_factory=lambda: lambda _: None, init=False)
+    """Returns the process group that opened the connection with a number, if the toxic has a group or a process."""
 
     def __post_init__(self) -> None:
         self.matched = None if self.attributes.offset is not None else 0
@@ -190,14 +193,18 @@ class Matcher(Armed[Any]):
             return None
         if toxic.identity is not None and not matches(toxic.identity, message.identity or ""):
             return None
-        ordinal = self.seen
-        self.matched = ordinal + 1
+        if toxic.process is not None and self.caller_of(connection + self.since) != toxic.process:
+            return None
+        ordinal, fellows = self.seen, self.fellows or (self,)
+        for one in fellows:
+            one.matched = ordinal + 1
         if toxic.field is None and message.sender is not None:
             self.carried.update({field.name.partition(".")[0] for field in message.fields if "." in field.name})
         if self.taken >= _limit(toxic) or (toxic.until is not None and ordinal >= toxic.until):
             return None
         decision = self._decide(toxic, message, ordinal, connection)
-        self.taken += decision is not None
+        for one in fellows:
+            one.taken += decision is not None
         return decision
 
     def look(self, data: bytes) -> int | None:

@@ -43,13 +43,14 @@ def spent(proc: Path = PROC, *, on_process: Callable[[], object] = lambda: None)
     except OSError:
         return Spent()
     parents, ticks, ours = {}, {}, set()
-    for path in proc.glob("[0-9]*/stat"):
+    for pid in map(int, filter(str.isdigit, os.listdir(proc))):  # noqa: PTH208 - pathlib takes longer than the reading
         on_process()
         try:
-            head, _, tail = path.read_text().rpartition(")")
+            with open(f"{proc}/{pid}/stat", "rb", buffering=0) as file:  # noqa: PTH123 - as above
+                head, _, tail = file.read(4096).decode(errors="replace").rpartition(")")
         except OSError:
             continue  # the process has just ended
-        pid, fields = int(path.parent.name), tail.split()
+        fields = tail.split()
         parents[pid] = int(fields[1])
         ticks[pid] = sum(map(int, fields[11:15]))
         if int(fields[2]) == os.getpgrp() or head.partition("(")[2].startswith(ENGINES):

@@ -39,6 +39,7 @@ from straybit.check.state import StateError, Template, UsualFacts
 from straybit.check.terminal import result_lines
 from straybit.cli._campaigns import one_line
 from straybit.cli._options import checked
+from straybit.cli._systems import or_system
 from straybit.journal.head import started
 from straybit.targets.command import filled
 from straybit_faults.client import ProxyError
@@ -100,7 +101,8 @@ def _pattern(text: str) -> re.Pattern[str]:
 @click.option(
     "--out", type=click.Path(path_type=Path, file_okay=False), default=Path("straybit-out/check"), show_default=True
 )
-@click.argument("words", nargs=-1, required=True, metavar="-- COMMAND...")
+@click.argument("words", nargs=-1, required=True, metavar="SYSTEM | -- COMMAND...")
+@or_system
 def command(
     to: str | None,
     through: tuple[str, ...],
@@ -129,6 +131,13 @@ def command(
     {dir} is a folder that is emptied before each run and compared afterwards.
 
     Flipped bits can damage any data on the server. Use a test server.
+
+    Without --to and --through, start a SYSTEM and flip bits in the messages between its servers:
+    etcd, nats, postgres-replication, valkey-cluster, s3, or your own as MODULE:CLASS.
+
+    \b
+    straybit check etcd --set experimental-corrupt-check-time=5s
+    straybit check s3 http://127.0.0.1:9000
     """  # noqa: D301 - click looks for the character \b, after which it wraps no lines
     with _one_line():
         server, variables = _servers(words, to, through, Permit(may_damage))

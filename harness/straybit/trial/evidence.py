@@ -80,7 +80,13 @@ class Collector:
         self._before, self.suspects = dict(self._past.damage), tuple(self._past.flips)
         for _ in self._system.notices():
             pass
-        self.spread = Spread(self._system.golden(), self._receivers, self._backend.server)
+        self.spread = Spread(self._system.golden(), self._receivers, self._server)
+        if log := getattr(self._backend, "error_log", None):
+            log.begin()
+
+    def _server(self, service: str) -> str:
+        replicas = self._system.application_replicas
+        return self._backend.server(service) if replicas is None or service in replicas else "the application"
 
     def end(self) -> None:
         """Collect the evidence that is available now, and ignore everything that happens later."""
@@ -144,6 +150,7 @@ class Collector:
         for receipt in mine:  # the proxy has no flip id for some changes
             receipt.flip = receipt.flip or self._toxics[receipt.toxic].flip
         self.receipts = tuple(map(self._acknowledged, mine))
+        self.spread.add_receivers(map(receiver_of, mine))
         if not self.delivered:
             self.all_felt()
             self.receipts = tuple(

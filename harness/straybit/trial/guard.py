@@ -56,6 +56,9 @@ class Guard(System):
         self.is_stepped = system.is_stepped
         self.checks = system.checks
         self.steady_s = system.steady_s
+        self.restart_within_s = system.restart_within_s
+        self.drives_after = system.drives_after
+        self.application_replicas = system.application_replicas
         self._system = system
         self._name = type(system).__name__
         self._exits: int | None = None  # known from the beginning of the trial

@@ -24,8 +24,6 @@ from straybit_faults.receipt import undone
 LOOK_EVERY_S = 0.02
 SENT_BUDGET_S = 5.0
 """Time limit for the targeted message to arrive. If it does not, the trial is INVALID."""
-STARTED_S = 60.0
-"""Time limit for services to answer again after the aftershock, which may have restarted them."""
 
 
 class Phases:
@@ -135,6 +133,8 @@ class Phases:
         """Wait until every flip was delivered and read, then let time pass so that damage can spread."""
         self._is_late = not self.wait_delivered(SENT_BUDGET_S)
         if not self._is_late:
+            for link in sorted({toxic.link for toxic in self._toxics.values()}) * self._system.drives_after:
+                self._seen.drive(link)
             self.wait_felt(self.budgets["detected"])
             self.go_on()
 
@@ -218,7 +218,8 @@ class Phases:
         """Yield a line for everything that keeps the system from having recovered."""
         yield from self._system.steady()
         yield from map(str, self.look())
-        yield from (f"{name} does not answer" for name in self._silent())
+        late = self._seen.spread.late
+        yield from (f"{name} {'is behind' if name in late else 'does not answer'}" for name in self._silent())
 
     def _all_answer(self) -> bool:
         """Return whether no answer is outstanding: every service answers, or one has crashed."""
@@ -234,7 +235,8 @@ class Phases:
     def aftershock(self) -> None:
         """Cause an ordinary event, to see whether damage survives it or latent damage appears."""
         course, seen = self._course, self._seen
-        is_seen = seen.spread.ever or course.missing or seen.lost or seen.hung or seen.crashed() or seen.detections()
+        is_refused = any(one.by != "log" for one in seen.detections())  # a service may log an error and go on
+        is_seen = seen.spread.ever or course.missing or seen.lost or seen.hung or seen.crashed() or is_refused
         if is_seen and not course.sticky:
             return
         self.doubt("; ".join(seen.host_troubles()))  # a restarted service forgets how many log lines it lost
@@ -242,7 +244,7 @@ class Phases:
         for step in self._system.aftershock():
             seen.look(step)
         if seen.spread.silent and not course.hung:  # the values of a service that is still starting are not known
-            within_s = 0.0 if self._system.is_stepped else STARTED_S
+            within_s = 0.0 if self._system.is_stepped else self._system.restart_within_s
             self._clock.wait_until(self._all_answer, within_s, every_s=EVERY_S)
             course.hung = self._silent()
         damaged = () if self._system.is_stepped else self._read_after()
@@ -259,7 +261,7 @@ class Phases:
             missing[:] = self._system.steady()
             return not missing or bool(self._seen.crashed())
 
-        self._clock.wait_until(works, STARTED_S, every_s=EVERY_S)
+        self._clock.wait_until(works, self._system.restart_within_s, every_s=EVERY_S)
         if missing and not course.sticky:
             course.missing, course.recovered_s = tuple(missing), None
             course.hung = course.hung or tuple(sorted({flip.receiver for flip in self.flips}))

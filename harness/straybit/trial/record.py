@@ -151,6 +151,8 @@ def _why(course: Course, seen: Collector, evidence: Evidence) -> Iterator[str]:
     yield from (f"{a.request} {a.wrong}".strip() for a in _answers(seen) if in_vain(a))
     if course.stored:
         yield course.missing[0]
+    if not evidence.crashed and (late := [name for name in course.hung if name in seen.spread.late]):
+        yield f"{' and '.join(late)} fell behind and did not catch up"
     if evidence.crashed or course.hung:
         ended, silent = (", ".join(names) or "none" for names in (evidence.crashed, course.hung))
         yield f"ended: {ended}; silent: {silent}{seen.last_words()}"

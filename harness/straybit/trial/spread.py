@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Iterator
 
 import msgspec
 
-from straybit.target import State, Step
+from straybit.target import Late, State, Step
 
 
 class Damage(msgspec.Struct, frozen=True, order=True):
@@ -46,7 +46,7 @@ def differences(golden: State, now: State) -> Iterator[Damage]:
     """Yield every fact that differs from the golden run; skip services that are new or do not answer."""
     for service, facts in now.items():
         before = golden.get(service)
-        if facts is None or before is None or facts == before:
+        if facts is None or before is None or facts == before or isinstance(facts, Late):
             continue
         for fact in facts.keys() | before.keys():
             value, was = facts.get(fact), before.get(fact)
@@ -63,7 +63,9 @@ class Spread:
     def __init__(self, golden: State, receivers: Iterable[str], server: Callable[[str], str] = str) -> None:
         self.now: tuple[Damage, ...] = ()
         self.ever: set[Damage] = set()
-        self.silent = tuple(service for service, facts in golden.items() if facts is None)
+        self.silent = tuple(service for service, facts in golden.items() if isinstance(facts, Late | None))
+        self.late: tuple[str, ...] = ()
+        """Those of the `silent` services that answer, but are behind."""
         self.adoptions: list[Adoption] = []
         self.golden = golden
         self._server = server
@@ -74,12 +76,17 @@ class Spread:
     def look(self, state: State, step: Step = None, *, at: float = 0.0) -> tuple[Damage, ...]:
         """Compare the state after one more step, and return what is wrong now."""
         self.now = tuple(sorted(differences(self.golden, state)))
-        self.silent = tuple(service for service in self.golden if state.get(service) is None)
+        self.silent = tuple(service for service in self.golden if isinstance(state.get(service), Late | None))
+        self.late = tuple(service for service in self.silent if state.get(service) is not None)
         self.ever.update(self.now)
         self._trace(step or (), at)
         if step is not None:
             self._counts.append(len(self.now))
         return self.now
+
+    def add_receivers(self, services: Iterable[str]) -> None:
+        """Add the receivers that receipts name: on a shared link, they are not known in advance."""
+        self._receivers |= frozenset(map(self._server, services))
 
     def is_receiver(self, service: str) -> bool:
         """Return whether a flipped message went to this service, or to one on the same machine."""

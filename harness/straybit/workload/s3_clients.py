@@ -116,10 +116,11 @@ class S3:
         *,
         deadline_s: float = 1.0,
         keys: tuple[str, str] = ("", ""),
+        region: str | None = None,
         answer: Callable[[AWSPreparedRequest], AWSResponse] | None = None,
     ) -> None:
         self.mode = mode
-        self._client = _boto3_client(endpoint, mode, deadline_s, keys if all(keys) else ANY_KEYS)
+        self._client = _boto3_client(endpoint, mode, deadline_s, keys if all(keys) else ANY_KEYS, region)
         if answer is not None:
             stand_in: Callable[..., Any] = lambda request, **_: answer(request)  # noqa: E731 - typed as the stubs want it
             self._client.meta.events.register("before-send.s3", stand_in)
@@ -171,7 +172,7 @@ class S3:
         return Reply(True, 200, etag=found.get("ETag", "").strip('"'), body=found.get("read", b""))
 
 
-def _boto3_client(endpoint: str, mode: Mode, deadline_s: float, keys: tuple[str, str]) -> S3Client:
+def _boto3_client(endpoint: str, mode: Mode, deadline_s: float, keys: tuple[str, str], region: str | None) -> S3Client:
     from botocore.config import Config  # noqa: PLC0415 - with boto3
 
     settings: dict[str, Any] = {
@@ -186,7 +187,7 @@ def _boto3_client(endpoint: str, mode: Mode, deadline_s: float, keys: tuple[str,
         "proxies": {},  # None would make botocore read the environment
     }
     with _SESSION_LOCK:
-        client: S3Client = _session(keys).client("s3", endpoint_url=endpoint, config=Config(**settings))
+        client: S3Client = _session(keys).client("s3", region, endpoint_url=endpoint, config=Config(**settings))
     return client
 
 

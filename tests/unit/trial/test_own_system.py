@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from straybit import BitFlip, InvalidTrial, TrialFailed
-from straybit.target import Answer, Notice, System
+from straybit.target import Answer, Late, Notice, System
 from straybit.trial.errors import UnknownCheckError
 from straybit.trial.trial import Trial
 from straybit.trial.trials import replay_command
@@ -46,6 +46,43 @@ def trial(shop, **options):
 def after_the_flip(shop, before, after):
     """Return a method that answers `after` once the flip was sent."""
     return lambda: after if shop.backend.proxy.book else before
+
+
+@pytest.mark.parametrize(("looks", "outcome"), [(3, "MASKED"), (10_000, "HANG")])
+def test_a_service_that_is_late_holds_nothing_wrong(shop, looks, outcome):
+    """But it has to catch up."""
+    count = itertools.count()
+    shop.state = lambda: {"till": Late() if shop.backend.proxy.book and next(count) < looks else {"price": 5}}
+    with trial(shop) as one:
+        one.expect_outcome(outcome)
+    assert (one.record.why == "till fell behind and did not catch up") == (outcome == "HANG")
+
+
+@pytest.mark.parametrize(("replicas", "outcome"), [(None, "SPREAD"), ((), "SILENT"), (("till",), "SPREAD")])
+def test_in_an_application_damage_spreads_only_to_replicas(shop, replicas, outcome):
+    """A database that stores what the receiver passed on belongs to the receiver."""
+    shop.application_replicas = replicas
+    shop.state = after_the_flip(shop, {"till": {"price": 5}}, {"till": {"price": 7}})
+    with trial(shop) as one:
+        one.expect_outcome(outcome)
+
+
+@pytest.mark.parametrize(("drives", "outcome"), [(0, "MASKED"), (1, "SILENT")])
+def test_traffic_after_the_flip_shows_what_the_next_client_gets(shop, drives, outcome):
+    """The flipped request itself was answered correctly."""
+    wrong = [Answer(request="GET /price", wrong="returned 7")]
+    shop.drives_after, shop.drive = drives, lambda link: wrong if shop.backend.proxy.book else Shop.drive(shop, link)
+    with trial(shop) as one:
+        one.expect_outcome(outcome)
+
+
+def test_an_error_in_a_log_does_not_rule_out_latent_damage(shop):
+    """The service may have used the message all the same."""
+    prices = [5]
+    shop.notices = lambda: [Notice(by="log", service="till", at=shop.backend.clock.now())]
+    shop.state, shop.aftershock = lambda: {"till": {"price": prices[-1]}}, lambda: iter([prices.append(7)])
+    with trial(shop, aftershock=True) as one:
+        one.expect_outcome("LATENT")
 
 
 def test_a_service_that_was_silent_before_the_flip_proves_nothing(shop):
@@ -228,9 +265,9 @@ def test_latent_damage_may_show_only_in_what_clients_read(shop):
     assert one.record.why == "GET /price returned 7"
 
 
-def test_a_system_that_does_not_come_back_after_a_restart_hangs(shop, monkeypatch):
+def test_a_system_that_does_not_come_back_after_a_restart_hangs(shop):
     """What it stored keeps it from starting."""
-    monkeypatch.setattr("straybit.trial.phases.STARTED_S", 0.5)
+    shop.restart_within_s = 0.5
     shop.aftershock = lambda: iter([setattr(shop, "steady", lambda: ["no price can be read"])])
     with trial(shop, aftershock=True) as one:
         one.expect_outcome("HANG")
@@ -434,9 +471,9 @@ def test_latent_damage_is_looked_for_where_nothing_else_was_seen(shop, seen):
 
 
 @pytest.mark.parametrize(("later", "outcome"), [([{"till": None}, {"till": {"price": 7}}], "LATENT"), ([], "HANG")])
-def test_after_a_restart_a_service_is_compared_once_it_answers(shop, monkeypatch, later, outcome):
+def test_after_a_restart_a_service_is_compared_once_it_answers(shop, later, outcome):
     """The restart may be over before the service has started; one that never starts again hangs."""
-    monkeypatch.setattr("straybit.trial.phases.STARTED_S", 0.5)
+    shop.restart_within_s = 0.5
     states = [{"till": {"price": 5}}]
 
     def restart():

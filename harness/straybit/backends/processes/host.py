@@ -3,25 +3,32 @@
 from __future__ import annotations
 
 import itertools
+import os
+import pwd
 import shutil
 import socket
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
+from signal import Signals
 
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
+from straybit.backends.processes.error_log import ErrorLog
 from straybit.backends.processes.fork_server import ForkServer
 from straybit.backends.processes.processes import HOST, Processes
-from straybit.backends.readiness import await_proxy
+from straybit.backends.processes.shared_links import SharingProxy
+from straybit.backends.readiness import await_call, await_proxy
 from straybit.backends.services import PROXY
 from straybit.backends.stalls import HostWatch
+from straybit.environment import ERRORS
 from straybit.target import Address
-from straybit_faults.client import NewProxy, ProxyServer
+from straybit_faults.client import NewProxy
 from straybit_faults.flip import Link
 from straybit_faults.wires import add_wire, find_wire
 
 START_S = 30.0
+READY_EVERY_S = 0.05
 STALL_S = 0.3
 
 
@@ -52,8 +59,9 @@ class ProcessHost(Processes):
         self.seed = seed
         self.folder = self.data
         self.serials = itertools.count()
-        self.proxy = ProxyServer(HOST, self.ports[0])
+        self.error_log = ErrorLog()
         self._wires: dict[str, str] = {}
+        self.proxy = SharingProxy(HOST, self.ports[0], self._wires, self._services)
         self._servers: dict[str, str] = {}
         try:
             self.fork(PROXY, "straybit.backends.processes.programs:proxy", HOST, self.ports[0], wires, sys.path)
@@ -77,13 +85,57 @@ class ProcessHost(Processes):
         self._wires[name] = wire
         return self.proxy.populate([NewProxy(name, f"{HOST}:0", f"{to[0]}:{to[1]}", wire)])[name]
 
-    def run(self, service: str, command: Sequence[str], *, server: str = "") -> None:
+    def run(
+        self,
+        service: str,
+        command: Sequence[str],
+        *,
+        server: str = "",
+        env: Mapping[str, str] = {},
+        user: str = "",
+        ready: Callable[[], object] | None = None,
+        stop: Signals = Signals.SIGTERM,
+        errors: str = ERRORS,
+    ) -> None:
         """See Host."""
         words = [str(word) for word in command]
         if not words or shutil.which(words[0]) is None:
             raise BackendError(f"{service}: there is no program {words[0] if words else ''!r}; is it installed?")
-        self._servers[service] = server or service
-        self.fork(service, "straybit.backends.processes.programs:command", [str(Path.cwd()), *words])
+        self._servers[service], self._stops[service] = server or service, stop
+        user = user if os.geteuid() == 0 else ""
+        if user:
+            self._hand_over(service, user)
+
+        def look() -> None:
+            if ready is not None and ready() is False:
+                raise BackendError("`ready` returned False")
+
+        def wait() -> None:
+            await_call(look, service, self, START_S, READY_EVERY_S, Exception)
+
+        program = "straybit.backends.processes.programs:command"
+        self.fork(service, program, [str(Path.cwd()), *words], dict(env), user, ready=wait)
+        if errors:
+            self.error_log.follow(service, self.logs / f"{service}.err", errors)
+        wait()
+
+    def _hand_over(self, service: str, user: str) -> None:
+        """Give the folder for data to `user`, and let that user reach it."""
+        try:
+            account = pwd.getpwnam(user)
+        except KeyError:
+            raise BackendError(f"{service} does not run as root, and there is no user {user}; create it") from None
+        os.chown(self.folder, account.pw_uid, account.pw_gid)
+        if self.folder.parent in self._temporary:
+            self.folder.parent.chmod(0o711)
+
+    def log(self, service: str) -> str:
+        """See Host."""
+        return (self.logs / f"{service}.err").read_text(errors="replace")
+
+    def _signal(self, name: str, number: Signals) -> None:
+        self.error_log.mute()
+        super()._signal(name, number)
 
     def restart(self, service: str) -> None:
         """See Host."""
@@ -99,7 +151,8 @@ class ProcessHost(Processes):
 
     def wires(self, caller: str | None = None) -> Mapping[str, str]:
         """See Links."""
-        return {name: wire for name, wire in self._wires.items() if caller in (None, name.partition(":")[0])}
+        own = {name: wire for name, wire in self._wires.items() if caller in (None, name.partition(":")[0])}
+        return own if caller is None else self.proxy.shared_with(caller) | own
 
     def owners(self) -> Sequence[str]:
         """See Links: messages can be about anybody."""

@@ -35,6 +35,8 @@ class Processes(Lives):
         self._fork_server = fork_server
         self._keep = keep
         self._pids: dict[str, int] = {}
+        self._services: dict[int, str] = {}  # by process id, also of earlier starts
+        self._stops: dict[str, signal.Signals] = {}
         self._programs: dict[str, tuple[str, tuple[object, ...], Callable[[], None]]] = {}
         self._temporary: list[Path] = []
         self.ports: list[int] = []
@@ -141,10 +143,11 @@ class Processes(Lives):
             self.ending(name)
             self.died(name, 1, time.monotonic())
             raise BackendError(f"{name} could not be started: {error}") from None
+        self._services[self._pids[name]] = name
 
     def _ask_to_end(self, name: str) -> None:
         self.ending(name)
-        self._signal(name, signal.SIGTERM)
+        self._signal(name, self._stops.get(name, signal.SIGTERM))
         self._signal(name, signal.SIGCONT)
 
     def _signal(self, name: str, number: signal.Signals) -> None:

@@ -1,0 +1,77 @@
+"""What the trials of a system's check showed, field by field; pure."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+
+from straybit.journal.records import Error, Expectation, Record, Table, Trial, TrialKind
+from straybit.outcome import DANGEROUS, Outcome
+from straybit.systems.plan import aim_of, name_message
+from straybit.trial.attribution import receiver_of
+from straybit_faults.flip import Flip
+
+HARMFUL = DANGEROUS | {Outcome.NOTICED}
+"""An error in a log does not undo wrong data."""
+
+_OTHERS = {
+    Outcome.DEGRADED: "a request failed, or recovery was slow",
+    Outcome.DETECTED: "a server logged an error, and no wrong data was found",
+    Outcome.MASKED: "no effect was seen",
+    Outcome.INVALID: "no verdict",
+}
+
+
+def tabulate_fields(trials: Sequence[Trial]) -> Table:
+    """Return a row for each field with its worst trial, the worst field first."""
+    fields: dict[tuple[str, str, str], list[Trial]] = {}
+    for trial in sorted(trials, key=lambda one: (one.outcome not in HARMFUL, one.outcome.rank, one.id)):
+        flip = Flip.parse(trial.flips[0])
+        if trial.kind is TrialKind.FAULT:
+            fields.setdefault((str(flip.link), name_message(flip), aim_of(flip).field), []).append(trial)
+    rows = tuple(
+        (
+            message,
+            field,
+            str(worst.outcome),
+            f"{1 + sum(one.outcome is worst.outcome for one in rest)} of {1 + len(rest)}",
+            _explain(worst),
+            worst.replay,
+        )
+        for (_, message, field), (worst, *rest) in fields.items()
+    )
+    return Table(name="fields", columns=("message", "field", "outcome", "flips", "what happened", "repeat"), rows=rows)
+
+
+def _explain(trial: Trial) -> str:
+    text = f"after a restart, {trial.why}" if trial.outcome is Outcome.LATENT else trial.why
+    text += ", also after a restart" * trial.survives_restart
+    receivers = {*map(receiver_of, trial.receipts)}
+    if trial.detections and trial.outcome is not Outcome.CRASH:
+        first = min(trial.detections, key=lambda one: one.service not in receivers)
+        text += f"; {first.service} logged: {first.detail}"
+    return text if text.isprintable() else repr(text)[1:-1]
+
+
+def describe_fields(version: str, table: Table) -> Iterator[str]:
+    """Yield the lines of the report for a terminal."""
+    harmful = [row for row in table.rows if row[2] in HARMFUL]
+    counts = Counter(row[2] for row in table.rows)
+    tried = len(table.rows) - counts[Outcome.INVALID]
+    yield f"{version}: one flipped bit did harm in {len(harmful)} of {tried} field{'s' * (tried != 1)}."
+    yield ""
+    for message, field, outcome, flips, what, repeat in table.rows if len(table.rows) == 1 else harmful:
+        yield from (f"{outcome:<9}{message}/{field} ({flips} flips)", f"{'':9}{what}", f"{'':9}{repeat}", "")
+    for other, meaning in _OTHERS.items():
+        if counts[other]:
+            yield f"{other:<9}{counts[other]} field{'s' * (counts[other] > 1)}: {meaning}"
+
+
+def conclude(trials: Sequence[Trial]) -> Iterator[Record]:
+    """Yield the records that decide the verdict. There is none if a control had an effect."""
+    for trial in trials:
+        if trial.kind is TrialKind.CONTROL and trial.outcome is not Outcome.MASKED:
+            what = f"a trial without a flip ended {trial.outcome} ({trial.why}); try again on an idle machine"
+            yield Error(what=what, host=True)
+    harmful = tuple(trial.id for trial in trials if trial.outcome in HARMFUL)
+    yield Expectation(text="no flipped bit does harm", met=not harmful, detail=f"{len(harmful)} did", about=harmful)

@@ -1,0 +1,120 @@
+"""One process that plays trials on a ready-made system, each on new servers: no flip is blamed for another's damage."""
+
+from __future__ import annotations
+
+import ctypes
+import re
+import signal
+import sys
+from collections.abc import Iterator, Mapping
+from contextlib import closing, contextmanager
+from functools import cache
+from typing import NamedTuple
+
+import msgspec
+
+from straybit.backends import BackendError
+from straybit.backends.processes.fork_server import ForkServer
+from straybit.backends.processes.host import ProcessHost
+from straybit.check.reading import Reader, Sent
+from straybit.journal.records import Trial as Record
+from straybit.journal.records import TrialKind
+from straybit.outcome import Outcome
+from straybit.systems.isolation import isolate
+from straybit.systems.replicated import Replicated
+from straybit.target import Address
+from straybit.trial.errors import TargetError
+from straybit.trial.trial import Trial
+from straybit_faults.client import ProxyError
+from straybit_faults.flip import Flip
+
+START_S = 40.0
+WATCH_S = 2.5
+"""How long the traffic is recorded; periodic messages must come within that time."""
+READ_S = 0.5
+"""No server tells when it has read a message, so a trial waits this long for that."""
+_FATAL = re.compile(
+    r"(?:panic: |PANIC: |FATAL: (?! the database)|terminated by |flag provided|invalid value|[=>]{2}> ).*"
+)
+
+
+class Wanted(NamedTuple):
+    """A kind of system, and the user's settings for its servers."""
+
+    system: type[Replicated]
+    settings: Mapping[str, str]
+
+
+def enter_lane(is_isolated: bool) -> None:
+    """Prepare a new process. It ends with its parent, and the fork server then stops all servers."""
+    signal.signal(signal.SIGINT, signal.SIG_IGN)
+    if is_isolated:
+        isolate()
+    if sys.platform == "linux":
+        ctypes.CDLL(None).prctl(1, signal.SIGKILL)  # PR_SET_PDEATHSIG, prctl(2)
+
+
+@cache
+def _fork_server() -> ForkServer:
+    return ForkServer(["straybit.backends.processes.programs"])
+
+
+class _ObservedHost(ProcessHost):
+    """Records every link from its first byte."""
+
+    def link(self, name: str, to: Address, wire: str) -> Address:
+        address = super().link(name, to, wire)
+        self.proxy.add_toxic(name, "observe", {}, stream="upstream")
+        self.proxy.add_toxic(name, "observe", {}, stream="downstream")
+        return address
+
+
+@contextmanager
+def _start(wanted: Wanted, kind: type[ProcessHost] = ProcessHost) -> Iterator[Replicated]:
+    with (
+        closing(kind(_fork_server(), wires=wanted.system.wires)) as host,
+        closing(wanted.system(wanted.settings)) as system,
+    ):
+        system.start(host)
+        if not host.clock.wait_until(lambda: bool(host.exits()) or not system.steady(), START_S, every_s=0.1):
+            raise BackendError(f"the system does not work without a flip: {'; '.join(system.steady())}")
+        for exit in host.exits():
+            raise BackendError(f"{exit.service} ended without a flip: {_last_error(host.log(exit.service))}")
+        yield system
+
+
+def record_traffic(wanted: Wanted) -> tuple[Sent, ...]:
+    """Return what the servers send each other once they are running. Raises BackendError, ProxyError and OSError."""
+    with _start(wanted, _ObservedHost) as system:
+        host = system.backend
+        since = host.clock.now()
+        while host.clock.now() < since + WATCH_S:
+            system.drive("")
+        system.rearrange()
+        host.clock.wait_until(lambda: not system.steady(), START_S)
+        for _ in range(3):
+            system.drive("")
+        return Reader(host.links.wires()).read(host.proxy.traffic().passages, since=since).messages
+
+
+def play_flip(wanted: Wanted, id: str, flip: Flip) -> Record:
+    """Play one trial that ends with a restart. It is INVALID if the system does not start."""
+    budgets = {"detected": READ_S, "recovered": wanted.system.recovery_s}
+    try:
+        with _start(wanted) as system:
+            with Trial(system, flip, id=id, budgets=budgets, aftershock=True, raises=False) as trial:
+                pass
+            assert trial.record is not None, "a trial that was left without an error has been judged"
+            for exit in system.backend.exits() if trial.record.outcome is Outcome.CRASH else ():
+                why = f"{exit.service} ended: {_last_error(system.backend.log(exit.service))}"
+                return msgspec.structs.replace(trial.record, why=why)
+            return trial.record
+    except (BackendError, ProxyError, TargetError, OSError) as error:
+        kind = TrialKind.CONTROL if flip.control else TrialKind.FAULT
+        return Record(id=id, outcome=Outcome.INVALID, kind=kind, flips=(str(flip),), why=" ".join(str(error).split()))
+
+
+def _last_error(log: str) -> str:
+    """Return the line that tells why a server ended: a panic or a usage message has many lines behind it."""
+    found = _FATAL.findall(log)
+    return str((found or log.strip().splitlines() or ["it wrote nothing"])[-1])[:200]

@@ -1,0 +1,177 @@
+"""What ready-made systems have in common: servers that replicate keys and values, and a shop that writes prices."""
+
+from __future__ import annotations
+
+import itertools
+from abc import ABC, abstractmethod
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, closing, suppress
+from typing import ClassVar, TypeVar, cast
+
+from straybit.backends.processes.host import ProcessHost
+from straybit.systems.clients import Client
+from straybit.systems.history import Contents, History, Write, compare_stamps
+from straybit.systems.programs import Program
+from straybit.target import Answer, Host, Late, State, Step, System
+from straybit_faults.flip import Flip
+
+C = TypeVar("C", bound=Client)
+
+PRICE, OTHER_PRICE = "19.99", "24.50"
+PERIOD_S = 0.3
+"""Pause between two rounds of traffic that wait for a periodic message."""
+
+
+class Replicated(System, ABC):
+    """A target, and the running system. `settings` are the user's options for its servers.
+
+    `usual` has the messages that ordinary traffic causes, and `rare` those that need `rearrange`.
+    Both are written as in flip ids: `LINK/up|down/KIND`, or `LINK/up|down/KIND=IDENTITY`.
+    `holders` are the `servers` that hold the data, by default all. The methods of a subclass may raise OSError.
+    """
+
+    program: ClassVar[Program]
+    servers: ClassVar[Sequence[str]]
+    usual: ClassVar[Sequence[str]]
+    rare: ClassVar[Sequence[str]] = ()
+    holders: ClassVar[Sequence[str]] = ()
+    wires: ClassVar[Sequence[str]] = ()
+    can_change: ClassVar[bool] = True
+    """Whether values can be replaced and deleted."""
+    lanes: ClassVar[int] = 2
+    """Number of trials that can share one processor, since they mostly wait."""
+
+    recovery_s: ClassVar[float] = 5.0
+    """Time in which the system should recover. A server that is still behind after twice that time hangs."""
+
+    backend: ProcessHost
+    steady_s, restart_within_s, drives_after = 0.0, 20.0, 1
+
+    def __init__(self, settings: Mapping[str, str] = {}) -> None:
+        self.settings = settings
+        self._history = History()
+        self._numbers = itertools.count(1000)
+        self._due = 1  # number of writes that every server must have applied
+        self._drives = 0
+        self._is_rare = False
+        self._clients = ExitStack()
+
+    # -- what a system provides ----------------------------------------------------------------------------
+
+    @abstractmethod
+    def launch(self) -> None:
+        """Create the links and run the servers on `backend`."""
+
+    @abstractmethod
+    def write(self, key: str, value: str | None) -> None:
+        """Store a value, or delete the key if it is None."""
+
+    @abstractmethod
+    def read(self, server: str) -> Contents:
+        """Return what this server itself holds, at one moment."""
+
+    def problems(self) -> Iterable[str]:
+        """Return a line for everything that keeps the servers from working."""
+        return ()
+
+    def view(self, server: str) -> Mapping[str, object]:
+        """Return facts apart from the data that must not change, such as the server's list of members."""
+        return {}
+
+    def use(self) -> Iterable[Answer]:
+        """Make requests other than writes."""
+        return ()
+
+    def rearrange(self) -> None:
+        """Cause an ordinary event that needs the `rare` messages, such as a new leader."""
+
+    # -- what follows from that ----------------------------------------------------------------------------
+
+    def connect(self, client: type[C]) -> dict[str, C]:
+        """Return a client with a free port for each server; it is closed with the system."""
+        return {name: self._clients.enter_context(closing(client(self.backend.port()))) for name in self.servers}
+
+    def start(self, backend: Host) -> System:
+        """See Target."""
+        self.backend = cast(ProcessHost, backend)
+        self.launch()
+        return self
+
+    def prepare(self, flips: Sequence[Flip]) -> Iterable[str]:
+        """See System."""
+        self._drives = 0
+        self._is_rare = any(f"/{message}/" in str(flip) for flip in flips for message in self.rare)
+        return self.steady()
+
+    def steady(self) -> Iterable[str]:
+        """Check that every server has all writes. If not, write again: that tells a lost write from a late one."""
+        try:
+            if found := [*self.problems()]:
+                return found
+            if self._behind():
+                self._write(self._new_key(), PRICE)
+                self.backend.clock.wait_until(lambda: not self._behind(), PERIOD_S)
+            return [f"{name} is behind" for name in self._behind()]
+        except OSError as error:
+            return [f"a request failed: {error}"]
+
+    def drive(self, link: str) -> Iterable[Answer]:
+        """Add, change and delete prices. What a flip did to one write is not undone by the next."""
+        self._drives += 1
+        if self._is_rare and self._drives == 1:
+            with suppress(OSError):  # what counts is whether the system works afterwards
+                self.rearrange()
+            self.backend.clock.wait_until(lambda: not self.steady(), self.restart_within_s / 2)
+        elif self._drives > 2:
+            self.backend.clock.pause(PERIOD_S)
+        kept, changed, deleted, last = (self._new_key() for _ in range(4))
+        changes = [(changed, PRICE), (deleted, PRICE), (changed, OTHER_PRICE), (deleted, None)] * self.can_change
+        try:
+            for key, value in ((kept, PRICE), *changes, (last, PRICE)):
+                self._due = len(self._history) + 1
+                self._write(key, value)
+            return [*self.use()]
+        except OSError:
+            return [Answer(request="a client's request", lost=True)]
+
+    def state(self) -> State:
+        """Return each server's view, and the keys whose values are wrong."""
+        held: dict[str, Contents] = {}
+        state: dict[str, Mapping[str, object] | None] = dict.fromkeys(self.servers)
+        for name in self.servers:
+            with suppress(OSError):
+                if name in (self.holders or self.servers):
+                    held[name] = self.read(name)
+                state[name] = self.view(name)
+        for name, contents in held.items():
+            wrong = self._history.compare(contents) or compare_stamps(contents, [*held.values()])
+            if (view := state[name]) is not None:
+                state[name] = {**view, **wrong} if wrong or self._history.position(contents) >= self._due else Late()
+        return state
+
+    def aftershock(self) -> Iterator[Step]:
+        """Stop all servers and start them again; then each of them must get a new write."""
+        for name in reversed(self.servers):
+            self.backend.terminate(name)
+        for name in self.servers:
+            self.backend.start(name)
+        self._due = len(self._history) + 1
+        exits = self.backend.exits()
+        self.backend.clock.wait_until(lambda: self.backend.exits() != exits or not self.steady(), self.restart_within_s)
+        self.restart_within_s = 0.0  # that time is over
+        yield None
+
+    def close(self) -> None:
+        """Close the clients."""
+        self._clients.close()
+
+    def _new_key(self) -> str:
+        return f"order-{next(self._numbers)}"
+
+    def _write(self, key: str, value: str | None) -> None:
+        self._history.append(Write(key, value, is_acknowledged=False))
+        self.write(key, value)
+        self._history[-1] = Write(key, value, is_acknowledged=True)
+
+    def _behind(self) -> list[str]:
+        return [name for name in self.holders or self.servers if self._history.position(self.read(name)) < self._due]

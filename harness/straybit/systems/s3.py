@@ -1,0 +1,106 @@
+"""An S3 endpoint: for each kind of client, what becomes of a flipped bit in an upload and in a download.
+
+Only the content of objects is flipped. A flip in a request's path or headers could reach somebody else's data.
+"""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Iterator, Sequence
+from contextlib import closing
+
+from straybit.journal.records import Table
+from straybit.journal.records import Trial as Record
+from straybit.outcome import Outcome
+from straybit.systems.s3_bucket import BucketClient
+from straybit.target import Address, Answer, Host, Step, System
+from straybit.trial.flips import BitFlip
+from straybit.trial.trial import Trial
+from straybit.workload.ledger import payload
+from straybit_faults.flip import Flip
+from straybit_faults.wire import Direction
+
+CLIENTS = {
+    **{"default": "today-default", "signed-only": "today-signed", "crc32": "today-crc32", "sha256": "today-sha256"},
+    **{"content-md5": "2008-md5", "none": "today-off", "multipart": "today-default"},
+}
+"""The mode of each client, which is the caller of its own link."""
+SIZE = 1024
+_WAYS = (("up", "request", "PUT *"), ("down", "reply", "GET *"))
+_WORDS = {
+    Direction.UP: {Outcome.DETECTED: "refused", Outcome.NOTICED: "STORED, but noticed", Outcome.SILENT: "STORED"},
+    Direction.DOWN: {Outcome.DETECTED: "refused", Outcome.SILENT: "RETURNED"},
+}
+
+
+class Endpoint(System):
+    """Writes a new key of `bucket` in each trial, and adds it to `keys`. `direct` reads without checks or a proxy."""
+
+    is_stepped = True
+
+    def __init__(self, host: Host, address: Address, direct: BucketClient, bucket: str, keys: list[str]) -> None:
+        self.backend, self._direct, self._bucket, self._keys = host, direct, bucket, keys
+        self._clients = {
+            name: BucketClient(host.link(f"{name}:s3", address, "http1"), mode) for name, mode in CLIENTS.items()
+        }
+        self._body, self._is_stored = payload(host.seed, "object", SIZE), False
+
+    def steady(self) -> list[str]:
+        """See System."""
+        return [] if self._direct.look_for(self._bucket).ok else ["the bucket cannot be listed"]
+
+    def drive(self, link: str) -> Iterator[Answer]:
+        """Write an object, and read it if that succeeded."""
+        name, key = link.partition(":")[0], self._keys[-1]
+        with closing(self._clients[name]) as client:
+            put = (client.put_in_parts if name == "multipart" else client.put)(self._bucket, key, self._body)
+            self._is_stored = put.ok
+            yield Answer(request=f"PUT /{self._bucket}/{key}", noticed_by=put.refusal, lost=put.is_lost)
+            yield from self._get(client) if put.ok else ()
+
+    def reread(self) -> Iterator[Answer]:
+        """Read what the server holds: it may have stored an upload that it refused."""
+        return self._get(self._direct)
+
+    def go_on(self) -> Iterator[Step]:
+        """Nothing happens between requests."""
+        yield None
+
+    def play(self, id: str, flip: Flip) -> Record:
+        """Play one trial."""
+        self._keys.append(id)
+        with Trial(self, flip, id=id, budgets={"detected": 0.05}, raises=False) as trial:
+            pass
+        assert trial.record is not None, "a trial that was left without an error has been judged"
+        return trial.record
+
+    def _get(self, client: BucketClient) -> Iterator[Answer]:
+        got, request = client.get(self._bucket, self._keys[-1]), f"GET /{self._bucket}/{self._keys[-1]}"
+        wrong = "returned other bytes than were written" if got.ok and got.body != self._body else ""
+        if self._is_stored or got.status != 404:
+            yield Answer(request=request, wrong=wrong, noticed_by=got.refusal, lost=got.is_lost)
+
+
+def plan_objects(*, bits: int, seed: int) -> list[Flip]:
+    """Return a control and `bits` flips for each client and direction."""
+    return [
+        BitFlip(f"{name}:s3", direction=way, message=kind, identity=identity, field="body", bit=bit, control=not number)
+        for name in CLIENTS
+        for way, kind, identity in _WAYS
+        for number, bit in enumerate(random.Random(seed).sample(range(8 * SIZE), bits + 1))
+    ]
+
+
+def tabulate_clients(trials: Sequence[Record]) -> Table:
+    """Return a row for each client, with the worst trial in each direction, and the command that repeats the worst."""
+    cells: dict[str, dict[str, str]] = {name: {} for name in CLIENTS}
+    for trial in sorted(trials, key=lambda one: (not one.flips[0].endswith("/control"), one.outcome.rank)):
+        flip, by = (
+            Flip.parse(trial.flips[0]),
+            "".join(f" ({name.rpartition(':')[2]})" for name in trial.detected_by[:1]),
+        )
+        if not (flip.control and trial.outcome is Outcome.MASKED):
+            word = "fails without a flip" if flip.control else _WORDS[flip.direction].get(trial.outcome, trial.outcome)
+            cells[flip.link.caller] = {flip.direction: f"{word}{by}", "repeat": trial.replay, **cells[flip.link.caller]}
+    rows = tuple((name, one.get("up", "-"), one.get("down", "-"), one["repeat"]) for name, one in cells.items() if one)
+    return Table(name="clients", columns=("client", "damaged upload", "damaged download", "repeat"), rows=rows)

@@ -1,0 +1,103 @@
+"""A new bucket at an S3 endpoint, which is removed afterwards with everything that was written to it."""
+
+from __future__ import annotations
+
+import os
+import secrets
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any
+from urllib.parse import urlsplit
+
+from straybit.backends import BackendError
+from straybit.check.safety import Permit
+from straybit.target import Address
+from straybit.workload.s3_clients import MODES, S3, Reply
+
+DEADLINE_S = 10.0
+VARIABLES = ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
+
+
+def find_keys() -> tuple[str, str]:
+    """Return the access key and the secret key from the environment, or ones for a server that accepts any."""
+    return os.environ.get(VARIABLES[0], "straybit"), os.environ.get(VARIABLES[1], "straybit-secret")
+
+
+def parse_endpoint(url: str, permit: Permit) -> tuple[Address, str]:
+    """Return the address in a URL, and the bucket if it names one. Raises ValueError."""
+    parts = urlsplit(url if "://" in url else f"http://{url}")
+    if parts.scheme != "http" or not parts.hostname:
+        raise ValueError("give the endpoint as http://HOST:PORT; with https, TLS notices every flip before S3 sees it")
+    if parts.username:
+        raise ValueError(f"leave the keys out of the URL, and set {' and '.join(VARIABLES)}")
+    if not permit.allows(parts.hostname):
+        raise ValueError(
+            f"the check writes damaged objects to {parts.hostname}; allow it with --may-damage {parts.hostname}"
+        )
+    return (parts.hostname, parts.port or 80), parts.path.strip("/")
+
+
+class BucketClient(S3):
+    """A client with the user's keys and region."""
+
+    def __init__(self, address: Address, mode: str) -> None:
+        host = f"[{address[0]}]" if ":" in address[0] else address[0]
+        self.url = f"http://{host}:{address[1]}"
+        self._region: Any = os.environ.get("AWS_REGION") or os.environ.get("AWS_DEFAULT_REGION") or "us-east-1"
+        super().__init__(self.url, MODES[mode], deadline_s=DEADLINE_S, keys=find_keys(), region=self._region)
+
+    def put_in_parts(self, bucket: str, key: str, body: bytes) -> Reply:
+        """Upload an object as `upload_file` does for large ones, but in one part. A failed upload is aborted."""
+
+        def upload() -> object:
+            begun = self._client.create_multipart_upload(Bucket=bucket, Key=key, ChecksumAlgorithm="CRC32")
+            where: Any = {"Bucket": bucket, "Key": key, "UploadId": begun["UploadId"]}
+            try:
+                done: Any = self._client.upload_part(**where, PartNumber=1, Body=body, ChecksumAlgorithm="CRC32")
+                part: Any = {
+                    "PartNumber": 1,
+                    **{name: done[name] for name in ("ETag", "ChecksumCRC32") if name in done},
+                }
+                return self._client.complete_multipart_upload(**where, MultipartUpload={"Parts": [part]})
+            except BaseException:
+                self._call(lambda: self._client.abort_multipart_upload(**where))
+                raise
+
+        return self._call(upload)
+
+    def look_for(self, bucket: str) -> Reply:
+        """List a bucket; unlike HEAD, that tells the code of an error. A web page is no list."""
+        return self._call(lambda: {"ETag": self._client.list_objects(Bucket=bucket, MaxKeys=1)["Name"]})
+
+    @contextmanager
+    def new_bucket(self, name: str = "") -> Iterator[tuple[str, list[str]]]:
+        """Yield the name of a new bucket, and a list for the keys to delete with it. Raises BackendError."""
+        name, keys = name or f"straybit-{secrets.token_hex(6)}", list[str]()
+        if (found := self.look_for(name)).code != "NoSuchBucket":
+            raise BackendError(self._explain(name, found))
+        place: Any = (
+            {} if self._region == "us-east-1" else {"CreateBucketConfiguration": {"LocationConstraint": self._region}}
+        )
+        if not (made := self._call(lambda: self._client.create_bucket(Bucket=name, **place))).ok:
+            raise BackendError(
+                f"{self.url} creates no bucket {name} ({made.code}); use keys that may, and a valid name"
+            )
+        try:
+            yield name, keys
+        finally:
+            for key in keys:
+                if self.delete(name, key).is_lost:
+                    break
+            if not (gone := self._call(lambda: self._client.delete_bucket(Bucket=name))).ok:
+                raise BackendError(f"the bucket {name} at {self.url} could not be removed ({gone.code}); remove it")
+
+    def _explain(self, name: str, found: Reply) -> str:
+        if found.ok:
+            return f"the bucket {name} exists already; name a new one, or none"
+        if found.code in ("ParamValidationError", "InvalidBucketName"):
+            return f"{name!r} is no valid name for a bucket; name another one, or none"
+        if found.is_lost:
+            return f"nothing answers at {self.url} ({found.code}); start the server, or correct the address"
+        if found.status in (400, 401, 403) and not found.code.isdigit():
+            return f"{self.url} refuses the keys ({found.code}); set {', '.join(VARIABLES)} and AWS_REGION"
+        return f"{self.url} does not answer like S3; give the address of its API, not that of a console"

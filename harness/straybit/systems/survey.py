@@ -1,0 +1,87 @@
+"""Check a replicated system: record its traffic, then play a trial for each planned flip, several at a time."""
+
+from __future__ import annotations
+
+import multiprocessing
+import os
+from collections.abc import Iterator, Sequence
+from concurrent.futures import ProcessPoolExecutor, as_completed
+from fnmatch import fnmatchcase
+
+import msgspec
+
+from straybit.journal.records import Trial
+from straybit.outcome import Outcome
+from straybit.systems.isolation import can_isolate
+from straybit.systems.lane import Wanted, enter_lane, play_flip, record_traffic
+from straybit.systems.plan import aim_of, name_message, plan_flips
+from straybit_faults.flip import Flip
+
+ATTEMPTS = 3
+"""Maximum number of times that a trial is played if it keeps ending INVALID."""
+MOST_LANES = 16
+"""Limit of the default: each lane runs three Python processes and a whole cluster."""
+
+
+class Survey:
+    """The processes that play the trials of one check. `notes` says what is left out."""
+
+    def __init__(self, wanted: Wanted, lanes: int | None = None) -> None:
+        self.version = str(wanted.system.program)
+        self.notes: list[str] = []
+        self._wanted = wanted
+        self._is_isolated = can_isolate()
+        cores = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+        lanes = lanes or min(MOST_LANES, wanted.system.lanes * cores)
+        self._others = {*multiprocessing.active_children()}
+        self._pool = ProcessPoolExecutor(lanes, multiprocessing.get_context("spawn"), enter_lane, (self._is_isolated,))
+
+    def plan(self, *, bits: int, seed: int, only: Sequence[str] = (), repeat: Flip | None = None) -> list[Flip]:
+        """Return a control for each message, and the flips in the fields that match `only`. Raises ValueError."""
+        system = self._wanted.system
+        seen = self._pool.submit(record_traffic, self._wanted).result()
+        plan = plan_flips([*system.usual, *system.rare], seen, bits=bits, seed=seed, is_isolated=self._is_isolated)
+        left_out = {
+            "Messages that did not come": plan.missing,
+            "Messages that are not flipped": plan.others,
+            "Not flipped, since there is no network namespace to keep changed addresses in": plan.addresses,
+        }
+        self.notes = [f"{why}: {', '.join(names)}." for why, names in left_out.items() if names]
+        if repeat is not None:
+            if _place(repeat) not in map(_place, plan.flips):
+                raise ValueError(
+                    f"{repeat} is in no field that is flipped; take one from the report. {' '.join(self.notes)}"
+                )
+            return [repeat]
+        for pattern in only or ("*",):
+            if not any(_is_chosen(flip, pattern) for flip in plan.flips):
+                there = ", ".join(sorted({aim_of(flip).field for flip in plan.flips})) or "none"
+                raise ValueError(f"no field matches {pattern!r}; there are {there}")
+        flips = [flip for flip in plan.flips if not only or any(_is_chosen(flip, pattern) for pattern in only)]
+        controls = {_place(flip)[:-1]: msgspec.structs.replace(flip, control=True) for flip in flips}
+        return [*controls.values(), *flips]
+
+    def play(self, flips: Sequence[Flip]) -> Iterator[Trial]:
+        """Yield the record of each flip's trial as soon as it is known."""
+        left = {f"t{number:03}": flip for number, flip in enumerate(flips, 1)}
+        for attempt in range(1, ATTEMPTS + 1):
+            futures = [self._pool.submit(play_flip, self._wanted, id, flip) for id, flip in left.items()]
+            for record in (future.result() for future in as_completed(futures)):
+                if record.outcome is not Outcome.INVALID or attempt == ATTEMPTS:
+                    del left[record.id]
+                    yield record
+
+    def close(self) -> None:
+        """End all processes at once; their fork servers stop the servers and remove their files."""
+        for process in {*multiprocessing.active_children()} - self._others:
+            process.kill()
+        self._pool.shutdown(cancel_futures=True)
+
+
+def _place(flip: Flip) -> tuple[object, ...]:
+    return flip.link, flip.direction, name_message(flip), aim_of(flip).field
+
+
+def _is_chosen(flip: Flip, pattern: str) -> bool:
+    field = aim_of(flip).field
+    return fnmatchcase(field, pattern) or fnmatchcase(f"{name_message(flip)}/{field}", pattern)

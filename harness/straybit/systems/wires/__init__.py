@@ -1,0 +1,1 @@
+"""What the servers of these systems send each other."""

@@ -1,0 +1,46 @@
+"""What a server may hold after a series of writes."""
+
+import pytest
+
+from straybit.systems.history import History, Stored, Write, compare_stamps
+
+WRITES = [("a", "1"), ("b", "1"), ("b", "2"), ("a", None), ("c", "1")]
+HISTORY = History(Write(key, value, True) for key, value in WRITES)
+
+
+def held(**values):
+    return {key: Stored(value) for key, value in values.items() if value is not None}
+
+
+@pytest.mark.parametrize("applied", range(len(WRITES) + 1))
+def test_a_server_that_is_late_is_not_wrong(applied):
+    contents = held(**dict(WRITES[:applied]))
+    assert HISTORY.compare(contents) == {}
+    assert (HISTORY.position(contents) == len(WRITES)) == (applied == len(WRITES))
+
+
+@pytest.mark.parametrize(
+    ("contents", "wrong"),
+    [
+        (held(b="3", c="1"), {"b": "3 instead of 2"}),
+        (held(b="1", c="1"), {"b": "1 instead of 2"}),
+        (held(c="1"), {"b": "nothing instead of 2"}),
+        (held(a="1", b="2", c="1"), {"a": "1 instead of nothing"}),
+        (held(e="\x1b"), {"e": "'\\x1b' instead of nothing"}),
+    ],
+    ids=["changed", "lost update", "lost write", "lost delete", "invented"],
+)
+def test_a_server_that_skipped_or_changed_a_write_is_wrong(contents, wrong):
+    assert HISTORY.compare(contents) == wrong
+
+
+@pytest.mark.parametrize(("value", "is_wrong"), [(None, False), ("1", False), ("9", True)])
+def test_a_write_without_an_answer_may_or_may_not_be_there(value, is_wrong):
+    history = History([Write("a", "1", False), Write("b", "1", True)])
+    assert bool(history.compare(held(a=value, b="1"))) == is_wrong
+
+
+def test_only_the_server_whose_stamp_differs_from_most_is_wrong():
+    usual, odd = {"a": Stored("1", "revision 2")}, {"a": Stored("1", "revision 3")}
+    assert compare_stamps(odd, [odd, usual, usual]) == {"a": "1 with revision 3 instead of revision 2"}
+    assert compare_stamps(usual, [odd, usual, usual]) == compare_stamps(usual, [odd, usual, {}]) == {}
