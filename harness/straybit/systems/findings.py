@@ -44,8 +44,7 @@ def tabulate_fields(trials: Sequence[Trial]) -> Table:
 
 
 def _explain(trial: Trial) -> str:
-    text = f"after a restart, {trial.why}" if trial.outcome is Outcome.LATENT else trial.why
-    text += ", also after a restart" * trial.survives_restart
+    text = trial.why
     receivers = {*map(receiver_of, trial.receipts)}
     if trial.detections and trial.outcome is not Outcome.CRASH:
         first = min(trial.detections, key=lambda one: one.service not in receivers)

@@ -105,13 +105,21 @@ def play_flip(wanted: Wanted, id: str, flip: Flip) -> Record:
             with Trial(system, flip, id=id, budgets=budgets, aftershock=True, raises=False) as trial:
                 pass
             assert trial.record is not None, "a trial that was left without an error has been judged"
-            for exit in system.backend.exits() if trial.record.outcome is Outcome.CRASH else ():
-                why = f"{exit.service} ended: {_last_error(system.backend.log(exit.service))}"
-                return msgspec.structs.replace(trial.record, why=why)
-            return trial.record
+            return msgspec.structs.replace(trial.record, why=_explain(trial.record, system))
     except (BackendError, ProxyError, TargetError, OSError) as error:
         kind = TrialKind.CONTROL if flip.control else TrialKind.FAULT
         return Record(id=id, outcome=Outcome.INVALID, kind=kind, flips=(str(flip),), why=" ".join(str(error).split()))
+
+
+def _explain(record: Record, system: Replicated) -> str:
+    """Add to the reason for an outcome when it showed, and what a server wrote before it ended."""
+    why = record.why
+    if record.outcome is Outcome.CRASH:
+        service = system.backend.exits()[0].service
+        why = f"{service} ended: {_last_error(system.backend.log(service))}"
+    if record.outcome in (Outcome.LATENT, Outcome.CRASH, Outcome.HANG) and system.has_restarted:
+        return f"after a restart, {why}"
+    return why + ", also after a restart" * (record.survives_restart and record.outcome is not Outcome.INVALID)
 
 
 def _last_error(log: str) -> str:

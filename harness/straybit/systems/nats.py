@@ -62,12 +62,8 @@ class Nats(Replicated):
     def problems(self) -> Iterator[str]:
         """Create the stream as soon as that is possible, and find a follower."""
         states = [monitor.ask("/jsz?streams=true") for monitor in self.monitors.values()]
-        streams = [
-            one
-            for state in states
-            for account in state.get("account_details") or ()
-            for one in account.get("stream_detail", ())
-        ]
+        accounts = [one for state in states for one in state.get("account_details") or ()]
+        streams = [one for account in accounts for one in account.get("stream_detail", ())]
         leaders = [one.get("cluster", {}).get("leader") for one in streams]
         if not (streams or self.follower) and all(state.get("meta_cluster", {}).get("leader") for state in states):
             self.clients["nats-1"].ask("$JS.API.STREAM.CREATE.ORDERS", json.dumps(STREAM))

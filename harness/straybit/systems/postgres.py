@@ -33,10 +33,8 @@ CHANGES = ("BEGIN", "INSERT@", "UPDATE@", "DELETE@", "COMMIT", "KEEPALIVE")
 class PostgresReplication(Replicated):
     """See the module. Settings are parameters of `postgres`."""
 
-    program = Program(
-        ("postgres", "/usr/lib/postgresql/*/bin/postgres"), "apt install, or brew install, postgresql", (13, 0), 18
-    )
-    servers, lanes = ("primary", "subscriber", "replica"), 4
+    program = Program(("postgres", "/usr/lib/postgresql/*/bin/postgres"), "apt install postgresql", (13, 0), 18)
+    servers, restarted_first, lanes = ("primary", "subscriber", "replica"), ("subscriber", "replica"), 6
     usual = (
         *(f"subscriber:primary/down/copy_data={what}" for what in CHANGES),
         "replica:primary/down/copy_data=WAL",

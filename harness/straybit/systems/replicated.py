@@ -36,6 +36,8 @@ class Replicated(System, ABC):
     rare: ClassVar[Sequence[str]] = ()
     holders: ClassVar[Sequence[str]] = ()
     wires: ClassVar[Sequence[str]] = ()
+    restarted_first: ClassVar[Sequence[str]] = ()
+    """Servers that restart alone before all do, to reveal damage in the memory of the others."""
     can_change: ClassVar[bool] = True
     """Whether values can be replaced and deleted."""
     lanes: ClassVar[int] = 2
@@ -49,6 +51,7 @@ class Replicated(System, ABC):
 
     def __init__(self, settings: Mapping[str, str] = {}) -> None:
         self.settings = settings
+        self.has_restarted = False
         self._history = History()
         self._numbers = itertools.count(1000)
         self._due = 1  # number of writes that every server must have applied
@@ -150,20 +153,28 @@ class Replicated(System, ABC):
         return state
 
     def aftershock(self) -> Iterator[Step]:
-        """Stop all servers and start them again; then each of them must get a new write."""
-        for name in reversed(self.servers):
-            self.backend.terminate(name)
-        for name in self.servers:
-            self.backend.start(name)
-        self._due = len(self._history) + 1
-        exits = self.backend.exits()
-        self.backend.clock.wait_until(lambda: self.backend.exits() != exits or not self.steady(), self.restart_within_s)
+        """Restart the servers, unless the system fails to come back after `restarted_first`."""
+        self.has_restarted = True
+        if not self.restarted_first or self._restart(self.restarted_first):
+            self._restart(self.servers)
         self.restart_within_s = 0.0  # that time is over
         yield None
 
     def close(self) -> None:
         """Close the clients."""
         self._clients.close()
+
+    def _restart(self, servers: Sequence[str]) -> bool:
+        """Stop these servers and start them again. Return whether every server then gets a new write."""
+        host, self._due = self.backend, len(self._history) + 1
+        for name in reversed(servers):
+            host.terminate(name)
+        for name in servers:
+            host.start(name)
+        is_over = host.clock.wait_until(
+            lambda: bool(host.exits()) or not self.steady(), self.restart_within_s, every_s=0.15
+        )
+        return is_over and not host.exits()
 
     def _new_key(self) -> str:
         return f"order-{next(self._numbers)}"

@@ -362,7 +362,7 @@ class Phases:
             doubt = "which may have caused the damage" if self._is_damaged else unseen
             return f"{stalled_for(self._host.late_s)}, {doubt}"
         is_late = (course.recovered_s or 0.0) > self.budgets[course.recovery]
-        is_slow = is_late or bool(course.hung or (course.missing and not (course.away or course.sticky)))
+        is_slow = is_late or (bool(course.hung or (course.missing and not course.away)) and not course.sticky)
         excuse = self._excuse(came=is_late) if is_slow else ""
         return f"{excuse}, which may have delayed the recovery" if excuse else ""
 
