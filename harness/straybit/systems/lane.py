@@ -75,7 +75,8 @@ def _start(wanted: Wanted, kind: type[ProcessHost] = ProcessHost) -> Iterator[Re
         closing(kind(_fork_server(), wires=wanted.system.wires)) as host,
         closing(wanted.system(wanted.settings)) as system,
     ):
-        system.start(host)
+        system.backend = host
+        system.launch()
         if not host.clock.wait_until(lambda: bool(host.exits()) or not system.steady(), START_S, every_s=0.1):
             raise BackendError(f"the system does not work without a flip: {'; '.join(system.steady())}")
         for exit in host.exits():

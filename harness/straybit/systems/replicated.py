@@ -95,10 +95,11 @@ class Replicated(System, ABC):
         return {name: self._clients.enter_context(closing(client(self.backend.port()))) for name in self.servers}
 
     def start(self, backend: Host) -> System:
-        """See Target."""
-        self.backend = cast(ProcessHost, backend)
-        self.launch()
-        return self
+        """Return a new system with the same settings, so that this object can be started again."""
+        system = type(self)(self.settings)
+        system.backend = cast(ProcessHost, backend)
+        system.launch()
+        return system
 
     def prepare(self, flips: Sequence[Flip]) -> Iterable[str]:
         """See System."""
