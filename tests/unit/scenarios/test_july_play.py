@@ -136,6 +136,10 @@ def test_steady_means_that_the_first_message_does_no_harm_unchanged(july):
     july.run.wait_until = lambda done, within_s: steps.append((done(), within_s))
     july.steady_state(Told(now_s=GOLDEN_S, eu=(1.0, 20)))
     assert steps == [True, "begin", "send", "settle", "revert", "recover", (True, 2 * GOLDEN_S), "finish"]
+    late = Told(now_s=GOLDEN_S, eu=(1.0, 20))
+    late.started_s = 0.5
+    july.steady_state(late)
+    assert steps[-2] == (False, 2 * GOLDEN_S)
 
 
 @pytest.mark.parametrize(

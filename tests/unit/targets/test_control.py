@@ -180,7 +180,9 @@ def test_hung_node_is_silent():
 
 
 @pytest.mark.parametrize(
-    ("body", "reason"), [(b"bad\n gateway", "bad gateway"), (b"", "no reason given"), (b"7", "7")], ids=repr
+    ("body", "reason"),
+    [(b"bad\n gateway", "bad gateway"), (b"", "no reason given"), (b"7", "7"), (b"x" * 201, "x{200}")],
+    ids=["text", "empty", "number", "long"],
 )
 def test_a_refusal_by_something_else_is_quoted(body, reason):
     """Whatever listens there may not answer in JSON."""
@@ -223,6 +225,12 @@ def test_closed_connections_are_ended(end):
                 connection.settimeout(5)
                 end(control)
                 assert connection.recv(1) == b""
+
+
+def test_frames_begin_with_the_first(control, node):
+    """Frames are numbered from 0."""
+    node.received[0]["seq"] = 0
+    assert [frame.seq for frame in control.frames().frames] == [0]
 
 
 def test_rubbish_is_said(control, node, monkeypatch):
