@@ -121,6 +121,7 @@ def test_writes_survive_a_restart_of_everything(tmp_path):
         assert (got["Body"].read(), got["Metadata"]) == (b"data", {"a": "b"})
 
 
+@pytest.mark.slow
 def test_more_servers_than_holders_share_the_keys(tmp_path):
     """With five servers each object is on three, and any node answers for any key."""
     with mini_cluster(tmp_path, servers=5) as mini:

@@ -51,6 +51,7 @@ def http():
         yield pool
 
 
+@pytest.mark.slow
 def test_what_was_acknowledged_survives_sigkill(tmp_path, http):
     """A node that is killed at any moment has every acknowledged object when it is started again."""
     with process(tmp_path) as (child, url, _):

@@ -25,6 +25,7 @@ def report(journal, **options):
     return subprocess.run([*REPORT, str(journal.parent)], check=False, **options)
 
 
+@pytest.mark.slow
 def test_a_truncated_journal_gives_no_verdict(journal):
     """What is left is shown, and the line that is damaged is named."""
     journal.write_bytes(journal.read_bytes()[:-100])

@@ -328,6 +328,7 @@ def test_a_folder_without_a_journal_is_refused(tmp_path):
         write_reports(tmp_path)
 
 
+@pytest.mark.slow
 def test_ten_thousand_trials_make_a_small_page():
     """One of each kind is shown in full, every trial has its line, and the command that repeats them is there once."""
     trials = [
@@ -408,6 +409,7 @@ records = st.lists(
 
 @settings(max_examples=60, deadline=None)
 @given(records)
+@pytest.mark.slow
 def test_whatever_a_run_says_makes_a_page(told):
     """No journal that can be written is one that cannot be shown: half a run at 3 a.m. is when it is needed."""
     Page(report_html(fold([started("july-2008"), *told])))

@@ -217,6 +217,7 @@ def test_a_flip_that_finds_no_message_is_invalid(cluster):
 
 
 @pytest.mark.parametrize("how", ["kill", "pause"])
+@pytest.mark.slow
 def test_a_clean_fault_recovers_and_the_server_comes_back(cluster, how):
     """A crashed or paused server and no flip: requests succeed again in time, and the server is taken back."""
     here = cluster()
@@ -231,6 +232,7 @@ def test_a_clean_fault_recovers_and_the_server_comes_back(cluster, how):
     assert here.clock.wait_until(here.prove_clean, 5)
 
 
+@pytest.mark.slow
 def test_a_staged_restore_goes_through_every_gate(cluster):
     """Stop, silence, clear, batches, regions: each stage holds on a sound cluster."""
     here = cluster()

@@ -87,6 +87,7 @@ def test_undefended_nobody_notices(play, toxics, name, missed):
     assert unmet(play(name, topology=SMALL)) == missed
 
 
+@pytest.mark.slow
 def test_a_flip_that_never_came_is_neither_dangerous_nor_detected(play, toxics, monkeypatch):
     """Nothing can be expected of it, and the run has no verdict."""
     monkeypatch.setattr(bad_links, "BitFlip", lambda link, **aim: BitFlip(link, **aim, ordinal=10_000))
@@ -111,6 +112,7 @@ def test_a_restore_that_does_not_end_is_missed(play, toxics, monkeypatch):
     assert [stage.ok for stage in result.restore][-1] is False
 
 
+@pytest.mark.slow
 def test_a_cluster_that_stays_unsteady_after_a_restore_is_missed(play, toxics, monkeypatch):
     """Although the restore passed every gate."""
 

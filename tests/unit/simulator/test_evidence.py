@@ -166,6 +166,7 @@ def test_a_repaired_checksum_is_no_flip(cluster, field):
 DAMAGED = BitFlip("lb-1:storage-1", message="request", field="body", bit=9)
 
 
+@pytest.mark.slow
 def test_a_damaged_object_reaches_whoever_reads_it(cluster):
     """Undefended, it is stored, served to every client, and still there when the fault is gone."""
     with cluster().trial(DAMAGED) as trial:
@@ -179,6 +180,7 @@ def test_a_damaged_object_reaches_whoever_reads_it(cluster):
         trial.expect_recovered(within_s=5)
 
 
+@pytest.mark.slow
 def test_trials_on_one_cluster_do_not_disturb_each_other(cluster):
     """Each writes keys of its own: a damaged write is refused by its coordinator, whoever wrote before."""
     here = cluster(defences=DEFENDED)

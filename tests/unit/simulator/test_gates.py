@@ -74,12 +74,14 @@ def test_a_restore_goes_through_every_gate(here):
     ],
     ids=["runs", "serves", "is mute"],
 )
+@pytest.mark.slow
 def test_no_silence_while_one_is_not_silent(here, change, says):
     """A node that runs, still serves or does not answer keeps the first gate shut, and is named."""
     amiss(here, "view", change)
     assert shut(here, budget_s=SOON_S) == ("drain", f"traffic did not stop: {says}", (NAMED,))
 
 
+@pytest.mark.slow
 def test_no_silence_while_one_still_gossips(here):
     """Stopped and idle by its own word, but its count of frames goes up from look to look."""
     frames = itertools.count()

@@ -10,6 +10,7 @@ FLIP = BitFlip("gossip-1:gossip-2", message="state", field="version", bit=62)
 CONTROL = BitFlip("gossip-1:gossip-2", message="state", field="version", bit=62, control=True)
 
 
+@pytest.mark.slow
 def test_a_client_that_reads_rotten_data_is_an_effect(cluster):
     """Every replica has the same wrong bit, and no defence is on."""
     running = cluster(Topology.sized(eu=(3, 1)))
@@ -26,6 +27,7 @@ def test_a_client_that_reads_rotten_data_is_an_effect(cluster):
         later.expect_outcome("MASKED")
 
 
+@pytest.mark.slow
 def test_damage_that_spread_proves_that_its_receiver_read_the_message(cluster):
     """Although the receiver was killed afterwards, and its list of messages is lost."""
     running = cluster(seed=1)

@@ -127,6 +127,7 @@ def test_july_is_the_same_story_with_24_storage_nodes(july):
     assert max(shares(july(topology=Topology.sized((8, 2), (16, 4)))[1])) < DOWN
 
 
+@pytest.mark.slow
 def test_defences_are_silent_in_a_clean_run(backend):
     """Start, heartbeats and requests raise nothing and refuse nothing, with every defence of gossip on."""
     defences = [d.name for d in DEFENCES.values() if d.of == "gossip"]

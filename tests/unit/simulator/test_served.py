@@ -25,6 +25,7 @@ def spec(flip, defences="none"):
 
 
 @pytest.mark.parametrize(("defences", "outcome"), [("none", "SILENT"), ("2008", "DETECTED")])
+@pytest.mark.slow
 def test_a_dangerous_end_is_a_record_and_no_error(player, defences, outcome):
     """A damaged body is stored undefended and refused defended; either way there is one try, with its replay line."""
     (trial,) = player.attempts("sim", spec(BODY, defences))
@@ -54,6 +55,7 @@ def started(player, monkeypatch):
     return clusters
 
 
+@pytest.mark.slow
 def test_a_cluster_that_is_not_clean_is_replaced(player, started):
     """What an earlier trial left behind is nobody else's evidence: the old cluster is closed and a new one started."""
     player.attempts("sim", spec(BODY, "2008"))
@@ -64,6 +66,7 @@ def test_a_cluster_that_is_not_clean_is_replaced(player, started):
     assert [cluster.closed for cluster in started] == [True, False]
 
 
+@pytest.mark.slow
 def test_a_trial_that_is_repeated_gets_a_new_cluster(player, started):
     """It writes the same keys, and would read the objects of the first time."""
     for _ in range(2):

@@ -107,6 +107,7 @@ def test_a_july_that_a_busy_host_spoiled_has_no_verdict(play, monkeypatch, busy,
     assert result.faults[0].why.startswith(BusyWatch.excuse) is (verdict is Verdict.NO_VERDICT)
 
 
+@pytest.mark.slow
 def test_a_july_that_loses_requests_before_the_flips_has_no_verdict(play, monkeypatch):
     """What is lost later need not be the flips' doing."""
     steady_state = July.steady_state

@@ -23,6 +23,7 @@ def s3(tmp_path_factory):
 
 @given(st.sets(st.text(ANY, min_size=1, max_size=12), min_size=1, max_size=4))
 @settings(max_examples=20, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
+@pytest.mark.slow
 def test_keys_are_put_listed_read_and_deleted_by_their_own_names(s3, keys):
     """Whatever characters a key has: it comes back under its name, in order of its bytes, and goes by it."""
     keys = {key for key in keys if key not in {".", ".."} and not key.startswith(("./", "../", "/"))}

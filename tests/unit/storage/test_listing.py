@@ -42,6 +42,7 @@ def walk(nodes, query, limit):
     st.sampled_from(["", "a", "a/"]),
     st.lists(KEYS, unique=True, max_size=10),
 )
+@pytest.mark.slow
 def test_pages_together_are_what_was_stored(keys, max_keys, limit, delimiter, prefix, old):
     """Whatever the cut into pages, batches and nodes, each key or common prefix is listed once, in order."""
     newest = [summary(key, "2", deleted=gone) for key, gone in keys.items()]
