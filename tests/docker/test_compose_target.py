@@ -1,6 +1,7 @@
 """A compose file as the target of trials."""
 
 import importlib
+import json
 import os
 import signal
 import subprocess
@@ -157,3 +158,25 @@ def test_faults_are_undone_if_the_run_is_killed(shop, things, number):
         process.stderr.read()  # the process that undoes everything writes there, too
     assert (shown(shop), things("straybit-straybit-shop")) == (before, [])
     subprocess.run([sys.executable, "order.py"], cwd=shop, check=True)
+
+
+@pytest.mark.proof
+def test_an_application_that_is_down_is_started_and_removed(engine, tmp_path, monkeypatch):
+    """It has replicas, an alias on an internal network, and a service in the network of another one."""
+    monkeypatch.setenv("COMPOSE_PROJECT_NAME", "straybit-odd")
+    idle = {"image": "redis:7-alpine", "command": "sleep 300", "init": True, "environment": {"URL": "redis://store"}}
+    services = {
+        "db": {"image": "redis:7-alpine", "networks": {"default": {"aliases": ["store"]}}},
+        "many": {**idle, "scale": 2},
+        "pod": idle,
+        "side": {**idle, "network_mode": "service:pod"},
+    }
+    calls = (f"docker exec straybit-odd-{name} redis-cli -h store echo 19.99" for name in ("many-2", "side-1"))
+    rest = {"networks": {"default": {"internal": True}}, "x-straybit": {"traffic": " && ".join(calls)}}
+    (tmp_path / "compose.yaml").write_text(json.dumps({"services": services, **rest}))
+    with start_target(Compose(tmp_path / "compose.yaml")) as system:
+        with system.trial(BitFlip("many:db", value="19.99"), BitFlip("pod:db", value="19.99")) as trial:
+            trial.expect_outcome("SILENT")
+        with system.fault(Pause("many")):
+            assert system.steady() == ["many is paused", "many#2 is paused"]
+    assert engine.containers("com.docker.compose.project=straybit-odd") == []
