@@ -21,7 +21,7 @@ from straybit_faults.wire import Direction, Wire
 from straybit_faults.wires import find_wire
 
 
-class Client(Protocol):
+class Caller(Protocol):
     """The client of a proxy, as far as toxics distinguish clients."""
 
     number: int
@@ -157,21 +157,21 @@ class Proxy(ABC):
         self.server.grouped -= {self.armed.pop(name)}
         self.rearm()
 
-    def matchers_for(self, connection: Client, direction: Direction) -> list[Matcher]:
+    def matchers_for(self, connection: Caller, direction: Direction) -> list[Matcher]:
         """Return the content toxics that act on one direction of a connection."""
         return [armed for armed in self._active(connection, direction) if isinstance(armed, Matcher)]
 
-    def timing_for(self, connection: Client, direction: Direction) -> list[Armed[Any]]:
+    def timing_for(self, connection: Caller, direction: Direction) -> list[Armed[Any]]:
         """Return the other toxics that act on this direction, in the order they were added."""
         return [armed for armed in self._active(connection, direction) if not isinstance(armed, Matcher)]
 
-    def _active(self, connection: Client, direction: Direction) -> Iterator[Armed[Any]]:
+    def _active(self, connection: Caller, direction: Direction) -> Iterator[Armed[Any]]:
         for armed in self.armed.values():
             here = armed.direction is direction and armed.concerns(connection.number, connection.source)
             if here and self._chance(connection, armed):
                 yield armed
 
-    def _chance(self, connection: Client, armed: Armed[Any]) -> bool:
+    def _chance(self, connection: Caller, armed: Armed[Any]) -> bool:
         """Decide once per connection and toxic whether it acts; later updates to the toxic do not change this."""
         if armed.toxicity >= 1:
             return True

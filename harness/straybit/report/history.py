@@ -20,14 +20,14 @@ class Moment(msgspec.Struct, frozen=True, order=True):
     when: str = ""
 
 
-class History(msgspec.Struct, frozen=True):
+class Incident(msgspec.Struct, frozen=True):
     """One event of 2008."""
 
     title: str
     moments: tuple[Moment, ...]
 
 
-HISTORY = msgspec.toml.decode(Path(__file__).with_suffix(".toml").read_bytes(), type=dict[str, History])
+HISTORY = msgspec.toml.decode(Path(__file__).with_suffix(".toml").read_bytes(), type=dict[str, Incident])
 HISTORY["june-2008-bits"] = HISTORY["june-2008"]
 
 

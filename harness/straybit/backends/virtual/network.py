@@ -11,7 +11,7 @@ from random import Random
 from straybit.backends.virtual.line import VirtualLine
 from straybit.backends.virtual.loop import PROCESS, Connected, Process, ProtocolFactory, VirtualLoop
 from straybit.backends.virtual.network_noise import Noise
-from straybit.backends.virtual.proxies import Proxies, VirtualLink
+from straybit.backends.virtual.proxies import VirtualLink, VirtualProxies
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Conversation, Direction
 from straybit_faults.wires import find_wire
@@ -28,7 +28,7 @@ class VirtualNetwork:
 
     def __init__(self, loop: VirtualLoop, routes: Mapping[int, Route], noise: Noise, *, seed: int) -> None:
         self.loop = loop
-        self.proxies = Proxies(frozenset(name for name, *_ in routes.values()), self.rearm)
+        self.proxies = VirtualProxies(frozenset(name for name, *_ in routes.values()), self.rearm)
         self.listeners: dict[int, VirtualListener] = {}
         self.connections: dict[VirtualConnection, None] = {}
         self._routes = routes

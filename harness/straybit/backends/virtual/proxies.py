@@ -31,7 +31,7 @@ class VirtualLink:
         self.armed: dict[str, Armed[Any]] = {}
 
 
-class Proxies(ProxyServer):
+class VirtualProxies(ProxyServer):
     """The proxies of links in memory, with as much of a proxy server's API as the harness needs.
 
     `names` are the links that exist; None allows any name. `rearm` is called with each link whose toxics change.

@@ -22,7 +22,7 @@ from straybit.backends.observers import Observation
 from straybit.backends.virtual.line import VirtualLine
 from straybit.backends.virtual.loop import ScheduledCall, VirtualLoop
 from straybit.backends.virtual.network_noise import FAIR
-from straybit.backends.virtual.proxies import Proxies
+from straybit.backends.virtual.proxies import VirtualProxies
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction
 from straybit_nodes.gossip import effects as fx
@@ -63,7 +63,7 @@ class Cores:
         self, topology: Topology, rules: Rules, *, defences: Iterable[str] = (), seed: int = 0, ticks: bool = True
     ) -> None:
         self.loop = _StrictLoop()  # type: ignore[abstract]  # it lacks what no program here asks for
-        self.proxies = Proxies()
+        self.proxies = VirtualProxies()
         self.log: list[Observation] = []
         self.done: list[fx.Done] = []
         self.watched: tuple[str, Direction] | None = None

@@ -1,0 +1,51 @@
+"""A public class name means one thing in the whole tree."""
+
+import re
+from collections import defaultdict
+from pathlib import Path
+
+ROOT = Path(__file__).parents[2]
+SHARED = {"Part": 2}
+"""How many classes may share a name. Users import both of these, so neither can be renamed."""
+SHARED |= {
+    "Application": 2,
+    "Frames": 2,
+    "Line": 2,
+    "Link": 2,
+    "Place": 2,
+    "Reader": 2,
+    "Reply": 2,
+    "Run": 3,
+    "Services": 2,
+    "Spread": 2,
+    "Stored": 2,
+    "Traffic": 3,
+    "Trial": 2,
+    "Verdict": 2,
+    "Whole": 2,
+    "Write": 2,
+}  # still to be renamed
+
+
+def shared_names(root):
+    """Return the modules that define each shared name, leaving out those that imitate earlier releases."""
+    homes = defaultdict(list)
+    for path in sorted(path for top in ("faults", "harness", "nodes") for path in (root / top).rglob("*.py")):
+        module = path.relative_to(root).with_suffix("")
+        if "released" not in module.parts:
+            for name in re.findall(r"^class ([A-Z]\w*)", path.read_text(), re.MULTILINE):
+                homes[name].append(module.as_posix())
+    return {name: modules for name, modules in homes.items() if len(modules) > 1}
+
+
+def test_no_class_name_stands_for_two_things():
+    """Give a new class a name of its own, or a leading underscore."""
+    assert {name: homes for name, homes in shared_names(ROOT).items() if len(homes) > SHARED.get(name, 1)} == {}
+
+
+def test_a_shared_name_is_found(tmp_path):
+    """Private classes do not count."""
+    for top in ("faults", "nodes"):
+        (tmp_path / top).mkdir()
+        (tmp_path / top / "a.py").write_text("class Row: ...\nclass _Cell: ...\n")
+    assert shared_names(tmp_path) == {"Row": ["faults/a", "nodes/a"]}
