@@ -139,7 +139,7 @@ class CheckSession:
                 try:
                     run = self._run(subject, FIRST_RUN_S)
                 except OutOfTimeError:
-                    self._skip(subject, "did not end in time when it was repeated; it may wait for what others left")
+                    self._skip(subject, "did not end in time when it was repeated; allow more with --straybit-time")
                     break
                 if run.failure is not None or run.hung:
                     self._skip(subject, f"does not pass every time: {_words(run)}")
