@@ -35,7 +35,7 @@ _KINDS = (b"0123456789", b"abcdefghijklmnopqrstuvwxyz", b"ABCDEFGHIJKLMNOPQRSTUV
 
 def about_wire(name: str) -> About:
     """Return what is known about the protocol that a wire describes. Raises UnknownWireError."""
-    about: About = getattr(find_wire(name), "about", About())
+    about: About = getattr(find_wire(name), "about", None) or About()
     return about
 
 

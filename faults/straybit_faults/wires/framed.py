@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import zlib
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from itertools import islice
 from math import inf
@@ -106,6 +107,7 @@ class Kind(msgspec.Struct, frozen=True):
     `answer` describes the next frame from the other side, if it has its own format.
     `then` describes everything after this frame, in both directions.
     `error` is the name of the part that holds the code of an error, if the message reports one.
+    `lazy` locates the parts only when they are needed, for messages that come by the thousand, such as rows.
     """
 
     name: str
@@ -113,6 +115,7 @@ class Kind(msgspec.Struct, frozen=True):
     answer: Frames | None = None
     then: Frames | None = None
     error: str = ""
+    lazy: bool = False
 
 
 class Kinds(msgspec.Struct, frozen=True):
@@ -337,9 +340,12 @@ class FramedParser:
             vars(self._link.session)["direction"] = self._direction
         frame = _Frame(data, frames)
         kind = frame.kind(frames.kinds, self._link.session)
-        frame.read(frames.parts)
-        frame.read(kind.parts)
-        message = Message(kind.name, frame.size, tuple(frame.fields), error=frame.error(kind))
+        if kind.lazy and frame.size <= len(data):
+            message = Message(kind.name, frame.size, frame.layout((*frames.parts, *kind.parts)))
+        else:
+            frame.read(frames.parts)
+            frame.read(kind.parts)
+            message = Message(kind.name, frame.size, tuple(frame.fields), error=frame.error(kind))
         if self._link.session is not None:
             message = self._link.session.name(message, frame.text)
         if self.answers:
@@ -376,8 +382,9 @@ class _Frame:
             raise ValueError(f"a frame of {self.size} bytes, where {least}..{frames.largest} can be")
 
     def layout(self, parts: Sequence[Part | Repeat]) -> Iterator[Field]:
-        """Yield the fields, located on demand."""
-        self.read(parts)
+        """Yield the fields, located on demand; in a malformed frame, those in front of the mistake."""
+        with suppress(ValueError):
+            self.read(parts)
         yield from self.fields
 
     def take(self, start: int, size: int) -> bytes:

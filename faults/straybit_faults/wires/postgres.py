@@ -12,7 +12,7 @@ After a request for TLS was accepted, messages are those of the wire `tls`; GSSA
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple
 
 import msgspec
@@ -72,7 +72,7 @@ _REPLIES: dict[bytes, Kind | Kinds | Expected] = {
     b"v": Kind("negotiate_protocol_version", (number("version", 4, C.PROTOCOL), Part("options"))),
     b"Z": Kind("ready_for_query", (Part("status", 1, C.FLAGS),)),
     b"T": Kind("row_description", _list("columns", *_COLUMN)),
-    b"D": Kind("data_row", _values("column")),
+    b"D": Kind("data_row", _values("column"), lazy=True),
     b"C": Kind("command_complete", (Part("tag", b"\0"),)),
     b"E": Kind("error_response", _REPORT),
     b"N": Kind("notice_response", _REPORT),
@@ -232,8 +232,7 @@ class _Session:
             return statement.replication.name(message, text)
         if kind == "row_description":
             statement.columns = titles(tuple(text(field) for field in message.fields if field.name.startswith("name")))
-        head = len(_HEADER) + 1
-        fields = renamed(message.fields, head, statement.columns) if kind == "data_row" else message.fields
+        fields = _row(message, statement.columns) if kind == "data_row" else message.fields
         self._answered(text(message.fields[0]) if kind == "copy_response" else b"", kind)
         return msgspec.structs.replace(message, identity=statement.identity, layout=fields)
 
@@ -306,6 +305,11 @@ class _Session:
         self.copies = "client" if end is None else ""
         self.waiting.clear()
         self.waiting += [one for at, one in enumerate(requests) if one.kind != "sync" or (end is not None and at > end)]
+
+
+def _row(message: Message, columns: Sequence[str]) -> Iterator[Field]:
+    """Yield the fields of a row with the names of their columns, on demand."""
+    yield from renamed(message.fields, len(_HEADER) + 1, columns)
 
 
 _ASKING = frozenset({*_ENDS, "flush"})

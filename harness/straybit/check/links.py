@@ -76,14 +76,17 @@ class ProxyProcess:
 
 
 class ProxyLinks:
-    """The links through one proxy server; each is named after the server behind it, see `names`."""
+    """The links through one proxy server; each is named after the server behind it, see `names`.
 
-    def __init__(self, api: Address) -> None:
+    For `brief`, see `Reader`.
+    """
+
+    def __init__(self, api: Address, *, brief: bool = False) -> None:
         self.api = api
         self.server = ProxyServer(*api)
         self.wires: dict[str, str] = {}
         """The protocols of links, where they are not recognised by their first bytes."""
-        self._reader = Reader(self.wires)
+        self._reader = Reader(self.wires, brief=brief)
         self._next = 0
         self._next_receipt = 0
         self._listens: dict[Address, Address] = {}

@@ -60,9 +60,11 @@ class Reader:
     """Follows every connection of every link. Pass it all passages, in order.
 
     `wires` names the protocols of links; others are recognised by their first bytes.
+    With `brief`, further rows of an answer that only explores the server may have no fields: dumps read thousands.
     """
 
-    def __init__(self, wires: Mapping[str, str] = {}) -> None:
+    def __init__(self, wires: Mapping[str, str] = {}, *, brief: bool = False) -> None:
+        self._brief = brief
         self._wires = wires
         self._connections: dict[tuple[str, int], _Connection] = {}
 
@@ -75,7 +77,9 @@ class Reader:
         over = {(one.proxy, one.connection) for one in passages if one.event == "gone"} - recent
         for passage in passages:
             key = (passage.proxy, passage.connection)
-            connection = self._connections.setdefault(key, _Connection(*key, self._wires.get(passage.proxy)))
+            connection = self._connections.setdefault(
+                key, _Connection(*key, self._wires.get(passage.proxy), self._brief)
+            )
             match passage.event:
                 case "data" if key not in over:  # reading these would take as long as reading those that count
                     connection.feed(passage)
@@ -102,7 +106,8 @@ def _closer(passage: Passage) -> Literal["client", "server", "reset"]:
 class _Connection:
     """Both directions of a connection. The first bytes, from either side, decide which wire reads them."""
 
-    def __init__(self, link: str, number: int, wire: str | None) -> None:
+    def __init__(self, link: str, number: int, wire: str | None, brief: bool) -> None:
+        self.brief = brief
         self.link = link
         self.wire = wire
         self.number = number
@@ -138,6 +143,7 @@ class _OneWay:
         self.direction = direction
         self.reader = reader
         self.is_lost = False
+        self.setup: tuple[str, str | None] | None = None  # kind and identity of the last reply, if it is set-up
         self.data = bytearray()
         self.base = 0  # stream offset of the first byte in `data`
         self.gaps: deque[tuple[int, int]] = deque()  # where bytes are missing in `data`, and how many
@@ -206,7 +212,9 @@ class _OneWay:
         while len(self.times) > 1 and self.times[1][0] <= start:
             self.times.popleft()
         self._forget(end)
-        return Sent(
+        is_more = (message.kind, message.identity) == self.setup and not isinstance(message.layout, tuple)
+        fields = () if is_more else message.fields
+        sent = Sent(
             link=self.connection.link,
             wire=self.reader.wire.name,
             direction=self.direction,
@@ -214,12 +222,15 @@ class _OneWay:
             kind=message.kind,
             identity=message.identity or message.kind,
             data=data,
-            fields=message.fields if known == end else tuple(_shortened(message.fields, len(data))),
+            fields=fields if known == end else tuple(_shortened(fields, len(data))),
             at=self.times[0][1],
             turn=self.turns.pop(start, 0),
             error=message.error,
             offset=start,
         )
+        if self.connection.brief and self.direction is Direction.DOWN and not is_more:
+            self.setup = (message.kind, message.identity) if message.identity and is_setup(sent) else None
+        return sent
 
     def _forget(self, offset: int) -> None:
         """Drop bytes before `offset`."""

@@ -145,7 +145,7 @@ def command(
         out = out if flip is None else out / "repeat"
         remove_files(out)
     with _one_line(), closing(ProxyProcess()) as proxy, TemporaryDirectory(prefix="straybit-") as top:
-        links = ProxyLinks(proxy.address)
+        links = ProxyLinks(proxy.address, brief=True)
         folder = Path(top) / "dir" if any("{dir}" in word for word in words) else None
         places: dict[str, object] = {"dir": folder}
         if server is not None:

@@ -54,7 +54,7 @@ def measure(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Iterator[Meas
     with closing(ProxyProcess()) as proxy:
 
         def _measure(server: servers.Address, *command: str, state: str | None = None) -> Counter[Ending]:
-            links = ProxyLinks(proxy.address)
+            links = ProxyLinks(proxy.address, brief=True)
             folder = tmp_path / "out"
             runner = CommandRunner(
                 servers.named(command, links.through(*server), folder),
@@ -83,6 +83,11 @@ def measure(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Iterator[Meas
         yield _measure
 
 
+def wrong(counts: Counter[Ending]) -> int:
+    """The number of flips after which the result was wrong."""
+    return sum(counts[ending] for ending in WRONG)
+
+
 def run(command: Sequence[str], server: servers.Address, **options: object) -> None:
     """Prepare a server."""
     subprocess.run(servers.named(command, server), check=True, stdout=subprocess.DEVNULL, **options)
@@ -95,7 +100,7 @@ def test_dumps_of_postgresql_are_wrong_without_a_word(measure):
     with servers.postgres() as server:
         run([*psql, "-c", TABLE], server)
         dump = [servers.program("pg_dump", "postgresql"), *options, "--clean", "-f", "{dir}/shop.sql", "postgres"]
-        assert sum(measure(server, *dump)[ending] for ending in WRONG) > 0
+        assert wrong(measure(server, *dump)) > 0
 
 
 def test_restores_of_postgresql_store_wrong_data(measure, tmp_path):
@@ -111,7 +116,7 @@ def test_restores_of_postgresql_store_wrong_data(measure, tmp_path):
         url = "postgresql://tester@{}:{}/postgres".format(*server)
         for command in ([*psql, "-f", str(tmp_path / "shop.sql")], [*restore, str(tmp_path / "shop.dump")]):
             counts = measure(server, *command, state=url)
-            assert sum(counts[ending] for ending in WRONG) > 0
+            assert wrong(counts) > 0
 
 
 def test_snapshots_of_redis_are_wrong_without_a_word(measure):
@@ -129,7 +134,7 @@ def test_snapshots_of_redis_are_wrong_without_a_word(measure):
             "--rdb",
             "{dir}/dump.rdb",
         ]
-        assert sum(measure((host, int(port)), *command)[ending] for ending in WRONG) > 0
+        assert wrong(measure((host, int(port)), *command)) > 0
 
 
 def test_restores_of_redis_store_wrong_data(measure, tmp_path):
@@ -142,7 +147,7 @@ def test_restores_of_redis_store_wrong_data(measure, tmp_path):
         host, port = server.connection_url.split("/")[2].split(":")
         command = f"{client} FLUSHALL && {client} --pipe < {tmp_path}/shop.resp"
         counts = measure((host, int(port)), "sh", "-c", command, state=server.connection_url)
-        assert sum(counts[ending] for ending in WRONG) > 0
+        assert wrong(counts) > 0
 
 
 def test_dumps_and_restores_of_mariadb_are_wrong_without_a_word(measure, tmp_path):
@@ -152,11 +157,11 @@ def test_dumps_and_restores_of_mariadb_are_wrong_without_a_word(measure, tmp_pat
     with servers.mariadb() as server:
         run([*client, "shop", "-e", TABLE], server)
         dump = [servers.program("mysqldump", "mariadb-client"), *options, "shop", "-r"]
-        assert sum(measure(server, *dump, "{dir}/shop.sql")[ending] for ending in WRONG) > 0
+        assert wrong(measure(server, *dump, "{dir}/shop.sql")) > 0
         run([*dump, str(tmp_path / "shop.sql")], server)
         state = " ".join(servers.named([*client, "shop", "-e", "'SELECT * FROM account'"], server))
         restore = f"{' '.join(client)} shop < {tmp_path}/shop.sql"
-        assert sum(measure(server, "sh", "-c", restore, state=state)[ending] for ending in WRONG) > 0
+        assert wrong(measure(server, "sh", "-c", restore, state=state)) > 0
 
 
 def test_downloads_are_wrong_without_a_word(measure, tmp_path):
@@ -171,7 +176,7 @@ def test_downloads_are_wrong_without_a_word(measure, tmp_path):
             [servers.program("curl", "curl"), "-sSf", "-o", "{dir}/song.txt", url],
             [servers.program("rclone", "rclone"), "--config=", "copyurl", url, "{dir}/song.txt"],
         ):
-            assert sum(measure(server, *command)[ending] for ending in WRONG) > 0
+            assert wrong(measure(server, *command)) > 0
 
 
 def test_downloads_from_s3_are_right(measure, tmp_path):
@@ -183,7 +188,7 @@ def test_downloads_from_s3_are_right(measure, tmp_path):
         run([*aws, str(tmp_path / "song.txt"), "s3://backup/song.txt"], server, env={**os.environ, **KEYS})
         counts = measure(server, *aws, "s3://backup/song.txt", "{dir}/song.txt")
         assert counts[Ending.NOTICED] > 0
-        assert sum(counts[ending] for ending in WRONG) == 0
+        assert wrong(counts) == 0
 
 
 def test_restic_restores_what_was_saved(measure, tmp_path):
@@ -197,7 +202,7 @@ def test_restic_restores_what_was_saved(measure, tmp_path):
         run([*restic, "backup", str(tmp_path / "song.txt")], server, env={**os.environ, **password})
         counts = measure(server, *restic, "restore", "latest", "--target", "{dir}")
         assert counts[Ending.NOTICED] > 0
-        assert sum(counts[ending] for ending in WRONG) == 0
+        assert wrong(counts) == 0
 
 
 def test_scp_copies_what_is_there(measure, tmp_path):
@@ -210,4 +215,4 @@ def test_scp_copies_what_is_there(measure, tmp_path):
     with servers.ssh(tmp_path) as server:
         counts = measure(server, *scp, "-P", "{port}", f"{user}@{{host}}:{tmp_path}/song.txt", "{dir}/")
         assert counts[Ending.NOTICED] > 0
-        assert sum(counts[ending] for ending in WRONG) == 0
+        assert wrong(counts) == 0

@@ -20,3 +20,21 @@ def test_connections_that_ended_before_a_run_are_not_read():
     seen = reader.read([*passages("old", 0), *passages("new", 10)], since=5)
     assert [message.link for message in seen.messages] == ["new"]
     assert seen.closed == (Closed("new", 0, "client"),)
+
+
+def test_only_rows_of_the_catalogue_are_read_briefly():
+    """They are never flipped, and pg_dump reads thousands. Rows of data keep their fields."""
+
+    def frame(kind, content):
+        return kind + (4 + len(content)).to_bytes(4) + content
+
+    answer = frame(b"D", b"\0\1\0\0\0\5" + b"19.99") * 2 + frame(b"C", b"SELECT 2\0") + frame(b"Z", b"I")
+    talk = [frame(b"Q", b"TABLE pg_type\0"), answer, frame(b"Q", b"TABLE account\0"), answer]
+    sides = (Direction.UP, Direction.DOWN)
+    seen = [
+        Passage(seq=at, t=at, proxy="db", connection=0, event="data", direction=sides[at % 2], data=data)
+        for at, data in enumerate(talk)
+    ]
+    for brief in (True, False):
+        rows = [one for one in Reader({"db": "postgres"}, brief=brief).read(seen).messages if one.kind == "data_row"]
+        assert [bool(row.fields) for row in rows] == [True, not brief, True, True]
