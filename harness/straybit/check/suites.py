@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
+from itertools import chain
 
 import msgspec
 
@@ -29,12 +30,12 @@ _FAILED = re.compile(
 )
 """A line that names a failed test."""
 
-_NEXT = re.compile(r"\s*(?:=== RUN|--- PASS|ok \d+|[✔✓√] |# Subtest|failures:|FAIL\b|\[INFO\])")
+_NEXT = re.compile(r"\s*(?:=== RUN|--- PASS|ok \d+|[✔✓√] |# Subtest|1\.\.\d|failures:|FAIL\b|\[INFO\])")
 """A line at which another test begins, or a summary."""
 
 _NOISE = re.compile(
-    r"\s*(?:---|\.\.\.|at .*|(?:duration_ms|location|failureType|code|name|type|stack): .*"
-    r"|error: \|-|thread .* panicked at .*|)\s*"
+    r"\s*(?:---|\.\.\.|at .*|(?:duration_ms|location|failureType|code|exitCode|signal|name|type|stack): .*"
+    r"|error: (?:\|-|'test failed')|thread .* panicked at .*|)\s*"
 )
 """Lines that say nothing about the reason."""
 
@@ -70,13 +71,13 @@ def is_comparison(text: str) -> bool:
 
 
 def first_failure(lines: Sequence[str]) -> FailedTest | None:
-    """Return the first failed test with a reason. If none is named, return the first error, without a name."""
+    """Return the first failed test with a reason. If none has one, the first error in the output is the reason."""
     lines = [_COLOUR.sub("", line) for line in lines]
     failed = [*failed_tests(lines)]
-    if failed:
-        return next((one for one in failed if one.why), failed[0])
-    errors = (line.strip() for line in lines if _ERROR.fullmatch(line))
-    return next((FailedTest("", one[:LONGEST], compared=is_comparison(one)) for one in errors), None)
+    name = failed[0].name if failed else ""
+    errors = filter(_ERROR.fullmatch, (line.removeprefix("# ").strip() for line in lines))  # TAP quotes them
+    by_error = (FailedTest(name, one[:LONGEST], compared=is_comparison(one)) for one in errors)
+    return next(chain((one for one in failed if one.why), by_error, failed), None)
 
 
 def failed_tests(lines: Sequence[str]) -> Iterator[FailedTest]:

@@ -108,3 +108,11 @@ def test_what_a_test_expected_is_told_from_what_a_driver_expected(why, compared)
     """By convention, errors of Go packages begin with the package's name."""
     (found,) = failed_tests(["--- FAIL: TestPrice (0.00s)", f"    shop_test.go:4: {why}", "FAIL"])
     assert found == FailedTest("TestPrice", why, compared=compared)
+
+
+def test_a_file_that_node_runs_as_one_test_failed_with_its_first_error():
+    """Its exit code is no reason, and would make a failed assertion look like an error of the driver."""
+    why = "AssertionError [ERR_ASSERTION]: 39.99 == 19.99"
+    details = ["  ---", "  exitCode: 1", "  signal: ~", "  error: 'test failed'", "  ...", "1..1", "# tests 1"]
+    lines = [f"# {why}", "# Subtest: shop.js", "not ok 1 - shop.js", *details]
+    assert first_failure(lines) == FailedTest("shop.js", why, compared=True)
