@@ -225,7 +225,7 @@ def s3_state(url: str) -> Iterator[tuple[str, str]]:
     endpoint = parse_qs(parts.query).get("endpoint", [None])[0]
     client = _library("boto3").client("s3", endpoint_url=endpoint)
     pages = client.get_paginator("list_objects_v2").paginate(Bucket=parts.netloc, Prefix=parts.path.lstrip("/"))
-    for one in (one for page in pages for one in page.get("StoredFacts", [])):
+    for one in (one for page in pages for one in page.get("Contents", [])):
         head = client.head_object(Bucket=parts.netloc, Key=one["Key"])
         metadata = {name: head.get(name) for name in ("ETag", "ContentLength", "ContentType", "ContentEncoding")}
         yield from ((f"{one['Key']}: {name}", str(value)) for name, value in (metadata | head["Metadata"]).items())
