@@ -1,7 +1,7 @@
 """A system of your own: `straybit check valkey_pair:ValkeyPair`."""
 
 from straybit.systems.clients import HOST, RespClient
-from straybit.systems.history import Stored
+from straybit.systems.history import StoredValue
 from straybit.systems.programs import Program
 from straybit.systems.replicated import Replicated
 
@@ -25,4 +25,4 @@ class ValkeyPair(Replicated):
 
     def read(self, server):
         words = self.clients[server].ask("HGETALL", "prices")
-        return {key: Stored(value) for key, value in zip(words[::2], words[1::2], strict=True)}
+        return {key: StoredValue(value) for key, value in zip(words[::2], words[1::2], strict=True)}

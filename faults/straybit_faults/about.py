@@ -13,7 +13,7 @@ COUNT = "count"
 """The name of a number that only says how much a request changed, and that most programs ignore."""
 
 
-class Whole(Protocol):
+class WholeMessage(Protocol):
     """A complete message, as its sender sent it. The positions of `fields` count from the first byte of `data`."""
 
     @property
@@ -49,7 +49,7 @@ class Value(msgspec.Struct, frozen=True):
     length: int
 
 
-def payload(message: Whole) -> Iterator[Value]:
+def payload(message: WholeMessage) -> Iterator[Value]:
     """Yield every field of the class `payload` as a value; integers without a form are part of the protocol.
 
     Of several fields with one name, a flip can only reach the first.
@@ -62,13 +62,13 @@ def payload(message: Whole) -> Iterator[Value]:
             yield whole(message, field, field.name)
 
 
-def whole(message: Whole, field: Field, name: str) -> Value:
+def whole(message: WholeMessage, field: Field, name: str) -> Value:
     """Return the value that fills a field."""
     length = len(message.data) - field.at if field.length is None else field.length
     return Value(name, field.name, field.at, length)
 
 
-def by_kind(message: Whole) -> str:
+def by_kind(message: WholeMessage) -> str:
     """Return `error` for a message of that kind, and otherwise an empty string."""
     return "error" if message.kind == "error" else ""
 
@@ -88,9 +88,9 @@ class About(msgspec.Struct, frozen=True, kw_only=True):
     `readable` says how to connect without encryption, so that a flip can be aimed at a value.
     """
 
-    values: Callable[[Whole], Iterable[Value]] = payload
-    error: Callable[[Whole], str] = by_kind
-    is_setup: Callable[[Whole], bool] = lambda _: False
+    values: Callable[[WholeMessage], Iterable[Value]] = payload
+    error: Callable[[WholeMessage], str] = by_kind
+    is_setup: Callable[[WholeMessage], bool] = lambda _: False
     opaque: frozenset[str] = frozenset()
     schemes: Mapping[str, int] = {}
     usual: tuple[str, str] | None = None

@@ -18,7 +18,7 @@ from toxiproxy.api import validate_response
 from toxiproxy.exceptions import InvalidToxic, NotFound, ProxyExists
 
 from straybit_faults.receipt import Receipt
-from straybit_faults.traffic import Traffic
+from straybit_faults.traffic import ObservedTraffic
 
 Stream = Literal["upstream", "downstream"]
 T = TypeVar("T")
@@ -101,7 +101,7 @@ _POPULATED = msgspec.json.Decoder(_Populated).decode
 _PROXY = msgspec.json.Decoder(ProxyInfo).decode
 _TOXIC = msgspec.json.Decoder(ToxicInfo).decode
 _RECEIPTS = msgspec.json.Decoder(list[Receipt]).decode
-_TRAFFIC = msgspec.json.Decoder(Traffic).decode
+_TRAFFIC = msgspec.json.Decoder(ObservedTraffic).decode
 _EVENTS = msgspec.json.Decoder(_Event).decode_lines
 _JSON = msgspec.json.Decoder().decode
 
@@ -207,7 +207,7 @@ class ProxyServer:
         events = reversed(self._call("get", "/events", _EVENTS))
         return next((one.reason or "" for one in events if one.toxic == toxic and one.event in ("added", "missed")), "")
 
-    def traffic(self, since: int = 0, receipts: int = 0, *, remove: tuple[str, str] | None = None) -> Traffic:
+    def traffic(self, since: int = 0, receipts: int = 0, *, remove: tuple[str, str] | None = None) -> ObservedTraffic:
         """Return the traffic of links with the toxic `observe` from number `since` on, and receipts from `receipts` on.
 
         `remove` names a proxy and one of its toxics, which is removed in the same call: it changes no later message.

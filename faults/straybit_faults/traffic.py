@@ -31,7 +31,7 @@ class Passage(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     omitted: int = 0
 
 
-class Traffic(msgspec.Struct, frozen=True):
+class ObservedTraffic(msgspec.Struct, frozen=True):
     """The traffic of the observed links and the receipts of all toxics, oldest first."""
 
     passages: list[Passage]

@@ -8,7 +8,7 @@ from contextlib import suppress
 from functools import cache
 from unicodedata import category
 
-from straybit_faults.about import About, Value, Whole
+from straybit_faults.about import About, Value, WholeMessage
 from straybit_faults.numbers import plausible_bits_of
 from straybit_faults.wires.registry import UnknownWireError, find_wire, wire_names
 
@@ -48,7 +48,7 @@ def known_schemes() -> dict[str, tuple[str, int]]:
     return found
 
 
-def values_in(wire: str, message: Whole) -> Iterator[Value]:
+def values_in(wire: str, message: WholeMessage) -> Iterator[Value]:
     """Yield the values in a message of that wire. JSON, XML and forms are split into their members.
 
     The name of a member is its path without numbers: in `{"items": [{"price": 19.99}]}`, it is `items.price`.
@@ -61,7 +61,7 @@ def values_in(wire: str, message: Whole) -> Iterator[Value]:
             yield from _members(message.data, value)
 
 
-def plausible_bits(message: Whole, value: Value) -> Iterator[int]:
+def plausible_bits(message: WholeMessage, value: Value) -> Iterator[int]:
     """Yield the bits whose flip leaves the value plausible, as its field counts them.
 
     A digit stays a digit, and a letter a letter of the same case. No number gets a zero in front.

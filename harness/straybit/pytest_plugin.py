@@ -22,7 +22,7 @@ from straybit.pytest_reports import FIXTURE, FLIPPED, PLAYED, RUN, UNREAD, Playe
 
 if TYPE_CHECKING:
     from straybit.check.fixture import OwnLink
-    from straybit.check.links import Links
+    from straybit.check.links import ProxyLinks
     from straybit.target import System, Target
     from straybit.targets.compose.target import Compose
     from straybit.targets.reference import Topology
@@ -183,23 +183,23 @@ def straybit_steady() -> None:
 
 
 @pytest.fixture(scope="session")
-def straybit_links() -> Iterator[Callable[[], Links]]:
+def straybit_links() -> Iterator[Callable[[], ProxyLinks]]:
     """The proxy that all links of `straybit_link` share; there is another one after a test has added a wire."""
-    from straybit.check.links import Links, ProxyProcess  # noqa: PLC0415 - nothing of ours until a fixture is used
+    from straybit.check.links import ProxyLinks, ProxyProcess  # noqa: PLC0415 - nothing of ours until a fixture is used
     from straybit_faults.wires.registry import added_wires  # noqa: PLC0415 - as above
 
     with ExitStack() as stack:
 
         @cache
-        def start(_: tuple[str, ...]) -> Links:
-            return Links(stack.enter_context(closing(ProxyProcess())).address)
+        def start(_: tuple[str, ...]) -> ProxyLinks:
+            return ProxyLinks(stack.enter_context(closing(ProxyProcess())).address)
 
         yield lambda: start(added_wires())
 
 
 @pytest.fixture
 def straybit_link(
-    request: pytest.FixtureRequest, straybit_links: Callable[[], Links], straybit_seed: int
+    request: pytest.FixtureRequest, straybit_links: Callable[[], ProxyLinks], straybit_seed: int
 ) -> Callable[..., OwnLink]:
     """Put a proxy in front of your own server, to flip bits between it and a test.
 

@@ -209,11 +209,11 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: p
 
 def _write_report(config: pytest.Config, tests: list[dict[str, Any]]) -> Path:
     """Write the report of a run with clusters and return the page's path. Raises OSError."""
-    from straybit.journal.head import started  # noqa: PLC0415 - nothing of ours until a fixture is used
+    from straybit.journal.head import describe_run  # noqa: PLC0415 - nothing of ours until a fixture is used
     from straybit.report.pytest_run import write_run  # noqa: PLC0415 - as above
 
     command = shlex.join(["pytest", *map(str, config.invocation_params.args)])
-    head = started(
+    head = describe_run(
         "pytest",
         command=command,
         id=config.stash[RUN],

@@ -39,7 +39,7 @@ def interval(events: int, trials: int) -> tuple[float, float]:
     return (0.0, 1 - math.pow((1 - CONFIDENCE) / 2, 1 / trials))
 
 
-class Spread(msgspec.Struct, frozen=True):
+class Durations(msgspec.Struct, frozen=True):
     """How long something took, over several trials, in seconds."""
 
     count: int
@@ -48,12 +48,12 @@ class Spread(msgspec.Struct, frozen=True):
     worst: float
 
 
-def spread(values: Sequence[float]) -> Spread | None:
+def spread(values: Sequence[float]) -> Durations | None:
     """Return the median, the 95th percentile and the worst of these; None without any."""
     if not values:
         return None
     p95 = quantiles(values, n=20, method="inclusive")[-1] if len(values) > 1 else values[0]
-    return Spread(len(values), median(values), p95, max(values))
+    return Durations(len(values), median(values), p95, max(values))
 
 
 def sample_size(error: float, confidence: float, *, population: int) -> int:

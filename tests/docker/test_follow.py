@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 from tenacity import retry, stop_after_delay, wait_fixed
 
-from straybit.follow.hops import Verdict
+from straybit.follow.hops import HopVerdict
 from straybit.follow.subjects import through_containers
 from straybit.targets.compose.hints import Hints
 
@@ -106,7 +106,7 @@ def test_runs_without_a_changed_bit_report_nothing(application, monkeypatch):
     monkeypatch.chdir(APPLICATION)
     with through_containers(ORDER, (), Hints(state={"queue": "redis-cli get invoice"}), print, control=True) as search:
         found = search.follow("19.99")
-    assert {hop.verdict for hop in found} == {Verdict.HARMLESS}
+    assert {hop.verdict for hop in found} == {HopVerdict.HARMLESS}
     assert sum(hop.flips for hop in found) >= 20
 
 

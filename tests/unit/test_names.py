@@ -5,26 +5,8 @@ from collections import defaultdict
 from pathlib import Path
 
 ROOT = Path(__file__).parents[2]
-SHARED = {"Part": 2}
+SHARED = {"Part": 2, "Trial": 2}
 """How many classes may share a name. Users import both of these, so neither can be renamed."""
-SHARED |= {
-    "Application": 2,
-    "Frames": 2,
-    "Line": 2,
-    "Link": 2,
-    "Place": 2,
-    "Reader": 2,
-    "Reply": 2,
-    "Run": 3,
-    "Services": 2,
-    "Spread": 2,
-    "Stored": 2,
-    "Traffic": 3,
-    "Trial": 2,
-    "Verdict": 2,
-    "Whole": 2,
-    "Write": 2,
-}  # still to be renamed
 
 
 def shared_names(root):

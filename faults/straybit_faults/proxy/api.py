@@ -42,7 +42,7 @@ from straybit_faults.proxy.errors import ApiError
 from straybit_faults.proxy.events import Event
 from straybit_faults.proxy.metrics import Counters
 from straybit_faults.proxy.server import Server
-from straybit_faults.traffic import Traffic
+from straybit_faults.traffic import ObservedTraffic
 
 VERSION = "2.12.0"
 """The version of Toxiproxy's API that is implemented; clients choose between PATCH and POST by it."""
@@ -270,8 +270,8 @@ class Api:
         query = read_query(request.query, TrafficQuery)
         await self.call(lambda _: None)  # by its next turn, the data thread has read all data that was ready before
 
-        def read(server: Server) -> Traffic:
-            return Traffic(server.traffic.since(query.since), server.book.since(query.receipts))
+        def read(server: Server) -> ObservedTraffic:
+            return ObservedTraffic(server.traffic.since(query.since), server.book.since(query.receipts))
 
         return _json(await self.call(read))
 

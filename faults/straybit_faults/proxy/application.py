@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from straybit_faults.toxics import Content, Matcher, Whole
 from straybit_faults.toxics.content import Change, Decision
-from straybit_faults.toxics.copies import Changed, Run
+from straybit_faults.toxics.copies import Changed, FieldPiece
 from straybit_faults.wire import Field, Message
 
 DRAWN_FROM = 64
@@ -16,7 +16,7 @@ DRAWN_FROM = 64
 
 
 @dataclass(eq=False)
-class Application:
+class Alteration:
     """A toxic's decision about one message or one byte of the stream, and its result."""
 
     matcher: Matcher
@@ -56,7 +56,7 @@ class Application:
         self.field, self.waiting = self.toxic.pick(message, self.decision.draws)
         return self.field
 
-    def fall(self, run: Run) -> Iterator[tuple[int, Change]]:
+    def fall(self, run: FieldPiece) -> Iterator[tuple[int, Change]]:
         """Yield the changes that apply to a run of the field's bytes, with their positions.
 
         Raises ValueError if the changes cannot apply to the field.

@@ -9,11 +9,11 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import partial
 
-from straybit_faults.proxy.application import Application
+from straybit_faults.proxy.application import Alteration
 from straybit_faults.proxy.reader import ENDLESS, Reader
 from straybit_faults.proxy.recorder import Recorder
 from straybit_faults.toxics import Whole
-from straybit_faults.toxics.copies import Copy, Run
+from straybit_faults.toxics.copies import Copy, FieldPiece
 from straybit_faults.toxics.whole import Claim
 from straybit_faults.wire import Message, Part
 
@@ -26,9 +26,7 @@ class Edit:
     `runs` maps each field to the positions of its bytes in the message.
     """
 
-    def __init__(
-        self, reader: Reader, start: int, message: Message, steps: list[Application], record: Recorder
-    ) -> None:
+    def __init__(self, reader: Reader, start: int, message: Message, steps: list[Alteration], record: Recorder) -> None:
         self.reader = reader
         self.start = start
         self.message = message
@@ -37,21 +35,23 @@ class Edit:
         self.end = None if message.open or message.size is None else start + message.size
         self.copies: list[Copy] | None = None
         self.is_held = False
-        self.runs: dict[str, list[Run]] = {}
+        self.runs: dict[str, list[FieldPiece]] = {}
         self._claim: Claim | None = None
         for field in message.fields:
             end = ENDLESS if field.length is None else field.at + field.length
             if message.open and end > (message.size or 0):  # it comes in parts
                 self.runs.setdefault(field.name, [])
             else:
-                self.runs.setdefault(field.name, [Run(0, field.at, ENDLESS if field.length is None else field.length)])
+                self.runs.setdefault(
+                    field.name, [FieldPiece(0, field.at, ENDLESS if field.length is None else field.length)]
+                )
 
     @property
     def needs_whole(self) -> bool:
         """Return whether any toxic needs the complete message."""
         return any(step.needs_whole for step in self.steps)
 
-    def extend(self, start: int, part: Part) -> Run | None:
+    def extend(self, start: int, part: Part) -> FieldPiece | None:
         """Record a part of an open message; return the position of the field's bytes in it, if any."""
         if part.last:
             self.end = start + part.size
@@ -59,7 +59,7 @@ class Edit:
             return None
         runs = self.runs.setdefault(part.field, [])
         first = runs[-1].first + runs[-1].length if runs else 0
-        runs.append(Run(first, start - self.start + part.at, part.length))
+        runs.append(FieldPiece(first, start - self.start + part.at, part.length))
         return runs[-1]
 
     def advance(self, wake: Callable[[], None]) -> bool:
@@ -93,7 +93,7 @@ class Edit:
             self._claim.answer = ()  # the answer is no longer needed
             self._claim = None
 
-    def _flip(self, step: Application, copy: Copy) -> None:
+    def _flip(self, step: Alteration, copy: Copy) -> None:
         try:
             field = step.aim(copy.message)
             changes = [one for run in copy.runs.get(field.name, ()) for one in step.fall(run)]
@@ -116,7 +116,7 @@ class Edit:
         else:
             self.record.missed(step, f"{field.name} has the value already, or was removed by another toxic")
 
-    def _can_repair(self, step: Application, copy: Copy) -> bool:
+    def _can_repair(self, step: Alteration, copy: Copy) -> bool:
         """Return whether the change is still there after recomputing the checksum.
 
         If a change makes the message claim that it has no checksum, there is nothing to recompute and the change stays.
@@ -128,7 +128,7 @@ class Edit:
             repaired[one.place or 0] = one.before
         return self.reader.wire.reseal(repaired)
 
-    def _replace(self, step: Application, toxic: Whole, wake: Callable[[], None]) -> bool:
+    def _replace(self, step: Alteration, toxic: Whole, wake: Callable[[], None]) -> bool:
         """Let a toxic replace the message; return False while it has to wait."""
         assert self.copies
         copy = self.copies[0]

@@ -23,7 +23,7 @@ from collections import deque
 from collections.abc import Callable, Iterable
 
 from straybit_faults.draw import draw
-from straybit_faults.proxy.application import Application
+from straybit_faults.proxy.application import Alteration
 from straybit_faults.proxy.edit import Edit
 from straybit_faults.proxy.events import EventLog, Log
 from straybit_faults.proxy.reader import ENDLESS, MAX_HELD, Reader, UnreadableError
@@ -31,7 +31,7 @@ from straybit_faults.proxy.recorder import EditorStream, Recorder
 from straybit_faults.receipt import Receipt
 from straybit_faults.toxics import Content, Matcher, Next, Timer, Whole
 from straybit_faults.toxics.content import Change, Decision
-from straybit_faults.toxics.copies import Copy, Run
+from straybit_faults.toxics.copies import Copy, FieldPiece
 from straybit_faults.wire import Field, Message, Parser, Part, Wire
 
 KEPT = 65_536
@@ -93,7 +93,7 @@ class Editor:
         """Toxics in order, each with the stream offset from which it counts messages."""
         self.searching: list[Matcher] = []
         """Toxics that are aimed at content, which they search for in all bytes."""
-        self.patches: list[tuple[int, Change, Application]] = []
+        self.patches: list[tuple[int, Change, Alteration]] = []
         self.open: dict[Reader, Edit] = {}
         """Edits of messages that are passed on in parts."""
         self.held: list[Edit] = []
@@ -264,7 +264,7 @@ class Editor:
         self.held.clear()
         self._finish(dict.fromkeys(steps), reason)
 
-    def _steps(self) -> list[Application]:
+    def _steps(self) -> list[Alteration]:
         """Return the toxics that have not acted yet."""
         steps = [step for edit in (*self.open.values(), *self.held) for step in edit.steps]
         return [*dict.fromkeys((*steps, *(patch[2] for patch in self.patches)))]
@@ -368,7 +368,7 @@ class Editor:
         else:
             self._stream(edit, reason or "")
 
-    def _decide(self, matcher: Matcher, message: Message) -> Application | None:
+    def _decide(self, matcher: Matcher, message: Message) -> Alteration | None:
         toxic: Content = matcher.attributes
         if message.kind != toxic.message:
             return None
@@ -378,7 +378,7 @@ class Editor:
         if not toxic.wants(matcher.state, decision, self.stream.number):
             return None
         seen = decision or Decision(matcher.seen - 1, toxic.control)
-        return Application(matcher, seen, message=message, is_taken=decision is not None)
+        return Alteration(matcher, seen, message=message, is_taken=decision is not None)
 
     def _obstacle(self, edit: Edit) -> str | None:
         """Return the reason why a message cannot be held, or None."""
@@ -431,7 +431,7 @@ class Editor:
             for run in edit.runs.get(field.name, ()):
                 self._place(step, edit.start, run)
 
-    def _place(self, step: Application, start: int, run: Run) -> None:
+    def _place(self, step: Alteration, start: int, run: FieldPiece) -> None:
         """Add patches for changes to a run of a field's bytes; the message begins at stream offset `start`."""
         try:
             patches = [(start + at, change, step) for at, change in step.fall(run)]
@@ -451,9 +451,9 @@ class Editor:
         if toxic.offset is None or toxic.offset < self.base or toxic.connection not in (None, connection):
             return
         one = draw(toxic.seed, self.stream.direction, f"{self.record.proxy}/{connection}/{toxic.offset}")
-        step = Application(matcher, Decision(0, toxic.control, (one,) * toxic.drawn))
+        step = Alteration(matcher, Decision(0, toxic.control, (one,) * toxic.drawn))
         step.field = Field("", 0, 1)
-        self._place(step, toxic.offset, Run(0, 0, 1))
+        self._place(step, toxic.offset, FieldPiece(0, 0, 1))
 
     def _aim_at_content(self, matcher: Matcher, data: bytes) -> None:
         """Search the next bytes, which arrived together."""
@@ -461,9 +461,9 @@ class Editor:
         place = matcher.look(data)
         if place is not None:
             one = draw(toxic.seed, self.stream.direction, f"{self.record.proxy}/{matcher.seen}")
-            step = Application(matcher, Decision(0, toxic.control, (one,) * toxic.drawn))
+            step = Alteration(matcher, Decision(0, toxic.control, (one,) * toxic.drawn))
             step.field = Field("", 0, len(toxic.content))
-            self._place(step, self.fed + place, Run(0, 0, len(toxic.content)))
+            self._place(step, self.fed + place, FieldPiece(0, 0, len(toxic.content)))
             self._name_found()
 
     def _name_found(self) -> None:
@@ -478,7 +478,7 @@ class Editor:
 
     # -- changing bytes ------------------------------------------------------------------------------------------
 
-    def _patch(self, data: memoryview) -> list[Application]:
+    def _patch(self, data: memoryview) -> list[Alteration]:
         """Apply patches to the next bytes; return the toxics that have finished."""
         done = []
         while self.patches and self.patches[0][0] < self.base + len(data):
@@ -543,7 +543,7 @@ class Editor:
         if len(data):
             self.next.push(data)
 
-    def _finish(self, steps: Iterable[Application], reason: str) -> None:
+    def _finish(self, steps: Iterable[Alteration], reason: str) -> None:
         """Write receipts for the changes of toxics, and report toxics without any as missed because of `reason`."""
         for step in steps:
             if step.is_over:

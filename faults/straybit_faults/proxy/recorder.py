@@ -7,7 +7,7 @@ from typing import Any, Protocol
 import google_crc32c
 
 from straybit_faults.flip import Aim, DataAim, FieldAim, Flip, FlipIdError, Link, OffsetAim
-from straybit_faults.proxy.application import Application
+from straybit_faults.proxy.application import Alteration
 from straybit_faults.proxy.events import Event, EventLog, Log
 from straybit_faults.receipt import Receipt
 from straybit_faults.toxics import Armed, LineClock, Matcher, Whole
@@ -44,7 +44,7 @@ class Recorder:
         self._book = book
         self._events = events
 
-    def applied(self, application: Application, data: bytes | bytearray | memoryview, start: int) -> None:
+    def applied(self, application: Alteration, data: bytes | bytearray | memoryview, start: int) -> None:
         """Write the receipt for a toxic's changes to `data`, which is passed on from stream offset `start`.
 
         Changes that are not passed on are left out; if none is left, the toxic is reported as missed.
@@ -61,7 +61,7 @@ class Recorder:
             self.stream.add(application.last, receipt)
         self._add(Event(event="applied", receipt=receipt.seq), application.matcher)
 
-    def missed(self, application: Application, reason: str) -> None:
+    def missed(self, application: Alteration, reason: str) -> None:
         """Report that a toxic could not do what it was asked to."""
         application.is_over = True
         self._add(Event(event="missed", reason=reason), application.matcher)
@@ -78,7 +78,7 @@ class Recorder:
             event.connection -= matcher.since
         self._events.add(event)
 
-    def _receipt(self, application: Application, data: bytes | bytearray | memoryview, start: int) -> Receipt:
+    def _receipt(self, application: Alteration, data: bytes | bytearray | memoryview, start: int) -> Receipt:
         message, field, span = application.message, application.field, application.span
         receipt = _new_receipt(application.matcher, self._book, self.stream.number)
         receipt.control = application.decision.control
@@ -114,7 +114,7 @@ class Recorder:
         return receipt
 
 
-def _aim(application: Application, receipt: Receipt) -> Aim | None:
+def _aim(application: Alteration, receipt: Receipt) -> Aim | None:
     """Return how a flip id names the change, or None if it cannot."""
     toxic, kind, ordinal = application.toxic, receipt.message, receipt.ordinal or 0
     if toxic.content:

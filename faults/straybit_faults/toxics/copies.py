@@ -9,7 +9,7 @@ import msgspec
 from straybit_faults.wire import Message
 
 
-class Run(NamedTuple):
+class FieldPiece(NamedTuple):
     """A part of a field: `length` bytes from the field's byte `first` on, located at offset `at` of the message."""
 
     first: int
@@ -39,7 +39,7 @@ class Copy:
     All positions, including those in `runs`, refer to the original message, which begins at stream offset `start`.
     """
 
-    def __init__(self, message: Message, data: bytes, runs: dict[str, list[Run]], *, start: int) -> None:
+    def __init__(self, message: Message, data: bytes, runs: dict[str, list[FieldPiece]], *, start: int) -> None:
         self.message = message
         self.original = data
         self.data = bytearray(data)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from straybit_faults.toxics.copies import Run
+from straybit_faults.toxics.copies import FieldPiece
 from straybit_faults.toxics.whole import Claim, Copies, Memory, Natural, Whole
 
 
@@ -20,7 +20,7 @@ class Truncate(Whole, kw_only=True, omit_defaults=True):
     def replace(self, state: Memory, claim: Claim) -> Copies:
         """Return the message up to the cut."""
         left, copy = self.bytes, claim.copy
-        for _, start, length in copy.runs.get(self.field or "body", [Run(0, 0, len(copy.original))]):
+        for _, start, length in copy.runs.get(self.field or "body", [FieldPiece(0, 0, len(copy.original))]):
             if left < length:
                 copy.remove(start + left, len(copy.original))
                 return (copy,)

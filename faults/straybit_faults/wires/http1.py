@@ -19,7 +19,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import ClassVar
 
-from straybit_faults.about import About, Value, Whole, whole
+from straybit_faults.about import About, Value, WholeMessage, whole
 from straybit_faults.wire import Conversation, Direction, Field, FieldClass, Message, Part, Wire
 from straybit_faults.wires.pending import Pending
 
@@ -309,7 +309,7 @@ _SIGNED = (b"x-amz-", b"signature", b"expires", b"awsaccesskeyid")
 """Parts of a signed URL, which are no data."""
 
 
-def _data(message: Whole) -> Iterator[Value]:
+def _data(message: WholeMessage) -> Iterator[Value]:
     """Yield the body, and the arguments in the target; headers are about the message."""
     for field in message.fields:
         if field.name == "body":
@@ -320,7 +320,7 @@ def _data(message: Whole) -> Iterator[Value]:
                     yield Value(match[1].decode("latin-1"), field.name, match.start(2), len(match[2]))
 
 
-def _error(message: Whole) -> str:
+def _error(message: WholeMessage) -> str:
     """Return the status if it is an error. 404 and 410 are not: a changed name looks like one that doesn't exist."""
     status = message.data[9:12].decode("latin-1") if message.kind == "reply" else ""
     return status if status.startswith(("4", "5")) and status not in ("404", "410") else ""

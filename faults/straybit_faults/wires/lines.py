@@ -27,7 +27,7 @@ END = b"\r\n"
 _TLS = b"\x14\x15\x16\x17"
 
 
-class Line(msgspec.Struct, frozen=True):
+class LineKind(msgspec.Struct, frozen=True):
     """A kind of message. `body` is the field with the bytes that follow the line.
 
     `error` is the name of the field that holds the code of an error, if the message reports one.
@@ -54,8 +54,8 @@ class Lines:
     """
 
     name: str
-    up: Sequence[Line]
-    down: Sequence[Line]
+    up: Sequence[LineKind]
+    down: Sequence[LineKind]
     session: Callable[[], Session]
     identity: str | None
     opening: bytes = b""
@@ -102,7 +102,7 @@ class Lines:
 class LineParser:
     """Parses one direction; see the module."""
 
-    def __init__(self, wire: Lines, lines: Sequence[Line], session: Session, direction: Direction) -> None:
+    def __init__(self, wire: Lines, lines: Sequence[LineKind], session: Session, direction: Direction) -> None:
         self._wire = wire
         self._lines = [(line, re.compile(line.pattern, re.IGNORECASE | re.DOTALL)) for line in lines]
         self._session = session
@@ -127,7 +127,7 @@ class LineParser:
                     return more.need
         raise ValueError(f"{data[:20]!r} where a message should be")
 
-    def _message(self, line: Line, found: re.Match[bytes], data: bytes) -> Message:
+    def _message(self, line: LineKind, found: re.Match[bytes], data: bytes) -> Message:
         groups = found.groupdict()
         fields = [
             Field(name, found.start(name), len(value), self._wire.class_of(name))

@@ -13,7 +13,7 @@ import msgspec
 
 from straybit_faults.about import About
 from straybit_faults.wire import Field, FieldClass, Message
-from straybit_faults.wires.lines import Line, Lines
+from straybit_faults.wires.lines import LineKind, Lines
 from straybit_faults.wires.pending import Pending
 
 MAX_PIPELINED = 65_536
@@ -26,20 +26,20 @@ _KEY = rb" (?P<key>\S+)"
 _QUIET = rb"(?P<quiet> noreply)?"
 _STORE = rb"(?P<name>set|add|replace|append|prepend|cas)" + _KEY
 _UP = (
-    Line("command", _STORE + rb" (?P<flags>\d+) (?P<exptime>-?\d+) (?P<size>\d{1,10})(?P<cas> \d+)?" + _QUIET),
-    Line("command", rb"(?P<name>ms)" + _KEY + rb" (?P<size>\d{1,10})(?P<options>( .*)?)"),
-    Line("command", rb"(?P<name>delete|incr|decr|touch)" + _KEY + rb"(?: (?P<value>\d+))?" + _QUIET),
-    Line("command", rb"(?P<name>gats?) (?P<exptime>-?\d+)" + _KEY + rb"(?: (?P<keys>.*))?"),
-    Line("command", rb"(?P<name>gets?)" + _KEY + rb"(?: (?P<keys>.*))?"),
-    Line("command", rb"(?P<name>m[gdan])" + _KEY + rb"(?P<options>( .*)?)"),
-    Line("command", rb"(?P<name>[a-z_]+)(?P<options>( .*?)??)" + _QUIET),
+    LineKind("command", _STORE + rb" (?P<flags>\d+) (?P<exptime>-?\d+) (?P<size>\d{1,10})(?P<cas> \d+)?" + _QUIET),
+    LineKind("command", rb"(?P<name>ms)" + _KEY + rb" (?P<size>\d{1,10})(?P<options>( .*)?)"),
+    LineKind("command", rb"(?P<name>delete|incr|decr|touch)" + _KEY + rb"(?: (?P<value>\d+))?" + _QUIET),
+    LineKind("command", rb"(?P<name>gats?) (?P<exptime>-?\d+)" + _KEY + rb"(?: (?P<keys>.*))?"),
+    LineKind("command", rb"(?P<name>gets?)" + _KEY + rb"(?: (?P<keys>.*))?"),
+    LineKind("command", rb"(?P<name>m[gdan])" + _KEY + rb"(?P<options>( .*)?)"),
+    LineKind("command", rb"(?P<name>[a-z_]+)(?P<options>( .*?)??)" + _QUIET),
 )
 _DOWN = (
-    Line("value", rb"VALUE" + _KEY + rb" (?P<flags>\d+) (?P<size>\d{1,10})(?P<cas> \d+)?"),
-    Line("value", rb"VA (?P<size>\d{1,10})(?P<options>( .*)?)"),
-    Line("reply", rb"(?P<status>ERROR|CLIENT_ERROR|SERVER_ERROR)(?P<text>( .*)?)", error="status"),
-    Line("reply", rb"(?P<value>\d+)"),
-    Line("reply", rb"(?P<status>[A-Z_]+)(?P<text>( .*)?)"),
+    LineKind("value", rb"VALUE" + _KEY + rb" (?P<flags>\d+) (?P<size>\d{1,10})(?P<cas> \d+)?"),
+    LineKind("value", rb"VA (?P<size>\d{1,10})(?P<options>( .*)?)"),
+    LineKind("reply", rb"(?P<status>ERROR|CLIENT_ERROR|SERVER_ERROR)(?P<text>( .*)?)", error="status"),
+    LineKind("reply", rb"(?P<value>\d+)"),
+    LineKind("reply", rb"(?P<status>[A-Z_]+)(?P<text>( .*)?)"),
 )
 
 
@@ -81,7 +81,7 @@ _PROTOCOL = dict.fromkeys(("name", "status", "cas", "quiet", "options", "text"),
 
 WIRE = Lines(
     "memcached",
-    (*_UP, Line("login", _UP[0].pattern)),
+    (*_UP, LineKind("login", _UP[0].pattern)),
     _DOWN,
     session=_Session,
     identity="set order:7",

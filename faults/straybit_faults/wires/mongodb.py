@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator
 
 import msgspec
 
-from straybit_faults.about import COUNT, About, Value, Whole, payload
+from straybit_faults.about import COUNT, About, Value, WholeMessage, payload
 from straybit_faults.numbers import read_number
 from straybit_faults.wire import Field, Message
 from straybit_faults.wire import FieldClass as C
@@ -123,7 +123,7 @@ _CODES = ("code", "writeErrors.0.code", "writeConcernError.code")
 _CONTAINER = re.compile(r"^(?:documents|cursor\.\w+Batch|updates|deletes)\.\d+\.|\.\d+(?=\.|$)")
 
 
-def _data(message: Whole) -> Iterator[Value]:
+def _data(message: WholeMessage) -> Iterator[Value]:
     """Yield documents and conditions by the names of their members."""
     for one in payload(message):
         name = COUNT if one.name in ("n", "nModified") else _CONTAINER.sub("", one.name)

@@ -12,9 +12,9 @@ from collections.abc import Callable, Iterator
 
 import msgspec
 
-from straybit_faults.about import About, Value, Whole, payload
+from straybit_faults.about import About, Value, WholeMessage, payload
 from straybit_faults.wire import Direction, Field, FieldClass, Message
-from straybit_faults.wires.lines import Line, Lines
+from straybit_faults.wires.lines import LineKind, Lines
 
 MAX_REQUESTS = 4_096
 """Maximum number of requests whose subject is remembered for their answer."""
@@ -22,7 +22,7 @@ MAX_REQUESTS = 4_096
 _TO = rb"\s+(?P<subject>\S+)"
 _SIZES = rb"(?:\s+(?P<reply_to>\S+))?\s+(?P<size>\d{1,10})"
 _HEAD = rb"(?:\s+(?P<reply_to>\S+))?\s+(?P<head>\d{1,10})\s+(?P<size>\d{1,10})"
-_BOTH = (Line("ping", rb"PING\s*"), Line("pong", rb"PONG\s*"))
+_BOTH = (LineKind("ping", rb"PING\s*"), LineKind("pong", rb"PONG\s*"))
 _GENERATED = re.compile(r"\b[0-9A-Za-z]{20,}\b")
 """Identifiers that clients and servers invent; some have no digit."""
 
@@ -68,7 +68,7 @@ _WORDS = frozenset({"subject", "reply_to", "headers", "payload"})
 _HEADER = re.compile(rb"\n([^\r\n:]+):[ ]?([^\r\n]+)")
 
 
-def _data(message: Whole) -> Iterator[Value]:
+def _data(message: WholeMessage) -> Iterator[Value]:
     """Yield the subject, the payload, and the value of each header."""
     for value in payload(message):
         if value.field != "headers":
@@ -82,19 +82,19 @@ def _data(message: Whole) -> Iterator[Value]:
 WIRE = Lines(
     "nats",
     (
-        Line("publish", rb"PUB" + _TO + _SIZES, body="payload"),
-        Line("publish", rb"HPUB" + _TO + _HEAD, body="payload"),
-        Line("connect", rb"CONNECT\s+(?P<options>.*)"),
-        Line("subscribe", rb"SUB\s+(?P<options>.*)"),
-        Line("unsubscribe", rb"UNSUB\s+(?P<options>.*)"),
+        LineKind("publish", rb"PUB" + _TO + _SIZES, body="payload"),
+        LineKind("publish", rb"HPUB" + _TO + _HEAD, body="payload"),
+        LineKind("connect", rb"CONNECT\s+(?P<options>.*)"),
+        LineKind("subscribe", rb"SUB\s+(?P<options>.*)"),
+        LineKind("unsubscribe", rb"UNSUB\s+(?P<options>.*)"),
         *_BOTH,
     ),
     (
-        Line("delivery", rb"MSG" + _TO + rb"\s+(?P<sid>\S+)" + _SIZES, body="payload"),
-        Line("delivery", rb"HMSG" + _TO + rb"\s+(?P<sid>\S+)" + _HEAD, body="payload"),
-        Line("info", rb"INFO\s+(?P<options>.*)"),
-        Line("ok", rb"\+OK"),
-        Line("error", rb"-ERR\s+'?(?P<text>.*?)'?\s*", error="text"),
+        LineKind("delivery", rb"MSG" + _TO + rb"\s+(?P<sid>\S+)" + _SIZES, body="payload"),
+        LineKind("delivery", rb"HMSG" + _TO + rb"\s+(?P<sid>\S+)" + _HEAD, body="payload"),
+        LineKind("info", rb"INFO\s+(?P<options>.*)"),
+        LineKind("ok", rb"\+OK"),
+        LineKind("error", rb"-ERR\s+'?(?P<text>.*?)'?\s*", error="text"),
         *_BOTH,
     ),
     session=_Session,

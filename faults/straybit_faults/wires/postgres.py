@@ -17,7 +17,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from straybit_faults.about import About, Whole
+from straybit_faults.about import About, WholeMessage
 from straybit_faults.wire import Field, Message
 from straybit_faults.wire import FieldClass as C
 from straybit_faults.wires.framed import Expected, Framed, Frames, Kind, Kinds, Part, Repeat, number
@@ -324,13 +324,13 @@ _SETTING = re.compile(rb"\bset_config\(\s*'search_path'|\bpg_is_in_recovery\(", 
 """What restores begin with."""
 
 
-def _is_setup(message: Whole) -> bool:
+def _is_setup(message: WholeMessage) -> bool:
     """Return whether a message explores the server, as drivers do to look up types, or has the effect of SET."""
     asks = message.kind in ("query", "parse") and _SETTING.search(message.data, 0, 200)
     return bool(asks or _CATALOGUE.search(message.identity))
 
 
-def _error(message: Whole) -> str:
+def _error(message: WholeMessage) -> str:
     """Return the SQLSTATE of an error."""
     code = _SQLSTATE.search(message.data) if message.kind == "error_response" else None
     return code[1].decode() if code is not None else ""

@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator
 
-from straybit_faults.about import About, Value, Whole
+from straybit_faults.about import About, Value, WholeMessage
 from straybit_faults.wire import Conversation, Direction, Field, FieldClass, Message, Part
 
 _PAYLOAD = (Field("payload", 0, None),)
@@ -52,7 +52,7 @@ _TEXT = re.compile(rb"[\x20-\x7e]{3,}")
 _WORD = re.compile(rb"(\d[\d.]*)|[A-Za-z]+")
 
 
-def _data(message: Whole) -> Iterator[Value]:
+def _data(message: WholeMessage) -> Iterator[Value]:
     """Yield runs of digits and of text; JSON stays in one piece."""
     for run in _TEXT.finditer(message.data):
         if b'{"' in run[0]:

@@ -18,7 +18,7 @@ from collections.abc import Iterator
 from enum import Enum, auto
 from typing import ClassVar
 
-from straybit_faults.about import COUNT, About, Value, Whole, whole
+from straybit_faults.about import COUNT, About, Value, WholeMessage, whole
 from straybit_faults.wire import Conversation, Direction, Field, FieldClass, Message, Part, Wire
 from straybit_faults.wires.pending import Pending
 from straybit_faults.wires.snapshot import values_at
@@ -271,7 +271,7 @@ _HASHES = {"HSET": 1, "HMSET": 1, "HSETNX": 1, "HGETALL": 0, "MSET": 0, "MSETNX"
 """Commands with pairs of a name and a value, and where these begin."""
 
 
-def _data(message: Whole) -> Iterator[Value]:
+def _data(message: WholeMessage) -> Iterator[Value]:
     """Yield keys, arguments and replies, but not a status such as `OK`."""
     if message.kind == "snapshot":
         start = next(field.at for field in message.fields)
@@ -290,7 +290,7 @@ def _data(message: Whole) -> Iterator[Value]:
                 yield whole(message, field, name)
 
 
-def _reply_name(message: Whole, texts: list[bytes], index: int) -> str:
+def _reply_name(message: WholeMessage, texts: list[bytes], index: int) -> str:
     if message.data[:1] == b":":
         return COUNT
     return _hash_name(message.identity.partition(" ")[0], texts, index) or ("value" if len(texts) == 1 else "item")
@@ -314,7 +314,7 @@ def _hash_name(command: str, texts: list[bytes], index: int) -> str:
     return "name" if (index - start) % 2 == 0 else texts[index - 1].decode(errors="backslashreplace")
 
 
-def _error(message: Whole) -> str:
+def _error(message: WholeMessage) -> str:
     """Return the first word of an error, such as `WRONGTYPE`."""
     if message.data[:1] not in (b"-", b"!"):
         return ""

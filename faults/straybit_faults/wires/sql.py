@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator, Sequence
 from functools import lru_cache
 
-from straybit_faults.about import COUNT, Value, Whole, whole
+from straybit_faults.about import COUNT, Value, WholeMessage, whole
 from straybit_faults.wire import Field, FieldClass
 
 _DETAILS = re.compile(r"--[^\n]*|/\*.*?\*/|'(?:[^']|'')*'", re.DOTALL)
@@ -61,7 +61,7 @@ _LITERAL = re.compile(
 )
 
 
-def data_in_sql(message: Whole) -> Iterator[Value]:
+def data_in_sql(message: WholeMessage) -> Iterator[Value]:
     """Yield the values of rows, parameters and copied data, literals, and the numbers in a result unless they are 0."""
     for field in message.fields:
         if field.name == "sql" and message.kind in ("query", "parse", "prepare"):
@@ -77,7 +77,7 @@ def data_in_sql(message: Whole) -> Iterator[Value]:
 _NEXT_ROW = re.compile(rb"\)\s*,\s*\(")
 
 
-def _literals(message: Whole, sql: Field) -> Iterator[Value]:
+def _literals(message: WholeMessage, sql: Field) -> Iterator[Value]:
     """Yield the texts and numbers in a statement. Keywords and names are no data: a flip there is a syntax error.
 
     They are numbered within each row, as restores insert thousands of rows in one statement.

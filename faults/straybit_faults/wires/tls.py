@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from straybit_faults.about import About, Whole
+from straybit_faults.about import About, WholeMessage
 from straybit_faults.wire import FieldClass
 from straybit_faults.wires.framed import Framed, Frames, Kind, Kinds, Part, number
 
@@ -32,7 +32,7 @@ SETUP = frozenset({"handshake", "change_cipher_spec", "ssl_request"})
 """Kinds of messages that begin encryption, also within other protocols."""
 
 
-def _error(message: Whole) -> str:
+def _error(message: WholeMessage) -> str:
     return "alert" if message.kind == "alert" else ""
 
 

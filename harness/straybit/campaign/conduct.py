@@ -19,7 +19,7 @@ from straybit.campaign.stop import Stop
 from straybit.campaign.store import Store, journal_paths
 from straybit.journal import records
 from straybit.journal.file import Journal
-from straybit.journal.head import started
+from straybit.journal.head import describe_run
 
 
 def conduct(
@@ -88,7 +88,7 @@ def _next_journal(folder: Path) -> Path:
 
 
 def _head(name: str, plan: Plan, backend: str, command: str) -> records.RunStarted:
-    return started(
+    return describe_run(
         f"{'census' if plan.whole else 'sample'} {plan.message.aimed}",
         command=command,
         id=name,

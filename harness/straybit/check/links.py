@@ -11,7 +11,7 @@ from typing import Any
 
 from straybit.check.names import is_gone, link_names
 from straybit.check.plan import Shot
-from straybit.check.reading import Exchange, Reader
+from straybit.check.reading import Exchange, TrafficReader
 from straybit_faults.client import ProxyError, ProxyServer, Stream
 from straybit_faults.proxy.address import format_address
 from straybit_faults.receipt import Receipt
@@ -78,7 +78,7 @@ class ProxyProcess:
 class ProxyLinks:
     """The links through one proxy server; each is named after the server behind it, see `names`.
 
-    For `brief`, see `Reader`.
+    For `brief`, see `TrafficReader`.
     """
 
     def __init__(self, api: Address, *, brief: bool = False) -> None:
@@ -86,7 +86,7 @@ class ProxyLinks:
         self.server = ProxyServer(*api)
         self.wires: dict[str, str] = {}
         """The protocols of links, where they are not recognised by their first bytes."""
-        self._reader = Reader(self.wires, brief=brief)
+        self._reader = TrafficReader(self.wires, brief=brief)
         self._next = 0
         self._next_receipt = 0
         self._listens: dict[Address, Address] = {}
@@ -184,10 +184,6 @@ class ProxyLinks:
             if proxy.enabled:
                 self.server.enable(name, False)
                 self.server.enable(name)
-
-
-Links = ProxyLinks
-"""The name under which `follow` and the pytest plugin import it."""
 
 
 def _aim(shot: Shot) -> dict[str, Any]:

@@ -31,7 +31,7 @@ from straybit.check.settings import read_settings
 from straybit.check.state import StateError
 from straybit.check.terminal import result_lines
 from straybit.check.worker import PROCESSES, TestRunner, close_processes
-from straybit.journal.head import started
+from straybit.journal.head import describe_run
 from straybit.journal.records import Expectation, RunStarted
 from straybit_faults.client import ProxyError
 
@@ -299,7 +299,7 @@ class CheckPlugin:
 
     def _started(self) -> RunStarted:
         command = shlex.join(["pytest", *map(str, self.config.invocation_params.args)])
-        return started("check", command=command, id="", backend="", seed=self.settings.seed, target="pytest")
+        return describe_run("check", command=command, id="", backend="", seed=self.settings.seed, target="pytest")
 
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
         """Print the table, the worst findings and the gates, or why there are none."""

@@ -56,7 +56,7 @@ class Exchange(msgspec.Struct, frozen=True):
     closed: tuple[Closed, ...] = ()
 
 
-class Reader:
+class TrafficReader:
     """Follows every connection of every link. Pass it all passages, in order.
 
     `wires` names the protocols of links; others are recognised by their first bytes.

@@ -14,7 +14,7 @@ import click
 from straybit.cli._options import fresh_folder
 from straybit.cli._screen import Screen
 from straybit.journal.file import Journal
-from straybit.journal.head import command_line, run_id, started
+from straybit.journal.head import command_line, describe_run, run_id
 from straybit.journal.records import Expectation, RunStarted
 from straybit.journal.result import exit_code
 from straybit.outcome import DANGEROUS, Outcome
@@ -42,7 +42,7 @@ def replay_on_cluster(ids: Sequence[str], settings: Settings, *, out: Path | Non
         raise click.BadParameter(str(error), param_hint="FLIP") from None
     folder = fresh_folder(out, run_id("replay", settings.seed))
     with open_backend(settings.backend) as runner:
-        head = started(
+        head = describe_run(
             "single",
             command=command_line(),
             id=folder.name,
@@ -71,7 +71,7 @@ def replay_on_target(
         raise click.BadParameter(str(error)) from None
     folder = fresh_folder(out, run_id("replay", settings.seed))
     options = [*(["--aftershock"] if aftershock else []), *options_of("process", settings.seed, settings.budgets)]
-    head = started(
+    head = describe_run(
         "single",
         command=command_line(),
         id=folder.name,

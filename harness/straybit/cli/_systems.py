@@ -20,7 +20,7 @@ from straybit.check.safety import Permit
 from straybit.cli._campaigns import one_line
 from straybit.cli._options import checked, fresh_folder, together
 from straybit.journal.file import Journal
-from straybit.journal.head import command_line, run_id, started
+from straybit.journal.head import command_line, describe_run, run_id
 from straybit.journal.records import Table, Trial
 from straybit.journal.result import exit_code
 from straybit.report import write_reports
@@ -151,7 +151,7 @@ def _run(options: _Options) -> int:
         more: dict[str, Any] = {"target": name, "defended": settings, "not_tested": tuple(check.notes)}
         with Journal(folder / JOURNAL) as journal, on_record(journal, "check"):
             journal.write(
-                started(
+                describe_run(
                     check.version, command=command_line(), id=folder.name, backend="process", seed=options.seed, **more
                 )
             )

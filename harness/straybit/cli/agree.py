@@ -17,7 +17,7 @@ from straybit.cli._options import checked, emit, fresh_folder, json_option, out_
 from straybit.cli._screen import busy
 from straybit.journal import records
 from straybit.journal.file import Journal
-from straybit.journal.head import command_line, run_id, started
+from straybit.journal.head import command_line, describe_run, run_id
 from straybit.journal.records import Trial
 from straybit.targets.reference.agreement import Agreement, agreement, chosen
 from straybit.targets.reference.backends import BACKENDS
@@ -104,7 +104,7 @@ def _play(name: str, backend: str, specs: tuple[TrialSpec, ...], executor: Lanes
     place.mkdir()
     found: dict[str, Trial] = {}
     setup = specs[0].setup
-    head = started(
+    head = describe_run(
         "agree",
         command=command_line(),
         id=f"{folder.name}-{name}",

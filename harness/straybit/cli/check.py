@@ -40,7 +40,7 @@ from straybit.check.terminal import result_lines
 from straybit.cli._campaigns import one_line
 from straybit.cli._options import checked
 from straybit.cli._systems import or_system
-from straybit.journal.head import started
+from straybit.journal.head import describe_run
 from straybit.targets.command import filled
 from straybit_faults.client import ProxyError
 from straybit_faults.flip import Flip
@@ -293,7 +293,7 @@ def _show(result: Result, fail_under: float | None, out: Path) -> int:
     for gate in found.expectations:
         click.echo(f"{'ok' if gate.met else 'FAILED'}: {gate.text}: {gate.detail}")
     command = shlex.join(["straybit", "check", *result.command])
-    head = started("check", command=command, id="", backend="", seed=result.seed, target="command")
+    head = describe_run("check", command=command, id="", backend="", seed=result.seed, target="command")
     write_files(result, out, head, found.expectations, found.trouble)
     click.echo(f"Report: {out / 'report.html'}")
     if found.trouble:

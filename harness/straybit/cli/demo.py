@@ -20,7 +20,7 @@ from straybit.cli._options import as_settings, emit, fresh_folder, run_options
 from straybit.cli._screen import Screen
 from straybit.journal import records
 from straybit.journal.file import Journal
-from straybit.journal.head import command_line, run_id, started
+from straybit.journal.head import command_line, describe_run, run_id
 from straybit.journal.records import Verdict
 from straybit.journal.result import RunResult, exit_code
 from straybit.report import write_reports
@@ -161,7 +161,7 @@ def _play_alone(part: DemoRun, settings: Settings, folder: Path, command: str) -
 
 def _describe_demo(id: str, settings: Settings) -> records.RunStarted:
     command = ["straybit", "demo", *options_of(settings.backend, settings.seed, settings.budgets)]
-    return started(
+    return describe_run(
         "demo",
         command=command_line(),
         id=id,

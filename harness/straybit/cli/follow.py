@@ -18,7 +18,7 @@ from rich.text import Text
 from straybit.check.safety import Permit
 from straybit.cli._campaigns import one_line
 from straybit.cli._options import checked
-from straybit.follow.hops import Verdict, Way, headline, lines, lost_protection, words_for
+from straybit.follow.hops import HopVerdict, Way, headline, lines, lost_protection, words_for
 from straybit.follow.page import way_html, way_svg
 from straybit.follow.search import MOST, SearchError
 from straybit.follow.subjects import through_containers, through_servers
@@ -108,7 +108,7 @@ def command(
                 raise SearchError("no value of the test is in more than one message; name one with --follow VALUE")
             search.on_hop = lambda hop: status.update(Text(f"{hop.sender} -> {hop.receiver}: {words_for(hop)}"))
             way = Way(str(values[0]), tuple(search.follow(values[0])))
-        if all(hop.verdict is Verdict.UNSEEN for hop in way.hops):
+        if all(hop.verdict is HopVerdict.UNSEEN for hop in way.hops):
             raise SearchError(headline(way))
         out.mkdir(parents=True, exist_ok=True)
     (out / "way.json").write_bytes(msgspec.json.format(msgspec.json.encode(way)))

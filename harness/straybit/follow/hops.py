@@ -10,11 +10,11 @@ import msgspec
 
 from straybit.check.kinds import generalise
 from straybit.check.reading import Sent
-from straybit.targets.compose.links import Link
+from straybit.targets.compose.links import ComposeLink
 from straybit.targets.compose.traffic import ends_of, link_ends
 
 
-class Verdict(StrEnum):
+class HopVerdict(StrEnum):
     """What becomes of a flipped bit that leaves a plausible value."""
 
     UNNOTICED = "unnoticed"
@@ -24,7 +24,7 @@ class Verdict(StrEnum):
     UNSEEN = "unseen"
 
 
-OPEN = (Verdict.UNNOTICED, Verdict.TEST)
+OPEN = (HopVerdict.UNNOTICED, HopVerdict.TEST)
 """What users would get: damage that no service notices."""
 
 PROOF = 2
@@ -35,7 +35,7 @@ class Hit(msgspec.Struct, frozen=True):
     """One flip: what the value became, and who noticed, in its own words."""
 
     now: str
-    verdict: Verdict
+    verdict: HopVerdict
     by: str = ""
     words: str = ""
 
@@ -55,7 +55,7 @@ class Hop(msgspec.Struct, frozen=True, kw_only=True):
     message: str
     value: str
     became: str = ""
-    verdict: Verdict
+    verdict: HopVerdict
     flips: int = 0
     noticed: int = 0
     noticed_by: str = ""
@@ -75,14 +75,14 @@ def lost_protection(before: Way, now: Way) -> list[Hop]:
     If a message has another name now, all new messages between the same services stand for it.
     """
     lost = []
-    for hop in (hop for hop in before.hops if hop.verdict is Verdict.NOTICED):
+    for hop in (hop for hop in before.hops if hop.verdict is HopVerdict.NOTICED):
         old, new = (
             [one for one in way.hops if (one.sender, one.receiver) == (hop.sender, hop.receiver)]
             for way in (before, now)
         )
         same = [one for one in new if one.message == hop.message]
         renamed = [one for one in new if all(one.message != other.message for other in old)]
-        if {one.verdict for one in same or renamed} != {Verdict.NOTICED}:
+        if {one.verdict for one in same or renamed} != {HopVerdict.NOTICED}:
             lost.append(hop)
     return lost
 
@@ -95,7 +95,7 @@ def hop_of(sent: Sent, value: str, spelling: str = "", *, hits: Sequence[Hit] = 
     caller, callee = link_ends(sent.link)
     sender, receiver = ends_of(sent)
     words = f"{example.by}: {example.words}" if example is not None and example.by else ""
-    if found is Verdict.UNSEEN and hits:
+    if found is HopVerdict.UNSEEN and hits:
         told = ", ".join(f"{count} {verdict}" for verdict, count in counts.items())
         words = hits[0].words if counts.keys() == {found} else f"the flips prove nothing ({told})"
     return Hop(
@@ -107,14 +107,14 @@ def hop_of(sent: Sent, value: str, spelling: str = "", *, hits: Sequence[Hit] = 
         value=str(value),  # the name of an upload
         became="" if example is None else example.now,
         verdict=found,
-        flips=counts.total() - counts[Verdict.UNSEEN],
-        noticed=counts[Verdict.NOTICED],
+        flips=counts.total() - counts[HopVerdict.UNSEEN],
+        noticed=counts[HopVerdict.NOTICED],
         noticed_by=unseen or words,
         spelling=spelling,
     )
 
 
-def bypass(link: Link, value: str) -> Hop:
+def bypass(link: ComposeLink, value: str) -> Hop:
     """Return the hop that the value may make over a link without a proxy."""
     one, other, why = link.caller, link.callee, "no proxy is on this link"
     return Hop(
@@ -124,42 +124,46 @@ def bypass(link: Link, value: str) -> Hop:
         receiver=other,
         message=f"port {link.port}",
         value=str(value),
-        verdict=Verdict.UNSEEN,
+        verdict=HopVerdict.UNSEEN,
         noticed_by=why,
     )
 
 
-def judge(counts: Counter[Verdict]) -> Verdict:
+def judge(counts: Counter[HopVerdict]) -> HopVerdict:
     """Return what the flips of one value showed together.
 
     Each verdict needs `PROOF` flips. A single one that no service noticed is no hole, but rules out protection.
     """
-    missed = counts[Verdict.UNNOTICED] + counts[Verdict.TEST]
+    missed = counts[HopVerdict.UNNOTICED] + counts[HopVerdict.TEST]
     if missed >= PROOF:
-        return Verdict.UNNOTICED if counts[Verdict.UNNOTICED] else Verdict.TEST
-    most = max(Verdict.HARMLESS, Verdict.NOTICED, key=lambda verdict: counts[verdict])
-    return most if counts[most] >= PROOF and not missed else Verdict.UNSEEN
+        return HopVerdict.UNNOTICED if counts[HopVerdict.UNNOTICED] else HopVerdict.TEST
+    most = max(HopVerdict.HARMLESS, HopVerdict.NOTICED, key=lambda verdict: counts[verdict])
+    return most if counts[most] >= PROOF and not missed else HopVerdict.UNSEEN
 
 
 def headline(way: Way) -> str:
     """Return the answer in one sentence."""
     value = way.value
-    seen = [hop for hop in way.hops if hop.verdict is not Verdict.UNSEEN]
+    seen = [hop for hop in way.hops if hop.verdict is not HopVerdict.UNSEEN]
     open_ = [hop for hop in seen if hop.verdict in OPEN]
     if not seen:
         return f"No verdict on the way of {value}: {'; '.join(dict.fromkeys(hop.noticed_by for hop in way.hops))}."
     count = "its only hop" if len(seen) == 1 else f"all {len(seen)} hops"
     counts = Counter(hop.verdict for hop in way.hops)
-    if counts.keys() == {Verdict.NOTICED}:
+    if counts.keys() == {HopVerdict.NOTICED}:
         return f"{value} is protected on {count}."
     if not open_:
-        names = {Verdict.NOTICED: "protected", Verdict.HARMLESS: "harmless", Verdict.UNSEEN: "without a verdict"}
+        names = {
+            HopVerdict.NOTICED: "protected",
+            HopVerdict.HARMLESS: "harmless",
+            HopVerdict.UNSEEN: "without a verdict",
+        }
         told = ", ".join(f"{counts[verdict]} {name}" for verdict, name in names.items() if counts[verdict])
         return f"No hole was found on the hops of {value}: {told}."
     where = count if len(open_) == len(seen) else f"{len(open_)} of its {len(seen)} hops"
     if len(seen) < len(way.hops):
         where += " that can be seen,"
-    if all(hop.verdict is Verdict.TEST for hop in open_):
+    if all(hop.verdict is HopVerdict.TEST for hop in open_):
         return f"Only the test noticed when {value} changed on {where.rstrip(',')}. In production, nobody would."
     return f"{value} could change on {where} without anybody noticing."
 
@@ -187,13 +191,13 @@ def words_for(hop: Hop) -> str:
     """Return what became of the damage, in words."""
     by, _, said = hop.noticed_by.partition(": ")
     match hop.verdict:
-        case Verdict.UNNOTICED:
+        case HopVerdict.UNNOTICED:
             return f"nobody noticed {hop.became}"
-        case Verdict.TEST:
+        case HopVerdict.TEST:
             return f"only the test noticed {hop.became}"
-        case Verdict.NOTICED:
+        case HopVerdict.NOTICED:
             return f'{by} noticed: "{said}", {hop.noticed} of {hop.flips}'
-        case Verdict.HARMLESS:
+        case HopVerdict.HARMLESS:
             return "harmless: the value was not used"
-        case Verdict.UNSEEN:
+        case HopVerdict.UNSEEN:
             return f"cannot be seen: {hop.noticed_by}"

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import msgspec
 from markupsafe import Markup
 
-from straybit.follow.hops import OPEN, Hop, Verdict, Way, headline, shown, words_for
+from straybit.follow.hops import OPEN, Hop, HopVerdict, Way, headline, shown, words_for
 from straybit.report.template import template
 
 STEP = 76
@@ -43,7 +43,7 @@ def way_html(way: Way, command: str, most: int) -> str:
         command=command,
         most=most,
         headline=headline(way),
-        verdict="not-met" if verdicts & {*OPEN} else "no-verdict" if Verdict.UNSEEN in verdicts else "met",
+        verdict="not-met" if verdicts & {*OPEN} else "no-verdict" if HopVerdict.UNSEEN in verdicts else "met",
         picture=Markup(way_svg(way)),
         words_for=words_for,
     )

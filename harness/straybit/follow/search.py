@@ -13,7 +13,7 @@ from straybit.backends.containers.containers import service_of
 from straybit.check.command import CommandRunner
 from straybit.check.evidence import error_in
 from straybit.check.reading import Exchange, Sent, is_setup
-from straybit.follow.hops import OPEN, PROOF, Hit, Hop, Verdict, bypass, hop_of
+from straybit.follow.hops import OPEN, PROOF, Hit, Hop, HopVerdict, bypass, hop_of
 from straybit.follow.spelling import find_value
 from straybit.follow.way import (
     Contents,
@@ -28,10 +28,10 @@ from straybit.follow.way import (
     place_of_change,
     values_of,
 )
-from straybit.targets.compose.links import Link
+from straybit.targets.compose.links import ComposeLink
 from straybit.targets.compose.secrets import Secrets
-from straybit.targets.compose.services import Said, Services
-from straybit.targets.compose.traffic import TEST, Traffic, ends_of
+from straybit.targets.compose.services import ComposeServices, Said
+from straybit.targets.compose.traffic import TEST, ComposeTraffic, ends_of
 from straybit_faults.receipt import Receipt
 from straybit_faults.values import values_in
 
@@ -51,7 +51,7 @@ class SearchError(ValueError):
     """There is nothing to follow, or the test does not allow it. The message says what to do."""
 
 
-class Run(msgspec.Struct, frozen=True):
+class CommandRun(msgspec.Struct, frozen=True):
     """One run of the test. `failure` is None if it passed; `said` has the complaints that are not normal."""
 
     failure: str | None
@@ -69,8 +69,8 @@ class Search:
     def __init__(
         self,
         test: Sequence[str],
-        traffic: Traffic,
-        services: Services | None = None,
+        traffic: ComposeTraffic,
+        services: ComposeServices | None = None,
         *,
         environment: dict[str, str] | None = None,
         control: bool = False,
@@ -80,7 +80,7 @@ class Search:
         self.traffic = traffic
         self.services = services
         self.secrets = Secrets(os.environ.items()) if services is None else services.application.secrets
-        self.bypasses: Sequence[Link] = ()
+        self.bypasses: Sequence[ComposeLink] = ()
         self.control = control
         self.on_hop = on_hop
         self.flips = 0
@@ -124,7 +124,7 @@ class Search:
         self.right = states[-1]
         self.usual = common([contents(run.messages) for run in self.runs[1:]])
 
-    def run(self, place: Place | None = None, bit: int = 0) -> Run:
+    def run(self, place: Place | None = None, bit: int = 0) -> CommandRun:
         """Run the test once, with a flip in `place` if that is given."""
         services = self.services
         if services is not None:
@@ -148,7 +148,9 @@ class Search:
         if place is None and failure is None:
             self._normal |= {one.kind for one in said}
         what = None if failure is None else self.secrets.mask(failure.what)
-        return Run(what, exchange, self.traffic.receipt(), tuple(one for one in said if one.kind not in self._normal))
+        return CommandRun(
+            what, exchange, self.traffic.receipt(), tuple(one for one in said if one.kind not in self._normal)
+        )
 
     def state(self) -> list[str] | None:
         """Return what the services hold; None if nobody has said how to read that."""
@@ -192,9 +194,9 @@ class Search:
             hits.append(self._flip(place, way, *flip))
             kinds = Counter(hit.verdict for hit in hits)
             self.on_hop(hop_of(place.sent, value, place.spelling.name, hits=hits))
-            if kinds[Verdict.UNNOTICED] >= PROOF or kinds[Verdict.TEST] >= ENOUGH:
+            if kinds[HopVerdict.UNNOTICED] >= PROOF or kinds[HopVerdict.TEST] >= ENOUGH:
                 break
-            if len(kinds) == 1 and (kinds[Verdict.UNSEEN] >= PROOF or kinds[Verdict.HARMLESS] >= ENOUGH):
+            if len(kinds) == 1 and (kinds[HopVerdict.UNSEEN] >= PROOF or kinds[HopVerdict.HARMLESS] >= ENOUGH):
                 break
         missed = [flip for flip, hit in zip(flips, hits, strict=False) if hit.verdict in OPEN] or flips
         if len(missed) == 1:  # once may be an accident
@@ -205,18 +207,18 @@ class Search:
         """Flip one bit. After an effect, let the application recover; try again if it may be an earlier one's."""
         was_clean = self._is_clean
         hit = self._try(place, way, bit, now)
-        if hit.verdict is Verdict.UNSEEN:  # the message came in another order
+        if hit.verdict is HopVerdict.UNSEEN:  # the message came in another order
             hit = self._try(place, way, bit, now)
-        if hit.verdict in (Verdict.TEST, Verdict.NOTICED):
+        if hit.verdict in (HopVerdict.TEST, HopVerdict.NOTICED):
             self._recover(place)
             if not was_clean:
                 hit = self._try(place, way, bit, now)
                 self._recover(place)
-        elif hit.verdict is Verdict.HARMLESS:
+        elif hit.verdict is HopVerdict.HARMLESS:
             late = self.run()
             if late.failure is not None:
                 hit = msgspec.structs.replace(
-                    hit, verdict=Verdict.TEST, by=TEST, words=f"the next run failed: {late.failure}"
+                    hit, verdict=HopVerdict.TEST, by=TEST, words=f"the next run failed: {late.failure}"
                 )
                 self._recover(place)
         else:
@@ -245,20 +247,20 @@ class Search:
             run = self.run(place, bit)
             self._proven |= first & {one.kind for one in run.said}
         if run.receipt is None or not _is_hit(run.exchange.messages, place, run.receipt):
-            return Hit(now, Verdict.UNSEEN, words="the message did not come again")
+            return Hit(now, HopVerdict.UNSEEN, words="the message did not come again")
         for said in (one for one in run.said if one.kind in self._proven):
-            return Hit(now, Verdict.NOTICED, said.service, said.brief)
+            return Hit(now, HopVerdict.NOTICED, said.service, said.brief)
         is_stored = run.failure is None and self.state() != self.right
         is_passed_on = self._trace(run, place, now)
         if run.failure is not None:
-            return Hit(now, Verdict.TEST, TEST, run.failure)
+            return Hit(now, HopVerdict.TEST, TEST, run.failure)
         if is_stored or is_passed_on or (run.receipt.before != run.receipt.after and self._ends_at(place, way)):
-            return Hit(now, Verdict.UNNOTICED)
+            return Hit(now, HopVerdict.UNNOTICED)
         if {other.kind for other in way} - set(map(kind_of, run.exchange.messages)):
-            return Hit(now, Verdict.UNSEEN, words="the messages that usually follow did not come")
-        return Hit(now, Verdict.HARMLESS)
+            return Hit(now, HopVerdict.UNSEEN, words="the messages that usually follow did not come")
+        return Hit(now, HopVerdict.HARMLESS)
 
-    def _trace(self, run: Run, place: Place, now: str) -> bool:
+    def _trace(self, run: CommandRun, place: Place, now: str) -> bool:
         """Remember the other messages that a flip has changed, and return whether there are any."""
         found = {key: data for key, data in changed(self.usual, run.exchange.messages).items() if key[0] != place.kind}
         sure = {kind for (kind, _), data in found.items() if any(find_value(now, data))}
@@ -278,7 +280,7 @@ class Search:
         return not goes_on and not is_shown and place.sent.direction == "up"
 
 
-def _said(services: Services, known: int) -> Iterator[Said]:
+def _said(services: ComposeServices, known: int) -> Iterator[Said]:
     """Yield the exits after the first `known` ones, then complaints. Raises SearchError if the machine failed."""
     for exit in services.exits()[known:]:
         if exit.host:

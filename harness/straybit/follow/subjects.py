@@ -16,8 +16,8 @@ from straybit.follow.search import Search, SearchError
 from straybit.targets.compose.application import Application
 from straybit.targets.compose.hints import Hints, hints_in
 from straybit.targets.compose.image import proxy_image
-from straybit.targets.compose.services import Services
-from straybit.targets.compose.traffic import TEST, Traffic, link_ends
+from straybit.targets.compose.services import ComposeServices
+from straybit.targets.compose.traffic import TEST, ComposeTraffic, link_ends
 
 
 @contextmanager
@@ -36,8 +36,8 @@ def through_containers(
         application.check(permit)
         image = proxy_image(engine, say)
         say(f"putting proxies between the services of {application.project}")
-        with application.behind_proxies(image) as proxies, closing(Services(application, hints)) as services:
-            search = Search(test, Traffic(proxies), services, **options)
+        with application.behind_proxies(image) as proxies, closing(ComposeServices(application, hints)) as services:
+            search = Search(test, ComposeTraffic(proxies), services, **options)
             search.record()
             search.bypasses = application.check_connections(permit)
             links = {(link.caller, link.callee) for link in application.links() if link.caller in services.names}
@@ -76,7 +76,7 @@ def through_servers(
             raise SearchError(f"flipped bits can damage any data on {host}; allow it with --may-damage {host}")
     say(f"flipped bits may damage the data of {', '.join(f'{host}:{port}' for host, port in servers.values())}")
     with closing(ProxyProcess()) as proxy:
-        traffic = Traffic([proxy.address])
+        traffic = ComposeTraffic([proxy.address])
         environment = {
             name: with_address(os.environ[name], traffic.through(server, _name(name)))
             for name, server in servers.items()

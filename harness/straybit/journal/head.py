@@ -35,7 +35,7 @@ def command_line() -> str:
     return shlex.join(["straybit", *sys.argv[1:]])
 
 
-def started(  # `more` are members of the record
+def describe_run(  # `more` are members of the record
     scenario: str,
     *,
     command: str,

@@ -49,10 +49,12 @@ RENAMED = {
     # 0.1
     "straybit.backends.nursery.NurseryError": "ForkServerError",
     "straybit.control.Sample": "MetricSample",
+    "straybit.control.Frames": "ReceivedFrames",
     "straybit.ledger.Digest": "ValueDigest",
     "straybit.ledger.Verdict": "ReadVerdict",
     "straybit.load.Sample": "RequestResult",
     "straybit.restore.Stage": "StageResult",
+    "straybit.runner.started": "describe_run",
 }
 """Today's names of what had another one."""
 

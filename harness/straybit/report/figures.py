@@ -7,7 +7,7 @@ import msgspec
 from straybit.journal.records import Local, Phase, Trial
 from straybit.journal.result import RunResult, Series
 from straybit.outcome import Outcome
-from straybit.stats import Spread, interval, spread
+from straybit.stats import Durations, interval, spread
 
 DOWN = 0.05
 """A region is down if a smaller share of its requests succeeds."""
@@ -54,7 +54,7 @@ class Timing(msgspec.Struct, frozen=True):
 
     name: str
     values: tuple[float, ...]
-    spread: Spread | None
+    spread: Durations | None
     budget: float | None
     never: int
     over: int

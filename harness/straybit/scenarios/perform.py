@@ -13,7 +13,7 @@ from straybit.backends import BackendError
 from straybit.backends.signals import interruption
 from straybit.journal import records
 from straybit.journal.file import Journal
-from straybit.journal.head import started
+from straybit.journal.head import describe_run
 from straybit.journal.result import RunResult
 from straybit.report import write_reports
 from straybit.scenarios import Scenario
@@ -54,7 +54,7 @@ def perform(
         with journal:
             replay = settings.run_command(scenario.source or scenario.name)
             journal.write(
-                started(
+                describe_run(
                     scenario.name,
                     command=command or replay,
                     id=folder.name,

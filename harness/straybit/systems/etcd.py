@@ -6,7 +6,7 @@ from base64 import b64decode, b64encode
 from collections.abc import Iterator
 
 from straybit.systems.clients import HOST, JsonClient
-from straybit.systems.history import Contents, Stored
+from straybit.systems.history import Contents, StoredValue
 from straybit.systems.programs import Program
 from straybit.systems.replicated import Replicated
 from straybit.target import Answer
@@ -62,7 +62,7 @@ class Etcd(Replicated):
     def read(self, server: str) -> Contents:
         """A serializable read asks no other member."""
         rows = self.clients[server].ask("/v3/kv/range", {**EVERYTHING, "serializable": True}).get("kvs", ())
-        return {_text(r["key"]): Stored(_text(r.get("value", "")), f"revision {r['mod_revision']}") for r in rows}
+        return {_text(r["key"]): StoredValue(_text(r.get("value", "")), f"revision {r['mod_revision']}") for r in rows}
 
     def use(self) -> Iterator[Answer]:
         """An ordinary read asks the leader how far the log is committed."""

@@ -14,14 +14,14 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 
-class Stored(NamedTuple):
+class StoredValue(NamedTuple):
     """A value, and what the system added to it, such as a revision. All servers must have the same `stamp`."""
 
     value: str
     stamp: str = ""
 
 
-class Write(NamedTuple):
+class ClientWrite(NamedTuple):
     """A write; the value None deletes the key."""
 
     key: str
@@ -29,15 +29,15 @@ class Write(NamedTuple):
     is_acknowledged: bool
 
 
-Contents = Mapping[str, Stored]
+Contents = Mapping[str, StoredValue]
 
 
-class History(list[Write]):
+class History(list[ClientWrite]):
     """All writes, in order."""
 
     def position(self, held: Contents) -> int:
         """Return the number of writes up to the newest acknowledged one that a server holds."""
-        there = {Write(key, stored.value, True) for key, stored in held.items()}
+        there = {ClientWrite(key, stored.value, True) for key, stored in held.items()}
         return max((number for number, write in enumerate(self, 1) if write in there), default=0)
 
     def compare(self, held: Contents) -> dict[str, str]:

@@ -16,7 +16,7 @@ import msgspec
 from straybit.backends import BackendError
 from straybit.backends.processes.fork_server import ForkServer
 from straybit.backends.processes.host import ProcessHost
-from straybit.check.reading import Reader, Sent
+from straybit.check.reading import Sent, TrafficReader
 from straybit.journal.records import Trial as Record
 from straybit.journal.records import TrialKind
 from straybit.outcome import Outcome
@@ -95,7 +95,7 @@ def record_traffic(wanted: Wanted) -> tuple[Sent, ...]:
         host.clock.wait_until(lambda: not system.steady(), START_S)
         for _ in range(3):
             system.drive("")
-        return Reader(host.links.wires()).read(host.proxy.traffic().passages, since=since).messages
+        return TrafficReader(host.links.wires()).read(host.proxy.traffic().passages, since=since).messages
 
 
 def play_flip(wanted: Wanted, id: str, flip: Flip) -> Record:

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from straybit.systems.clients import HOST, JsonClient, NatsClient
-from straybit.systems.history import Contents, Stored
+from straybit.systems.history import Contents, StoredValue
 from straybit.systems.programs import Program
 from straybit.systems.replicated import Replicated
 from straybit.target import Answer
@@ -90,7 +90,7 @@ class Nats(Replicated):
                 _, sequence, time, length = RECORD.unpack_from(data)
                 text, data = data[RECORD.size : size - 8].decode("latin-1"), data[size:]
                 if length:  # otherwise it marks a deleted message
-                    found[text[:length].removeprefix("orders.")] = Stored(
+                    found[text[:length].removeprefix("orders.")] = StoredValue(
                         text[length:], f"number {sequence}, time {time}"
                     )
         return found

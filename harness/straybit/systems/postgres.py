@@ -13,7 +13,7 @@ from tempfile import TemporaryDirectory
 
 from straybit.backends import BackendError
 from straybit.systems.clients import HOST, PostgresClient
-from straybit.systems.history import Contents, Stored
+from straybit.systems.history import Contents, StoredValue
 from straybit.systems.programs import Program
 from straybit.systems.replicated import Replicated
 
@@ -71,7 +71,7 @@ class PostgresReplication(Replicated):
     def read(self, server: str) -> Contents:
         """See Replicated."""
         rows = self.clients[server].ask("SELECT json_object_agg(id, coalesce(price::text, 'NULL')) FROM orders")
-        return {key: Stored(value) for key, value in json.loads(rows or "{}").items()}
+        return {key: StoredValue(value) for key, value in json.loads(rows or "{}").items()}
 
     def rearrange(self) -> None:
         """Change the table, so that it is described to the subscriber again."""

@@ -10,7 +10,7 @@ from typing import ClassVar, TypeVar, cast
 
 from straybit.backends.processes.host import ProcessHost
 from straybit.systems.clients import Client
-from straybit.systems.history import Contents, History, Write, compare_stamps
+from straybit.systems.history import ClientWrite, Contents, History, compare_stamps
 from straybit.systems.programs import Program
 from straybit.target import Answer, Host, Late, State, Step, System
 from straybit_faults.flip import Flip
@@ -181,9 +181,9 @@ class Replicated(System, ABC):
         return f"order-{next(self._numbers)}"
 
     def _write(self, key: str, value: str | None) -> None:
-        self._history.append(Write(key, value, is_acknowledged=False))
+        self._history.append(ClientWrite(key, value, is_acknowledged=False))
         self.write(key, value)
-        self._history[-1] = Write(key, value, is_acknowledged=True)
+        self._history[-1] = ClientWrite(key, value, is_acknowledged=True)
 
     def _behind(self) -> list[str]:
         return [name for name in self.holders or self.servers if self._history.position(self.read(name)) < self._due]

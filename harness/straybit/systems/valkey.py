@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import closing
 
 from straybit.systems.clients import HOST, RespClient
-from straybit.systems.history import Contents, Stored
+from straybit.systems.history import Contents, StoredValue
 from straybit.systems.programs import Program
 from straybit.systems.replicated import PRICE, Replicated
 from straybit.target import Answer
@@ -83,7 +83,7 @@ class ValkeyCluster(Replicated):
         """See Replicated."""
         self.clients[server].ask("READONLY")
         words = self.clients[server].ask("HGETALL", KEY)
-        return dict(zip(words[::2], map(Stored, words[1::2]), strict=True))
+        return dict(zip(words[::2], map(StoredValue, words[1::2]), strict=True))
 
     def use(self) -> Iterator[Answer]:
         """Publish a price for a subscriber at another node."""

@@ -10,7 +10,7 @@ import msgspec
 from straybit.backends import BackendError
 from straybit.campaign.space import Recorded, describe_message
 from straybit.campaign.spec import Aimed, NeverCameError, TrialSpec
-from straybit.check.reading import Reader, Sent
+from straybit.check.reading import Sent, TrafficReader
 from straybit.journal.records import Trial as Record
 from straybit.journal.records import TrialKind
 from straybit.outcome import DANGEROUS, Outcome
@@ -142,7 +142,7 @@ def record_message(system: System, aimed: Aimed) -> Recorded:
     """
     backend, link = system.backend, aimed.link
     wire = check_link(Link.parse(link), backend.links)
-    reader, seen, came = Reader({link: wire}), 0, dict[str, Sent]()
+    reader, seen, came = TrafficReader({link: wire}), 0, dict[str, Sent]()
     for stream in STREAMS:
         backend.proxy.add_toxic(link, "observe", {}, stream=stream, name=f"record-{stream}")
     try:

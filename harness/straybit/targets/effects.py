@@ -10,7 +10,7 @@ from collections.abc import Iterator
 
 import msgspec
 
-from straybit.check.reading import Reader, Sent
+from straybit.check.reading import Sent, TrafficReader
 from straybit.outcome import Outcome
 from straybit.target import System, Target
 from straybit.targets.start import start_target
@@ -94,7 +94,7 @@ def messages_on(system: System, link: str) -> tuple[Sent, ...]:
     finally:
         for stream in STREAMS:
             proxy.remove_toxic(link, f"effects-{stream}")
-    return Reader(system.backend.links.wires()).read(passages).messages
+    return TrafficReader(system.backend.links.wires()).read(passages).messages
 
 
 def changes_in(messages: list[Sent]) -> Iterator[Tried]:

@@ -14,7 +14,7 @@ from straybit.check.reading import Exchange
 from straybit.check.recording import record
 from straybit.check.result import Result
 from straybit.check.values import judge_values
-from straybit.journal.head import started
+from straybit.journal.head import describe_run
 
 
 def judged(*names, kind="GET order:*", check="a checksum", link="127.0.0.1:6379"):
@@ -77,6 +77,6 @@ def test_a_value_that_was_not_flipped_in_time_is_named_and_gives_no_verdict(kept
     result = Result(seed=0, targets=targets, repetitions=(judged("item")[0].example,))
     trouble = judge_gates(result, baseline=lambda _: kept).trouble
     assert "were not flipped" in trouble
-    write_files(result, tmp_path, started("check", command="", id="", backend="", seed=0, target=""), (), trouble)
+    write_files(result, tmp_path, describe_run("check", command="", id="", backend="", seed=0, target=""), (), trouble)
     assert "<error" in (tmp_path / "junit.xml").read_text()
     assert "Never flipped, and not counted: price in GET" in (tmp_path / "summary.md").read_text()

@@ -12,7 +12,7 @@ from straybit.check.address import address_in
 from straybit.check.evidence import error_in
 from straybit.check.fixture import OwnLink
 from straybit.check.plan import data_in
-from straybit.check.reading import Exchange, Reader, Sent, is_setup
+from straybit.check.reading import Exchange, Sent, TrafficReader, is_setup
 from straybit.check.sources import source_of
 from straybit.trial.errors import InvalidTrial
 from straybit_faults.traffic import Passage
@@ -82,7 +82,7 @@ def test_messages_errors_and_logins(till):
         passage(1, Direction.UP, sale),
         passage(2, Direction.DOWN, b"\6eEMPTY"),
     ]
-    hello, sold, refused = Reader().read(sent).messages
+    hello, sold, refused = TrafficReader().read(sent).messages
     assert [one.wire for one in (hello, sold, refused)] == ["till"] * 3
     assert is_setup(hello)
     assert not is_setup(sold)

@@ -1,6 +1,6 @@
 """Messages are read from the bytes that links carried."""
 
-from straybit.check.reading import Closed, Reader
+from straybit.check.reading import Closed, TrafficReader
 from straybit_faults.traffic import Passage
 from straybit_faults.wire import Direction
 
@@ -16,7 +16,7 @@ def passages(proxy, at):
 
 def test_connections_that_ended_before_a_run_are_not_read():
     """That would take as long as reading those of the run. Here, it would fail: their wire does not exist."""
-    reader = Reader({"old": "nothing", "new": "resp"})
+    reader = TrafficReader({"old": "nothing", "new": "resp"})
     seen = reader.read([*passages("old", 0), *passages("new", 10)], since=5)
     assert [message.link for message in seen.messages] == ["new"]
     assert seen.closed == (Closed("new", 0, "client"),)
@@ -36,5 +36,7 @@ def test_only_rows_of_the_catalogue_are_read_briefly():
         for at, data in enumerate(talk)
     ]
     for brief in (True, False):
-        rows = [one for one in Reader({"db": "postgres"}, brief=brief).read(seen).messages if one.kind == "data_row"]
+        rows = [
+            one for one in TrafficReader({"db": "postgres"}, brief=brief).read(seen).messages if one.kind == "data_row"
+        ]
         assert [bool(row.fields) for row in rows] == [True, not brief, True, True]

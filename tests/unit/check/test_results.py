@@ -15,7 +15,7 @@ from straybit.check.plan import Candidate
 from straybit.check.result import Result, merge
 from straybit.check.run_result import run_result
 from straybit.check.values import Protection
-from straybit.journal.head import started
+from straybit.journal.head import describe_run
 from straybit.report.junit import junit_xml
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction, FieldClass
@@ -171,7 +171,7 @@ def test_the_times_of_a_result_count_from_the_start_of_the_check():
     receipt = Receipt(link="p", direction=Direction.DOWN, sent=102.5, delivered=103.0)
     one = msgspec.structs.replace(repetition(), receipt=receipt)
     results = [Result(seed=0, began=began, targets=(), repetitions=(one,)) for began in (101.0, 100.0)]
-    head = started("check", command="", id="", backend="", seed=0)
+    head = describe_run("check", command="", id="", backend="", seed=0)
     trials = run_result(merge(results), head).trials
     assert [(t.at_s, t.receipts[0].sent, t.receipts[0].delivered) for t in trials] == [(2.5, 2.5, 3.0)] * 2
 
@@ -179,6 +179,6 @@ def test_the_times_of_a_result_count_from_the_start_of_the_check():
 def test_a_finding_is_no_failure_in_the_files():
     """A check fails only because of a limit or a baseline, and the files agree with its exit code."""
     result = Result(seed=0, targets=(), repetitions=(repetition(Ending.RETURNED, failure=Failure(what="wrong")),))
-    run = run_result(result, started("check", command="", id="", backend="", seed=0, target="pytest"))
+    run = run_result(result, describe_run("check", command="", id="", backend="", seed=0, target="pytest"))
     assert run.verdict == "met"
     assert b'failures="0"' in junit_xml(run)

@@ -9,7 +9,7 @@ import pytest
 from straybit.backends.stalls import stalled_for
 from straybit.cli import demo, main
 from straybit.journal.file import Journal, read_journal
-from straybit.journal.head import started
+from straybit.journal.head import describe_run
 from straybit.journal.records import Error, Expectation, RunEnded, SubRun, Table, Trial
 from straybit.outcome import Outcome
 from straybit.report import load_result, write_reports
@@ -21,7 +21,7 @@ def told(folder, settings, *records, name="run"):
     folder.mkdir(parents=True, exist_ok=True)
     with Journal(folder / "journal.ndjson") as journal:
         journal.write(
-            started(
+            describe_run(
                 name,
                 command="",
                 id=folder.name,

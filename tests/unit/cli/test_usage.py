@@ -12,7 +12,7 @@ from straybit.backends import BackendError
 from straybit.cli import main
 from straybit.cli.replay import _find
 from straybit.journal.file import Journal
-from straybit.journal.head import started
+from straybit.journal.head import describe_run
 from straybit.journal.records import RunEnded, SubRun, Trial
 from straybit_faults.proxy.serve import ProxyStartError
 
@@ -211,7 +211,7 @@ def test_a_trial_of_a_run_inside_a_run_is_found(tmp_path):
     for folder, record in ((tmp_path, SubRun(folder="part")), (tmp_path / "part", Trial(id="t7", outcome="MASKED"))):
         folder.mkdir(exist_ok=True)
         with Journal(folder / "journal.ndjson") as journal:
-            for line in (started(folder.name, command="", id="x", backend="process", seed=3), record, RunEnded()):
+            for line in (describe_run(folder.name, command="", id="x", backend="process", seed=3), record, RunEnded()):
                 journal.write(line)
     assert _find("t7", tmp_path)[0].scenario == "part"
 
@@ -223,7 +223,7 @@ def test_a_trial_in_a_damaged_journal_is_not_called_missing(straybit, tmp_path, 
     folder.mkdir(parents=True)
     with Journal(folder / "journal.ndjson") as journal:
         for line in (
-            started("single", command="", id="x", backend="process", seed=3),
+            describe_run("single", command="", id="x", backend="process", seed=3),
             Trial(id="t1", outcome="MASKED"),
             RunEnded(),
         ):

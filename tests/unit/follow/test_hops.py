@@ -7,11 +7,11 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from straybit.follow.hops import Hop, Verdict, Way, headline, judge, lines, lost_protection
+from straybit.follow.hops import Hop, HopVerdict, Way, headline, judge, lines, lost_protection
 from straybit.follow.page import way_html, way_svg
 
 DOCS = Path(__file__).parents[3] / "docs"
-UNNOTICED, TEST, NOTICED, HARMLESS, UNSEEN = Verdict
+UNNOTICED, TEST, NOTICED, HARMLESS, UNSEEN = HopVerdict
 
 
 def hop(verdict=UNNOTICED, sender="web", receiver="queue", **rest):

@@ -2,7 +2,7 @@
 
 import pytest
 
-from straybit.targets.compose.links import Link, connections_in, find_links, outside_hosts
+from straybit.targets.compose.links import ComposeLink, connections_in, find_links, outside_hosts
 from straybit.targets.compose.secrets import Secrets
 
 
@@ -54,7 +54,7 @@ def test_a_dependency_is_a_link_if_the_port_is_known():
     """From the image, since the compose file says nothing of it."""
     application = model(web={"depends_on": {"db": {}}}, db={})
     assert find_links(application) == {}
-    assert find_links(application, {"db": [5432]}) == {Link("web", "db", 5432): "depends_on"}
+    assert find_links(application, {"db": [5432]}) == {ComposeLink("web", "db", 5432): "depends_on"}
 
 
 def test_reasons_never_show_a_password():

@@ -3,7 +3,7 @@
 import json
 import re
 
-from straybit.targets.compose.links import Link
+from straybit.targets.compose.links import ComposeLink
 from straybit.targets.compose.override import override
 
 
@@ -26,7 +26,7 @@ def bodies(file, proxy="straybit-web"):
 def test_a_caller_gets_another_address_for_each_name_of_its_callee():
     """So it need not be configured anew."""
     db = {"networks": {"default": {"aliases": ["store"]}}, "container_name": "shop-db"}
-    file, found = merged({"web": service(), "db": db}, Link("web", "db", 5432))
+    file, found = merged({"web": service(), "db": db}, ComposeLink("web", "db", 5432))
     assert file["services"]["web"] == {"links": ["straybit-web:db", "straybit-web:shop-db", "straybit-web:store"]}
     assert found.changed == ("web",)
     assert bodies(file) == {"web:db": "[::]:5432"}
@@ -35,14 +35,18 @@ def test_a_caller_gets_another_address_for_each_name_of_its_callee():
 def test_ports_that_nobody_watches_pass_through():
     """A name is taken over with all its ports."""
     file, _ = merged(
-        {"web": service(), "mq": service(expose=["15672"])}, Link("web", "mq", 5672), exposed={"mq": [5672, 4369]}
+        {"web": service(), "mq": service(expose=["15672"])},
+        ComposeLink("web", "mq", 5672),
+        exposed={"mq": [5672, 4369]},
     )
     assert bodies(file).keys() == {"web:mq", "web:mq..4369", "web:mq..15672"}
 
 
 def test_callees_with_the_same_port_get_a_proxy_each():
     """Nobody could tell which of them a caller means."""
-    file, found = merged({"web": service(), "a": service(), "b": service()}, Link("web", "a", 80), Link("web", "b", 80))
+    file, found = merged(
+        {"web": service(), "a": service(), "b": service()}, ComposeLink("web", "a", 80), ComposeLink("web", "b", 80)
+    )
     assert file["services"]["web"]["links"] == ["straybit-web:a", "straybit-web-2:b"]
     assert found.proxies == ("straybit-web", "straybit-web-2")
     assert (bodies(file), bodies(file, "straybit-web-2")) == ({"web:a": "[::]:80"}, {"web:b": "[::]:80"})
@@ -52,7 +56,7 @@ def test_published_ports_move_to_the_proxy_as_the_callers_of_the_test():
     """Others stay: the test can't know them, or they carry datagrams."""
     fixed = {"target": 8000, "published": "80", "host_ip": "127.0.0.1", "protocol": "tcp"}
     others = [{"target": 53, "published": "53", "protocol": "udp"}, {"target": 9000, "protocol": "tcp"}]
-    file, _ = merged({"web": service(ports=[fixed, *others]), "db": service()}, Link("web", "db", 5432))
+    file, _ = merged({"web": service(ports=[fixed, *others]), "db": service()}, ComposeLink("web", "db", 5432))
     assert file["services"]["web"]["ports"] == others
     (port,) = [port for port in file["services"]["straybit-test"]["ports"] if port.get("published")]
     assert {**port, "target": 8000} == fixed
@@ -63,15 +67,15 @@ def test_a_service_that_keeps_data_is_left_alone_unless_it_calls_another_one():
     """Creating it again could lose what it keeps outside of its volumes."""
     ports = [{"target": 5432, "published": "5432", "protocol": "tcp"}]
     services = {"web": service(), "db": service(ports=ports)}
-    _, found = merged(services, Link("web", "db", 5432), keepers={"db"})
+    _, found = merged(services, ComposeLink("web", "db", 5432), keepers={"db"})
     assert found.changed == ("web",)
-    _, found = merged(services, Link("web", "db", 5432))
+    _, found = merged(services, ComposeLink("web", "db", 5432))
     assert found.changed == ("web", "db")
 
 
 def test_a_service_in_the_network_of_another_one_gets_its_links_there():
     """Compose refuses `links` beside `network_mode`."""
     services = {"vpn": service(), "web": {"network_mode": "service:vpn"}, "db": service()}
-    file, found = merged(services, Link("web", "db", 5432))
+    file, found = merged(services, ComposeLink("web", "db", 5432))
     assert (found.changed, file["services"]["vpn"]["links"]) == (("vpn", "web"), ["straybit-vpn:db"])
     assert file["services"]["straybit-vpn"]["networks"].keys() == {"default", "straybit"}

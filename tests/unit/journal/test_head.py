@@ -6,7 +6,7 @@ import re
 import sys
 from datetime import UTC, datetime, timedelta
 
-from straybit.journal.head import command_line, run_id, started
+from straybit.journal.head import command_line, describe_run, run_id
 
 
 def test_runs_of_the_same_second_have_different_ids():
@@ -18,9 +18,9 @@ def test_runs_of_the_same_second_have_different_ids():
 def test_a_run_says_where_and_when_it_was_played(monkeypatch):
     """On this machine, with this command, now; a simulated run has a date of its own."""
     monkeypatch.setattr(sys, "argv", ["/usr/bin/straybit", "run", "my scenario.py"])
-    now = started("s", command=command_line(), id="r", backend="process", seed=0)
+    now = describe_run("s", command=command_line(), id="r", backend="process", seed=0)
     assert now.command == "straybit run 'my scenario.py'"
     assert (now.machine["cpus"], now.machine["python"]) == (str(os.cpu_count()), platform.python_version())
     assert timedelta(0) <= datetime.now(UTC) - datetime.fromisoformat(now.date) < timedelta(minutes=1)
-    then = started("s", command="", id="r", backend="sim", seed=0, date=datetime(2008, 7, 20, tzinfo=UTC))
+    then = describe_run("s", command="", id="r", backend="sim", seed=0, date=datetime(2008, 7, 20, tzinfo=UTC))
     assert then.date == "2008-07-20T00:00:00+00:00"

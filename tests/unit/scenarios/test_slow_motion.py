@@ -5,7 +5,7 @@ import pytest
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
 from straybit.journal.file import Journal
-from straybit.journal.head import started
+from straybit.journal.head import describe_run
 from straybit.journal.records import Error, RunEnded, Trial
 from straybit.outcome import Outcome
 from straybit.report import load_result, write_reports
@@ -30,7 +30,7 @@ def play(tmp_path, monkeypatch):
             run.paces.append(options.pace)
             (folder / "logs").mkdir(parents=True)
             with Journal(folder / "journal.ndjson") as journal:
-                head = started("mine", command="", id="x", backend="process", seed=0)
+                head = describe_run("mine", command="", id="x", backend="process", seed=0)
                 for record in (head, *before, next(left), RunEnded()):
                     journal.write(record)
             write_reports(folder)

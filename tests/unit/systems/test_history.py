@@ -2,14 +2,14 @@
 
 import pytest
 
-from straybit.systems.history import History, Stored, Write, compare_stamps
+from straybit.systems.history import ClientWrite, History, StoredValue, compare_stamps
 
 WRITES = [("a", "1"), ("b", "1"), ("b", "2"), ("a", None), ("c", "1")]
-HISTORY = History(Write(key, value, True) for key, value in WRITES)
+HISTORY = History(ClientWrite(key, value, True) for key, value in WRITES)
 
 
 def held(**values):
-    return {key: Stored(value) for key, value in values.items() if value is not None}
+    return {key: StoredValue(value) for key, value in values.items() if value is not None}
 
 
 @pytest.mark.parametrize("applied", range(len(WRITES) + 1))
@@ -36,11 +36,11 @@ def test_a_server_that_skipped_or_changed_a_write_is_wrong(contents, wrong):
 
 @pytest.mark.parametrize(("value", "is_wrong"), [(None, False), ("1", False), ("9", True)])
 def test_a_write_without_an_answer_may_or_may_not_be_there(value, is_wrong):
-    history = History([Write("a", "1", False), Write("b", "1", True)])
+    history = History([ClientWrite("a", "1", False), ClientWrite("b", "1", True)])
     assert bool(history.compare(held(a=value, b="1"))) == is_wrong
 
 
 def test_only_the_server_whose_stamp_differs_from_most_is_wrong():
-    usual, odd = {"a": Stored("1", "revision 2")}, {"a": Stored("1", "revision 3")}
+    usual, odd = {"a": StoredValue("1", "revision 2")}, {"a": StoredValue("1", "revision 3")}
     assert compare_stamps(odd, [odd, usual, usual]) == {"a": "1 with revision 3 instead of revision 2"}
     assert compare_stamps(usual, [odd, usual, usual]) == compare_stamps(usual, [odd, usual, {}]) == {}

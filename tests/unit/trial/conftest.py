@@ -9,7 +9,7 @@ from straybit.backends.clock import LiveClock
 from straybit.backends.observers import Observation
 from straybit.backends.stalls import HostWatch
 from straybit.targets.reference.beliefs import wrong_values
-from straybit.targets.reference.control import Entry, Frame, Frames, Health, NodeSilentError, Originated, View
+from straybit.targets.reference.control import Entry, Frame, Health, NodeSilentError, Originated, ReceivedFrames, View
 from straybit_faults.client import ProxyError
 from straybit_faults.receipt import Receipt
 from straybit_nodes.topology import Topology
@@ -135,7 +135,7 @@ class FakeControl:
             )
             for r in seen
         ]
-        return Frames(next=len(self.cluster.proxy.book), frames=frames)
+        return ReceivedFrames(next=len(self.cluster.proxy.book), frames=frames)
 
     def healthz(self):
         self.alive()

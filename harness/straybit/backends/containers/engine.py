@@ -77,7 +77,7 @@ class EngineError(BackendError):
         self.said = said
 
 
-class Place(msgspec.Struct, frozen=True):
+class EngineAddress(msgspec.Struct, frozen=True):
     """Where an engine is: its address, how it is talked to, and what tells a docker client the same.
 
     `env` replaces variables of a child's environment; those that are None are not to be set.
@@ -172,14 +172,14 @@ def _knock(host: str) -> None:
             door.connect(host.removeprefix("unix://"))
 
 
-def engine_place() -> Place:
+def engine_place() -> EngineAddress:
     """Where the engine is said to be, as the docker client decides it. Raises EngineError.
 
     DOCKER_HOST, with DOCKER_TLS_VERIFY, DOCKER_TLS and DOCKER_CERT_PATH; else the context that DOCKER_CONTEXT names;
     else the client's current one, which is the usual socket unless somebody chose another.
     """
     if host := os.environ.get("DOCKER_HOST"):
-        return Place(host, _tls(), {"DOCKER_CONTEXT": None})
+        return EngineAddress(host, _tls(), {"DOCKER_CONTEXT": None})
     name = os.environ.get("DOCKER_CONTEXT")
     what = f"the docker context {name}" if name else "the current docker context"
     help_ = "`docker context ls` shows those there are; or name an engine in DOCKER_HOST"
@@ -189,7 +189,9 @@ def engine_place() -> Place:
         raise EngineError(f"{what} cannot be read ({_said(error)}); {help_}") from None
     if context is None:
         raise EngineError(f"{what} is not there; {help_}")
-    return Place(str(context.Host or USUAL), context.TLSConfig, {"DOCKER_HOST": None, "DOCKER_CONTEXT": context.Name})
+    return EngineAddress(
+        str(context.Host or USUAL), context.TLSConfig, {"DOCKER_HOST": None, "DOCKER_CONTEXT": context.Name}
+    )
 
 
 def _tls() -> docker.TLSConfig | None:

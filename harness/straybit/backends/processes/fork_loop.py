@@ -40,7 +40,7 @@ from typing import Any, NoReturn
 
 import msgspec
 
-from straybit.backends.processes.messages import Call, Exited, Reply
+from straybit.backends.processes.messages import Call, Exited, ForkReply
 
 GRACE_S = 1.0
 """Time from SIGTERM to SIGKILL after the harness has died. With a longer one, orphans run longer."""
@@ -144,9 +144,9 @@ class ForkLoop:
         for line in lines:
             call = _CALLS.decode(line)
             try:
-                reply = Reply(call.id, getattr(self, call.method)(*call.args))
+                reply = ForkReply(call.id, getattr(self, call.method)(*call.args))
             except (OSError, ValueError) as error:
-                reply = Reply(call.id, error=str(error))
+                reply = ForkReply(call.id, error=str(error))
             self.say(reply)
         return bool(data)
 
@@ -168,7 +168,7 @@ class ForkLoop:
                     os.killpg(pid, signal.SIGKILL)
                 self.say(Exited(self.children.pop(pid), os.waitstatus_to_exitcode(status), time.monotonic()))
 
-    def say(self, message: Reply | Exited) -> None:
+    def say(self, message: ForkReply | Exited) -> None:
         """Send a message to the harness."""
         line = memoryview(msgspec.json.encode(message) + b"\n")
         with contextlib.suppress(ConnectionError):  # the harness has ended: `run` sees that as the end of the stream
@@ -232,11 +232,11 @@ def main(control: int, parent: int, programs: list[str]) -> None:
         for name in programs:
             importlib.import_module(name)
     except Exception as error:  # report any import error to the harness in one line
-        loop.say(Reply(0, error=f"cannot import {name}: {error!r}"))
+        loop.say(ForkReply(0, error=f"cannot import {name}: {error!r}"))
         return
     gc.collect()
     gc.freeze()  # otherwise, a garbage collection in a child copies memory pages that are now shared
-    loop.say(Reply(0))
+    loop.say(ForkReply(0))
     try:
         loop.run()
     finally:

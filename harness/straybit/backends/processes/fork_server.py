@@ -20,7 +20,7 @@ from typing import Any
 import msgspec
 
 from straybit.backends import BackendError
-from straybit.backends.processes.messages import Call, Exited, Reply
+from straybit.backends.processes.messages import Call, Exited, ForkReply
 
 START_BUDGET_S = 60.0
 """Time limit for a new interpreter to import everything from a cold disk."""
@@ -29,8 +29,8 @@ END_BUDGET_S = 5.0
 """Time limit for the fork server to stop its children, which it kills after a grace period, and to exit."""
 
 _LOG = logging.getLogger(__name__)
-_MESSAGES = msgspec.json.Decoder(Reply | Exited)
-_GONE = Reply(-1, error="the fork server has ended")
+_MESSAGES = msgspec.json.Decoder(ForkReply | Exited)
+_GONE = ForkReply(-1, error="the fork server has ended")
 """The last reply. Each thread that receives it puts it back for the next one."""
 
 
@@ -44,7 +44,7 @@ class ForkServer:
     def __init__(self, programs: Sequence[str] = ()) -> None:
         self._ids = itertools.count(1)
         self._calling = threading.Lock()
-        self._replies: SimpleQueue[Reply] = SimpleQueue()
+        self._replies: SimpleQueue[ForkReply] = SimpleQueue()
         self._listeners: dict[int, Callable[[Exited], None]] = {}
         self._folders: set[str] = set()
         self._socket, theirs = socket.socketpair()
@@ -150,7 +150,7 @@ class ForkServer:
         with contextlib.suppress(OSError, msgspec.DecodeError), self._socket.makefile("rb") as lines:
             for line in lines:
                 message = _MESSAGES.decode(line)
-                if isinstance(message, Reply):
+                if isinstance(message, ForkReply):
                     self._replies.put(message)
                 else:
                     self._tell(message)

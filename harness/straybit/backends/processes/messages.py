@@ -15,7 +15,7 @@ class Call(msgspec.Struct, frozen=True):
     args: list[Any]
 
 
-class Reply(msgspec.Struct, frozen=True, tag=True):
+class ForkReply(msgspec.Struct, frozen=True, tag=True):
     """The result of a call, or why it failed. The first reply, to call 0, means that the fork server is ready."""
 
     id: int

@@ -11,7 +11,7 @@ import re
 from collections.abc import Callable, Iterator, Sequence
 
 from straybit_faults.wire import Field, FieldClass, Form, Message
-from straybit_faults.wires.lines import Line, Lines
+from straybit_faults.wires.lines import LineKind, Lines
 
 Layout = Sequence[tuple[str, int | str]]
 """Names of consecutive fields, each with its size or with the field that holds its size."""
@@ -79,9 +79,9 @@ class _Session:
         return Message(message.kind, message.size, (*fields, *_locate(layout, data, payload.at)), identity)
 
 
-def _routed(kind: str, subject: bytes, size: bytes = rb"\d{1,10}") -> Line:
+def _routed(kind: str, subject: bytes, size: bytes = rb"\d{1,10}") -> LineKind:
     pattern = rb"(?P<verb>RMSG) (?P<account>\S+) (?P<subject>%s) (?:(?P<reply_to>.+) )?(?P<size>%s)"
-    return Line(kind, pattern % (subject, size), body="payload")
+    return LineKind(kind, pattern % (subject, size), body="payload")
 
 
 _LINES = (
@@ -90,12 +90,12 @@ _LINES = (
     _routed("append_reply", rb"\$NRG\.R\.\S+", b"25"),
     _routed("vote_reply", rb"\$NRG\.R\.\S+", b"17"),
     _routed("message", rb"\S+"),
-    Line("message", rb"HMSG (?P<account>\S+) (?P<subject>\S+) (?:.+ )?(?P<head>\d+) (?P<size>\d+)", body="payload"),
-    Line("subscribe", rb"(?P<verb>RS\+) (?P<account>\S+) (?P<subject>\S+).*"),
-    Line("unsubscribe", rb"(?P<verb>RS-) (?P<account>\S+) (?P<subject>\S+).*"),
-    *(Line(kind, rb"(?P<verb>%s)\s*" % kind.encode()) for kind in ("ping", "pong")),
-    *(Line(kind, kind.encode() + rb" (?P<options>.*)") for kind in ("info", "connect")),
-    Line("error", rb"-ERR (?P<text>.*)", error="text"),
+    LineKind("message", rb"HMSG (?P<account>\S+) (?P<subject>\S+) (?:.+ )?(?P<head>\d+) (?P<size>\d+)", body="payload"),
+    LineKind("subscribe", rb"(?P<verb>RS\+) (?P<account>\S+) (?P<subject>\S+).*"),
+    LineKind("unsubscribe", rb"(?P<verb>RS-) (?P<account>\S+) (?P<subject>\S+).*"),
+    *(LineKind(kind, rb"(?P<verb>%s)\s*" % kind.encode()) for kind in ("ping", "pong")),
+    *(LineKind(kind, kind.encode() + rb" (?P<options>.*)") for kind in ("info", "connect")),
+    LineKind("error", rb"-ERR (?P<text>.*)", error="text"),
 )
 
 

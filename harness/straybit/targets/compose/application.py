@@ -19,7 +19,7 @@ from straybit.backends.containers.owner import OWNER, RUN, this_owner
 from straybit.check.links import Address
 from straybit.check.safety import Permit
 from straybit.targets.compose.guardian import ADDED, Guardian, Step
-from straybit.targets.compose.links import Link, Model, connections_in, find_links, outside_hosts, settings_of
+from straybit.targets.compose.links import ComposeLink, Model, connections_in, find_links, outside_hosts, settings_of
 from straybit.targets.compose.override import API, Override, override
 from straybit.targets.compose.secrets import Secrets
 from straybit_faults.client import ProxyError, ProxyServer
@@ -103,11 +103,11 @@ class Application:
             for one in self._summaries("running")
         }
 
-    def links(self) -> dict[Link, str]:
+    def links(self) -> dict[ComposeLink, str]:
         """Return which service calls which, with the reasons."""
         return find_links(self.model, self._exposed())
 
-    def connections(self) -> Counter[Link]:
+    def connections(self) -> Counter[ComposeLink]:
         """Count the connections that services have, or closed in the last minute, except those to proxies.
 
         A callee outside the application is named by its address.
@@ -118,11 +118,13 @@ class Application:
             for network in one["NetworkSettings"]["Networks"].values()
             for key in ("IPAddress", "GlobalIPv6Address")
         }
-        containers, found = self._containers(), list[Link]()
+        containers, found = self._containers(), list[ComposeLink]()
         for name in (name for name in containers if service_of(name) in self.model["services"]):
             with suppress(EngineError):  # it does not run
                 tables = containers.execute(name, ["cat", "/proc/net/tcp", "/proc/net/tcp6"], check=False)
-                found += (Link(service_of(name), services.get(to, to), port) for to, port in connections_in(tables))
+                found += (
+                    ComposeLink(service_of(name), services.get(to, to), port) for to, port in connections_in(tables)
+                )
         return Counter(link for link in found if link.callee not in (link.caller, *self.added.proxies))
 
     # -- what is refused -----------------------------------------------------------------------------------------
@@ -145,7 +147,7 @@ class Application:
                         "set the variables with which it was started, or run `docker compose up` again"
                     )
 
-    def check_connections(self, permit: Permit) -> list[Link]:
+    def check_connections(self, permit: Permit) -> list[ComposeLink]:
         """Refuse connections to servers outside the application. Return the links that no proxy carries."""
         links = sorted(self.connections())
         others = (link for link in links if link.callee not in self.model["services"])

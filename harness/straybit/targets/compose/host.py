@@ -12,10 +12,10 @@ from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.backends.processes.host import STALL_S
 from straybit.backends.stalls import HostWatch
-from straybit.check.reading import Reader
+from straybit.check.reading import TrafficReader
 from straybit.target import Exit
 from straybit.targets.compose.proxies import Proxies
-from straybit.targets.compose.services import Services
+from straybit.targets.compose.services import ComposeServices
 from straybit_faults.flip import FlipIdError
 from straybit_faults.names import what_there_is
 from straybit_faults.values import known_schemes
@@ -27,7 +27,7 @@ class ComposeHost:
     clock = LIVE
     fronted = False
 
-    def __init__(self, services: Services, proxy: Proxies, seed: int) -> None:
+    def __init__(self, services: ComposeServices, proxy: Proxies, seed: int) -> None:
         self.services = services
         self.proxy = proxy
         self.seed = seed
@@ -38,7 +38,7 @@ class ComposeHost:
 
     def recognise(self) -> None:
         """Find the protocol of each link by its traffic so far, or else by its port, and stop recording."""
-        seen = {sent.link: sent.wire for sent in Reader().read(self.proxy.traffic().passages).messages}
+        seen = {sent.link: sent.wire for sent in TrafficReader().read(self.proxy.traffic().passages).messages}
         usual = {str(port): wire for wire, port in reversed([*known_schemes().values()])}
         for link, proxy in self.proxy.proxies().items():
             self._wires[link] = seen.get(link) or usual.get(proxy.upstream.rpartition(":")[2]) or "turns"

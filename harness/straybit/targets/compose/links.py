@@ -26,7 +26,7 @@ _PORT_OF = re.compile(r"(?:_?(?:HOSTNAME|HOST|ADDRESS|ADDR|SERVER))?$", re.I)
 _URL = re.compile(r"\b(?!file|s3|unix|sqlite)[a-z][\w+]*://(?:[^\s/]*@)?(\w[\w.-]*)")
 
 
-class Link(msgspec.Struct, frozen=True, order=True):
+class ComposeLink(msgspec.Struct, frozen=True, order=True):
     """Connections from the service `caller` to a port of the service `callee`."""
 
     caller: str
@@ -37,12 +37,12 @@ class Link(msgspec.Struct, frozen=True, order=True):
         return f"{self.caller} -> {self.callee}:{self.port}"
 
 
-def find_links(model: Model, exposed: Mapping[str, Sequence[int]] = {}) -> dict[Link, str]:
+def find_links(model: Model, exposed: Mapping[str, Sequence[int]] = {}) -> dict[ComposeLink, str]:
     """Return the links that the settings of the services show, each with the reason.
 
     `exposed` has the ports that the image of each service exposes.
     """
-    found: dict[Link, str] = {}
+    found: dict[ComposeLink, str] = {}
     for caller, service in model["services"].items():
         if service.get("network_mode") == "host":
             continue
@@ -57,7 +57,7 @@ def find_links(model: Model, exposed: Mapping[str, Sequence[int]] = {}) -> dict[
             links = dict(_addresses(service, names_of(callee, other), ports))
             if not links and callee in service.get("depends_on", {}) and ports:
                 links = {ports[0]: "depends_on"}
-            found |= {Link(caller, callee, port): reason for port, reason in links.items()}
+            found |= {ComposeLink(caller, callee, port): reason for port, reason in links.items()}
     return found
 
 

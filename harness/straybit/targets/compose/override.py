@@ -17,7 +17,7 @@ from typing import Any
 import msgspec
 
 from straybit.check.links import OBSERVE
-from straybit.targets.compose.links import Link, Model, names_of, networks_of, owner_of, ports_of
+from straybit.targets.compose.links import ComposeLink, Model, names_of, networks_of, owner_of, ports_of
 from straybit.targets.compose.traffic import TEST, link_name
 
 API = 8474
@@ -46,7 +46,7 @@ class _Proxy(msgspec.Struct):
 
 def override(
     model: Model,
-    links: Iterable[Link],
+    links: Iterable[ComposeLink],
     image: str,
     *,
     exposed: Mapping[str, Sequence[int]] = {},

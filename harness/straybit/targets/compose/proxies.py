@@ -10,7 +10,7 @@ import msgspec
 from straybit.target import Address
 from straybit_faults.client import ProxyInfo, ProxyServer
 from straybit_faults.receipt import Receipt
-from straybit_faults.traffic import Passage, Traffic
+from straybit_faults.traffic import ObservedTraffic, Passage
 
 T = TypeVar("T")
 
@@ -46,7 +46,7 @@ class Proxies(ProxyServer):
             receipt.seq = self._numbers.setdefault((receipt.proxy, receipt.seq), len(self._numbers))
         return sorted((receipt for receipt in found if receipt.seq >= since), key=lambda receipt: receipt.seq)
 
-    def traffic(self, since: int = 0, receipts: int = 0, *, remove: tuple[str, str] | None = None) -> Traffic:
+    def traffic(self, since: int = 0, receipts: int = 0, *, remove: tuple[str, str] | None = None) -> ObservedTraffic:
         """Return the passages since the last call, numbered from `since` on."""
         if remove is not None:
             self.remove_toxic(*remove)
@@ -55,7 +55,7 @@ class Proxies(ProxyServer):
             for passage in server.traffic(first).passages:
                 self._next[server] = passage.seq + 1
                 found.append(msgspec.structs.replace(passage, seq=since + len(found)))
-        return Traffic(passages=found, receipts=self.receipts(since=receipts))
+        return ObservedTraffic(passages=found, receipts=self.receipts(since=receipts))
 
     def _call(
         self,

@@ -48,7 +48,7 @@ class Said(msgspec.Struct, frozen=True):
         return self.words[start : start + LONGEST]
 
 
-class Services(Containers):
+class ComposeServices(Containers):
     """The containers of an application that is behind proxies. Methods raise BackendError.
 
     `names` are those of the containers under test: not the proxies, and no job that has finished.

@@ -22,7 +22,7 @@ from straybit.targets.compose.host import ComposeHost
 from straybit.targets.compose.image import proxy_image
 from straybit.targets.compose.proxies import Proxies
 from straybit.targets.compose.secrets import Secrets
-from straybit.targets.compose.services import Services
+from straybit.targets.compose.services import ComposeServices
 from straybit.targets.compose.system import ComposeSystem
 from straybit.trial.errors import TargetError
 
@@ -67,7 +67,7 @@ def start_compose(target: Compose, seed: int) -> Iterator[System]:
         application.check(permit)
         with (
             application.behind_proxies(proxy_image(engine)) as proxies,
-            closing(Services(application, hints)) as services,
+            closing(ComposeServices(application, hints)) as services,
         ):
             system = ComposeSystem(ComposeHost(services, Proxies(proxies), seed), send)
             system.found_as = "" if target.traffic else os.path.relpath(file)

@@ -6,7 +6,7 @@ import base64
 import time
 from collections.abc import Sequence
 
-from straybit.check.links import OBSERVE, Address, Links
+from straybit.check.links import OBSERVE, Address, ProxyLinks
 from straybit.check.reading import Exchange, Sent
 from straybit_faults.proxy.address import format_address
 from straybit_faults.receipt import Receipt
@@ -41,12 +41,12 @@ def ends_of(sent: Sent) -> tuple[str, str]:
     return (caller, callee) if sent.direction is Direction.UP else (callee, caller)
 
 
-class Traffic:
+class ComposeTraffic:
     """The links of several proxy servers."""
 
     def __init__(self, servers: Sequence[Address]) -> None:
-        self._links = [Links(server) for server in servers]
-        self._armed: Links | None = None
+        self._links = [ProxyLinks(server) for server in servers]
+        self._armed: ProxyLinks | None = None
         self._receipt: Receipt | None = None
 
     def through(self, server: Address, callee: str) -> Address:

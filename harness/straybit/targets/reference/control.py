@@ -73,7 +73,7 @@ class Frame(msgspec.Struct, frozen=True):
     crc: int
 
 
-class Frames(msgspec.Struct, frozen=True):
+class ReceivedFrames(msgspec.Struct, frozen=True):
     """Received frames, oldest first. Pass `next` as `since` in the next call."""
 
     next: int
@@ -129,7 +129,7 @@ class MetricSample(msgspec.Struct, frozen=True):
 
 _HEALTH = msgspec.json.Decoder(Health)
 _VIEW = msgspec.json.Decoder(View)
-_FRAMES = msgspec.json.Decoder(Frames)
+_FRAMES = msgspec.json.Decoder(ReceivedFrames)
 _EXCHANGE = msgspec.json.Decoder(ExchangeResult)
 _OBJECTS = msgspec.json.Decoder(list[StoredObject])
 _SETTING = msgspec.json.Decoder(dict[str, Any])
@@ -184,7 +184,7 @@ class Control:
         """Return what the node knows about every member, and how busy it is."""
         return self._call("GET", "/view", _VIEW)
 
-    def frames(self, since: int = 0) -> Frames:
+    def frames(self, since: int = 0) -> ReceivedFrames:
         """Return the frames received from sequence number `since` on (at most the last 4,096)."""
         return self._call("GET", f"/frames?since={since}", _FRAMES)
 

@@ -62,7 +62,7 @@ class _Service:
 
 
 class SimServices:
-    """Implements `services.Services`. `temporary` are the folders to remove when the cluster is closed."""
+    """Implements `services.ComposeServices`. `temporary` are the folders to remove when the cluster is closed."""
 
     def __init__(
         self, network: VirtualNetwork, tasks: Tasks, *, configs: Mapping[str, NodeConfig], temporary: Sequence[Path]
