@@ -2,6 +2,7 @@
  *
  *   load serve                            prints three ports: echo, sink, source; serves until killed
  *   load up HOST PORT BYTES FRAME         sends BYTES (whole MiB) in frames of FRAME, waits for the sink's answers: MB/s
+ *   load repeat HOST PORT BYTES ONCE      the same with standard input: its first ONCE bytes, then the rest repeatedly
  *   load down HOST PORT BYTES             reads BYTES from the source: MB/s
  *   load connect HOST PORT CLIENTS SECS   connects, echoes one byte, closes: connections per second
  *   load busy HOST PORT CONNS SECS        64 B echoes, in RESP, on CONNS connections: requests per second
@@ -129,18 +130,29 @@ static _Noreturn void serve(void) {
 
 /* -- the near side ----------------------------------------------------------------------------------------------- */
 
+static int upload(struct sockaddr_in a, long bytes, char *data, size_t once, size_t repeated) {
+    int fd = dial(a);
+    double start = now();
+    long sent = (long)once;
+    whole(fd, data, once, 1);
+    for (; sent < bytes; sent += (long)repeated) whole(fd, data + once, repeated, 1);
+    for (long answers = sent / MIB; answers > 0; answers--) whole(fd, data, 1, 0);
+    printf("%.4f\n", (double)sent / (now() - start) / 1e6);
+    return 0;
+}
+
 static int up(struct sockaddr_in a, long bytes, int frame) {
     if (frame < 8) frame = 8;
     char *data = calloc(1, (size_t)frame);
     unsigned length = htonl((unsigned)frame - 4);
     memcpy(data, &length, 4);
-    int fd = dial(a);
-    double start = now();
-    long sent = 0;
-    for (; sent < bytes; sent += frame) whole(fd, data, (size_t)frame, 1);
-    for (long answers = sent / MIB; answers > 0; answers--) whole(fd, data, 1, 0);
-    printf("%.4f\n", (double)sent / (now() - start) / 1e6);
-    return 0;
+    return upload(a, bytes, data, 0, (size_t)frame);
+}
+
+static int repeat(struct sockaddr_in a, long bytes, size_t once) {
+    static char data[2 * MIB];
+    size_t size = fread(data, 1, sizeof data, stdin);
+    return size > once ? upload(a, bytes, data, once, size - once) : 2;
 }
 
 static int down(struct sockaddr_in a, long bytes) {
@@ -257,6 +269,7 @@ int main(int argc, char **argv) {
     const char *what = argv[1];
     double first = argc > 4 ? atof(argv[4]) : 0, second = argc > 5 ? atof(argv[5]) : 0;
     if (!strcmp(what, "up")) return up(a, (long)first, (int)second);
+    if (!strcmp(what, "repeat")) return repeat(a, (long)first, (size_t)second);
     if (!strcmp(what, "down")) return down(a, (long)first);
     if (!strcmp(what, "connect")) return connects(a, (int)first, second);
     if (!strcmp(what, "busy")) return busy(a, (int)first, second);

@@ -27,6 +27,7 @@ from pathlib import Path
 from typing import Any
 
 import requests
+from bulk import UPLOADS
 
 HERE = Path(__file__).parent
 MIB = 1 << 20
@@ -117,11 +118,13 @@ class Bench:
         wait_for(ports["echo"])
         self.targets["haproxy"] = ports
 
-    def run(self, what: str, port: int, *arguments: int | float, one_cpu: bool = False) -> list[float]:
+    def run(
+        self, what: str, port: int, *arguments: int | float, one_cpu: bool = False, data: bytes = b""
+    ) -> list[float]:
         """The figures of one run of the load generator."""
         pin = ["taskset", "-c", "0"] if one_cpu else []
         command = [*pin, str(self.load), what, "127.0.0.1", str(port), *map(str, arguments)]
-        answer = subprocess.run(command, check=True, capture_output=True, text=True, timeout=120)
+        answer = subprocess.run(command, check=True, capture_output=True, input=data, timeout=120)
         return [float(text) for text in answer.stdout.split()]
 
 
@@ -317,22 +320,27 @@ def thinned(bench: Bench, name: str) -> int:
 
 
 DECLARED = {
-    "up": ("bulk up, frames of 64 KiB", "framed", "sink", (64 * MIB, 65536)),
-    "busy": ("requests/s on 1,000 busy connections", "resp", "echo", (1000, BUSY_S)),
-    "rtt": ("64 B round trip, p50", "resp", "echo", (3000,)),
+    **{
+        f"uploads of 1 MiB, {name}": (name.split()[0], "sink", "repeat", (256 * MIB, len(once)), once + message)
+        for name, (once, message) in UPLOADS.items()
+    },
+    "uploads of 64 KiB, framed": ("framed", "sink", "up", (256 * MIB, 65536), b""),
+    "requests/s on 1,000 busy connections, resp": ("resp", "echo", "busy", (1000, BUSY_S), b""),
+    "64 B round trip, p50, resp": ("resp", "echo", "rtt", (3000,), b""),
 }
-"""What a declared wire costs: title, wire, service and the load generator's arguments."""
+"""What a declared wire costs: wire, service, and the load generator's command, arguments and input."""
 
 
-def declared(bench: Bench, count: int) -> dict[str, dict[str, list[float]]]:
+def declared(bench: Bench, title: str, count: int) -> dict[str, list[float]]:
     """The same work through a proxy that only copies, and through one that follows every message."""
-    found = {}
-    for work, (_, wire, service, arguments) in DECLARED.items():
-        ports = {"copied": bench.proxy("ours", service, bench.far[service])}
-        ports["followed"] = bench.proxy("ours", service, bench.far[service], wire)
-        found[work] = rounds(
-            bench, work, count, lambda n, w=work, p=ports, a=arguments: bench.run(w, p[n], *a)[0], list(ports)
-        )
+    wire, service, work, arguments, data = DECLARED[title]
+    ports = {"copied": bench.proxy("ours", service, bench.far[service])}
+    ports["followed"] = bench.proxy("ours", service, bench.far[service], wire)
+    found = rounds(bench, work, count, lambda name: bench.run(work, ports[name], *arguments, data=data)[0], [*ports])
+    events = requests.get(f"http://127.0.0.1:{bench.apis['ours']}/events", timeout=10).text.splitlines()
+    for event in map(json.loads, events):
+        if (event["event"], event.get("direction")) == ("lost", "up"):
+            raise SystemExit(f"{title}: the wire did not read everything: {event['reason']}")
     return found
 
 
@@ -406,9 +414,9 @@ def report_small(results: dict[str, Any]) -> list[dict[str, Any]]:
 def report_declared(found: dict[str, dict[str, list[float]]]) -> None:
     """What a declared wire costs, as ratios."""
     print(f"{'a declared wire':46} {'followed/copied':>22}")
-    for work, figures in found.items():
+    for title, figures in found.items():
         middle, low, high = ratio(figures, "followed", "copied")
-        print(f"{f'{DECLARED[work][0]}, {DECLARED[work][1]}':46} {f'{middle:.2f} ({low:.2f}-{high:.2f})':>22}")
+        print(f"{title:46} {f'{middle:.2f} ({low:.2f}-{high:.2f})':>22}")
 
 
 def measure(options: argparse.Namespace) -> dict[str, Any]:
@@ -438,7 +446,7 @@ def measure(options: argparse.Namespace) -> dict[str, Any]:
         results["rtt"] = round_trips(bench, options.rounds)
         results["cpu_s"] = bench.cpu_s
         results["rows"] = report(results)
-        results["declared"] = declared(bench, options.rounds)
+        results["declared"] = {title: declared(bench, title, options.rounds) for title in DECLARED}
         report_declared(results["declared"])
         results["toxics"] = toxic_errors(bench, proxies, 100)
         results["crowd"] = idle_crowd(bench, options.crowd, 5)

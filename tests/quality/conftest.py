@@ -1,6 +1,6 @@
-"""Lets the tests here import `weak_nodes`, which the importlib import mode would not find."""
+"""Lets the tests here import `weak_nodes` and the benchmarks, which the importlib import mode would not find."""
 
 import sys
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).parent))
+sys.path[:0] = [str(Path(__file__).parent), str(Path(__file__).parents[2] / "benchmarks")]

@@ -1,13 +1,7 @@
 """Does the proxy's benchmark say whether each goal is met?"""
 
-import importlib.util
-from pathlib import Path
-
+import proxy as bench
 import pytest
-
-SPEC = importlib.util.spec_from_file_location("bench_proxy", Path(__file__).parents[2] / "benchmarks" / "proxy.py")
-bench = importlib.util.module_from_spec(SPEC)
-SPEC.loader.exec_module(bench)
 
 GOOD = {
     "idle_kb": {"ours": 1.3, "toxiproxy": 28.0},

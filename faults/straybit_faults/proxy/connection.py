@@ -117,7 +117,7 @@ class TcpConnection:
         self.loop.remove(self.upstream.fileno())
         self.upstream.close()
         self.upstream = self.up.sink = self.down.source = upstream
-        self.up.send, self.down.recv_into, self.down.hung = upstream.send, upstream.recv_into, False
+        self.down.hung = False
         self.loop.add(upstream.fileno(), self.down.ready, self.down.wants)
         return True
 

@@ -173,9 +173,10 @@ class Editor:
             self._release(data)
             return
         self.kept += data
+        self.drain()
         if len(self.kept) > MAX_HELD and self.held:
             self._let_go(self.held[0], f"more than {MAX_HELD} bytes would be held back")
-        self.drain()
+            self.drain()
 
     def clear(self) -> int:
         """Return how many of the next bytes may bypass the editor."""
@@ -345,8 +346,10 @@ class Editor:
         if self.searching:
             self._last = message
             self._name_found()
-        if not message.open:
-            self._note_bulk(reader, start, ENDLESS if message.size is None else start + message.size)
+        if not message.open and reader.at > start + KEPT:
+            self._note_bulk(reader, start, reader.at)
+        if not self.matchers:
+            return
         name = reader.wire.name
         steps = [
             step

@@ -1,7 +1,7 @@
 """One direction of one connection, which passes bytes through its toxics, or splices them.
 
 Theory of operation.
-A direction is always in one of two modes, and `pump` is the function of the current mode:
+A direction is always in one of two modes:
 *read* reads into a buffer shared by all connections and passes the bytes to the first toxic, or sends them at once;
 *splice* moves bytes through a pooled pipe inside the kernel.
 Splicing starts when a read has filled the buffer and no toxic needs the bytes that follow.
@@ -47,10 +47,14 @@ _SHORT_READS = 4  # number of consecutive short reads that ends splicing
 _SPLICE_FLAGS = 1 | 2  # SPLICE_F_MOVE | SPLICE_F_NONBLOCK
 
 _LARGE = 262_144
-"""Size of one read in bytes if toxics need the data; larger reads need fewer turns."""
+"""Size of one read in bytes if stages need the data. Splicing fewer bytes than these takes longer than copying them."""
 
-_shared = memoryview(bytearray(BUFFER))
+_LARGEST = 1_048_576
+"""Size of one read in bytes if only an editor needs the data; each read costs as much as parsing several messages."""
+
+_largest = memoryview(bytearray(_LARGEST))
 _large = memoryview(bytearray(_LARGE))
+_shared = memoryview(bytearray(BUFFER))
 
 
 class Ends(Protocol):
@@ -84,9 +88,6 @@ class TcpStream:
     direction: Direction
     source: socket.SocketType
     sink: socket.SocketType
-    recv_into: Callable[[memoryview], int] = field(init=False)
-    send: Callable[[bytes | bytearray | memoryview], int] = field(init=False)
-    pump: Callable[[], None] = field(init=False)
     first: Any = field(init=False)  # first stage of the chain
     buffer: memoryview = _shared
     editor: Editor | None = None
@@ -109,10 +110,7 @@ class TcpStream:
     closing: bool = False  # then close the whole connection
 
     def __post_init__(self) -> None:
-        self.recv_into = self.source.recv_into
-        self.send = self.sink.send
         self.first = self
-        self.pump = self._read
 
     def ready(self, bits: int) -> None:
         """Handle an event of `source`, to which the other direction sends."""
@@ -137,12 +135,16 @@ class TcpStream:
 
     # -- modes ---------------------------------------------------------------------------------------------------
 
-    def _read(self) -> None:
+    def pump(self) -> None:
+        """Pass bytes on until none are left, the receiver blocks, or other connections are due."""
+        if self.pipe is not None:
+            self._splice(self.pipe)
+            return
         for _ in _ROUNDS:
             if self.left is not None or self.ended or self.held >= self.room or self.connection.closed:
                 return
             try:
-                count = self.recv_into(self.buffer)
+                count = self.source.recv_into(self.buffer)
             except BlockingIOError:
                 return
             except OSError as error:
@@ -158,7 +160,7 @@ class TcpStream:
             self.first.push(data)
             self.connection.speaker = self
             if count >= BUFFER:
-                if CAN_SPLICE and self.left is None and self._enter_splice():
+                if CAN_SPLICE and self.left is None and self._clear() >= _LARGE and self._enter_splice():
                     return
             elif not self.hung:
                 return
@@ -171,9 +173,8 @@ class TcpStream:
         count = ENDLESS if self.editor is None else self.editor.clear()
         return count if count >= BUFFER else 0
 
-    def _splice(self) -> None:
-        pipe = self.pipe
-        if pipe is None or self.ended:
+    def _splice(self, pipe: Pipe) -> None:
+        if self.ended:
             return
         source, sink = self.source.fileno(), self.sink.fileno()
         for _ in _ROUNDS:
@@ -211,18 +212,16 @@ class TcpStream:
         self.connection.loop.soon.append(self.resume)
 
     def _enter_splice(self) -> bool:
-        self.pipe = self.connection.proxy.server.pipes.take() if self._clear() else None
+        self.pipe = self.connection.proxy.server.pipes.take()
         if self.pipe is None:
             return False
         self.short_reads = 0
-        self.pump = self._splice
-        self._splice()
+        self._splice(self.pipe)
         return True
 
     def _leave_splice(self) -> None:
         """Return to the previous mode; bytes in the pipe are kept in `left`."""
         pipe, self.pipe = self.pipe, None
-        self.pump = self._read
         if pipe is not None:
             if pipe.filled:
                 self._keep(memoryview(os.read(pipe.reader, pipe.filled)))
@@ -273,7 +272,7 @@ class TcpStream:
         """Return how many bytes the socket accepted, or -1 if the connection broke."""
         began = 0.0 if self.watch is None else self.watch.begin()
         try:
-            sent = self.send(data)
+            sent = self.sink.send(data)
         except BlockingIOError:
             return 0
         except OSError as error:
@@ -320,7 +319,7 @@ class TcpStream:
         if self.connection.closed:
             return
         self.room = max((stage.room for stage in self.stages), default=BUFFER)
-        self.buffer = _shared if self.first is self else _large
+        self.buffer = _large if self.stages else _shared if editor is None else _largest
         self.connection.loop.soon.append(self.resume)
         if self.watch is not None:
             self.watch.poll()  # clients often remove a toxic and then ask whether its change was delivered

@@ -93,20 +93,20 @@ class _Session:
 
     def __init__(self) -> None:
         self.contents: dict[tuple[Direction, bytes], str] = {}
-        self.asked: dict[
-            bytes, tuple[str, bool]
-        ] = {}  # by channel: the last request, and whether it was only a question
+        self.asked: dict[bytes, tuple[str, bool]] = {}
+        """By channel: the last request, and whether it was only a question."""
 
     def name(self, message: Message, text: Callable[[Field], bytes]) -> Message:
         """Name a message after its exchange and routing key, or after its queue."""
+        if message.kind in ("header", "body"):
+            identity = self.contents.get((self.direction, text(message.fields[1])), message.kind)
+            return Message(message.kind, message.size, message.layout, identity)
         kind, words = message.kind, {field.name: text(field) for field in message.fields if field.name in _WORDS}
         channel, error = words.get("channel", b""), message.error
         names = [words.get(name, b"").decode(errors="backslashreplace") for name in ("exchange", "routing_key", "name")]
         identity = _GENERATED.sub("*", " ".join([kind.removesuffix("_ok"), *filter(None, names)]))
         if "routing_key" in words:
             self.contents[self.direction, channel] = identity
-        elif kind in ("header", "body"):
-            identity = self.contents.get((self.direction, channel), identity)
         elif kind in _VERBS:
             self.asked[channel] = identity, kind == "declare" and words["rest"][:1] == b"\1"
         elif kind in ("method", "close") and self.direction is Direction.DOWN:

@@ -15,8 +15,8 @@ import zlib
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import partial
 from itertools import islice
-from math import inf
 from typing import Any, Literal, Protocol
 
 import google_crc32c
@@ -36,6 +36,9 @@ MAX_ANSWERS = 1_024
 
 MAX_CONTENT = 16_384
 """Number of bytes of a part with a structure of its own that are searched for fields."""
+
+_KNOWN_FRAMES, _KNOWN_BYTES = 16, 128
+"""Limits of the layouts that a parser remembers. Bulk data comes in many frames that begin alike."""
 
 _SIZED = (Form.VARINT, Form.LENENC)
 """Numbers that say themselves where they end."""
@@ -315,15 +318,12 @@ class FramedParser:
         self._direction = direction if hasattr(link.session, "direction") else None
         self.answers: Pending[Frames] = Pending(MAX_ANSWERS)
         self._link = link
-        self._plain = (frames, _fixed_size(frames)) if link.session is None else None
+        self._known: dict[bytes, tuple[Frames, bytes, Kind, Message]] = {}
+        """Earlier frames by their first bytes, each with all the bytes that decided its layout."""
 
     def read(self, data: bytes) -> Message | int:
         """Return the next frame."""
         try:
-            if self._plain is not None and self._plain[0] is self.frames and not self.answers:
-                frame = _Frame(data, self.frames)
-                if frame.size >= self._plain[1]:
-                    return Message("frame", frame.size, frame.layout(self.frames.parts))
             return self._read(data)
         except MoreError as more:
             return more.need
@@ -338,32 +338,40 @@ class FramedParser:
             raise ValueError(f"a frame that begins with byte {data[0]}")
         if self._direction is not None:
             vars(self._link.session)["direction"] = self._direction
-        frame = _Frame(data, frames)
-        kind = frame.kind(frames.kinds, self._link.session)
-        if kind.lazy and frame.size <= len(data):
-            message = Message(kind.name, frame.size, frame.layout((*frames.parts, *kind.parts)))
+        known = self._known.get(data[: frames.length_at + frames.length_size])
+        if known is not None and known[0] is frames and data.startswith(known[1]):
+            _, _, kind, message = known
         else:
-            frame.read(frames.parts)
-            frame.read(kind.parts)
-            message = Message(kind.name, frame.size, tuple(frame.fields), error=frame.error(kind))
+            kind, message = self._locate(data, frames)
         if self._link.session is not None:
-            message = self._link.session.name(message, frame.text)
+            message = self._link.session.name(message, partial(text_of, data))
         if self.answers:
             self.answers.popleft()
         self._link.announce(kind, self)
         return message
 
+    def _locate(self, data: bytes, frames: Frames) -> tuple[Kind, Message]:
+        """Return the kind of the frame at the start of `data`, and the message with its fields."""
+        frame = _Frame(data, frames)
+        kind = frame.kind(frames.kinds, self._link.session)
+        if kind.lazy and frame.size <= len(data):
+            return kind, Message(kind.name, frame.size, frame.layout((*frames.parts, *kind.parts)))
+        frame.read(frames.parts)
+        frame.read(kind.parts)
+        message = Message(kind.name, frame.size, tuple(frame.fields), error=frame.error(kind))
+        if not frame.is_expected and frame.looked <= _KNOWN_BYTES:
+            if len(self._known) >= _KNOWN_FRAMES:
+                self._known.clear()
+            self._known[data[: frames.length_at + frames.length_size]] = frames, data[: frame.looked], kind, message
+        return kind, message
 
-def _fixed_size(frames: Frames) -> float:
-    """Return the size of the parts of every frame; infinite if the positions of fields depend on the content."""
-    size = 0
-    for part in frames.parts:
-        if isinstance(part, Repeat) or isinstance(part.size, str | bytes) or (part.size or 0) < 0:
-            return inf
-        if part.form in _SIZED or part.inside is not None:
-            return inf
-        size = max(size, (size if part.at is None else part.at) + (part.size or 0))
-    return size if frames.kinds == Kind("frame") and not frames.first else inf
+
+def text_of(data: bytes, field: Field, limit: int = MAX_TEXT) -> bytes:
+    """Return the first bytes of a field of the message at the start of `data`. Raises MoreError."""
+    stop = field.at + min(field.length or 0, limit)
+    if stop > len(data):
+        raise MoreError(stop)
+    return data[field.at : stop]
 
 
 class _Frame:
@@ -376,6 +384,8 @@ class _Frame:
         self._places: dict[str, tuple[int, int, bool, Form | None]] = {}
         """Offset and size of each part, whether it is nullable, and how it is written."""
         self._next = 0  # offset of the next part
+        self.looked = 0  # offset after the last byte that was read
+        self.is_expected = False  # whether the session has decided its kind
         self.size = least = max(1, frames.length_at + frames.length_size)
         self.size = self._number(frames.length_at, frames.length_size) + frames.length_adds
         if not least <= self.size <= frames.largest:
@@ -394,11 +404,8 @@ class _Frame:
             raise ValueError(f"a frame of {self.size} bytes that ends within a field")
         if stop > len(self.data):
             raise MoreError(stop)
+        self.looked = max(self.looked, stop)
         return self.data[start:stop]
-
-    def text(self, field: Field, limit: int = MAX_TEXT) -> bytes:
-        """Return the first bytes of a field's value."""
-        return self.take(field.at, min(field.length or 0, limit))
 
     def error(self, kind: Kind) -> str:
         """Return the code of an error that a message of this kind reports; the kind's name if it has no code."""
@@ -407,7 +414,7 @@ class _Frame:
         field = next((field for field in self.fields if field.name == kind.error), None)
         if field is None:
             return kind.name
-        text = self.text(field)
+        text = self.take(field.at, min(field.length or 0, MAX_TEXT))
         return str(read_number(text, field.form)) if field.is_number else text.decode(errors="replace")
 
     def kind(self, kinds: Kind | Kinds | Expected, session: Any) -> Kind:  # noqa: ANN401 - a Session with `expect`
@@ -416,7 +423,7 @@ class _Frame:
             found: Kind | Kinds | Expected | None
             if isinstance(kinds, Expected):
                 tag = self.take(kinds.at, 1) if kinds.at < self.size else b"\0"
-                found = kinds.kinds.get(session.expect(kinds, tag[0], self.size))
+                found, self.is_expected = kinds.kinds.get(session.expect(kinds, tag[0], self.size)), True
             else:
                 size = len(next(iter(kinds.values)))
                 is_short = kinds.other is not None and kinds.at + size > self.size
@@ -489,6 +496,7 @@ class _Frame:
         found = self.data.find(delimiter, start, self.size)
         if found < 0:
             self.take(start, len(self.data[start : self.size]) + 1)  # more must arrive, or the frame is invalid
+        self.looked = max(self.looked, found + len(delimiter))
         return found - start
 
     def _repeat(self, repeat: Repeat, outer: str) -> None:

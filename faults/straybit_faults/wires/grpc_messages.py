@@ -24,17 +24,21 @@ class Messages:
         self.missing = 0  # bytes of the current message that are still to come
         self.head = b""  # the beginning of the next one, if its length is not known yet
 
+    def skip(self, size: int) -> bool:
+        """Count a frame of this size if it only continues the current message; otherwise return False."""
+        if self.missing < size:
+            return False
+        self.missing -= size
+        return True
+
     def needs(self, start: bytes, size: int) -> int:
         """Return how many bytes of a frame with this `size` are needed. `start` has its first 5 bytes."""
-        if self.missing >= size:
-            return 0
         is_one = not self.missing and not self.head and int.from_bytes(start[1:HEAD], "big") + HEAD >= size
         return min(size, LOOKED_AT) if is_one else size
 
     def read(self, data: bytes, size: int) -> list[Field]:
         """Return the fields in a frame with this `size`. `data` has as much of it as is needed."""
-        if self.missing >= size:
-            self.missing -= size
+        if self.skip(size):
             return [Field("body", 0, size)] if size else []
         before, rest = len(self.head), size - len(data)
         at, data, self.head = self.missing, self.head + data, b""

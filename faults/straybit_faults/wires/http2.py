@@ -96,7 +96,9 @@ class _Session:
         padding = bool(flags & _PADDED) and kind != "continuation"
         messages, limit = stream.messages[self.direction], MAX_CONTENT
         if kind == "data" and not padding:
-            limit = messages.needs(text(body, HEAD), size) if stream.is_grpc and size else 0
+            if not stream.is_grpc or messages.skip(size):
+                return Message(kind, message.size, fields, stream.identity)
+            limit = messages.needs(text(body, HEAD), size)
         content = text(body, limit) if size else b""
         start = padding + _HEAD[kind] + 5 * (kind == "headers" and bool(flags & _PRIORITY))
         if padding or start:

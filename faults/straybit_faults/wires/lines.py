@@ -11,12 +11,13 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 
 import msgspec
 
 from straybit_faults.about import About
 from straybit_faults.wire import Conversation, Direction, Field, FieldClass, Message, Parser, Part
-from straybit_faults.wires.framed import MAX_TEXT, MoreError, Session
+from straybit_faults.wires.framed import MoreError, Session, text_of
 from straybit_faults.wires.tls import OPAQUE, SETUP
 from straybit_faults.wires.tls import WIRE as TLS
 
@@ -141,14 +142,7 @@ class LineParser:
                 fields.append(Field("headers", end, head, self._wire.class_of("headers")))
             fields.append(Field(line.body, end + head, size - head, self._wire.class_of(line.body)))
             end += size + len(END)
-
-        def text(field: Field) -> bytes:
-            stop = field.at + min(field.length or 0, MAX_TEXT)
-            if stop > len(data):
-                raise MoreError(stop)
-            return data[field.at : stop]
-
         error = (groups.get(line.error) or line.kind.encode()).decode(errors="replace") if line.error else ""
         if hasattr(self._session, "direction"):
             vars(self._session)["direction"] = self._direction
-        return self._session.name(Message(line.kind, end, tuple(fields), error=error), text)
+        return self._session.name(Message(line.kind, end, tuple(fields), error=error), partial(text_of, data))

@@ -228,3 +228,12 @@ def test_bit_0_of_a_number_is_its_least_significant_in_both_byte_orders() -> Non
         assert price is not None
         byte, bit = price.locate(0)
         assert data[price.at + byte] >> bit & 1
+
+
+def test_frames_that_begin_alike_have_their_own_fields():
+    """A remembered layout is only used if all tags, lengths and delimiters are the same."""
+    parts = (number("size", 1, at=2), Part("key", "size"), Part("word", b";"), Part("rest"))
+    kinds = Kinds(1, {b"a": Kind("one", parts), b"b": Kind("other", parts)})
+    wire = Framed("alike", Frames(length_size=1, length_adds=1, kinds=kinds))
+    frames = [b"\7a\1kw;rr", b"\7a\1kw;ss", b"\7a\1kww;r", b"\7a\2kww;r", b"\7b\2kww;r"]
+    assert read(wire, b"".join(frames)) == [read(wire, frame)[0] for frame in frames]
