@@ -20,6 +20,12 @@ def places_of(content: bytes, data: bytes) -> Iterator[int]:
     yield from (found.start() for found in re.finditer(before + re.escape(content) + after, data))
 
 
+def keep_beginning(content: bytes, data: bytes) -> bytes:
+    """Return the end of `data` if `content` may begin there, with the two bytes that `places_of` needs before it."""
+    size = next((size for size in range(len(content) - 1, 0, -1) if data.endswith(content[:size])), 0)
+    return data[-size - 2 :] if size else b""
+
+
 def check_aim(
     wire: Wire,
     direction: Direction,

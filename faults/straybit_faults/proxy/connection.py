@@ -11,11 +11,12 @@ from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
 
-from straybit_faults.proxy.editor import Editor, Reasons
+from straybit_faults.proxy.editor import Editor
 from straybit_faults.proxy.loop import Loop
 from straybit_faults.proxy.proxy import Proxy
 from straybit_faults.proxy.reader import Reader, UnreadableError
 from straybit_faults.proxy.receipts import LAST_POLL_S
+from straybit_faults.proxy.recorder import Reasons
 from straybit_faults.proxy.stream import TcpStream
 from straybit_faults.wire import Direction, Wire
 from straybit_faults.wires import find_wire, recognise_wire

@@ -19,47 +19,27 @@ To observe all messages of a link, start in `_begin`: it receives each message f
 from __future__ import annotations
 
 from bisect import insort
-from collections import deque
 from collections.abc import Callable, Iterable
 
+from straybit_faults.aim import keep_beginning
 from straybit_faults.draw import draw
 from straybit_faults.proxy.application import Alteration
+from straybit_faults.proxy.bulk import KEPT, Bulk
 from straybit_faults.proxy.edit import Edit
 from straybit_faults.proxy.events import EventLog, Log
 from straybit_faults.proxy.reader import ENDLESS, MAX_HELD, Reader, UnreadableError
-from straybit_faults.proxy.recorder import EditorStream, Recorder
+from straybit_faults.proxy.recorder import EditorStream, Reasons, Recorder
 from straybit_faults.receipt import Receipt
 from straybit_faults.toxics import Content, Matcher, Next, Timer, Whole
 from straybit_faults.toxics.content import Change, Decision
 from straybit_faults.toxics.copies import Copy, FieldPiece
 from straybit_faults.wire import Field, Message, Parser, Part, Wire
 
-KEPT = 65_536
-"""Number of bytes at the beginning of a message that are never called bulk."""
-
-MAX_BULK = 4_096
-"""Maximum number of pieces of bulk that are remembered, for example chunks of HTTP."""
-
 PATIENCE_S = 2.0
 """How long to wait for the rest of a message; after that, the bytes are passed on unchanged."""
 
 
 _TOO_LATE = "it had been sent before enough of its message came to read it"
-
-
-class Reasons:
-    """Why toxics do not find their message in one direction of a connection, by the name of the wire."""
-
-    def __init__(self) -> None:
-        self.unread: dict[str, str] = {}
-        """The reason why a wire cannot read."""
-        self.unnamed: dict[str, str] = {}
-        """The reason why messages have no identity."""
-
-    def of(self, toxic: Content) -> str | None:
-        """Return the reason that concerns `toxic`."""
-        wire = toxic.wire or ""
-        return self.unread.get(wire) or (None if toxic.identity is None else self.unnamed.get(wire))
 
 
 class Editor:
@@ -82,7 +62,7 @@ class Editor:
         self.base = base  # stream offset of the first byte that was not passed on yet
         self.start = base  # stream offset of the last message
         self._last: Message | None = None  # that message, if it began while a toxic searched
-        self._bulk: deque[tuple[int, int]] = deque(maxlen=MAX_BULK)
+        self.bulk = Bulk()
         self.out = stream.accepted  # number of bytes passed on, as the receiver counts them
         self.kept = bytearray()  # bytes that were received, but not passed on yet
         self.readers: list[Reader] = []
@@ -91,8 +71,8 @@ class Editor:
         self.reasons = reasons or Reasons()
         self.matchers: dict[Matcher, int] = {}
         """Toxics in order, each with the stream offset from which it counts messages."""
-        self.searching: list[Matcher] = []
-        """Toxics that are aimed at content, which they search for in all bytes."""
+        self.searching: dict[Matcher, bytes] = {}
+        """Toxics that search all bytes for their content, each with the last bytes if the content may begin there."""
         self.patches: list[tuple[int, Change, Alteration]] = []
         self.open: dict[Reader, Edit] = {}
         """Edits of messages that are passed on in parts."""
@@ -129,7 +109,7 @@ class Editor:
         """Replace the toxics; pending changes of removed ones are dropped."""
         before = self.matchers
         self.matchers = {matcher: before.get(matcher, self.fed) for matcher in matchers}
-        self.searching = [matcher for matcher in self.matchers if matcher.attributes.content]
+        self.searching = {one: self.searching.get(one, b"") for one in self.matchers if one.attributes.content}
         if before.keys() - self.matchers.keys():
             self._disarm()
         new = [matcher for matcher in self.matchers if matcher not in before]
@@ -185,25 +165,11 @@ class Editor:
         ahead = [reader.at for reader in self.readers] + [patch[0] for patch in self.patches[:1]]
         return max(0, min(ahead, default=ENDLESS) - self.base)
 
-    def bulk(self, count: int) -> list[tuple[int, int]]:
-        """Return which of the last `count` bytes are content beyond the first `KEPT` bytes of a message.
-
-        Each pair has the positions of the first such byte and of the next other one.
-        """
-        since, found = self.fed - count, []
-        while self._bulk and self._bulk[0][0] < self.fed:
-            first, last = self._bulk.popleft()
-            if last > self.fed:
-                self._bulk.appendleft((self.fed, last))
-            if last > since:
-                found.append((max(first, since) - since, min(last, self.fed) - since))
-        return found
-
     def _note_bulk(self, reader: Reader, first: int, last: int) -> None:
         """Remember content that no other reader of the same bytes needs, if it has got as far as this one."""
         first = max(first, self.start + KEPT, reader.looked)
         if first < last and len(self.readers) == 1:
-            self._bulk.append((first, last))
+            self.bulk.append((first, last))
 
     def skip(self, count: int) -> None:
         """Count bytes that bypassed the editor, as `clear` allowed."""
@@ -459,14 +425,16 @@ class Editor:
         self._place(step, toxic.offset, FieldPiece(0, 0, 1))
 
     def _aim_at_content(self, matcher: Matcher, data: bytes) -> None:
-        """Search the next bytes, which arrived together."""
+        """Search the next bytes. No byte is held back for that, so a flip may come too late for divided content."""
         toxic: Content = matcher.attributes
-        place = matcher.look(data)
+        before = self.searching[matcher]
+        place = matcher.look(before + data, len(before))
+        self.searching[matcher] = keep_beginning(toxic.content, before + data)
         if place is not None:
             one = draw(toxic.seed, self.stream.direction, f"{self.record.proxy}/{matcher.seen}")
             step = Alteration(matcher, Decision(0, toxic.control, (one,) * toxic.drawn))
             step.field = Field("", 0, len(toxic.content))
-            self._place(step, self.fed + place, FieldPiece(0, 0, len(toxic.content)))
+            self._place(step, self.fed - len(before) + place, FieldPiece(0, 0, len(toxic.content)))
             self._name_found()
 
     def _name_found(self) -> None:

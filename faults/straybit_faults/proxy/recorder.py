@@ -10,7 +10,7 @@ from straybit_faults.flip import Aim, DataAim, FieldAim, Flip, FlipIdError, Link
 from straybit_faults.proxy.application import Alteration
 from straybit_faults.proxy.events import Event, EventLog, Log
 from straybit_faults.receipt import Receipt
-from straybit_faults.toxics import Armed, LineClock, Matcher, Whole
+from straybit_faults.toxics import Armed, Content, LineClock, Matcher, Whole
 from straybit_faults.wire import Direction
 
 CONTEXT = 32
@@ -33,6 +33,21 @@ class EditorStream(LineClock, Protocol):
 
     def add(self, offset: int, receipt: Receipt) -> None:
         """Track the receipt of byte number `offset`, counted in the stream that the receiver gets."""
+
+
+class Reasons:
+    """Why toxics do not find their message in one direction of a connection, by the name of the wire."""
+
+    def __init__(self) -> None:
+        self.unread: dict[str, str] = {}
+        """The reason why a wire cannot read."""
+        self.unnamed: dict[str, str] = {}
+        """The reason why messages have no identity."""
+
+    def of(self, toxic: Content) -> str | None:
+        """Return the reason that concerns `toxic`."""
+        wire = toxic.wire or ""
+        return self.unread.get(wire) or (None if toxic.identity is None else self.unnamed.get(wire))
 
 
 class Recorder:

@@ -21,13 +21,14 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, Protocol
 
-from straybit_faults.proxy.editor import Editor, Reasons
+from straybit_faults.proxy.editor import Editor
 from straybit_faults.proxy.loop import Loop, LoopTimer
 from straybit_faults.proxy.pipes import CAN_SPLICE, Pipe
 from straybit_faults.proxy.poller import ERROR, HANGUP, READ, WRITE
 from straybit_faults.proxy.proxy import Proxy
 from straybit_faults.proxy.reader import ENDLESS
 from straybit_faults.proxy.receipts import DeliveryWatch
+from straybit_faults.proxy.recorder import Reasons
 from straybit_faults.receipt import Receipt
 from straybit_faults.toxics import Armed, Stage
 from straybit_faults.toxics.base import renew_chain
@@ -137,9 +138,12 @@ class TcpStream:
 
     def pump(self) -> None:
         """Pass bytes on until none are left, the receiver blocks, or other connections are due."""
-        if self.pipe is not None:
+        if self.pipe is None:
+            self._read()
+        else:
             self._splice(self.pipe)
-            return
+
+    def _read(self) -> None:
         for _ in _ROUNDS:
             if self.left is not None or self.ended or self.held >= self.room or self.connection.closed:
                 return
@@ -374,8 +378,8 @@ class TcpStream:
         self.connection.reset()
 
     def bulk(self, count: int) -> list[tuple[int, int]]:
-        """Return which of the last `count` bytes are bulk; see `Editor.bulk`."""
-        return [] if self.editor is None else self.editor.bulk(count)
+        """Return which of the last `count` bytes are bulk; see `Bulk.take`."""
+        return [] if self.editor is None else self.editor.bulk.take(self.editor.fed - count, self.editor.fed)
 
     def log(self) -> Callable[..., None]:
         """Return a function that adds passages to the traffic log."""

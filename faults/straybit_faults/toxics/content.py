@@ -207,10 +207,15 @@ class Matcher(Armed[Any]):
             one.taken += decision is not None
         return decision
 
-    def look(self, data: bytes) -> int | None:
-        """Return where in `data` the content is that the toxic is to change, counting all places that have it."""
+    def look(self, data: bytes, known: int) -> int | None:
+        """Return where in `data` the content is that the toxic is to change, counting all places that have it.
+
+        Places within the first `known` bytes were counted before.
+        """
         toxic: Content = self.attributes
         for place in places_of(toxic.content, data):
+            if place + len(toxic.content) <= known:
+                continue
             ordinal = self.seen
             self.matched = ordinal + 1
             if ordinal == (toxic.ordinal or 0):

@@ -39,6 +39,26 @@ def test_the_receipt_names_the_message_and_the_field(proxy, wire, pieces, named)
     assert (receipt.identity, receipt.field) == named
 
 
+@pytest.mark.parametrize(
+    ("pieces", "bit", "arrives"),
+    [
+        ([b"<1", b"9.", b"99><19.99>"], 32, b"<19.98><19.99>"),
+        ([b"<19.", b"99><19.99>"], 3, b"<19.99><19.99>"),
+        ([b"<719.", b"99><19.99>"], 3, b"<719.99><99.99>"),
+    ],
+)
+def test_a_text_that_arrives_in_pieces_counts(proxy, pieces, bit, arrives):
+    """If its bit was sent already, the proxy says so, and does not flip the next one instead."""
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        address = proxy.create("in:pieces", "{}:{}".format(*listener.getsockname())).address
+        proxy.add_toxic("in:pieces", "bitflip", {"text": "19.99", "bit": bit}, name="price")
+        with socket.create_connection(address) as client, listener.accept()[0] as server:
+            got = b"".join(server.recv(client.send(piece), socket.MSG_WAITALL) for piece in pieces)
+    reason = proxy.missed("price")
+    proxy.delete("in:pieces")
+    assert (got, "had been sent before" in reason) == (arrives, arrives == b"".join(pieces))
+
+
 def test_a_fault_of_whole_messages_cannot_be_aimed_at_a_text(upstream, proxy):
     """It needs to know where the message ends."""
     with pytest.raises(ProxyError, match="message"):
