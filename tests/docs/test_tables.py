@@ -31,7 +31,7 @@ def test_the_endings_of_a_check_are_explained_as_in_its_report():
     """In the same words and order, since the first row that applies decides."""
     (table,) = re.findall(r"^\| result \| meaning .*\n\|[-|]+\n((?:\|.*\n)+)", (DOCS / "check.md").read_text(), re.M)
     rows = [line.split(" | ")[:2] for line in table.splitlines()]
-    assert rows == [[f"| {row.name}", row.meaning] for row in ENDINGS]
+    assert rows == [[f"| {name}", meaning] for name, meaning in ENDINGS.items()]
 
 
 def test_every_fault_is_listed_with_its_attributes():

@@ -6,18 +6,9 @@ import msgspec
 
 from straybit.check.plan import data_in
 from straybit.check.reading import Sent
-from straybit.report.values import numbers_in, readable
+from straybit.report.values import ChangedValue, numbers_in, readable
 from straybit_faults.values import is_text
-from straybit_faults.wire import Field, FieldClass
-
-
-class ChangedValue(msgspec.Struct, frozen=True, kw_only=True):
-    """A value before and after the flip; `about` is the identity of the message that carried it."""
-
-    about: str
-    before: str
-    after: str
-    cls: FieldClass = FieldClass.PAYLOAD
+from straybit_faults.wire import Field
 
 
 def changed_value(sent: Sent, name: str, field_bit: int) -> ChangedValue | None:

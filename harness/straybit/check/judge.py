@@ -1,13 +1,12 @@
-"""Decide how a repetition ended: from the evidence to one of six endings; pure."""
+"""The evidence of a repetition, its outcome by the table of all trials, and what reports of checks call that; pure."""
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from enum import StrEnum
 
 import msgspec
 
-from straybit.outcome import Outcome
+from straybit.outcome import Evidence, Outcome, judge
 
 
 class Ending(StrEnum):
@@ -80,58 +79,38 @@ class FlipEvidence(msgspec.Struct, frozen=True, kw_only=True):
         return bool(self.check) or (self.failure is not None and self.failure.by_check)
 
 
-class EndingRule(msgspec.Struct, frozen=True):
-    """An ending, what it means, and the rule that decides it. `by` tells apart rows with the same ending."""
+ENDINGS = {
+    "invalid": "no receipt proves that the flip was delivered; never counted",
+    "noticed by a check": "TLS, a checksum or an exception that you listed told damage from data",
+    "hung": "the test took over 10 times as long as usual, and at least 2 s",
+    "noticed by luck": "there was an error reply, a lost connection, a repeated request or an exception "
+    "that did not occur without a flip",
+    "returned wrong data": "the test failed because it received wrong data",
+    "stored wrong data": "the test passed, but left different data behind",
+    "pass": "the test passed, even if it received wrong data",
+}
+"""The legend of reports. The first line that applies decides."""
 
-    ending: Ending
-    meaning: str
-    holds: Callable[[FlipEvidence], bool]
-    by: str = ""
 
-    @property
-    def name(self) -> str:
-        """Return what readers of a report call this row."""
-        return f"{self.ending} {self.by}".rstrip()
+def outcome_of(evidence: FlipEvidence) -> Outcome:
+    """Return the outcome of a repetition.
 
-
-ENDINGS: tuple[EndingRule, ...] = (
-    EndingRule(
-        Ending.INVALID, "no receipt proves that the flip was delivered; never counted", lambda e: not e.delivered
-    ),
-    EndingRule(
-        Ending.NOTICED,
-        "TLS, a checksum or an exception that you listed told damage from data",
-        lambda e: e.by_check,
-        by="by a check",
-    ),
-    EndingRule(Ending.HUNG, "the test took over 10 times as long as usual, and at least 2 s", lambda e: e.hung),
-    EndingRule(
-        Ending.NOTICED,
-        "there was an error reply, a lost connection, a repeated request or an exception that did not occur "
-        "without a flip",
-        lambda e: bool(e.noticed_by),
-        by="by luck",
-    ),
-    EndingRule(Ending.RETURNED, "the test failed because it received wrong data", lambda e: e.failure is not None),
-    EndingRule(Ending.STORED, "the test passed, but left different data behind", lambda e: e.state_differs),
-    EndingRule(Ending.PASSED, "the test passed, even if it received wrong data", lambda _: True),
-)
-"""The first row that applies decides."""
+    The connections of a subject that hangs are cut, so its errors and its state then say nothing about the flip.
+    """
+    if evidence.hung and not evidence.by_check:
+        return judge(Evidence(delivered=evidence.delivered, hung=True))
+    by = evidence.noticed_by or ("a check",) * evidence.by_check
+    served = evidence.failure is not None and not by
+    return judge(Evidence(delivered=evidence.delivered, detected_by=by, adopted=evidence.state_differs, served=served))
 
 
 def ending_of(evidence: FlipEvidence) -> Ending:
-    """Return how the repetition ended."""
-    return next(row.ending for row in ENDINGS if row.holds(evidence))
-
-
-def outcome_of(ending: Ending, *, state_differs: bool = False) -> Outcome:
-    """Return the outcome that result.json calls this ending."""
-    if ending is Ending.NOTICED:
-        return Outcome.NOTICED if state_differs else Outcome.DETECTED
+    """Return the outcome in the words of a check."""
     return {
-        Ending.INVALID: Outcome.INVALID,
-        Ending.HUNG: Outcome.HANG,
-        Ending.RETURNED: Outcome.SILENT,
-        Ending.STORED: Outcome.SILENT,
-        Ending.PASSED: Outcome.MASKED,
-    }[ending]
+        Outcome.INVALID: Ending.INVALID,
+        Outcome.SILENT: Ending.STORED if evidence.failure is None else Ending.RETURNED,
+        Outcome.NOTICED: Ending.NOTICED,
+        Outcome.HANG: Ending.HUNG,
+        Outcome.DETECTED: Ending.NOTICED,
+        Outcome.MASKED: Ending.PASSED,
+    }[outcome_of(evidence)]

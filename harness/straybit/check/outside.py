@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import msgspec
 
-from straybit.check.change import ChangedValue
 from straybit.check.judge import FlipEvidence
+from straybit.report.values import ChangedValue
 
 
 def seen_from_outside(

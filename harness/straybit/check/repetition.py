@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import msgspec
 
-from straybit.check.change import ChangedValue
 from straybit.check.judge import Ending, FlipEvidence
 from straybit.check.plan import Shot
+from straybit.report.values import ChangedValue
 from straybit_faults.receipt import Receipt
 
 

@@ -53,7 +53,7 @@ def _records(result: Result) -> Iterator[Record]:
 def _trial(name: str, one: Repetition, result: Result) -> Trial:
     evidence = one.evidence
     receipt = None if one.receipt is None else one.receipt.relative_to(result.began)
-    outcome = outcome_of(one.ending, state_differs=evidence.state_differs)
+    outcome = outcome_of(evidence)
     return Trial(
         id=name,
         outcome=outcome,

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from functools import wraps
 from pathlib import Path
 from typing import Any, TypeVar
 
 import click
 import msgspec
+from click.core import ParameterSource
 
 from straybit.targets.reference.backends import BACKENDS
 from straybit.targets.reference.settings import Settings
@@ -42,6 +43,18 @@ def together(*options: Callable[[F], F]) -> Callable[[F], F]:
         return command
 
     return add
+
+
+def is_given(name: str) -> bool:
+    """Return whether an option of the current command is on the command line."""
+    return click.get_current_context().get_parameter_source(name) is ParameterSource.COMMANDLINE
+
+
+def refuse_options(names: Collection[str], why: str) -> None:
+    """Raise click.UsageError if one of these options was given."""
+    for parameter in click.get_current_context().command.params:
+        if parameter.name in names and is_given(parameter.name):
+            raise click.UsageError(f"{parameter.opts[0]} {why}; leave it out")
 
 
 def _read_budgets(_: click.Context, __: click.Parameter, texts: tuple[str, ...]) -> dict[str, float]:

@@ -12,13 +12,12 @@ from typing import Any, NamedTuple
 
 import click
 import msgspec
-from click.core import ParameterSource
 from rich.console import Console
 from rich.progress import track
 
 from straybit.check.safety import Permit
 from straybit.cli._campaigns import one_line
-from straybit.cli._options import checked, fresh_folder, together
+from straybit.cli._options import checked, fresh_folder, is_given, refuse_options, together
 from straybit.journal.file import Journal
 from straybit.journal.head import command_line, describe_run, run_id
 from straybit.journal.records import Table, Trial
@@ -95,28 +94,18 @@ def or_system(check_command: Callable[..., None]) -> Callable[..., None]:
     def call(**given: Any) -> None:  # noqa: ANN401 - click's options
         name, *rest = given["words"]
         if given["to"] or given["through"] or (rest and name != S3):
-            _refuse(_OF_SYSTEMS, "is for a SYSTEM, not for a COMMAND")
+            refuse_options(_OF_SYSTEMS, "is for a SYSTEM, not for a COMMAND")
             check_command(**{key: value for key, value in given.items() if key not in _OF_SYSTEMS})
             return
         with one_line():
             if name != S3:
                 find_system(name)
-            _refuse(
+            refuse_options(
                 [*given.keys() - {*_Options._fields}, *(("only", "lanes") if name == S3 else ())], f"is not for {name}"
             )
             sys.exit(_run(_Options(*(given[key] for key in _Options._fields))))
 
     return call
-
-
-def _refuse(names: Sequence[str], why: str) -> None:
-    for parameter in click.get_current_context().command.params:
-        if parameter.name in names and _is_given(parameter.name):
-            raise click.UsageError(f"{parameter.opts[0]} {why}; leave it out")
-
-
-def _is_given(name: str) -> bool:
-    return click.get_current_context().get_parameter_source(name) is ParameterSource.COMMANDLINE
 
 
 @contextmanager
@@ -146,7 +135,7 @@ def _run(options: _Options) -> int:
     name, trials = options.words[0], list[Trial]()
     repeat = None if options.repeat is None else Flip.parse(options.repeat)
     with (_prepare_s3 if name == S3 else _prepare_servers)(options, repeat) as check:
-        folder = fresh_folder(options.out if _is_given("out") else None, run_id(name, options.seed))
+        folder = fresh_folder(options.out if is_given("out") else None, run_id(name, options.seed))
         settings = ", ".join(map("=".join, options.settings)) or "no extra settings"
         more: dict[str, Any] = {"target": name, "defended": settings, "not_tested": tuple(check.notes)}
         with Journal(folder / JOURNAL) as journal, on_record(journal, "check"):

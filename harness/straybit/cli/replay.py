@@ -5,18 +5,24 @@ from __future__ import annotations
 import re
 import shlex
 import sys
-from collections.abc import Collection
 from contextlib import suppress
 from pathlib import Path
 
 import click
 import msgspec
-from click.core import ParameterSource
 
 from straybit.campaign.spec import Setup
 from straybit.cli import cli
 from straybit.cli._flips import replay_on_cluster, replay_on_target
-from straybit.cli._options import as_settings, defences_option, fresh_folder, run_options, size_options
+from straybit.cli._options import (
+    as_settings,
+    defences_option,
+    fresh_folder,
+    is_given,
+    refuse_options,
+    run_options,
+    size_options,
+)
 from straybit.cli._screen import Screen
 from straybit.cli._stepped import is_campaign_trial, replay_stepped
 from straybit.journal.head import run_id
@@ -91,10 +97,12 @@ def command(
     """
     screen = Screen(as_json=as_json)
     if target:
-        _refuse((*_OF_THE_CLUSTER, "run_", "stepped", "rounds"), "is for the reference cluster, not for a --target")
+        refuse_options(
+            (*_OF_THE_CLUSTER, "run_", "stepped", "rounds"), "is for the reference cluster, not for a --target"
+        )
         if settings.backend != "process":
             raise click.UsageError(f"a --target runs as processes; leave out --backend {settings.backend}")
-        shock = aftershock and _given("aftershock")
+        shock = aftershock and is_given("aftershock")
         sys.exit(replay_on_target(ids, target, settings, aftershock=shock, out=out, screen=screen))
     if stepped or (len(ids) == 1 and is_campaign_trial(ids[0])):
         setup = Setup(
@@ -104,25 +112,13 @@ def command(
             rounds=rounds,
             aftershock=aftershock,
         )
-        sys.exit(replay_stepped(ids, run_, setup, settings.backend if _given("backend") else "", as_json=as_json))
+        sys.exit(replay_stepped(ids, run_, setup, settings.backend if is_given("backend") else "", as_json=as_json))
     if len(ids) == 1 and not _FLIP.match(ids[0]):
-        _refuse(_OF_THE_RUN, "needs a flip id: a trial is repeated with the options of its run")
+        refuse_options(_OF_THE_RUN, "needs a flip id: a trial is repeated with the options of its run")
         sys.exit(_again(ids[0], run_, out, as_json=as_json))
     if gossip_only is not None:
         settings = msgspec.structs.replace(settings, topology=_gossip_only(gossip_only))
     sys.exit(replay_on_cluster(ids, settings, out=out, screen=screen))
-
-
-def _refuse(names: Collection[str], why: str) -> None:
-    """Raise click.UsageError if one of these options was given."""
-    for parameter in click.get_current_context().command.params:
-        if parameter.name in names and _given(parameter.name):
-            raise click.UsageError(f"{parameter.opts[0]} {why}; leave it out")
-
-
-def _given(name: str) -> bool:
-    """Whether the option was said, rather than left at its default."""
-    return click.get_current_context().get_parameter_source(name) is ParameterSource.COMMANDLINE
 
 
 def _gossip_only(nodes: int) -> Topology:

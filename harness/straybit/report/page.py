@@ -31,7 +31,7 @@ class Shown(msgspec.Struct, frozen=True):
 
     group: facts.Group
     first: Trial | None
-    changes: tuple[tuple[Receipt, values.ValueChange | None, tuple[values.DumpRow, ...]], ...]
+    changes: tuple[tuple[Receipt, values.ChangedValue | None, tuple[values.DumpRow, ...]], ...]
     others: tuple[Trial, ...]
     replay: str
     alike: bool

@@ -23,13 +23,17 @@ _SPACE = re.compile(rb"[\x00-\x20\"'{}\[\](),;&=<>\\]|(?<=[\"']):")
 _DIGIT = re.compile(rb"\d")
 
 
-class ValueChange(msgspec.Struct, frozen=True):
-    """A value before and after the flip. `field` is its name, and `place` says which byte and bits changed."""
+class ChangedValue(msgspec.Struct, frozen=True, kw_only=True):
+    """A value before and after a flip.
 
-    field: str
+    `about` names its field or its message, and `place` says which byte and bits changed, if a receipt tells.
+    """
+
+    about: str
     before: str
     after: str
-    place: str
+    cls: FieldClass = FieldClass.PAYLOAD
+    place: str = ""
 
 
 class Cell(msgspec.Struct, frozen=True):
@@ -47,7 +51,7 @@ class DumpRow(msgspec.Struct, frozen=True):
     cells: tuple[Cell, ...]
 
 
-def change_of(receipt: Receipt) -> ValueChange | None:
+def change_of(receipt: Receipt) -> ChangedValue | None:
     """Return what the flip changed; None if it changed nothing, or the receipt does not say."""
     changed = _changed(receipt)
     if not changed:
@@ -70,7 +74,7 @@ def change_of(receipt: Receipt) -> ValueChange | None:
         texts = _number(receipt, *fields) or readable(*fields, at - value.start)
         if all(text.isascii() and text.isprintable() and "\\x" not in text for text in texts):
             before, after = texts
-    return ValueChange(receipt.field or "", before, after, place)
+    return ChangedValue(about=receipt.field or "", before=before, after=after, place=place)
 
 
 def _number(receipt: Receipt, before: bytes, after: bytes) -> tuple[str, str] | None:

@@ -1,10 +1,10 @@
 """Messages, runs and repetitions as a check sees them, in one line each."""
 
-from straybit.check.change import ChangedValue
 from straybit.check.judge import Ending, FlipEvidence
 from straybit.check.plan import Shot
 from straybit.check.reading import Closed, Exchange, Sent
 from straybit.check.repetition import Repetition
+from straybit.report.values import ChangedValue
 from straybit_faults.wire import Direction, Field
 
 LINK = "127.0.0.1:6379"

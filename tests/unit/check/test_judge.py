@@ -34,9 +34,7 @@ def test_only_a_check_is_no_luck():
     assert not FlipEvidence(delivered=True, wire=("db answered with the error CRC",), failure=WRONG).by_check
 
 
-def test_every_ending_has_an_outcome():
-    """Noticed corruption that was stored all the same is NOTICED, not DETECTED."""
-    assert [outcome_of(ending).value for ending in Ending] == [
-        "INVALID", "HANG", "DETECTED", "SILENT", "SILENT", "MASKED",
-    ]  # fmt: skip
-    assert outcome_of(Ending.NOTICED, state_differs=True) is Outcome.NOTICED
+def test_damage_that_was_noticed_and_stored_is_not_detected():
+    """A report of a check calls both noticed, and result.json tells them apart."""
+    outcomes = [outcome_of(FlipEvidence(delivered=True, check="TLS", state_differs=one)) for one in (False, True)]
+    assert outcomes == [Outcome.DETECTED, Outcome.NOTICED]

@@ -6,11 +6,11 @@ import msgspec
 import pytest
 from check_samples import repetition
 
-from straybit.check.change import ChangedValue
 from straybit.check.findings import worst
 from straybit.check.judge import Ending, Failure, FlipEvidence, ending_of
 from straybit.check.outside import seen_from_outside
 from straybit.check.values import is_settled, judge_values
+from straybit.report.values import ChangedValue
 
 WRONG = ChangedValue(about="GET /backup", before="19.99", after="39.99")
 ERROR_PAGE = ("127.0.0.1:80 answered with the error 501",)

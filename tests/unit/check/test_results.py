@@ -6,7 +6,7 @@ import msgspec
 import pytest
 from check_samples import repetition, reply, shot
 
-from straybit.check.change import ChangedValue, changed_value
+from straybit.check.change import changed_value
 from straybit.check.coverage import coverage_of, headline, names_of
 from straybit.check.findings import confirm, sentence, worst
 from straybit.check.judge import Ending, Failure
@@ -17,6 +17,7 @@ from straybit.check.run_result import run_result
 from straybit.check.values import Protection
 from straybit.journal.head import describe_run
 from straybit.report.junit import junit_xml
+from straybit.report.values import ChangedValue
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction, FieldClass
 

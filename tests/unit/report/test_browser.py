@@ -9,7 +9,6 @@ from check_samples import repetition, reply, shot
 from report_samples import july_trial, started, write_demo, write_journal
 
 from straybit.campaign.map import draw_map
-from straybit.check.change import ChangedValue
 from straybit.check.files import write_files
 from straybit.check.judge import Ending, Failure
 from straybit.check.plan import Candidate
@@ -17,6 +16,7 @@ from straybit.check.result import Result, Skipped
 from straybit.journal.records import Alarm, Detection, Error, Expectation, LogLine, Phase, RunEnded, Sample, Table
 from straybit.report import write_reports
 from straybit.report.map_page import write_map
+from straybit.report.values import ChangedValue
 
 pytestmark = pytest.mark.fetched
 
