@@ -31,4 +31,4 @@ services:
 x-straybit:
   traffic: python3 order.py
   reset: {db: psql -U postgres -qc 'delete from invoice'}
-  state: {db: psql -U postgres -Atc 'select price from invoice where price is not null'}
+  state: {db: psql -U postgres -Atc 'select * from invoice where price is not null'}

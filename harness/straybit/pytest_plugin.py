@@ -292,6 +292,7 @@ def cluster(
         name = setting(request.config, "target") if straybit_target is request.config.stash.get(FOUND, None) else ""
         found = system = _system_of(straybit_systems, straybit_target, name, straybit_seed)
         played.folder = getattr(system.backend, "home", None)
+        played.about = {"backend": getattr(system.backend, "name", "")}
 
     def seen(replay: str) -> None:
         played.replay = replay

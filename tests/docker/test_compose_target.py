@@ -3,6 +3,7 @@
 import importlib
 import json
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -58,7 +59,8 @@ class TestOnOneApplication:
             trial.expect_outcome("SILENT")
         (receipt,) = trial.record.receipts
         assert (receipt.identity, receipt.field, change_of(receipt).after) == ("INSERT INTO invoice", "param2", "99.99")
-        assert (trial.record.why, trial.record.sticky) == ("db holds a wrong line = 99.99", True)
+        assert re.fullmatch(r"db holds a wrong line = \d+\|99.99", trial.record.why)
+        assert trial.record.sticky
         with pytest.raises((TrialFailed, InvalidTrial), match="nobody noticed"):
             trial.expect_detected(within_s=2)
 
@@ -128,7 +130,9 @@ def test_commands_take_a_compose_file(shop, straybit, tmp_path):
     file = shop / "compose.yaml"
     done = straybit("replay", BitFlip("web:queue", value="19.99"), "--target", file, "--out", tmp_path / "one")
     assert "outcome DETECTED: noticed by worker" in done.stdout, done.stderr
-    assert all(text in (tmp_path / "one" / "report.html").read_text() for text in ("LPUSH orders", "arg2"))
+    assert all(
+        text in (tmp_path / "one" / "report.html").read_text() for text in ("LPUSH orders", "arg2", "backend docker")
+    )
     options = ["--sample", "test:web/request", "--field", "body", "--margin", "40%", "--out", tmp_path / "map"]
     done = straybit("campaign", file, *options, timeout=250)
     assert done.returncode == 1, done.stderr

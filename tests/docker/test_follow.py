@@ -111,6 +111,15 @@ def test_runs_without_a_changed_bit_report_nothing(application, monkeypatch):
 
 
 @pytest.mark.proof
+def test_a_state_that_does_not_show_the_value_does_not_make_a_hop_harmless(application, tmp_path):
+    """The test never reads what is stored."""
+    env = application("plain")
+    test = ["curl", "-sf", "--json", '{"price": 19.99}', f"http://127.0.0.1:{env['PORT']}/orders"]
+    found = hops(follow(env, "--state", "queue=redis-cli dbsize", "--json", "--out", str(tmp_path), test=test))
+    assert found == [(*ends, "unnoticed") for ends in WAY[:4]]
+
+
+@pytest.mark.proof
 def test_what_is_encrypted_is_called_so(application, tmp_path):
     """The other hops are judged as usual."""
     found = hops(follow(application("tls"), "--json", "--out", str(tmp_path)))
@@ -216,3 +225,32 @@ def test_a_stopped_application_is_stopped_again_and_can_be_started(application):
     assert "running" not in {state for _, state, *_ in containers(env)}
     compose("up", "--no-recreate", "--wait", env=env)
     subprocess.run(ORDER, cwd=APPLICATION, env=env, check=True)
+
+
+@pytest.mark.proof
+def test_tests_that_allow_no_answer_are_refused_and_the_application_stays(application, tmp_path):
+    """One fails every other time, one uses no link between services, and one sends no value."""
+    env = application("plain")
+    compose("stop", "worker", env=env)
+    before = containers(env)
+    call = "import os, urllib.request as web; web.urlopen(f'http://127.0.0.1:{os.environ[\"PORT\"]}/%s', %s)"
+    tests = {
+        "make it pass every time": ["sh", "-c", f"! rmdir {tmp_path}/odd && mkdir {tmp_path}/odd"],
+        "no traffic on ": [sys.executable, "-c", call % ("health", None)],
+        "name one with --follow": [sys.executable, "-c", call % ("orders", "b'{\"price\": %d}' % os.getpid()")],
+    }
+    for message, test in tests.items():
+        assert message in refusal(env, test=test)
+        assert containers(env) == before
+
+
+@pytest.mark.proof
+def test_an_application_that_somebody_else_uses_is_refused(application):
+    """Their requests could get the flips."""
+    env = application("plain")
+    again = f"while :; do curl -s -o /dev/null http://127.0.0.1:{env['PORT']}/health; sleep 0.2; done"
+    with subprocess.Popen(["sh", "-c", again]) as other:
+        try:
+            assert "somebody else uses the application (GET /health)" in refusal(env)
+        finally:
+            other.kill()

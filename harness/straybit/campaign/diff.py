@@ -93,7 +93,7 @@ def compare(old: Map, new: Map) -> Diff:
         for name, found in (("old", old), ("new", new))
         if found.tried < found.bits
     )
-    return Diff(tuple(sorted(changes, key=lambda change: (-change.more, change.less, change.about))), partial)
+    return Diff(tuple(sorted(changes, key=lambda change: (-change.more, change.less, change.field))), partial)
 
 
 def _change(name: str, more: Iterable[tuple[str, int]], less: Iterable[tuple[str, int]]) -> FieldChange:

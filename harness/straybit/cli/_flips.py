@@ -21,6 +21,7 @@ from straybit.outcome import DANGEROUS, Outcome
 from straybit.report import write_reports
 from straybit.scenarios.perform import on_record
 from straybit.target import System
+from straybit.targets.compose.target import Compose
 from straybit.targets.find import find_target
 from straybit.targets.reference.backends import ClusterBackend, open_backend
 from straybit.targets.reference.settings import Settings, describe_cluster
@@ -75,7 +76,7 @@ def replay_on_target(
         "single",
         command=command_line(),
         id=folder.name,
-        backend="process",
+        backend="docker" if isinstance(target, Compose) else "process",
         seed=settings.seed,
         target=name,
         budgets=settings.budgets,

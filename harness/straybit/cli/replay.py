@@ -101,7 +101,7 @@ def command(
             (*_OF_THE_CLUSTER, "run_", "stepped", "rounds"), "is for the reference cluster, not for a --target"
         )
         if settings.backend != "process":
-            raise click.UsageError(f"a --target runs as processes; leave out --backend {settings.backend}")
+            raise click.UsageError(f"a --target decides itself where it runs; leave out --backend {settings.backend}")
         shock = aftershock and is_given("aftershock")
         sys.exit(replay_on_target(ids, target, settings, aftershock=shock, out=out, screen=screen))
     if stepped or (len(ids) == 1 and is_campaign_trial(ids[0])):

@@ -88,12 +88,13 @@ class Search:
         self.runs: list[Exchange] = []
         self.idle: tuple[Sent, ...] = ()
         """What services send although no test runs."""
-        self.right: object = None
         self._is_clean = True
         self._normal: set[tuple[str, str]] = set()
         """Kinds of complaints that also come without a flip."""
         self._proven: set[tuple[str, str]] = set()
         """Kinds of complaints that came again when their flip was repeated."""
+        self._showing: set[str] = set()
+        """Services whose `state` prints the value."""
         self._traced: dict[Kind, tuple[bytes, bytes]] = {}
 
     # -- runs ----------------------------------------------------------------------------------------------------
@@ -114,14 +115,11 @@ class Search:
             if run.failure is not None:
                 raise SearchError(f"the test does not pass without a flip: {run.failure}; make it pass every time")
             self.runs.append(run.exchange)
-            states.append(self.state())
+            states.append({} if self.services is None else self.services.print_state())
         if not any(run.messages for run in self.runs):
             raise SearchError("no message of the test or of a service passed a proxy; `straybit links` shows the links")
-        if states[-1] != states[-2]:
-            raise SearchError(
-                "`state` prints something else after each run; add a `reset`, and leave out ids and times"
-            )
-        self.right = states[-1]
+        if self.services is not None:
+            self.services.learn_state(*states[-2:])
         self.usual = common([contents(run.messages) for run in self.runs[1:]])
 
     def run(self, place: Place | None = None, bit: int = 0) -> CommandRun:
@@ -152,11 +150,12 @@ class Search:
             what, exchange, self.traffic.receipt(), tuple(one for one in said if one.kind not in self._normal)
         )
 
-    def state(self) -> list[str] | None:
-        """Return what the services hold; None if nobody has said how to read that."""
-        if self.services is None:
-            return None
-        return [self.services.shell(*pair) for pair in self.services.hints.state.items()] or None
+    def _holds_damage(self) -> bool:
+        """Return whether the state of a service differs from that after a run without a flip."""
+        services = self.services
+        return services is not None and any(
+            services.read_state(name) != one.lines for name, one in services.usual.items()
+        )
 
     # -- values --------------------------------------------------------------------------------------------------
 
@@ -167,6 +166,8 @@ class Search:
     def follow(self, value: str) -> list[Hop]:
         """Return the hops of a value, in the order in which it takes them. Raises SearchError."""
         self._traced = {}
+        usual = {} if self.services is None else self.services.usual
+        self._showing = {name for name, one in usual.items() if any(find_value(value, "\n".join(one.lines).encode()))}
         messages = self.runs[-1].messages
         places = find_places(value, messages, self.idle)
         if not places:
@@ -250,7 +251,7 @@ class Search:
             return Hit(now, HopVerdict.UNSEEN, words="the message did not come again")
         for said in (one for one in run.said if one.kind in self._proven):
             return Hit(now, HopVerdict.NOTICED, said.service, said.brief)
-        is_stored = run.failure is None and self.state() != self.right
+        is_stored = run.failure is None and self._holds_damage()
         is_passed_on = self._trace(run, place, now)
         if run.failure is not None:
             return Hit(now, HopVerdict.TEST, TEST, run.failure)
@@ -276,8 +277,7 @@ class Search:
         if place.receiver == TEST:
             return True
         goes_on = any(other.sender == place.receiver and other.receiver != place.sender for other in way)
-        is_shown = self.services is not None and place.receiver in self.services.hints.state
-        return not goes_on and not is_shown and place.sent.direction == "up"
+        return not goes_on and place.receiver not in self._showing and place.sent.direction == "up"
 
 
 def _said(services: ComposeServices, known: int) -> Iterator[Said]:

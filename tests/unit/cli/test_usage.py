@@ -90,7 +90,7 @@ def test_every_command_has_a_help_text(straybit, command):
         ),
         (
             ["replay", "1/a:b/up/at/0/0/0", "--target", "shop:Shop", "--backend", "docker"],
-            "a --target runs as processes",
+            "a --target decides itself where it runs",
         ),
         (["replay", "t1", "--run", "."], ". has no journal.ndjson"),
         (["replay", "--gossip-only", "1", "1/gossip-1:gossip-2/up/state/0/load/1"], "has 2..1000 nodes, not 1"),

@@ -24,6 +24,7 @@ from straybit_faults.values import known_schemes
 class ComposeHost:
     """See `straybit.target.Backend`. A fault of a service strikes all of its containers."""
 
+    name = "docker"
     clock = LIVE
     fronted = False
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import time
+from collections import Counter
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 
@@ -15,6 +16,7 @@ from straybit.backends.containers.engine import EngineError
 from straybit.target import Exit
 from straybit.targets.compose.application import READY_S, Application
 from straybit.targets.compose.hints import Hints
+from straybit.targets.compose.state import UsualLines
 
 LONGEST = 100
 """Maximum length of a line that is shown."""
@@ -58,6 +60,8 @@ class ComposeServices(Containers):
         super().__init__(application.engine, application.label, harness=application.added.proxies)
         self.application = application
         self.hints = hints
+        self.usual: dict[str, UsualLines] = {}
+        """What each service with a `state` holds after a run without a fault."""
         self._signalled: set[str] = set()
         self.find()
         self.watch()
@@ -113,6 +117,18 @@ class ComposeServices(Containers):
         """Run the commands that prepare a run of the test."""
         for service, command in self.hints.reset.items():
             self.shell(service, command)
+
+    def print_state(self) -> dict[str, str]:
+        """Return the output of each `state` command."""
+        return {service: self.shell(service, command) for service, command in self.hints.state.items()}
+
+    def learn_state(self, before: Mapping[str, str], after: Mapping[str, str]) -> None:
+        """Set `usual` from the output after two runs without a fault. Raises ValueError if they disagree."""
+        self.usual = {name: UsualLines(before[name], after[name], is_reset=bool(self.hints.reset)) for name in after}
+
+    def read_state(self, service: str) -> Counter[str]:
+        """Return the lines that a service holds now, to be compared with the usual ones."""
+        return self.usual[service].count(self.shell(service, self.hints.state[service]))
 
     def shell(self, service: str, command: str) -> str:
         """Run a command in a service and return its output."""

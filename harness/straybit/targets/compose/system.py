@@ -9,7 +9,6 @@ Within a trial, no reset erases damage. The application has recovered when it is
 from __future__ import annotations
 
 import time
-from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, suppress
 
@@ -42,7 +41,6 @@ class ComposeSystem(System):
         self._services = host.services
         self._send = send
         self.checks = tuple(host.services.application.model["services"])
-        self._right: dict[str, Counter[str]] = {}
         self._normal: set[tuple[str, str]] = set()
         self._observed: set[str] = set()
         self._passages: list[Passage] = []
@@ -57,22 +55,23 @@ class ComposeSystem(System):
 
     def learn(self) -> None:
         """Send the traffic without a fault, to see what is normal. Raises TargetError and BackendError."""
+        states = []
         for _ in range(UNHARMED_RUNS):
             self._services.reset()
             self._run()
             if self._failure:
                 raise TargetError(f"without any fault, {self._failure}; make it pass every time")
-            before, self._right = self._right, {name: self._lines(name) for name in self._services.hints.state}
+            states.append(self._services.print_state())
             new = [said for said in self._services.complaints() if said.kind not in self._normal]
             self._normal |= {said.kind for said in new}
         for said in new:
             raise TargetError(
                 f"{said.service} complains without any fault ({said.brief}); give it `notices` in x-straybit"
             )
-        if before != self._right:
-            raise TargetError(
-                "`state` prints something else after each run; add a `reset`, and leave out ids and times"
-            )
+        try:
+            self._services.learn_state(*states[-2:])
+        except ValueError as error:
+            raise TargetError(str(error)) from None
         self._services.forget_finished()
         self.backend.recognise()
 
@@ -137,12 +136,12 @@ class ComposeSystem(System):
 
     def golden(self) -> State:
         """See System."""
-        return {service: {} for service in self._right}
+        return {service: {} for service in self._services.usual}
 
     def state(self) -> State:
         """See System: the lines that differ from those of unharmed runs."""
         if time.monotonic() - self._read_at > FRESH_S:
-            self._state = {service: self._differences(service) for service in self._right}
+            self._state = {service: self._differences(service) for service in self._services.usual}
             self._read_at = time.monotonic()
         return self._state
 
@@ -180,13 +179,9 @@ class ComposeSystem(System):
     def _is_damaged(self) -> bool:
         return any(self.state().values())
 
-    def _lines(self, service: str) -> Counter[str]:
-        text = self._services.shell(service, self._services.hints.state[service])
-        return Counter(filter(None, text.splitlines()))
-
     def _differences(self, service: str) -> dict[str, object] | None:
         try:
-            found, right = self._lines(service), self._right[service]
+            found, right = self._services.read_state(service), self._services.usual[service].lines
         except BackendError:
             return None
         mask = self._services.application.secrets.mask

@@ -1,0 +1,45 @@
+"""What `state` prints may have ids and times."""
+
+import pytest
+
+from straybit.targets.compose.state import UsualLines
+
+ROW = "{}|{}|3|2026-12-{} 09:00:{}+00\n"
+
+
+@pytest.mark.parametrize(
+    ("text", "is_usual"),
+    [
+        (ROW.format(10, "19.99", 26, "07.25"), True),
+        (ROW.format(10, "99.99", 25, "01"), False),
+        (ROW.format(10, "19.99", 25, "01").replace("|3|", "|7|"), False),
+        (ROW.format(10, "19.99", 25, "01") * 2, False),
+        ("", False),
+    ],
+)
+def test_everything_but_ids_and_times_is_compared(text, is_usual):
+    """A time is left out even if both runs were in the same second."""
+    usual = UsualLines(ROW.format(8, "19.99", 25, "01"), ROW.format(9, "19.99", 25, "01"), is_reset=True)
+    assert (usual.count(text) == usual.lines) is is_usual
+
+
+def test_lines_in_another_order_are_not_taken_for_ids():
+    """Both amounts are still compared."""
+    usual = UsualLines("1999\n2450", "2450\n1999", is_reset=True)
+    assert usual.count("2450\n9999") != usual.lines
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "is_reset"),
+    [
+        ("1999", "3998", False),
+        ("19.99", "39.98", True),
+        ("7|a", "8|b", True),
+        ("7", "7\n8", True),
+        ("1999", "3998", True),
+    ],
+)
+def test_other_differences_are_refused(before, after, is_reset):
+    """So is a line of which nothing would be compared."""
+    with pytest.raises(ValueError, match="prints something else"):
+        UsualLines(before, after, is_reset=is_reset)
