@@ -112,7 +112,8 @@ def pytest_report_collectionfinish(config: pytest.Config, items: list[pytest.Ite
     users = sum(FIXTURE in getattr(item, "fixturenames", ()) for item in items)
     if not users:
         return None
-    how = f"defences {setting(config, 'defences')}, backend {setting(config, 'backend')}, seed {config.stash[SEED]}"
+    names = ("target",) if setting(config, "target") not in ("", "reference") else ("defences", "backend")
+    how = ", ".join([*(f"{name} {setting(config, name)}" for name in names), f"seed {config.stash[SEED]}"])
     return f"straybit: {how}; {users} {'test uses' if users == 1 else 'tests use'} a cluster"
 
 

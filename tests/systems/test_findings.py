@@ -55,7 +55,12 @@ FINDINGS = {
     ),
     "valkey-cluster": (
         "valkey-server 9.1.",
-        {"ping/currentEpoch": "SPREAD", "publish/message": "SILENT", "ping/signature": "DETECTED"},
+        {
+            "ping/currentEpoch": "SPREAD",
+            "publish/message": "SILENT",
+            "ping/signature": "DETECTED",
+            "fail/configEpoch": "SPREAD",
+        },
     ),
 }
 

@@ -11,12 +11,14 @@ import msgspec
 PROC = Path("/proc")
 ENGINES = ("containerd", "dockerd")
 """Beginnings of the names of container engines. What runs in containers may be part of the system under test."""
+KERNEL = "kthreadd"
+"""The parent of the kernel's threads. They write and reclaim what the system under test has used."""
 
 
 class Spent(msgspec.Struct, frozen=True):
     """Processor time since the machine started, in ticks: `busy` and `idle` in all, and `ours` by process id.
 
-    Our processes are those of this process group, container engines, and everything that any of them started.
+    Our processes are those of this process group, container engines, the kernel, and all that these started.
     The time of a process includes that of its children that have ended.
     """
 
@@ -53,7 +55,7 @@ def spent(proc: Path = PROC, *, on_process: Callable[[], object] = lambda: None)
         fields = tail.split()
         parents[pid] = int(fields[1])
         ticks[pid] = sum(map(int, fields[11:15]))
-        if int(fields[2]) == os.getpgrp() or head.partition("(")[2].startswith(ENGINES):
+        if int(fields[2]) == os.getpgrp() or head.partition("(")[2].startswith((KERNEL, *ENGINES)):
             ours.add(pid)
     for pid in parents:
         line = [pid]

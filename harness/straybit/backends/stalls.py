@@ -32,7 +32,7 @@ class HostWatch(WatchAttributes):
     """Measures how late a thread wakes up, and how much processor time other programs take.
 
     `late_s` is the longest delay, and so the longest stall of this machine; one of more than `stall_s` is an `excuse`.
-    `taken` is the largest share of the processors that other programs took between two looks.
+    `taken` is the largest share of the processors that other programs took between two looks, `look_s` apart.
     `full_s` is the longest time without idle processors.
     `sleep` waits up to the given seconds and returns whether to stop; `clock` returns seconds. Both are for tests,
     and so is `look`, which returns the processor time spent so far.
@@ -42,11 +42,13 @@ class HostWatch(WatchAttributes):
         self,
         stall_s: float,
         *,
+        look_s: float = LOOK_S,
         sleep: Callable[[float], bool] | None = None,
         clock: Callable[[], float] = time.monotonic,
         look: Callable[[], Spent] | None = None,
     ) -> None:
         self.stall_s = stall_s
+        self._look_s = look_s
         self._stop = threading.Event()
         self._sleep = sleep or self._stop.wait
         self._clock = clock
@@ -86,7 +88,7 @@ class HostWatch(WatchAttributes):
         self._due = looked + TICK_S
         while not self._sleep(TICK_S):
             now = self._tick()
-            if now - looked >= LOOK_S:
+            if now - looked >= self._look_s:
                 after = self._look()
                 self._tick()
                 self.taken = max(self.taken, after.others_since(before or after))

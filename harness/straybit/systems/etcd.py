@@ -14,7 +14,7 @@ from straybit.target import Answer
 EVERYTHING = {"key": "AA==", "range_end": "AA=="}
 ERRORS = r'"level":"(error|fatal|panic)"|^panic|"level":"warn".*(proto: |CORRUPT|different hash|failed to parse)'
 DATA = ("proposal=put", "proposal=delete", "entries=put", "entries=delete", "entries=empty", "append_reply")
-OTHERS = ("heartbeat", "heartbeat_reply", "read_index", "read_index_reply")
+OTHERS = ("heartbeat", "heartbeat_reply", "read_index", "read_index_reply", "keepalive", "msgapp_keepalive")
 
 
 class Etcd(Replicated):
@@ -25,6 +25,7 @@ class Etcd(Replicated):
     wires = ("straybit.systems.wires.etcd_raft:WIRE",)
     usual = tuple(f"any:any/down/{kind}" for kind in (*DATA, *OTHERS))
     rare = tuple(f"any:any/down/{kind}" for kind in ("timeout_now", "vote", "vote_reply", "append"))
+    rejoining = ("any:etcd-1/up/request=GET+/raft/stream/@", "any:any/down/reply=GET+/raft/probing")
     lanes = 5
 
     def launch(self) -> None:

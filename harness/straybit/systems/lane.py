@@ -15,7 +15,8 @@ import msgspec
 
 from straybit.backends import BackendError
 from straybit.backends.processes.fork_server import ForkServer
-from straybit.backends.processes.host import ProcessHost
+from straybit.backends.processes.host import STALL_S, ProcessHost
+from straybit.backends.stalls import HostWatch
 from straybit.check.reading import Sent, TrafficReader
 from straybit.journal.records import Trial as Record
 from straybit.journal.records import TrialKind
@@ -29,6 +30,7 @@ from straybit_faults.client import ProxyError
 from straybit_faults.flip import Flip
 
 START_S = 40.0
+LOOK_S = 4.0
 WATCH_S = 2.5
 """How long the traffic is recorded; periodic messages must come within that time."""
 READ_S = 0.5
@@ -59,6 +61,13 @@ def _fork_server() -> ForkServer:
     return ForkServer(["straybit.backends.processes.programs"])
 
 
+class _LaneHost(ProcessHost):
+    """Looks at the machine's processes less often: every lane does that, and together they run hundreds."""
+
+    def watch_host(self) -> HostWatch:
+        return HostWatch(STALL_S, look_s=LOOK_S)
+
+
 class _ObservedHost(ProcessHost):
     """Records every link from its first byte."""
 
@@ -70,7 +79,7 @@ class _ObservedHost(ProcessHost):
 
 
 @contextmanager
-def _start(wanted: Wanted, kind: type[ProcessHost] = ProcessHost) -> Iterator[Replicated]:
+def _start(wanted: Wanted, kind: type[ProcessHost] = _LaneHost) -> Iterator[Replicated]:
     with (
         closing(kind(_fork_server(), wires=wanted.system.wires)) as host,
         closing(wanted.system(wanted.settings)) as system,
@@ -91,10 +100,11 @@ def record_traffic(wanted: Wanted) -> tuple[Sent, ...]:
         since = host.clock.now()
         while host.clock.now() < since + WATCH_S:
             system.drive("")
-        system.rearrange()
-        host.clock.wait_until(lambda: not system.steady(), START_S)
-        for _ in range(3):
-            system.drive("")
+        for event in (*([system.rejoin] if system.rejoining else []), system.rearrange):
+            event()
+            host.clock.wait_until(lambda: not system.steady(), START_S)
+            for _ in range(3):
+                system.drive("")
         return TrafficReader(host.links.wires()).read(host.proxy.traffic().passages, since=since).messages
 
 

@@ -34,6 +34,7 @@ class Nats(Replicated):
     wires = ("straybit.systems.wires.nats_route:WIRE",)
     usual = tuple(f"any:any/up/{kind}" for kind in (*RAFT, *ROUTED))
     rare = tuple(f"any:any/up/{kind}" for kind in ("vote=stream", "vote_reply=stream"))
+    rejoining = tuple(f"any:any/up/{kind}" for kind in ("connect", "info", "ping", "pong"))
     can_change, lanes, recovery_s = False, 8, 12.0  # an election may begin only after 9 s
     follower = ""
 

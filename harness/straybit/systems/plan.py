@@ -18,6 +18,8 @@ from straybit_faults.wire import Field, FieldClass, Form
 
 LENGTH_BITS = 12
 """Only these low bits of a length are flipped: a server may allocate as much memory as a length says."""
+OPEN_BYTES = 64
+"""Only these first bytes are flipped in a field that does not announce its length."""
 _REPEATED = re.compile(r"gossip[2-9]\.|.*\.unused$")
 
 
@@ -33,20 +35,21 @@ class FieldPlan(msgspec.Struct, frozen=True):
 def plan_flips(messages: Sequence[str], seen: Sequence[Sent], *, bits: int, seed: int, is_isolated: bool) -> FieldPlan:
     """Plan `bits` flips in each field of `messages`, which are written as in `Replicated.usual`.
 
-    A field gets half as many if it is always zero, or if an earlier message of the same kind has it too.
+    A field gets half as many if it is always zero, or if an earlier message uses it too.
     """
     flips, missing, addresses, covered = list[Flip](), list[str](), list[str](), set[int]()
-    planned: set[tuple[str, str]] = set()
+    planned: set[str] = set()
     for message in messages:
         like = Flip.parse(f"2/{message}/0/any/0")
         aim = aim_of(like)
         samples = [one for one in seen if one.kind == aim.kind and matches(aim.identity or "*", one.identity)]
-        missing += [] if samples else [name_message(like)]
+        fields = [*_common_fields(samples)]
+        missing += [] if fields else [name_message(like)]
         covered.update(map(id, samples))
-        for field, is_used in _common_fields(samples):
+        for field, is_used in fields:
             chosen = _choose_bits(field, random.Random(f"{seed}/{message}/{field.name}"))
-            del chosen[bits if is_used and (aim.kind, field.name) not in planned else (bits + 1) // 2 :]
-            planned.add((aim.kind, field.name))
+            del chosen[bits if is_used and field.name not in planned else (bits + 1) // 2 :]
+            planned |= {field.name} if is_used else set()
             if field.cls is FieldClass.ADDRESS and not is_isolated:
                 addresses.append(field.name)
             else:
@@ -81,8 +84,9 @@ def _common_fields(samples: Sequence[Sent]) -> Iterator[tuple[Field, bool]]:
     found: dict[str, list[Field]] = {}
     for sent in samples:
         for field, following in zip(sent.fields, (*sent.fields[1:], None), strict=False):
-            if field.length and (following is None or following.at != field.at) and not _REPEATED.match(field.name):
-                found.setdefault(field.name, []).append(field)
+            length = OPEN_BYTES if field.length is None else field.length
+            if length and (following is None or following.at != field.at) and not _REPEATED.match(field.name):
+                found.setdefault(field.name, []).append(msgspec.structs.replace(field, length=length))
     for fields in found.values():
         if 2 * len(fields) > len(samples):
             yield min(fields, key=lambda field: field.length or 0), fields[0].name in used

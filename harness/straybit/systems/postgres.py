@@ -28,19 +28,21 @@ OPTIONS = {
 }
 ERRORS = r"ERROR|FATAL|PANIC|LOG: +(invalid|incorrect|record with|unexpected|terminating)"
 CHANGES = ("BEGIN", "INSERT@", "UPDATE@", "DELETE@", "COMMIT", "KEEPALIVE")
+STARTING = ("down/data_row", "up/query=START_REPLICATION@", "down/copy_response", "up/copy_data=FEEDBACK")
 
 
 class PostgresReplication(Replicated):
     """See the module. Settings are parameters of `postgres`."""
 
     program = Program(("postgres", "/usr/lib/postgresql/*/bin/postgres"), "apt install postgresql", (13, 0), 18)
-    servers, restarted_first, lanes = ("primary", "subscriber", "replica"), ("subscriber", "replica"), 6
+    servers, restarted_first, lanes = ("primary", "subscriber", "replica"), ("subscriber", "replica"), 8
     usual = (
         *(f"subscriber:primary/down/copy_data={what}" for what in CHANGES),
         "replica:primary/down/copy_data=WAL",
         *(f"{name}:primary/up/copy_data=STATUS" for name in servers[1:]),
     )
     rare = ("subscriber:primary/down/copy_data=RELATION@",)
+    rejoining = tuple(f"replica:primary/{kind}" for kind in STARTING)
 
     def launch(self) -> None:
         """Start all servers from copies of one folder."""
@@ -84,14 +86,7 @@ def _initialise(postgres: str) -> bytes:
     with TemporaryDirectory(prefix="straybit-") as top:
         if user := USER if os.geteuid() == 0 else None:
             shutil.chown(top, user)
-        words = [
-            str(Path(postgres).resolve().with_name("initdb")),
-            "-NU",
-            "postgres",
-            "--wal-segsize=1",
-            "--locale=C",
-            top,
-        ]
+        words = [str(Path(postgres).resolve().with_name("initdb")), "-NUpostgres", "--wal-segsize=1", "--locale=C", top]
         try:
             subprocess.run(words, user=user, cwd=top, capture_output=True, text=True, check=True)
         except (OSError, subprocess.CalledProcessError) as error:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import itertools
 from abc import ABC, abstractmethod
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, suppress
 from typing import ClassVar, TypeVar, cast
 
@@ -25,8 +25,9 @@ PERIOD_S = 0.3
 class Replicated(System, ABC):
     """A target, and the running system. `settings` are the user's options for its servers.
 
-    `usual` has the messages that ordinary traffic causes, and `rare` those that need `rearrange`.
-    Both are written as in flip ids: `LINK/up|down/KIND`, or `LINK/up|down/KIND=IDENTITY`.
+    `usual` has the messages that ordinary traffic causes, `rare` those that need `rearrange`,
+    and `rejoining` those that come when a server leaves and comes back.
+    All are written as in flip ids: `LINK/up|down/KIND`, or `LINK/up|down/KIND=IDENTITY`.
     `holders` are the `servers` that hold the data, by default all. The methods of a subclass may raise OSError.
     """
 
@@ -34,6 +35,9 @@ class Replicated(System, ABC):
     servers: ClassVar[Sequence[str]]
     usual: ClassVar[Sequence[str]]
     rare: ClassVar[Sequence[str]] = ()
+    rejoining: ClassVar[Sequence[str]] = ()
+    away_s: ClassVar[float] = 0.0
+    """How long that server stays away."""
     holders: ClassVar[Sequence[str]] = ()
     wires: ClassVar[Sequence[str]] = ()
     restarted_first: ClassVar[Sequence[str]] = ()
@@ -56,7 +60,7 @@ class Replicated(System, ABC):
         self._numbers = itertools.count(1000)
         self._due = 1  # number of writes that every server must have applied
         self._drives = 0
-        self._is_rare = False
+        self._event: Callable[[], None] | None = None  # what causes the message that is flipped
         self._clients = ExitStack()
 
     # -- what a system provides ----------------------------------------------------------------------------
@@ -104,7 +108,8 @@ class Replicated(System, ABC):
     def prepare(self, flips: Sequence[Flip]) -> Iterable[str]:
         """See System."""
         self._drives = 0
-        self._is_rare = any(f"/{message}/" in str(flip) for flip in flips for message in self.rare)
+        events = dict.fromkeys(self.rare, self.rearrange) | dict.fromkeys(self.rejoining, self.rejoin)
+        self._event = next((events[one] for flip in flips for one in events if f"/{one}/" in str(flip)), None)
         return self.steady()
 
     def steady(self) -> Iterable[str]:
@@ -122,10 +127,12 @@ class Replicated(System, ABC):
     def drive(self, link: str) -> Iterable[Answer]:
         """Add, change and delete prices. What a flip did to one write is not undone by the next."""
         self._drives += 1
-        if self._is_rare and self._drives == 1:
+        if self._event is not None and self._drives == 1:
             with suppress(OSError):  # what counts is whether the system works afterwards
-                self.rearrange()
-            self.backend.clock.wait_until(lambda: not self.steady(), self.restart_within_s / 2)
+                self._event()
+            if self._await_steady(self.restart_within_s / 2):  # a server may have only a copy, and not follow yet
+                self._due = len(self._history) + 1
+                self._await_steady(self.restart_within_s / 8)
         elif self._drives > 2:
             self.backend.clock.pause(PERIOD_S)
         kept, changed, deleted, last = (self._new_key() for _ in range(4))
@@ -161,6 +168,12 @@ class Replicated(System, ABC):
         self.restart_within_s = 0.0  # that time is over
         yield None
 
+    def rejoin(self) -> None:
+        """Stop the last server, and start it again."""
+        self.backend.terminate(self.servers[-1])
+        self.backend.clock.pause(self.away_s)
+        self.backend.start(self.servers[-1])
+
     def close(self) -> None:
         """Close the clients."""
         self._clients.close()
@@ -172,9 +185,12 @@ class Replicated(System, ABC):
             host.terminate(name)
         for name in servers:
             host.start(name)
-        is_over = host.clock.wait_until(
-            lambda: bool(host.exits()) or not self.steady(), self.restart_within_s, every_s=0.15
-        )
+        return self._await_steady(self.restart_within_s)
+
+    def _await_steady(self, within_s: float) -> bool:
+        """Return whether the system becomes steady in time, without the end of a server."""
+        host = self.backend
+        is_over = host.clock.wait_until(lambda: bool(host.exits()) or not self.steady(), within_s, every_s=0.15)
         return is_over and not host.exits()
 
     def _new_key(self) -> str:

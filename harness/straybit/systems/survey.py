@@ -40,7 +40,8 @@ class Survey:
         """Return a control for each message, and the flips in the fields that match `only`. Raises ValueError."""
         system = self._wanted.system
         seen = self._pool.submit(record_traffic, self._wanted).result()
-        plan = plan_flips([*system.usual, *system.rare], seen, bits=bits, seed=seed, is_isolated=self._is_isolated)
+        messages = [*system.usual, *system.rare, *system.rejoining]
+        plan = plan_flips(messages, seen, bits=bits, seed=seed, is_isolated=self._is_isolated)
         left_out = {
             "Messages that did not come": plan.missing,
             "Messages that are not flipped": plan.others,

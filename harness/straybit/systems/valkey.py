@@ -23,6 +23,7 @@ KEY = "b"
 EPOCHS = 10
 """No trial has enough elections to reach this epoch."""
 OPTIONS = {"bind": HOST, "appendonly": "yes", "cluster-enabled": "yes", "repl-diskless-sync-delay": 0}
+COPYING = ("up/command=PSYNC@", "down/reply=PSYNC@", "down/snapshot", "down/replicated=SELECT@")
 
 
 class ValkeyCluster(Replicated):
@@ -36,6 +37,7 @@ class ValkeyCluster(Replicated):
         *(f"valkey-4:valkey-1/{kind}" for kind in ("down/replicated=HSET+b", "down/replicated=HDEL+b", "up/command")),
     )
     rare = ("any:valkey-1/up/mfstart", "valkey-4:valkey-2/up/auth_request", "valkey-2:valkey-4/up/auth_ack")
+    rejoining, away_s = ("any:any/up/fail", *(f"valkey-4:valkey-1/{kind}" for kind in COPYING)), 7.0
 
     def launch(self) -> None:
         """Write each node's list of nodes, so that the cluster is complete when it starts."""

@@ -134,6 +134,7 @@ class Phases:
         self._is_late = not self.wait_delivered(SENT_BUDGET_S)
         if not self._is_late:
             for link in sorted({toxic.link for toxic in self._toxics.values()}) * self._system.drives_after:
+                self.look()  # more traffic can also undo damage
                 self._seen.drive(link)
             self.wait_felt(self.budgets["detected"])
             self.go_on()

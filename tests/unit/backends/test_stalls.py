@@ -105,6 +105,8 @@ def test_our_processes_are_our_group_its_children_and_containers(tmp_path):
     group = os.getpgrp()
     for pid, name, parent, of, ticks in [
         (1, "init", 0, 1, 7),
+        (2, "kthreadd", 0, 0, 0),
+        (3, "kswapd0", 2, 0, 5),
         (20, "pytest", 1, group, 10),
         (21, "node) S 1 1", 20, 21, 20),
         (22, "its child", 21, 22, 30),
@@ -114,8 +116,8 @@ def test_our_processes_are_our_group_its_children_and_containers(tmp_path):
     ]:
         (tmp_path / str(pid)).mkdir()
         (tmp_path / str(pid) / "stat").write_text(stat(pid, name, parent, of, ticks))
-    ours = {20: 13, 21: 23, 22: 33, 30: 43, 31: 53}
+    ours = {2: 3, 3: 8, 20: 13, 21: 23, 22: 33, 30: 43, 31: 53}
     read = []
     assert spent(tmp_path, on_process=lambda: read.append(1)) == Spent(busy=136, idle=505, ours=ours)
-    assert len(read) == 7
+    assert len(read) == 9
     assert spent(tmp_path / "nothing") == Spent()

@@ -43,7 +43,7 @@ def test_each_field_has_its_own_bits():
     """One that got worse is reason enough to fail."""
     old, new = {("type", 1): "CRASH", ("length", 0): "HANG"}, {("type", 2): "HANG", ("gossip-1.load", 5): "SILENT"}
     found = compare(drawn(old), drawn(new))
-    assert {change.about: (change.more, change.less, change.bits) for change in found.changes} == {
+    assert {change.field: (change.more, change.less, change.bits) for change in found.changes} == {
         "type": (1, 1, ("+type/2", "-type/1")),
         "length": (0, 1, ("-length/0",)),
         "load": (1, 0, ("+gossip-1.load/5",)),

@@ -37,7 +37,7 @@ PUBLISH = struct.pack(">4sI4HII6s", b"RCmb", 30, 1, 0, 0x8004, 0, 1, 5, b"k19.99
         (
             etcd_raft,
             stream(b"msgapp", b"\0", b"\1" + (1).to_bytes(8) + sized(ENTRY) + bytes(8)),
-            ["keepalive empty", "entries put"],
+            ["msgapp_keepalive empty", "entries put"],
             "put.value",
             b"19.99",
         ),

@@ -74,7 +74,7 @@ def _read_message(data: bytes, *head: Field) -> Message:
 def _read_append(data: bytes) -> Message:
     head = Field("format", 0, 1, number=True)
     if data[0] != 1:
-        return _read_message(data, head) if data[0] else _name("keepalive", 1, [head])
+        return _read_message(data, head) if data[0] else _name("msgapp_keepalive", 1, [head])
     fields, at = [head, Field("count", 1, 8, FieldClass.LENGTH, number=True)], 9
     for _ in range(int.from_bytes(data[1:9])):
         entry, at = _sized(data, at, "entry.length", "7.")
@@ -127,7 +127,7 @@ class _Raft(Wire):
     identity = "put"
     kinds: ClassVar[dict[str, Direction | None]] = {
         **HTTP.kinds,
-        **dict.fromkeys((*_TYPES.values(), "entries", "keepalive", "other"), Direction.DOWN),
+        **dict.fromkeys((*_TYPES.values(), "entries", "keepalive", "msgapp_keepalive", "other"), Direction.DOWN),
     }
 
     def open(self) -> Conversation:
