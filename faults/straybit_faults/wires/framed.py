@@ -17,6 +17,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
 from itertools import islice
+from math import inf
 from typing import Any, Literal, Protocol
 
 import google_crc32c
@@ -359,10 +360,11 @@ class FramedParser:
         frame.read(frames.parts)
         frame.read(kind.parts)
         message = Message(kind.name, frame.size, tuple(frame.fields), error=frame.error(kind))
-        if not frame.is_expected and frame.looked <= _KNOWN_BYTES:
+        if frame.looked <= _KNOWN_BYTES:
             if len(self._known) >= _KNOWN_FRAMES:
                 self._known.clear()
-            self._known[data[: frames.length_at + frames.length_size]] = frames, data[: frame.looked], kind, message
+            head = data[: int(frame.looked)]
+            self._known[head[: frames.length_at + frames.length_size]] = frames, head, kind, message
         return kind, message
 
 
@@ -384,8 +386,7 @@ class _Frame:
         self._places: dict[str, tuple[int, int, bool, Form | None]] = {}
         """Offset and size of each part, whether it is nullable, and how it is written."""
         self._next = 0  # offset of the next part
-        self.looked = 0  # offset after the last byte that was read
-        self.is_expected = False  # whether the session has decided its kind
+        self.looked: float = 0  # number of bytes that decide its layout; infinite if the session has a say
         self.size = least = max(1, frames.length_at + frames.length_size)
         self.size = self._number(frames.length_at, frames.length_size) + frames.length_adds
         if not least <= self.size <= frames.largest:
@@ -423,7 +424,7 @@ class _Frame:
             found: Kind | Kinds | Expected | None
             if isinstance(kinds, Expected):
                 tag = self.take(kinds.at, 1) if kinds.at < self.size else b"\0"
-                found, self.is_expected = kinds.kinds.get(session.expect(kinds, tag[0], self.size)), True
+                found, self.looked = kinds.kinds.get(session.expect(kinds, tag[0], self.size)), inf
             else:
                 size = len(next(iter(kinds.values)))
                 is_short = kinds.other is not None and kinds.at + size > self.size
