@@ -12,9 +12,10 @@ DEMO ?=
 PYTEST_ARGS ?=
 # A test runs again only if it has no verdict because the machine was too busy. The summary lists it as RERUN.
 PYTEST := $(BIN)/pytest --reruns 4 --only-rerun NoVerdict -rfER
-SPREAD := -n 2 --dist worksteal
+# Three workers keep two cores busy, since many tests wait for a timeout or for another process.
+SPREAD := -n 3 --dist worksteal
 HERE := not docker and not fetched
-LATER := $(addprefix --ignore=tests/,docs plugin quality released systems)
+LATER := $(addprefix --ignore=tests/,docker docs plugin quality released systems)
 
 SEEDS ?= 20
 TWICE_FOR ?=

@@ -1,8 +1,10 @@
 """For all tests: Ctrl-C works, a busy machine is no failure, and a missing container engine is reported."""
 
+import gc
 import os
 import re
 import signal
+import socket
 from pathlib import Path
 
 import pytest
@@ -22,6 +24,9 @@ settings.register_profile("straybit", deadline=None, suppress_health_check=[Heal
 settings.register_profile("few", settings.get_profile("straybit"), max_examples=20)
 # tests do not time: on a busy machine a slow example is no fault
 settings.load_profile(os.environ.get("STRAYBIT_PROPERTIES", "straybit"))
+
+# A process holds thousands of tests and all that they import, and each full collection would look at all of it.
+gc.set_threshold(20_000, 10, 10)
 
 _BUSY = re.compile(r"INVALID: (the machine stalled|other programs took \d+%|the processors were fully busy)")
 """What a trial without a verdict says if the machine was too busy."""
@@ -56,6 +61,12 @@ def pytest_configure(config):
     """Whoever starts the tests in the background has them ignore Ctrl-C, and children would inherit that."""
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.default_int_handler)
+
+
+def pytest_sessionstart(session):
+    """For each test, pytest-rerunfailures writes twice to a socket, then reads. By default, TCP delays that 40 ms."""
+    if sock := getattr(getattr(session.config, "failures_db", None), "sock", None):
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 
 
 @pytest.hookimpl(tryfirst=True)  # before markers are looked at
@@ -97,6 +108,7 @@ def pytest_runtest_call():
 
 def pytest_collection_finish(session):
     """Look for the engine once, and only when a test that is about to run needs it."""
+    gc.freeze()
     if any(item.get_closest_marker("docker") for item in session.items):
         session.config.stash[_WHY] = _why_not()
 

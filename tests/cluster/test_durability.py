@@ -69,6 +69,7 @@ class Writers:
             client.close()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("victim", ["storage-1", pytest.param("storage-6", marks=pytest.mark.slow)])
 def test_killing_a_storage_node_loses_no_acknowledged_object(cluster, victim):
     """With a storage node killed in the middle of writes, every acknowledged object is read back whole."""

@@ -20,6 +20,7 @@ with socket.create_connection(("127.0.0.1", int(sys.argv[1]))) as server:
 """A client that sets and reads a price, and does not look at it."""
 
 
+@pytest.mark.slow
 def test_a_sound_target_passes(recwarn):
     check_target(PRICE)
     assert [str(warning.message) for warning in recwarn] == []

@@ -154,6 +154,7 @@ def crash(self, backend):
     return self
 
 
+@pytest.mark.slow
 def test_a_service_that_has_died_makes_the_next_trial_invalid():
     """Although `steady` asks another one."""
     with start_target(shop(start=crash)) as system:

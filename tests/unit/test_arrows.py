@@ -2,6 +2,7 @@
 
 import ast
 from collections.abc import Collection
+from functools import cache
 from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
 
@@ -16,6 +17,7 @@ ALLOWED = {
 }
 
 
+@cache
 def imports(source: str) -> set[str]:
     """Dotted names that a module imports, wherever in it the import stands."""
     found: set[str] = set()

@@ -51,12 +51,14 @@ def test_a_campaign_of_some_fields_takes_them_by_bare_name_too():
         census(MESSAGE, SETUP, fields=("colour",))
 
 
+@pytest.mark.slow
 def test_the_largest_census_has_50000_bits():
     """And not one more."""
     large = replace(MESSAGE, length=6250, fields=(field("body", 0, 6250),))
     assert len(faults(census(large, SETUP))) == 50_000
 
 
+@pytest.mark.slow
 def test_a_census_that_no_memory_could_hold_is_refused_at_once():
     """A sample of the same message is fine."""
     large = replace(MESSAGE, fields=(replace(MESSAGE.fields[0], length=6251),))

@@ -61,15 +61,20 @@ def run(words):
 
 
 def test_a_command_that_prints_wrong_data_is_found_out(command):
-    """A table, the finding in words, and a report with the command that repeats it."""
+    """A table, and the finding in words."""
     done = run(command())
     assert done.returncode == 0, done.stderr
     assert re.search(r"^GET price \(reply\) ", done.stdout, re.MULTILINE)
     assert re.search(r"GET price returned \S+ instead of 19.99, and \S+ printed ", " ".join(done.stdout.split()))
+
+
+@pytest.mark.slow
+def test_a_finding_fails_a_limit_and_can_be_repeated(command):
+    """The report has the command for that."""
+    assert run(command("--fail-under=100")).returncode == 1
     summary = Path("straybit-out/check/summary.md").read_text()
     flip = re.search(r"straybit check '?(--repeat=[^\s']+)", summary)[1]
     assert run(command(flip)).stdout.endswith("Report: straybit-out/check/repeat/report.html\n")
-    assert run(command("--fail-under=100")).returncode == 1
 
 
 @pytest.mark.slow

@@ -99,6 +99,7 @@ def test_after_a_year_of_uptime():
     assert {core.view.entries["gossip-1"].version for core in (one, two, three)} == {YEAR_BEATS}
 
 
+@pytest.mark.slow
 @settings(max_examples=100, deadline=None)
 @given(st.integers(0, 1 << 32))
 def test_whatever_the_clocks_do(seed):

@@ -2,9 +2,11 @@
 
 import asyncio
 import itertools
+from contextlib import suppress
 
 import pytest
 
+from straybit.backends.virtual.loop import DeadlockError, VirtualLoop
 from straybit_nodes.storage import coordinator as module
 from straybit_nodes.storage.coordinator import Coordinator
 from straybit_nodes.storage.errors import Outdated, S3Error
@@ -14,7 +16,15 @@ from straybit_nodes.storage.record import Record, make_stamp
 from straybit_nodes.storage.replica import ReplicaError, StaleVersionError
 
 DEADLINE_S = 0.35
-"""A replica that hangs costs a third of a second."""
+
+
+def run(coroutine):
+    """Run it on virtual time, where a replica that hangs costs nothing."""
+    loop = VirtualLoop()
+    task = loop.create_task(coroutine)
+    with suppress(DeadlockError):  # nothing is left to do
+        loop.run_forever()
+    return task.result()
 
 
 class Fake:
@@ -86,11 +96,11 @@ def test_a_write_wants_two_of_three(modes):
     coordinator, fakes = region(*modes)
     write = coordinator.write(record(1), b"data")
     if modes.count("up") >= 2:
-        asyncio.run(write)
+        run(write)
         assert sum(bool(fake.kept) for fake in fakes) == modes.count("up")
     else:
         with pytest.raises(S3Error) as refused:
-            asyncio.run(write)
+            run(write)
         assert refused.value.code == "ServiceUnavailable"
 
 
@@ -99,49 +109,49 @@ def test_a_write_wants_two_of_three(modes):
 def test_a_read_sees_every_acknowledged_write_or_fails(before, after):
     """Whoever was away at the write and is away at the read: the newest version, or an error, never an older one."""
     coordinator, fakes = region("up", "up", "up")
-    asyncio.run(coordinator.write(record(1), b"old"))
+    run(coordinator.write(record(1), b"old"))
     for fake, mode in zip(fakes, before, strict=True):
         fake.mode = mode
-    asyncio.run(coordinator.write(record(2), b"new"))
+    run(coordinator.write(record(2), b"new"))
     for fake, mode in zip(fakes, after, strict=True):
         fake.mode = mode
     read = coordinator.fetch("photos", "k")
     if after.count("up") >= 2:
-        assert asyncio.run(read) == (record(2), b"new")
+        assert run(read) == (record(2), b"new")
     else:
         with pytest.raises(S3Error):
-            asyncio.run(read)
+            run(read)
 
 
 def test_a_key_is_absent_only_if_two_say_so():
     """With one holder to ask, nothing can be said about a key."""
     coordinator, _ = region("up", "up", "down")
-    assert asyncio.run(coordinator.fetch("photos", "k")) is None
+    assert run(coordinator.fetch("photos", "k")) is None
     coordinator, _ = region("up", "down", "down")
     with pytest.raises(S3Error):
-        asyncio.run(coordinator.fetch("photos", "k"))
+        run(coordinator.fetch("photos", "k"))
 
 
 def test_a_deleted_key_stays_deleted_though_one_missed_it():
     """A holder that missed a delete cannot bring the object back."""
     coordinator, fakes = region("up", "up", "up")
-    asyncio.run(coordinator.write(record(1), b"data"))
+    run(coordinator.write(record(1), b"data"))
     fakes[0].mode = "down"
-    asyncio.run(coordinator.write(record(2, deleted=True)))
+    run(coordinator.write(record(2, deleted=True)))
     fakes[0].mode = "up"
-    assert asyncio.run(coordinator.fetch("photos", "k")) is None
-    assert asyncio.run(coordinator.find("photos", "k")) is None
-    page = asyncio.run(coordinator.page("photos", parse_list({})))
+    assert run(coordinator.fetch("photos", "k")) is None
+    assert run(coordinator.find("photos", "k")) is None
+    page = run(coordinator.page("photos", parse_list({})))
     assert page.contents == ()
 
 
 def test_a_healthy_read_asks_two_and_no_more():
     """The third holder is not asked as long as two answer, and the data is read once."""
     coordinator, fakes = region("up", "up", "up")
-    asyncio.run(coordinator.write(record(1), b"data"))
+    run(coordinator.write(record(1), b"data"))
     for fake in fakes:
         fake.asked.clear()
-    asyncio.run(coordinator.fetch("photos", "k"))
+    run(coordinator.fetch("photos", "k"))
     assert [bool(fake.asked) for fake in fakes].count(True) == 2
     assert [fake.asked for fake in fakes if fake.asked] == [["find", "fetch"], ["find"]]
 
@@ -157,16 +167,16 @@ def test_a_list_may_miss_one_node_of_the_region(missing):
             sum(fake.mode == "up" for fake in fakes if fake.node in holders([f.node for f in fakes], "photos", key))
             >= 2
         ):
-            asyncio.run(coordinator.write(record(1, key), b""))
+            run(coordinator.write(record(1, key), b""))
         fakes[n % 5].mode = "up"
     for n in missing:
         fakes[n].mode = "down"
     listing = coordinator.page("photos", parse_list({}))
     if len(missing) < 2:
-        assert [item.key for item in asyncio.run(listing).contents] == sorted(keys)
+        assert [item.key for item in run(listing).contents] == sorted(keys)
     else:
         with pytest.raises(S3Error):
-            asyncio.run(listing)
+            run(listing)
 
 
 def test_a_bucket_wants_a_majority_and_is_then_known_here():
@@ -175,13 +185,13 @@ def test_a_bucket_wants_a_majority_and_is_then_known_here():
     made = Record(bucket="photos", key="", stamp=make_stamp(1, "storage-2"))
     fakes[1].kept["photos", ""] = (made, b"")
     fakes[2].kept["photos", ""] = (made, b"")
-    assert asyncio.run(coordinator.bucket("photos")) == made
+    assert run(coordinator.bucket("photos")) == made
     fakes[1].mode = fakes[2].mode = "down"
-    assert asyncio.run(coordinator.bucket("photos")) == made
+    assert run(coordinator.bucket("photos")) == made
     with pytest.raises(S3Error):
-        asyncio.run(coordinator.bucket("unknown"))
+        run(coordinator.bucket("unknown"))
     with pytest.raises(S3Error):
-        asyncio.run(coordinator.write(Record(bucket="other", key="", stamp=make_stamp(1, "storage-1"))))
+        run(coordinator.write(Record(bucket="other", key="", stamp=make_stamp(1, "storage-1"))))
 
 
 def test_a_defect_of_ours_is_not_taken_for_a_failed_replica():
@@ -193,7 +203,7 @@ def test_a_defect_of_ours_is_not_taken_for_a_failed_replica():
 
     fakes[0].find = broken
     with pytest.raises(ZeroDivisionError):
-        asyncio.run(coordinator.fetch("photos", "k"))
+        run(coordinator.fetch("photos", "k"))
 
 
 def test_holders_are_spread_and_keep_their_keys():
@@ -214,25 +224,25 @@ def test_a_page_looks_beyond_many_delete_markers(monkeypatch):
     monkeypatch.setattr(module, "MAX_KEYS", 3)
     coordinator, _ = region("up", "up", "up")
     for n in range(12):
-        asyncio.run(coordinator.write(record(1, f"k{n:02}", deleted=n % 6 != 5)))
-    page = asyncio.run(coordinator.page("photos", parse_list({})))
+        run(coordinator.write(record(1, f"k{n:02}", deleted=n % 6 != 5)))
+    page = run(coordinator.page("photos", parse_list({})))
     assert [item.key for item in page.contents] == ["k05", "k11"]
     assert page.next_token == ""
     monkeypatch.setattr(module, "_PULLS", 1)
-    page = asyncio.run(coordinator.page("photos", parse_list({})))
+    page = run(coordinator.page("photos", parse_list({})))
     assert page.contents == ()
-    after = asyncio.run(coordinator.page("photos", parse_list({"continuation-token": page.next_token})))
+    after = run(coordinator.page("photos", parse_list({"continuation-token": page.next_token})))
     assert [item.key for item in after.contents] == ["k05"]
 
 
 def test_a_write_that_was_held_back_does_not_win():
     """A coordinator that resumes with an old request changes nothing: holders refuse what is older."""
     coordinator, fakes = region("up", "up", "up")
-    asyncio.run(Coordinator("storage-2", fakes).write(record(2), b"new"))
+    run(Coordinator("storage-2", fakes).write(record(2), b"new"))
     with pytest.raises(Outdated) as refused:
-        asyncio.run(coordinator.write(record(1), b"old"))
+        run(coordinator.write(record(1), b"old"))
     assert refused.value.newest == record(2).stamp
-    assert asyncio.run(coordinator.fetch("photos", "k")) == (record(2), b"new")
+    assert run(coordinator.fetch("photos", "k")) == (record(2), b"new")
 
 
 def test_a_write_that_may_have_been_read_is_not_made_again():
@@ -240,11 +250,11 @@ def test_a_write_that_may_have_been_read_is_not_made_again():
     coordinator, (one, *others) = region("up", "up", "up")
     elsewhere = Coordinator("storage-2", [one, *others], deadline_s=DEADLINE_S)
     one.mode = "down"
-    asyncio.run(elsewhere.write(record(1), b"old"))
-    asyncio.run(elsewhere.write(record(2), b"new"))
+    run(elsewhere.write(record(1), b"old"))
+    run(elsewhere.write(record(2), b"new"))
     one.mode = "up"
-    asyncio.run(coordinator.write(record(1), b"old"))
-    assert asyncio.run(coordinator.fetch("photos", "k")) == (record(2), b"new")
+    run(coordinator.write(record(1), b"old"))
+    assert run(coordinator.fetch("photos", "k")) == (record(2), b"new")
 
 
 def test_a_write_of_unknown_fate_is_an_error():
@@ -253,10 +263,10 @@ def test_a_write_of_unknown_fate_is_an_error():
     elsewhere = Coordinator("storage-2", [one, *others], deadline_s=DEADLINE_S)
     one.mode = "down"
     for number in (2, 3):
-        asyncio.run(elsewhere.write(record(number), b"new"))
+        run(elsewhere.write(record(number), b"new"))
     one.mode = "up"
     with pytest.raises(S3Error) as refused:
-        asyncio.run(coordinator.write(record(1), b"old"))
+        run(coordinator.write(record(1), b"old"))
     assert not isinstance(refused.value, Outdated)
 
 
@@ -265,19 +275,19 @@ def test_reads_do_not_go_back_after_a_failed_write(deleted):
     """Once a read has returned what a failed write left at one holder, every later read returns it."""
     _, fakes = region("up", "up", "up")
     coordinators = [Coordinator(fake.node, fakes, deadline_s=DEADLINE_S) for fake in fakes]
-    asyncio.run(coordinators[0].write(record(1), b"old"))
+    run(coordinators[0].write(record(1), b"old"))
     fakes[0].mode = fakes[1].mode = "down"
     with pytest.raises(S3Error):
-        asyncio.run(coordinators[2].write(record(2, deleted=deleted), b"" if deleted else b"new"))
+        run(coordinators[2].write(record(2, deleted=deleted), b"" if deleted else b"new"))
     fakes[0].mode = fakes[1].mode = "up"
     new = None if deleted else (record(2), b"new")
-    assert [asyncio.run(coordinators[each].fetch("photos", "k")) for each in (2, 0, 1)] == [new] * 3
+    assert [run(coordinators[each].fetch("photos", "k")) for each in (2, 0, 1)] == [new] * 3
 
 
 def test_a_read_that_cannot_confirm_what_it_found_is_an_error():
     """What a failed write left at one holder is not returned while no second holder can take it."""
     coordinator, (one, two, three) = region("up", "up", "up")
-    asyncio.run(coordinator.write(record(1), b"old"))
+    run(coordinator.write(record(1), b"old"))
     one.kept["photos", "k"] = (record(2), b"new")
     three.mode = "down"
 
@@ -286,4 +296,4 @@ def test_a_read_that_cannot_confirm_what_it_found_is_an_error():
 
     two.put = full
     with pytest.raises(S3Error):
-        asyncio.run(coordinator.fetch("photos", "k"))
+        run(coordinator.fetch("photos", "k"))

@@ -173,6 +173,7 @@ def model(tmp_path):
     return type("ModelHere", (Model,), {"base": str(tmp_path)})
 
 
+@pytest.mark.slow
 def test_a_read_gives_the_models_value_or_an_error(model):
     """Whatever happens in whatever order: never another value, and an error only where a bit rotted."""
     machine = model.TestCase
