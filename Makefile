@@ -14,6 +14,8 @@ PYTEST_ARGS ?=
 PYTEST := $(BIN)/pytest --reruns 4 --only-rerun NoVerdict -rfER
 # Three workers keep two cores busy, since many tests wait for a timeout or for another process.
 SPREAD := -n 3 --dist worksteal
+# A cluster at work needs most of a core. Three of them starve each other, and their trials have no verdict.
+SPREAD_CLUSTERS := -n 2 --dist worksteal
 HERE := not docker and not fetched
 LATER := $(addprefix --ignore=tests/,docker docs plugin quality released systems)
 
@@ -66,7 +68,7 @@ check: $(VENV)/.dev ## run ruff, mypy and the test of the import rules
 	$(BIN)/pytest -q tests/unit/test_arrows.py
 
 test-slow: $(VENV)/.dev ## run the other tests: whole incidents, commands, pytest with the plugin, every example in the documentation
-	$(PYTEST) $(SPREAD) -m 'slow and not proof and not alone and $(HERE)' $(PYTEST_ARGS)
+	$(PYTEST) $(SPREAD_CLUSTERS) -m 'slow and not proof and not alone and $(HERE)' $(PYTEST_ARGS)
 	$(PYTEST) -m 'slow and not proof and alone and $(HERE)' $(PYTEST_ARGS)
 
 test-docker: image $(VENV)/.dev ## run the tests in containers; needs a Docker engine
@@ -88,7 +90,7 @@ unit: $(VENV)/.ready ## run the quick tests in UNIT
 	$(PYTEST) $(SPREAD) $(UNIT) -m 'not slow and not proof and $(HERE)' $(PYTEST_ARGS)
 
 test-proofs: $(VENV)/.dev ## run the long tests: every defence off and on, killed and slow nodes, random operations
-	$(PYTEST) $(SPREAD) -m 'proof and not alone and $(HERE)' $(PYTEST_ARGS)
+	$(PYTEST) $(SPREAD_CLUSTERS) -m 'proof and not alone and $(HERE)' $(PYTEST_ARGS)
 	$(PYTEST) -m 'proof and alone and $(HERE)' $(PYTEST_ARGS)
 
 mutants: $(VENV)/.dev ## plant MUTANTS small defects in the code that decides verdicts, and check that tests fail; SEED chooses them (default: the date)
@@ -108,7 +110,7 @@ commands: $(VENV)/.dev $(S3_READY) $(MONGOD) ## run commands, and clients of dat
 	STRAYBIT_AWS=$(S3_CLIENTS)/bin/aws STRAYBIT_MONGOD=$(MONGOD) $(PYTEST) tests/unit/check -m fetched $(PYTEST_ARGS)
 
 systems: $(VENV)/.dev ## repeat the main findings in etcd, NATS, PostgreSQL, Valkey and S3, with straybit and by hand; needs the programs in .ci/run
-	$(PYTEST) $(SPREAD) tests/systems $(PYTEST_ARGS)
+	$(PYTEST) $(SPREAD_CLUSTERS) tests/systems $(PYTEST_ARGS)
 
 browser: $(VENV)/.dev ## test reports in Chromium: on a phone, without scripts, and from a hostile journal; needs Chromium
 	$(PYTEST) tests/unit/report/test_browser.py -m fetched $(PYTEST_ARGS)

@@ -68,6 +68,16 @@ def test_processors_that_others_take_are_an_excuse(ours, excuse):
     assert watch(*[TICK_S] * 110, looks=looks).excuse == excuse
 
 
+@pytest.mark.parametrize(("waited_s", "excuse"), [(1.0, ""), (1.5, "other programs took 60% of the processors")])
+def test_neighbours_are_an_excuse_only_if_our_processes_queue(waited_s, excuse):
+    """Another worker of the same run is busy. That delays a cluster at work, but not a service that hangs."""
+    looks = [
+        Spent(100, 100, ours={1: 40}, neighbours={2: 10}, waited_s={1: 7.0}, at=5.0),
+        Spent(200, 100, ours={1: 80}, neighbours={2: 70}, waited_s={1: 7.0 + waited_s, 3: 1.0}, at=6.0),
+    ]
+    assert watch(*[TICK_S] * 110, looks=looks).excuse == excuse
+
+
 @pytest.mark.parametrize(("idle", "overload"), [(4, "the processors were fully busy for 3 s"), (6, "")], ids=str)
 def test_a_machine_without_idle_processors_is_too_small(idle, overload):
     """In the second look, half of the time was idle, and in the next three this share."""
@@ -99,15 +109,19 @@ def stat(pid, name, parent, group, ticks):
     return f"{pid} ({name}) S {parent} {group} {group} 0 -1 0 0 0 0 0 {ticks} 1 1 1 20 0 1 0 0"
 
 
-def test_our_processes_are_our_group_its_children_and_containers(tmp_path):
+def test_our_processes_are_our_descendants_the_kernel_and_containers(tmp_path, monkeypatch):
     """Whoever works for a trial is not blamed for it, whatever session it is in."""
     (tmp_path / "stat").write_text("cpu  100 10 20 500 5 1 2 3 0 0\ncpu0 1 1 1 1 1 1 1 1 0 0\n")
-    group = os.getpgrp()
+    monkeypatch.setattr(os, "getpid", lambda: 20)
+    monkeypatch.setattr(os, "getpgrp", lambda: 10)
     for pid, name, parent, of, ticks in [
         (1, "init", 0, 1, 7),
         (2, "kthreadd", 0, 0, 0),
         (3, "kswapd0", 2, 0, 5),
-        (20, "pytest", 1, group, 10),
+        (10, "pytest", 1, 10, 1),
+        (11, "another worker", 10, 10, 2),
+        (12, "its node", 11, 12, 3),
+        (20, "this worker", 10, 10, 10),
         (21, "node) S 1 1", 20, 21, 20),
         (22, "its child", 21, 22, 30),
         (30, "containerd-shim", 1, 30, 40),
@@ -116,8 +130,11 @@ def test_our_processes_are_our_group_its_children_and_containers(tmp_path):
     ]:
         (tmp_path / str(pid)).mkdir()
         (tmp_path / str(pid) / "stat").write_text(stat(pid, name, parent, of, ticks))
-    ours = {2: 3, 3: 8, 20: 13, 21: 23, 22: 33, 30: 43, 31: 53}
+        (tmp_path / str(pid) / "schedstat").write_text(f"9 {pid * 10**9} 9\n")
     read = []
-    assert spent(tmp_path, on_process=lambda: read.append(1)) == Spent(busy=136, idle=505, ours=ours)
-    assert len(read) == 9
+    found = spent(tmp_path, on_process=lambda: read.append(1))
+    assert (found.busy, found.idle, len(read)) == (136, 505, 12 + 3)
+    assert found.ours == {2: 3, 3: 8, 20: 13, 21: 23, 22: 33, 30: 43, 31: 53}
+    assert found.neighbours == {10: 4, 11: 5, 12: 6}
+    assert found.waited_s == {20: 20.0, 21: 21.0, 22: 22.0}
     assert spent(tmp_path / "nothing") == Spent()
