@@ -121,9 +121,13 @@ class Message(msgspec.Struct, frozen=True, dict=True):
     unnamed: str = ""
     error: str = ""
 
-    @cached_property
+    @property
     def fields(self) -> tuple[Field, ...]:
         """Return all fields."""
+        return self.layout if isinstance(self.layout, tuple) else self._located
+
+    @cached_property
+    def _located(self) -> tuple[Field, ...]:
         return tuple(self.layout)
 
     def field(self, name: str) -> Field | None:

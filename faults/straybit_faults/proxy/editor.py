@@ -61,6 +61,7 @@ class Editor:
         self.record = Recorder(stream, book, events, proxy=proxy)
         self.base = base  # stream offset of the first byte that was not passed on yet
         self.start = base  # stream offset of the last message
+        self.last_size = 0  # its size, as far as it is known
         self._last: Message | None = None  # that message, if it began while a toxic searched
         self.bulk = Bulk()
         self.out = stream.accepted  # number of bytes passed on, as the receiver counts them
@@ -308,7 +309,7 @@ class Editor:
 
     def _begin(self, reader: Reader, start: int, message: Message) -> None:
         """Let the toxics decide about a message that begins."""
-        self.start, self._last = start, None
+        self.start, self.last_size, self._last = start, reader.at - start, None
         if self.searching:
             self._last = message
             self._name_found()

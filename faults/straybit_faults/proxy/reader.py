@@ -18,6 +18,9 @@ MAX_HELD = 2_097_152
 WINDOW = 1_024
 """Number of bytes first passed to a parser; most messages need no more, and bulk data is not copied."""
 
+WIDEST = 32_768
+"""Maximum number of bytes first passed to a parser that has needed more than `WINDOW` for the previous message."""
+
 
 class UnreadableError(Exception):
     """Raised when a wire cannot read the rest of a stream."""
@@ -43,6 +46,7 @@ class Reader:
         self._fed = at  # stream offset after the last byte that was fed
         self._head = bytearray()  # bytes from `at` on, too few to recognise the next message
         self._need = 1  # number of bytes the parser asked for
+        self._wide = 0  # number of bytes that were enough for the previous message
         self._idle = 0  # number of consecutive results without any bytes
 
     def stop(self, reason: str) -> None:
@@ -74,7 +78,7 @@ class Reader:
             if len(self._head) < self._need:
                 return
             start, data, self._head = self.at, memoryview(self._head), bytearray()
-        window = max(self.window, 2 * self._need)
+        window = max(self.window, self._wide, 2 * self._need)
         while self.at < self._fed:
             index = self.at - start
             text = bytes(data[index : index + window])
@@ -104,5 +108,7 @@ class Reader:
             if self._idle > 2:
                 raise UnreadableError("the wire failed: it finds messages without bytes")
             self._need = 1
+            if window > self.window:
+                self._wide = window = max(self.window, min(window, size or 0, WIDEST))
             offset, self.at = self.at, ENDLESS if size is None else self.at + size
             yield offset, found

@@ -5,6 +5,7 @@ A direction is always in one of two modes:
 *read* reads into a buffer shared by all connections and passes the bytes to the first toxic, or sends them at once;
 *splice* moves bytes through a pooled pipe inside the kernel.
 Splicing starts when a read has filled the buffer and no toxic needs the bytes that follow.
+While a wire finds large messages, only their heads are read, so that most of each can be spliced.
 It ends before the next byte that a toxic needs (a flip by offset needs only one), and after several short reads.
 Events are edge-triggered, so `pump` reads until the socket is empty or the receiver blocks.
 Unsent data is at most one buffer (`left`) or one pipe, and nothing more is read until it is sent.
@@ -53,6 +54,10 @@ _LARGE = 262_144
 _LARGEST = 1_048_576
 """Size of one read in bytes if only an editor needs the data; each read costs as much as parsing several messages."""
 
+_HEAD = 32_768
+"""Size of one read in bytes after a message of at least `_LARGE` bytes; enough for the fields that wires look at."""
+
+_head = memoryview(bytearray(_HEAD))
 _largest = memoryview(bytearray(_LARGEST))
 _large = memoryview(bytearray(_LARGE))
 _shared = memoryview(bytearray(BUFFER))
@@ -147,8 +152,11 @@ class TcpStream:
         for _ in _ROUNDS:
             if self.left is not None or self.ended or self.held >= self.room or self.connection.closed:
                 return
+            buffer = self.buffer
+            if buffer is _largest and self.editor is not None and self.editor.last_size >= _LARGE:
+                buffer = _head
             try:
-                count = self.source.recv_into(self.buffer)
+                count = self.source.recv_into(buffer)
             except BlockingIOError:
                 return
             except OSError as error:
@@ -157,25 +165,24 @@ class TcpStream:
             if not count:
                 self.stop()
                 return
-            data = self.buffer[:count]
+            data = buffer[:count]
             if not self.received:
                 self.opening = data[:_OPENING].tobytes()
             self.received += count
             self.first.push(data)
             self.connection.speaker = self
-            if count >= BUFFER:
-                if CAN_SPLICE and self.left is None and self._clear() >= _LARGE and self._enter_splice():
+            if count >= BUFFER or count == len(buffer):
+                if CAN_SPLICE and self.left is None and self._clear() >= _LARGE - _HEAD and self._enter_splice():
                     return
             elif not self.hung:
                 return
         self.connection.loop.soon.append(self.resume)
 
     def _clear(self) -> int:
-        """Return how many of the next bytes may bypass the toxics, 0 if they are too few to splice."""
+        """Return how many of the next bytes may bypass the toxics."""
         if self.stages or self.held or self.connection.closed:
             return 0
-        count = ENDLESS if self.editor is None else self.editor.clear()
-        return count if count >= BUFFER else 0
+        return ENDLESS if self.editor is None else self.editor.clear()
 
     def _splice(self, pipe: Pipe) -> None:
         if self.ended:
@@ -187,8 +194,7 @@ class TcpStream:
                     clear = self._clear()
                     if not clear:
                         self._leave_splice()
-                        self.pump()
-                        return
+                        break
                     count = os.splice(source, pipe.writer, min(pipe.size, clear), flags=_SPLICE_FLAGS)
                     if not count:
                         self._leave_splice()
@@ -211,8 +217,7 @@ class TcpStream:
             self.sent += moved
             if self.short_reads >= _SHORT_READS and not pipe.filled:
                 self._leave_splice()
-                self.pump()
-                return
+                break
         self.connection.loop.soon.append(self.resume)
 
     def _enter_splice(self) -> bool:

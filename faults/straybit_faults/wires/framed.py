@@ -324,31 +324,30 @@ class FramedParser:
 
     def read(self, data: bytes) -> Message | int:
         """Return the next frame."""
-        try:
-            return self._read(data)
-        except MoreError as more:
-            return more.need
-
-    def _read(self, data: bytes) -> Message:
-        if self.answers.lost:
+        answers, session = self.answers, self._link.session
+        if answers.lost:
             raise ValueError(f"more than {MAX_ANSWERS} messages without an answer")
-        frames: Frames | None = self.answers[0] if self.answers else self.frames
+        frames: Frames | None = answers[0] if answers else self.frames
         while frames is not None and frames.first and data[0] not in frames.first:
             frames = frames.otherwise
         if frames is None:
             raise ValueError(f"a frame that begins with byte {data[0]}")
         if self._direction is not None:
-            vars(self._link.session)["direction"] = self._direction
+            session.direction = self._direction  # type: ignore[union-attr]  # only set if the session has it
         known = self._known.get(data[: frames.length_at + frames.length_size])
-        if known is not None and known[0] is frames and data.startswith(known[1]):
-            _, _, kind, message = known
-        else:
-            kind, message = self._locate(data, frames)
-        if self._link.session is not None:
-            message = self._link.session.name(message, partial(text_of, data))
-        if self.answers:
-            self.answers.popleft()
-        self._link.announce(kind, self)
+        try:
+            if known is not None and known[0] is frames and data.startswith(known[1]):
+                _, _, kind, message = known
+            else:
+                kind, message = self._locate(data, frames)
+            if session is not None:
+                message = session.name(message, partial(text_of, data))
+        except MoreError as more:
+            return more.need
+        if answers:
+            answers.popleft()
+        if kind.then is not None or kind.answer is not None:
+            self._link.announce(kind, self)
         return message
 
     def _locate(self, data: bytes, frames: Frames) -> tuple[Kind, Message]:

@@ -341,3 +341,24 @@ def test_a_toxic_that_saw_no_request_is_in_nobodys_way(open_link: Any) -> None:
     link.proxy.remove_toxic(link.name, "flip")
     assert link.flip(BODY).unread == {}
     assert link.up(put(b"@")) == put(b"A")
+
+
+@pytest.mark.parametrize("ordinal", [0, 7, 59])
+def test_a_flip_hits_its_byte_among_large_and_small_messages(proxy, open_link, ordinal):
+    """Most of each large message bypasses the wire, which must still find every beginning."""
+    draw = random.Random(ordinal)
+    sizes = [draw.choice([9, 32_764, 229_376, 262_140, 300_000, 700_000]) for _ in range(60)]
+    frames = [size.to_bytes(4) + draw.randbytes(size) for size in sizes]
+    link, sent = open_link("framed"), b"".join(frames)
+    link.flip(
+        {"wire": "framed", "message": "frame", "ordinal": ordinal, "field": "payload", "bit": 8 * sizes[ordinal] - 8}
+    )
+    sender = threading.Thread(target=link.client.sendall, args=[sent])
+    sender.start()
+    with link.server.makefile("rb") as received:
+        got = bytearray(received.read(len(sent)))
+    sender.join()
+    (receipt,) = proxy.receipts(link.name)
+    assert receipt.offset == sum(map(len, frames[: ordinal + 1])) - 1
+    got[receipt.offset] ^= 1
+    assert got == sent

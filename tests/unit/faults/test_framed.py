@@ -9,7 +9,7 @@ import google_crc32c
 import pytest
 
 from straybit.testing import Connection, read_messages
-from straybit_faults.proxy.reader import MAX_HELD, UnreadableError
+from straybit_faults.proxy.reader import MAX_HELD, Reader, UnreadableError
 from straybit_faults.wire import FieldClass as C
 from straybit_faults.wire import Message
 from straybit_faults.wires.framed import (
@@ -237,3 +237,18 @@ def test_frames_that_begin_alike_have_their_own_fields():
     wire = Framed("alike", Frames(length_size=1, length_adds=1, kinds=kinds))
     frames = [b"\7a\1kw;rr", b"\7a\1kw;ss", b"\7a\1kww;r", b"\7a\2kww;r", b"\7b\2kww;r"]
     assert read(wire, b"".join(frames)) == [read(wire, frame)[0] for frame in frames]
+
+
+def test_a_parser_is_shown_at_once_what_it_needed_for_the_last_large_message():
+    """Otherwise it would read the head of each message twice. After a small one, it gets few bytes again."""
+    shown = []
+
+    class Parser:
+        def read(self, data):
+            shown.append(len(data))
+            size = int.from_bytes(data[:4])
+            return Message("frame", size, ()) if len(data) >= min(size, 5_000) else 5_000
+
+    stream = b"".join(size.to_bytes(4).ljust(size) for size in (50_000, 50_000, 8, 8, 50_000))
+    assert len([*Reader(WIRE, Parser(), 0).feed(memoryview(stream))]) == 5
+    assert shown == [1_024, 10_000, 10_000, 10_000, 1_024, 1_024, 10_000]
