@@ -51,6 +51,7 @@ FINDINGS = {
             "copy_data INSERT/column.price": "SILENT",
             "copy_data INSERT/what": "SILENT",
             "copy_data RELATION/table": "DETECTED",
+            "data_row IDENTIFY_SYSTEM/column.systemid": "DETECTED",
         },
     ),
     "valkey-cluster": (

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
+import msgspec
+
 from straybit.journal.records import Error, Expectation, Record, Table, Trial, TrialKind
 from straybit.outcome import DANGEROUS, Outcome
 from straybit.systems.plan import aim_of, name_message
@@ -14,6 +16,10 @@ from straybit_faults.flip import Flip
 HARMFUL = DANGEROUS | {Outcome.NOTICED}
 """An error in a log does not undo wrong data."""
 
+ATTEMPTS = 3
+"""Number of INVALID trials after which a flip is given up."""
+ONCE = "one trial of this flip ended HANG, and the next did not"
+
 _OTHERS = {
     Outcome.DEGRADED: "a request failed, or recovery was slow",
     Outcome.DETECTED: "a server logged an error, and no wrong data was found",
@@ -22,10 +28,24 @@ _OTHERS = {
 }
 
 
+def settle(played: Sequence[Trial]) -> Trial | None:
+    """Return the record that stands for these trials of one flip, or None if the flip has to be played again.
+
+    A hang counts only if it happens twice: servers that restart sometimes take long to agree without any flip.
+    """
+    *earlier, last = played
+    hung = [trial for trial in earlier if trial.outcome is Outcome.HANG]
+    if last.outcome is Outcome.INVALID:
+        return last if len(played) - len(hung) >= ATTEMPTS else None
+    if last.outcome is Outcome.HANG:
+        return last if hung else None
+    return msgspec.structs.replace(last, unattributed=(*last.unattributed, *(f"{ONCE}: {one.why}" for one in hung)))
+
+
 def tabulate_fields(trials: Sequence[Trial]) -> Table:
     """Return a row for each field with its worst trial, the worst field first."""
     fields: dict[tuple[str, str, str], list[Trial]] = {}
-    for trial in sorted(trials, key=lambda one: (one.outcome not in HARMFUL, one.outcome.rank, one.id)):
+    for trial in sorted(trials, key=_severity):
         flip = Flip.parse(trial.flips[0])
         if trial.kind is TrialKind.FAULT:
             fields.setdefault((str(flip.link), name_message(flip), aim_of(flip).field), []).append(trial)
@@ -43,12 +63,17 @@ def tabulate_fields(trials: Sequence[Trial]) -> Table:
     return Table(name="fields", columns=("message", "field", "outcome", "flips", "what happened", "repeat"), rows=rows)
 
 
+def _severity(trial: Trial) -> tuple[bool, int, bool, str]:
+    return trial.outcome not in HARMFUL, trial.outcome.rank, not trial.unattributed, trial.id
+
+
 def _explain(trial: Trial) -> str:
     text = trial.why
     receivers = {*map(receiver_of, trial.receipts)}
     if trial.detections and trial.outcome is not Outcome.CRASH:
         first = min(trial.detections, key=lambda one: one.service not in receivers)
         text += f"; {first.service} logged: {first.detail}"
+    text += "".join(f"; {line}" for line in trial.unattributed if line.startswith(ONCE))
     return text if text.isprintable() else repr(text)[1:-1]
 
 
@@ -64,6 +89,8 @@ def describe_fields(version: str, table: Table) -> Iterator[str]:
     for other, meaning in _OTHERS.items():
         if counts[other]:
             yield f"{other:<9}{counts[other]} field{'s' * (counts[other] > 1)}: {meaning}"
+    if unsure := [f"{row[0]}/{row[1]}" for row in table.rows if ONCE in row[4] and row not in harmful]:
+        yield f"Fields with a hang that did not happen again: {', '.join(unsure)}."
 
 
 def conclude(trials: Sequence[Trial]) -> Iterator[Record]:

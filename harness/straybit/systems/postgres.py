@@ -28,7 +28,9 @@ OPTIONS = {
 }
 ERRORS = r"ERROR|FATAL|PANIC|LOG: +(invalid|incorrect|record with|unexpected|terminating)"
 CHANGES = ("BEGIN", "INSERT@", "UPDATE@", "DELETE@", "COMMIT", "KEEPALIVE")
-STARTING = ("down/data_row", "up/query=START_REPLICATION@", "down/copy_response", "up/copy_data=FEEDBACK")
+ANSWER = ("row_description", "data_row", "command_complete", "ready_for_query")
+STARTING = ("up/query=START_REPLICATION@", "down/copy_response", "up/copy_data=FEEDBACK")
+STARTING += tuple(f"down/{kind}=IDENTIFY_SYSTEM" for kind in ANSWER)
 
 
 class PostgresReplication(Replicated):
@@ -43,6 +45,7 @@ class PostgresReplication(Replicated):
     )
     rare = ("subscriber:primary/down/copy_data=RELATION@",)
     rejoining = tuple(f"replica:primary/{kind}" for kind in STARTING)
+    start_errors = r"LOG: .* at \w+/\w+|unexpected pageaddr|the database system is"  # its own log has ended
 
     def launch(self) -> None:
         """Start all servers from copies of one folder."""

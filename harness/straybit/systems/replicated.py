@@ -38,6 +38,8 @@ class Replicated(System, ABC):
     rejoining: ClassVar[Sequence[str]] = ()
     away_s: ClassVar[float] = 0.0
     """How long that server stays away."""
+    start_errors: ClassVar[str] = ""
+    """A pattern for the errors that it logs whenever it comes back."""
     holders: ClassVar[Sequence[str]] = ()
     wires: ClassVar[Sequence[str]] = ()
     restarted_first: ClassVar[Sequence[str]] = ()
@@ -172,6 +174,7 @@ class Replicated(System, ABC):
         """Stop the last server, and start it again."""
         self.backend.terminate(self.servers[-1])
         self.backend.clock.pause(self.away_s)
+        self.backend.error_log.resume(self.start_errors)  # the flipped message is still to come
         self.backend.start(self.servers[-1])
 
     def close(self) -> None:

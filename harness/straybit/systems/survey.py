@@ -5,20 +5,18 @@ from __future__ import annotations
 import multiprocessing
 import os
 from collections.abc import Iterator, Sequence
-from concurrent.futures import ProcessPoolExecutor, as_completed
+from concurrent.futures import FIRST_COMPLETED, Future, ProcessPoolExecutor, wait
 from fnmatch import fnmatchcase
 
 import msgspec
 
 from straybit.journal.records import Trial
-from straybit.outcome import Outcome
+from straybit.systems.findings import settle
 from straybit.systems.isolation import can_isolate
 from straybit.systems.lane import Wanted, enter_lane, play_flip, record_traffic
 from straybit.systems.plan import aim_of, name_message, plan_flips
 from straybit_faults.flip import Flip
 
-ATTEMPTS = 3
-"""Maximum number of times that a trial is played if it keeps ending INVALID."""
 MOST_LANES = 16
 """Limit of the default: each lane runs three Python processes and a whole cluster."""
 
@@ -63,13 +61,21 @@ class Survey:
         return [*controls.values(), *flips]
 
     def play(self, flips: Sequence[Flip]) -> Iterator[Trial]:
-        """Yield the record of each flip's trial as soon as it is known."""
-        left = {f"t{number:03}": flip for number, flip in enumerate(flips, 1)}
-        for attempt in range(1, ATTEMPTS + 1):
-            futures = [self._pool.submit(play_flip, self._wanted, id, flip) for id, flip in left.items()]
-            for record in (future.result() for future in as_completed(futures)):
-                if record.outcome is not Outcome.INVALID or attempt == ATTEMPTS:
-                    del left[record.id]
+        """Yield the record of each flip's trial as soon as it is known; see `settle`."""
+        running: dict[Future[Trial], tuple[Flip, list[Trial]]] = {}
+
+        def submit(id: str, flip: Flip, earlier: list[Trial]) -> None:
+            running[self._pool.submit(play_flip, self._wanted, id, flip)] = flip, earlier
+
+        for number, flip in enumerate(flips, 1):
+            submit(f"t{number:03}", flip, [])
+        while running:
+            for future in wait(running, return_when=FIRST_COMPLETED).done:
+                flip, earlier = running.pop(future)
+                played = [*earlier, future.result()]
+                if (record := settle(played)) is None:
+                    submit(played[0].id, flip, played)
+                else:
                     yield record
 
     def close(self) -> None:

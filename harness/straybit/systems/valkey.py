@@ -23,7 +23,7 @@ KEY = "b"
 EPOCHS = 10
 """No trial has enough elections to reach this epoch."""
 OPTIONS = {"bind": HOST, "appendonly": "yes", "cluster-enabled": "yes", "repl-diskless-sync-delay": 0}
-COPYING = ("up/command=PSYNC@", "down/reply=PSYNC@", "down/snapshot", "down/replicated=SELECT@")
+COPYING = ("up/command=PSYNC@", "down/reply=PSYNC@", "down/reply=REPLCONF@", "down/snapshot", "down/replicated=SELECT@")
 
 
 class ValkeyCluster(Replicated):

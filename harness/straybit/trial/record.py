@@ -152,7 +152,7 @@ def _why(course: Course, seen: Collector, evidence: Evidence) -> Iterator[str]:
     if course.stored:
         yield course.missing[0]
     if not evidence.crashed and (late := [name for name in course.hung if name in seen.spread.late]):
-        yield f"{' and '.join(late)} fell behind and did not catch up"
+        yield f"{', '.join(late)} fell behind and did not catch up"
     if evidence.crashed or course.hung:
         ended, silent = (", ".join(names) or "none" for names in (evidence.crashed, course.hung))
         yield f"ended: {ended}; silent: {silent}{seen.last_words()}"

@@ -99,3 +99,18 @@ def test_one_message_is_flipped_and_its_receipt_names_the_caller(host, ask, link
 def test_a_toxic_for_one_caller_is_not_applied_to_all(host, ask):
     with pytest.raises(ProxyError, match="a:x has no proxy of its own"):
         host.proxy.add_toxic("a:x", "latency", {"latency": 1})
+
+
+def test_errors_count_again_when_a_stopped_service_comes_back(tmp_path):
+    """Not those that its absence caused, those of every start, or a usual one whose numbers have become longer."""
+    path, log = tmp_path / "db.err", ErrorLog()
+    path.write_text(f"7 error: {'memory is overcommitted; ' * 20}\n")
+    log.follow("db", path, "error")
+    log.begin()
+    log.mute()
+    with path.open("a", buffering=1) as file:
+        file.write("error: no route to 10\n")
+        log.resume("end of log")
+        file.write(f"12345 error: {'memory is overcommitted; ' * 20}\n")
+        file.write("error: no route to 11\nerror: end of log\nerror: wrong checksum\n")
+    assert log.take() == [("db", "error: wrong checksum")]

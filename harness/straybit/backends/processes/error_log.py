@@ -28,6 +28,7 @@ class ErrorLog:
         self._known: set[tuple[str, str]] = set()
         self._new: list[tuple[str, str]] = []
         self._is_muted = True
+        self._ignore = ""
 
     def follow(self, service: str, path: Path, pattern: str) -> None:
         """Treat the lines of a file that match `pattern` as errors of `service`."""
@@ -35,14 +36,19 @@ class ErrorLog:
 
     def begin(self) -> None:
         """Begin a trial: ignore everything that was written so far."""
-        before = {_VARYING.sub("0", line) for _, line in self._read()}
+        before = {_kind_of(line) for _, line in self._read()}
         self._usual = before if self._usual is None else self._usual
-        self._known, self._new, self._is_muted = set(), [], False
+        self._known, self._new, self._is_muted, self._ignore = set(), [], False, ""
 
     def mute(self) -> None:
-        """Ignore what is written from now until the next trial."""
+        """Ignore what is written from now until `resume` or the next trial."""
         self._collect()
         self._is_muted = True
+
+    def resume(self, ignore: str = "") -> None:
+        """Report errors again, except those that match `ignore` and the kinds that were written since `mute`."""
+        self._known |= {(service, _kind_of(line)) for service, line in self._read()}
+        self._is_muted, self._ignore = False, ignore
 
     def take(self) -> list[tuple[str, str]]:
         """Return the service and the line of each error since the last call."""
@@ -52,10 +58,11 @@ class ErrorLog:
 
     def _collect(self) -> None:
         for service, line in () if self._is_muted else self._read():
-            kind = _VARYING.sub("0", line)
-            if kind not in (self._usual or ()) and (service, kind) not in self._known and len(self._known) < MOST:
+            kind = _kind_of(line)
+            is_usual = kind in (self._usual or ()) or (self._ignore and re.search(self._ignore, line))
+            if not is_usual and (service, kind) not in self._known and len(self._known) < MOST:
                 self._known.add((service, kind))
-                self._new.append((service, line))
+                self._new.append((service, line[:LONGEST]))
 
     def _read(self) -> Iterator[tuple[str, str]]:
         for service, (path, pattern) in self._files.items():
@@ -64,4 +71,9 @@ class ErrorLog:
                 while (line := file.readline()).endswith(b"\n"):
                     self._at[service] += len(line)
                     if pattern.search(text := line.decode(errors="replace").strip()):
-                        yield service, text[:LONGEST]
+                        yield service, text
+
+
+def _kind_of(line: str) -> str:
+    """Return the beginning of a line without its numbers. It is cut last, since numbers differ in length."""
+    return _VARYING.sub("0", line[: 4 * LONGEST])[:LONGEST]
