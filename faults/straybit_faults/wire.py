@@ -166,6 +166,9 @@ class Parser(Protocol):
     # A parser may also have a method `stop(reason: str) -> None`. It is called when the rest of this direction cannot
     # be read, so that the other parser does not rely on it.
 
+    # A method `pass_over(data: memoryview) -> int` is called after a message while no toxic needs the next ones.
+    # It returns the size of the messages at the start of `data` that need not be read, which may extend beyond `data`.
+
 
 class Conversation(msgspec.Struct):
     """The parsers of one connection: `up` from caller to callee, and `down`.

@@ -64,6 +64,7 @@ class Editor:
         self.last_size = 0  # its size, as far as it is known
         self._last: Message | None = None  # that message, if it began while a toxic searched
         self.bulk = Bulk()
+        self.is_observed = False  # whether a recording asks for the bulk
         self.out = stream.accepted  # number of bytes passed on, as the receiver counts them
         self.kept = bytearray()  # bytes that were received, but not passed on yet
         self.readers: list[Reader] = []
@@ -275,7 +276,7 @@ class Editor:
 
     def _feed(self, reader: Reader, data: memoryview) -> None:
         try:
-            for start, event in reader.feed(data):
+            for start, event in reader.feed(data, brief=not (self.matchers or self.is_observed)):
                 if reader.is_late:
                     reader.is_late = False
                     self.reasons.unread.pop(reader.wire.name, None)

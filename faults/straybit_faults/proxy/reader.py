@@ -43,6 +43,7 @@ class Reader:
         self.is_late = False
         """Whether the next message is not waited for any more, because its rest did not come in time."""
         self.parser = parser
+        self._pass_over = getattr(parser, "pass_over", None)
         self._fed = at  # stream offset after the last byte that was fed
         self._head = bytearray()  # bytes from `at` on, too few to recognise the next message
         self._need = 1  # number of bytes the parser asked for
@@ -67,9 +68,10 @@ class Reader:
         self._fed += count
         return True
 
-    def feed(self, data: memoryview) -> Iterator[tuple[int, Message | Part]]:
+    def feed(self, data: memoryview, *, brief: bool = False) -> Iterator[tuple[int, Message | Part]]:
         """Take the next bytes of the stream; yield the messages and parts that begin in them, with their offsets.
 
+        With `brief`, messages that only continue the previous one may be left out.
         Raises UnreadableError if the wire cannot read on.
         """
         start, self._fed = self._fed, self._fed + len(data)
@@ -112,3 +114,5 @@ class Reader:
                 self._wide = window = max(self.window, min(window, size or 0, WIDEST))
             offset, self.at = self.at, ENDLESS if size is None else self.at + size
             yield offset, found
+            if brief and self._pass_over is not None:
+                self.at += self._pass_over(data[self.at - start :])

@@ -325,6 +325,8 @@ class TcpStream:
             self._leave_splice()
         self.stages, self.first = renew_chain(self, self.stages, toxics, editor)
         self.editor = editor
+        if editor is not None:
+            editor.is_observed = self.first is not editor
         if self.connection.closed:
             return
         self.room = max((stage.room for stage in self.stages), default=BUFFER)

@@ -72,7 +72,7 @@ _FRAMES = Frames(
         {
             b"\1": Kinds(7, _METHODS, other=_OTHER),
             b"\2": Kind("header", (*_SIZE, Part("properties", -1, C.PROTOCOL, inside=properties_in))),
-            b"\3": Kind("body", (Part("body", -1),)),
+            b"\3": Kind("body", (Part("body", -1),), piece=7),
             b"\x08": Kind("heartbeat"),
         },
     ),

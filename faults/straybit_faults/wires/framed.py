@@ -112,6 +112,8 @@ class Kind(msgspec.Struct, frozen=True):
     `then` describes everything after this frame, in both directions.
     `error` is the name of the part that holds the code of an error, if the message reports one.
     `lazy` locates the parts only when they are needed, for messages that come by the thousand, such as rows.
+    `piece` is the size of the head, with length and tags, of a frame that carries a piece of a large content.
+    While no toxic needs them, the frames that follow it with the same head are passed over.
     """
 
     name: str
@@ -120,6 +122,7 @@ class Kind(msgspec.Struct, frozen=True):
     then: Frames | None = None
     error: str = ""
     lazy: bool = False
+    piece: int = 0
 
 
 class Kinds(msgspec.Struct, frozen=True):
@@ -187,6 +190,9 @@ class Session(Protocol):
 
     # If any frames have `Expected` kinds, a session also has `expect(kinds: Expected, first: int, size: int) -> str`.
     # It returns the kind of a frame of that size, given the byte that `kinds` names, and changes no state.
+
+    # If it counts pieces (see `Kind`), it has `pass_over(head: bytes, count: int) -> int`.
+    # That counts up to `count` more frames with this head, and returns how many.
 
 
 @dataclass(eq=False)
@@ -321,6 +327,8 @@ class FramedParser:
         self._link = link
         self._known: dict[bytes, tuple[Frames, bytes, Kind, Message]] = {}
         """Earlier frames by their first bytes, each with all the bytes that decided its layout."""
+        self._piece = b"", 0
+        """The head and the size of the last frame, if that was a piece of a large content."""
 
     def read(self, data: bytes) -> Message | int:
         """Return the next frame."""
@@ -348,7 +356,17 @@ class FramedParser:
             answers.popleft()
         if kind.then is not None or kind.answer is not None:
             self._link.announce(kind, self)
+        self._piece = (data[: kind.piece], message.size or 0) if 0 < kind.piece <= len(data) else (b"", 0)
         return message
+
+    def pass_over(self, data: memoryview) -> int:
+        """Return the size of the frames at the start of `data` that only continue the content of the last one."""
+        (head, size), count = self._piece, 0
+        while head and data[count * size : count * size + len(head)] == head:
+            count += 1
+        if count and (counted := getattr(self._link.session, "pass_over", None)):
+            count = counted(head, count)
+        return count * size
 
     def _locate(self, data: bytes, frames: Frames) -> tuple[Kind, Message]:
         """Return the kind of the frame at the start of `data`, and the message with its fields."""

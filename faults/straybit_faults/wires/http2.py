@@ -49,7 +49,9 @@ _FRAMES = Frames(
     kinds=Kinds(
         3,
         {
-            bytes([code]): Kind(name, _CONTENT.get(name, (Part("content", cls=C.PROTOCOL),)))
+            bytes([code]): Kind(
+                name, _CONTENT.get(name, (Part("content", cls=C.PROTOCOL),)), piece=9 * (name == "data")
+            )
             for code, name in enumerate(_NAMES)
         },
         other=Kind("other", (Part("content", cls=C.PROTOCOL),)),
@@ -119,6 +121,15 @@ class _Session:
             Field(one.name, fields[3].at + 4 + start + one.at, one.length, one.cls, form=one.form) for one in found
         ]
         return msgspec.structs.replace(message, identity=stream.identity, layout=(*fields, *moved), error=error)
+
+    def pass_over(self, head: bytes, count: int) -> int:
+        """Count DATA frames up to the one in which a gRPC message ends."""
+        stream, size, flags = self.streams[head[5:]], int.from_bytes(head[:3]), head[4]
+        if stream.is_grpc:
+            messages = stream.messages[self.direction]
+            count = min(count, messages.missing // size) if size and not flags else 0
+            messages.skip(count * size)
+        return count
 
     def _begin(self, key: bytes) -> _Stream:
         self.streams[key] = _Stream()
