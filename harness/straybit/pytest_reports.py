@@ -90,7 +90,7 @@ def pytest_runtest_makereport(
 
 def _explain(item: pytest.Item, call: pytest.CallInfo[None], report: pytest.TestReport) -> None:
     """Show the failure of a trial in a few lines, and add all trials of a test to its last report."""
-    from straybit.report.pytest_run import keep_logs, shortened, told  # noqa: PLC0415 - only for tests with a cluster
+    from straybit.report.pytest_run import keep_logs, shorten_failure, summarise_test  # noqa: PLC0415 - only for tests with a cluster
     from straybit.trial.errors import InvalidTrial, TrialFailed, UnknownCheckError  # noqa: PLC0415 - as above
     from straybit_faults.flip import FlipIdError  # noqa: PLC0415 - as above
 
@@ -102,7 +102,7 @@ def _explain(item: pytest.Item, call: pytest.CallInfo[None], report: pytest.Test
         vars(report)[REPEAT] = replay
         if call.excinfo is not None and isinstance(error, TrialFailed | InvalidTrial | FlipIdError | UnknownCheckError):
             if item.config.getoption("tbstyle") == "auto" and not item.config.getoption("fulltrace"):
-                report.longrepr = shortened(call.excinfo, item, replay)
+                report.longrepr = shorten_failure(call.excinfo, item, replay)
         elif replay:
             report.sections.append(("straybit: repeat it", replay))
         played.failure = str(error or report.longrepr).partition("\n")[0] or "failed"
@@ -112,7 +112,7 @@ def _explain(item: pytest.Item, call: pytest.CallInfo[None], report: pytest.Test
                 keep_logs(played.folder / "logs", report_folder(item.config), item.config.stash[RUN], item.nodeid)
     if report.when == "teardown" and played.trials is not None:
         more = {"failure": played.failure, "unproven": played.unproven, "about": played.about}
-        vars(report)[TOLD] = told(item.nodeid, played.trials.made, **more)
+        vars(report)[TOLD] = summarise_test(item.nodeid, played.trials.made, **more)
 
 
 @pytest.hookimpl(wrapper=True, tryfirst=True)

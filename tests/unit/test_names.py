@@ -1,4 +1,4 @@
-"""A public class name means one thing in the whole tree."""
+"""A public class name, `judge` and `TABLE` each mean one thing in the whole tree."""
 
 import re
 from collections import defaultdict
@@ -15,7 +15,9 @@ def shared_names(root):
     for path in sorted(path for top in ("faults", "harness", "nodes") for path in (root / top).rglob("*.py")):
         module = path.relative_to(root).with_suffix("")
         if "released" not in module.parts:
-            for name in re.findall(r"^class ([A-Z]\w*)", path.read_text(), re.MULTILINE):
+            for name in re.findall(
+                r"^(?:class (?=[A-Z])|def (?=judge\b)|(?=TABLE\b))(\w+)", path.read_text(), re.MULTILINE
+            ):
                 homes[name].append(module.as_posix())
     return {name: modules for name, modules in homes.items() if len(modules) > 1}
 
@@ -29,5 +31,5 @@ def test_a_shared_name_is_found(tmp_path):
     """Private classes do not count."""
     for top in ("faults", "nodes"):
         (tmp_path / top).mkdir()
-        (tmp_path / top / "a.py").write_text("class Row: ...\nclass _Cell: ...\n")
-    assert shared_names(tmp_path) == {"Row": ["faults/a", "nodes/a"]}
+        (tmp_path / top / "a.py").write_text("class Row: ...\nclass _Cell: ...\nTABLE = ()\ndef judge(): ...\n")
+    assert shared_names(tmp_path) == {name: ["faults/a", "nodes/a"] for name in ("Row", "TABLE", "judge")}

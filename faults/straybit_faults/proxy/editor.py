@@ -345,7 +345,7 @@ class Editor:
             return None
         if message.unnamed and toxic.identity is not None:
             self.reasons.unnamed[toxic.wire or ""] = message.unnamed
-        decision = matcher.judge(message, self.stream.number - matcher.since)
+        decision = matcher.consider(message, self.stream.number - matcher.since)
         if not toxic.wants(matcher.state, decision, self.stream.number):
             return None
         seen = decision or Decision(matcher.seen - 1, toxic.control)

@@ -183,7 +183,7 @@ class Matcher(Armed[Any]):
         """Return how many matching messages were counted so far."""
         return self.matched or 0
 
-    def judge(self, message: Message, connection: int) -> Decision | None:
+    def consider(self, message: Message, connection: int) -> Decision | None:
         """Return a decision if the toxic is to act on the message, otherwise None.
 
         A message counts if it has the right kind and, where the aim names them, the identity and the owner's entry.

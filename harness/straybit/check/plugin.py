@@ -282,7 +282,7 @@ class CheckPlugin:
             session.exitstatus = NO_VERDICT
         elif not all(gate.met for gate in self.gates) and session.exitstatus == pytest.ExitCode.OK:
             session.exitstatus = pytest.ExitCode.TESTS_FAILED
-        write_files(result, self.settings.folder, self._started(), tuple(self.gates), self.trouble)
+        write_files(result, self.settings.folder, self._describe_run(), tuple(self.gates), self.trouble)
 
     def _judge(self, result: Result) -> None:
         """Compare the result with the limit, and create a baseline if there is none."""
@@ -297,7 +297,7 @@ class CheckPlugin:
         self.gates += found.expectations
         self.trouble = self.trouble or found.trouble
 
-    def _started(self) -> RunStarted:
+    def _describe_run(self) -> RunStarted:
         command = shlex.join(["pytest", *map(str, self.config.invocation_params.args)])
         return describe_run("check", command=command, id="", backend="", seed=self.settings.seed, target="pytest")
 

@@ -129,7 +129,7 @@ def command(
                     raise ValueError("a compose application runs only once; leave out --lanes and --scheduler")
                 backend = "process"
                 setup = Setup(nodes=0, rounds=0, aftershock=setup.aftershock, seed=setup.seed, target=target)
-                message = _recorded(aimed, setup)
+                message = _record_message(aimed, setup)
             if every:
                 plan = census(message, setup, repair=repair, fields=fields, ends_early=stop != Stop())
             else:
@@ -156,7 +156,7 @@ def command(
     sys.exit(int(worse))
 
 
-def _recorded(aimed: Aimed, setup: Setup) -> Recorded:
+def _record_message(aimed: Aimed, setup: Setup) -> Recorded:
     """The message as it passes on a target of one's own."""
     with closing(TargetPlayer()) as player:
         return record_on_target(player.system(setup.target, setup.seed), aimed)

@@ -90,7 +90,7 @@ def lost_protection(before: Way, now: Way) -> list[Hop]:
 def hop_of(sent: Sent, value: str, spelling: str = "", *, hits: Sequence[Hit] = (), unseen: str = "") -> Hop:
     """Return the hop that a message makes, judged by its flips; `unseen` says why there are none."""
     counts = Counter(hit.verdict for hit in hits)
-    found = judge(counts)
+    found = weigh_flips(counts)
     example = next((hit for hit in hits if hit.verdict is found), None)
     caller, callee = link_ends(sent.link)
     sender, receiver = ends_of(sent)
@@ -129,7 +129,7 @@ def bypass(link: ComposeLink, value: str) -> Hop:
     )
 
 
-def judge(counts: Counter[HopVerdict]) -> HopVerdict:
+def weigh_flips(counts: Counter[HopVerdict]) -> HopVerdict:
     """Return what the flips of one value showed together.
 
     Each verdict needs `PROOF` flips. A single one that no service noticed is no hole, but rules out protection.

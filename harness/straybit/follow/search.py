@@ -172,12 +172,12 @@ class Search:
         places = find_places(value, messages, self.idle)
         if not places:
             raise SearchError(f"{value} was not found in any message; it may be encrypted, or differ in each run")
-        hops = [(place.sent.at, self._judge(value, place, places)) for place in places]
+        hops = [(place.sent.at, self._try_hop(value, place, places)) for place in places]
         known = {place.kind for place in places}
         for kind, (now, was) in [*self._traced.items()][: MOST_HOPS - len(hops)]:
             place = None if kind in known else place_of_change(kind, now, was, messages)
             if place is not None:
-                hops.append((place.sent.at, self._judge(value, place, places)))
+                hops.append((place.sent.at, self._try_hop(value, place, places)))
                 places.append(place)
         hops += [(sent.at, hop_of(sent, value, unseen=why)) for sent, why in hidden(messages, places)]
         way = [hop for _, hop in sorted(hops, key=lambda one: one[0])]
@@ -186,7 +186,7 @@ class Search:
 
     # -- flips ---------------------------------------------------------------------------------------------------
 
-    def _judge(self, value: str, place: Place, way: Sequence[Place]) -> Hop:
+    def _try_hop(self, value: str, place: Place, way: Sequence[Place]) -> Hop:
         """Flip bits of the value in one message until it is clear what becomes of the damage."""
         hits: list[Hit] = []
         half = MOST // 2  # the largest changes and the smallest: a check of the range notices only the former

@@ -44,13 +44,13 @@ class Told(msgspec.Struct, frozen=True, kw_only=True):
     about: dict[str, Any] = {}
 
 
-def told(test: str, trials: Iterable[Any], **more: Any) -> dict[str, Any]:  # noqa: ANN401 - trials, and members of Told
+def summarise_test(test: str, trials: Iterable[Any], **more: Any) -> dict[str, Any]:  # noqa: ANN401 - trials, and members of Told
     """Return a test's report about itself as built-in types, with the trials that were judged as JSON."""
     found = tuple(msgspec.json.encode(trial.record).decode() for trial in trials if trial.record is not None)
     return dict(msgspec.to_builtins(Told(test=test, trials=found, **more)))
 
 
-def shortened(excinfo: pytest.ExceptionInfo[BaseException], item: pytest.Item, replay: str) -> Any:  # noqa: ANN401 - pytest's own, private type
+def shorten_failure(excinfo: pytest.ExceptionInfo[BaseException], item: pytest.Item, replay: str) -> Any:  # noqa: ANN401 - pytest's own, private type
     """Return a short form of a trial's failure: what happened, the user's own lines, and the command to repeat it."""
     extra = ("replay: ", "flip: ") if replay else ("replay: ",)
     said = [line for line in str(excinfo.value).splitlines() if not line.startswith(extra)]

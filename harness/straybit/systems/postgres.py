@@ -19,7 +19,7 @@ from straybit.systems.replicated import Replicated
 
 USER = "nobody"
 """PostgreSQL refuses to run as root."""
-TABLE = "CREATE TABLE orders (id text PRIMARY KEY, price numeric)"
+ORDERS = "CREATE TABLE orders (id text PRIMARY KEY, price numeric)"
 OPTIONS = {
     **{"listen_addresses": HOST, "unix_socket_directories": "", "wal_level": "logical", "fsync": "off"},
     **{"shared_buffers": "4MB", "restart_after_crash": "off", "autovacuum": "off"},
@@ -63,9 +63,9 @@ class PostgresReplication(Replicated):
             options = {**OPTIONS, "port": client.port, "primary_conninfo": sources["replica"], **self.settings}
             words = [self.program.path, "-D", str(folder), *(f"--{key}={value}" for key, value in options.items())]
             host.run(name, words, user=USER, ready=partial(client.ask, "SELECT 1"), stop=SIGINT, errors=ERRORS)
-        primary.ask(f"{TABLE}; CREATE PUBLICATION shop FOR TABLE orders")
+        primary.ask(f"{ORDERS}; CREATE PUBLICATION shop FOR TABLE orders")
         subscription = f"shop CONNECTION '{sources['subscriber']}' PUBLICATION shop WITH (copy_data = false)"
-        for statement in (TABLE, f"CREATE SUBSCRIPTION {subscription}"):
+        for statement in (ORDERS, f"CREATE SUBSCRIPTION {subscription}"):
             self.clients["subscriber"].ask(statement)
 
     def write(self, key: str, value: str | None) -> None:

@@ -19,7 +19,7 @@ def matcher(**attributes: Any) -> Matcher:
 def taken(one: Matcher, count: int = 10) -> list[int]:
     """Ordinals it takes of `count` messages."""
     message = Message("m", 1, (Field("f", 0, 1),))
-    decisions = [one.judge(message, 0) for _ in range(count)]
+    decisions = [one.consider(message, 0) for _ in range(count)]
     return [decision.ordinal for decision in decisions if decision is not None]
 
 
@@ -47,7 +47,7 @@ def test_ordinals(attributes: Any, ordinals: list[int]) -> None:
 def test_other_kinds_do_not_count() -> None:
     """Ordinals are of one kind."""
     one = matcher(ordinal=1)
-    assert one.judge(Message("other", 1, ()), 0) is None
+    assert one.consider(Message("other", 1, ()), 0) is None
     assert taken(one) == [1]
 
 
@@ -56,12 +56,12 @@ def test_an_owner_counts_messages_that_carry_its_entry() -> None:
     both = Message("m", 2, (Field("x.f", 0, 1), Field("y.f", 1, 1)), sender="x")
     mine = Message("m", 1, (Field("x.f", 0, 1),), sender="x")
     named = matcher(field="y.f", ordinal=1)
-    assert [named.judge(message, 0) for message in (both, mine, mine)] == [None] * 3
-    decision = named.judge(both, 0)
+    assert [named.consider(message, 0) for message in (both, mine, mine)] == [None] * 3
+    decision = named.consider(both, 0)
     assert decision is not None
     assert decision.ordinal == 1
     bare = matcher(ordinal=2)
-    assert [bare.judge(message, 0) is not None for message in (both, mine, both)] == [False, False, True]
+    assert [bare.consider(message, 0) is not None for message in (both, mine, both)] == [False, False, True]
 
 
 def test_guard_bits_are_drawn_only_when_asked_for() -> None:
@@ -73,7 +73,7 @@ def test_guard_bits_are_drawn_only_when_asked_for() -> None:
         one = matcher(field=None, bit=None, rate=1.0, **attributes)
         names = set()
         for number in range(200):
-            decision = one.judge(Message("m", 14, fields, identity=str(number)), 0)
+            decision = one.consider(Message("m", 14, fields, identity=str(number)), 0)
             assert decision is not None
             field, changes = one.attributes.pick(message, decision.draws)
             assert changes is not None

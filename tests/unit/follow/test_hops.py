@@ -7,7 +7,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from straybit.follow.hops import Hop, HopVerdict, Way, headline, judge, lines, lost_protection
+from straybit.follow.hops import Hop, HopVerdict, Way, headline, lines, lost_protection, weigh_flips
 from straybit.follow.page import way_html, way_svg
 
 DOCS = Path(__file__).parents[3] / "docs"
@@ -39,7 +39,7 @@ def hop(verdict=UNNOTICED, sender="web", receiver="queue", **rest):
 )
 def test_two_flips_prove_a_hole(hits, verdict):
     """One may be an accident; those that were not delivered say nothing."""
-    assert judge(Counter(hits)) is verdict
+    assert weigh_flips(Counter(hits)) is verdict
 
 
 @pytest.mark.parametrize(
