@@ -73,6 +73,18 @@ def test_a_recording_begins_with_new_connections_and_leaves_no_toxic():
         assert [proxy.toxics for proxy in system.backend.proxy.proxies().values()] == [[]]
 
 
+def test_a_recording_ignores_other_links_that_are_observed():
+    """A message of the same kind came there first."""
+    with start_target(find_target("price:PRICE")) as system, socket.create_server(("127.0.0.1", 0)) as server:
+        address = system.backend.link("client:other", server.getsockname(), "resp")
+        system.backend.proxy.add_toxic("client:other", "observe", {}, stream="upstream")
+        with socket.create_connection(address, timeout=5) as client, server.accept()[0] as other:
+            client.sendall(b"*1\r\n$4\r\nPING\r\n")
+            assert other.recv(1) == b"*"
+            message = record_message(system, Aimed.parse("client:server/command"))
+        assert [field.name for field in message.fields][-1] == "arg2"
+
+
 @pytest.mark.slow
 def test_a_system_that_a_trial_damaged_is_not_used_again():
     """Not every damage shows in `state`, and the next trial would be blamed for it."""

@@ -11,7 +11,17 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from straybit.journal.file import Journal, JournalDamaged, JournalRefused, intact_records, read_journal
-from straybit.journal.records import EVENTS, Alarm, Expectation, Interrupted, LogLine, RunEnded, RunStarted, Sample
+from straybit.journal.records import (
+    EVENTS,
+    Alarm,
+    Expectation,
+    Interrupted,
+    LogLine,
+    RunEnded,
+    RunStarted,
+    Sample,
+    Trial,
+)
 
 STARTED = RunStarted(
     straybit="0.1.0", command="run", target="reference", scenario="s", backend="process", seed=1, run_id="r", date="d"
@@ -223,3 +233,9 @@ def test_no_member_hides_behind_the_lines_own():
     """No record has a member named as one that every line has."""
     for record in EVENTS.values():
         assert not {"seq", "t", "event", "crc"} & set(record.__struct_fields__)
+
+
+def test_a_trial_claims_no_spread_unless_it_was_given_one():
+    """Trials that never began are recorded with little more than their outcome."""
+    trial = msgspec.convert({"id": "t1", "outcome": "INVALID"}, Trial)
+    assert (trial.blast_radius, trial.depth, trial.sticky, trial.survives_restart) == (0, 0, False, False)

@@ -1,5 +1,7 @@
 """What can be asked for: a flip is checked against the cluster, and told to the proxy in the API's words."""
 
+from types import SimpleNamespace
+
 import pytest
 
 from straybit import BitFlip, Toxic
@@ -172,3 +174,12 @@ def test_the_proxy_is_told_in_its_own_words(text, kind, stream, attributes):
     toxic = toxic_of(Flip.parse(text), TOPOLOGY)
     assert (toxic.link, toxic.kind, toxic.stream) == (text.split("/")[1], kind, stream)
     assert toxic.attributes == attributes
+
+
+@pytest.mark.parametrize(("count", "is_listed"), [(0, False), (1, True), (12, True), (13, False)])
+def test_an_unknown_caller_is_told_the_links_if_they_are_few(count, is_listed):
+    """A long list would hide the error."""
+    known = {f"web:db-{number}": "postgres" for number in range(count)}
+    links = SimpleNamespace(wires=lambda caller=None: {} if caller else known)
+    with pytest.raises(FlipIdError, match="there are web:db-0" if is_listed else "names them"):
+        check_flip(Flip.parse("1/wbe:db-0/up/query/0/sql/1"), links)
