@@ -73,6 +73,15 @@ def test_a_recording_begins_with_new_connections_and_leaves_no_toxic():
         assert [proxy.toxics for proxy in system.backend.proxy.proxies().values()] == [[]]
 
 
+def test_a_recording_sends_traffic_until_the_message_has_come(monkeypatch):
+    """The first two rounds do not send it."""
+    with start_target(find_target("price:PRICE")) as system:
+        rounds = iter([lambda _: (), lambda _: (), system.drive])
+        monkeypatch.setattr(system, "drive", lambda link: next(rounds)(link))
+        record_message(system, Aimed.parse("client:server/command"))
+        assert next(rounds, None) is None
+
+
 def test_a_recording_ignores_other_links_that_are_observed():
     """A message of the same kind came there first."""
     with start_target(find_target("price:PRICE")) as system, socket.create_server(("127.0.0.1", 0)) as server:
