@@ -76,8 +76,8 @@ def test_a_recording_begins_with_new_connections_and_leaves_no_toxic():
 def test_a_recording_sends_traffic_until_the_message_has_come(monkeypatch):
     """The first two rounds do not send it."""
     with start_target(find_target("price:PRICE")) as system:
-        rounds = iter([lambda _: (), lambda _: (), system.drive])
-        monkeypatch.setattr(system, "drive", lambda link: next(rounds)(link))
+        rounds, drive = iter([False, False, True]), system.drive
+        monkeypatch.setattr(system, "drive", lambda link: drive(link) if next(rounds) else ())
         record_message(system, Aimed.parse("client:server/command"))
         assert next(rounds, None) is None
 

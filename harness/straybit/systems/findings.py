@@ -89,7 +89,7 @@ def describe_fields(version: str, table: Table) -> Iterator[str]:
     for other, meaning in _OTHERS.items():
         if counts[other]:
             yield f"{other:<9}{counts[other]} field{'s' * (counts[other] > 1)}: {meaning}"
-    if unsure := [f"{row[0]}/{row[1]}" for row in table.rows if ONCE in row[4] and row not in harmful]:
+    if unsure := [f"{row[0]}/{row[1]}" for row in table.rows if ONCE in str(row[4]) and row not in harmful]:
         yield f"Fields with a hang that did not happen again: {', '.join(unsure)}."
 
 

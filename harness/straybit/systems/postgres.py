@@ -29,8 +29,8 @@ OPTIONS = {
 ERRORS = r"ERROR|FATAL|PANIC|LOG: +(invalid|incorrect|record with|unexpected|terminating)"
 CHANGES = ("BEGIN", "INSERT@", "UPDATE@", "DELETE@", "COMMIT", "KEEPALIVE")
 ANSWER = ("row_description", "data_row", "command_complete", "ready_for_query")
-STARTING = ("up/query=START_REPLICATION@", "down/copy_response", "up/copy_data=FEEDBACK")
-STARTING += tuple(f"down/{kind}=IDENTIFY_SYSTEM" for kind in ANSWER)
+IDENTITY = tuple(f"down/{kind}=IDENTIFY_SYSTEM" for kind in ANSWER)
+STARTING = ("up/query=START_REPLICATION@", "down/copy_response", "up/copy_data=FEEDBACK", *IDENTITY)
 
 
 class PostgresReplication(Replicated):
