@@ -192,9 +192,12 @@ def test_addresses_may_be_of_version_six(proxy: Any) -> None:
 @pytest.mark.skipif(not ipv6_loopback(), reason="this machine has no IPv6 loopback: many containers have none")
 def test_localhost_may_be_of_version_six(proxy: Any) -> None:
     """As with many development servers."""
-    far = socket.create_server(("::1", 0), family=socket.AF_INET6)
+    four = socket.socket()
+    four.bind(("127.0.0.1", 0))  # the proxy tries this address first, so no other test may listen there
+    far = socket.create_server(("::1", four.getsockname()[1]), family=socket.AF_INET6)
+    far.settimeout(5)
     address = proxy.create("client:local", f"localhost:{far.getsockname()[1]}").address
-    with far, socket.create_connection(address, timeout=5) as client, far.accept()[0] as server:
+    with four, far, socket.create_connection(address, timeout=5) as client, far.accept()[0] as server:
         client.sendall(b"six")
         assert server.recv(3) == b"six"
     proxy.delete("client:local")
