@@ -82,6 +82,10 @@ class Field(msgspec.Struct, frozen=True):
         """Return whether the field holds a number in binary form."""
         return self.number or self.form is not None
 
+    def move(self, by: int) -> Field:
+        """Return the same field, `by` bytes later."""
+        return Field(self.name, self.at + by, self.length, self.cls, self.number, self.form)
+
     def locate(self, bit: int) -> tuple[int, int]:
         """Return the position of `bit` as (byte of the field, bit 0..7 of that byte).
 

@@ -479,7 +479,7 @@ class _Frame:
             content = part.inside(self.take(start, min(size, MAX_CONTENT)))
             for one in islice(content, MAX_FIELDS - len(self.fields)):
                 if one.at + (one.length or 0) <= size:
-                    self.fields.append(Field(one.name, start + one.at, one.length, one.cls, one.number, one.form))
+                    self.fields.append(one.move(start))
 
     def _size(self, part: Part, start: int) -> int:
         size = part.size

@@ -5,8 +5,6 @@ See https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md, "Length-Pref
 
 from __future__ import annotations
 
-import msgspec
-
 from straybit_faults.wire import Field
 from straybit_faults.wires.protobuf import message_fields
 
@@ -56,4 +54,4 @@ class Messages:
             self.missing -= rest
         else:
             self.head = data[at:]
-        return [msgspec.structs.replace(one, at=one.at - before) for one in found if one.at >= before]
+        return [one.move(-before) for one in found if one.at >= before]

@@ -1,36 +1,53 @@
-"""Where the values of headers are in HTTP/2, whose decoder only returns the values (RFC 7541); pure."""
+"""The headers of HTTP/2 in one direction, and where their values are (RFC 7541); pure."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator
 
-from straybit_faults.numbers import MAX_VARINT, Form, read_number, size_of
+from hpack import Decoder, HPACKError
+from hpack.hpack import decode_integer
+
 from straybit_faults.wire import Field, FieldClass
+
+MAX_BLOCK = 1 << 20
+"""Maximum number of bytes in a block of headers, and in the table of earlier ones."""
 
 _NO_DATA = frozenset({"authorization", "cookie", "content-type", "te", "grpc-status"})
 
 
-def positions_in(block: bytes, headers: Sequence[tuple[str, str]]) -> Iterator[Field]:
-    """Yield the values of headers. One that was sent before may only be a number (RFC 7541, 6)."""
+class HeaderBlocks:
+    """Decodes block after block. A block may continue in the next frame."""
+
+    def __init__(self) -> None:
+        self._decoder = Decoder(MAX_BLOCK)
+        self._decoder.max_allowed_table_size = MAX_BLOCK
+        self._begun = b""
+
+    def read(self, piece: bytes, *, is_last: bool) -> tuple[dict[str, str], list[Field]]:
+        """Return the headers of a block that ends with `piece`, and the values in that piece. Raises ValueError."""
+        earlier, block = len(self._begun), self._begun + piece
+        self._begun = b"" if is_last else block
+        try:
+            found = self._decoder.decode(block, raw=True) if is_last else []
+        except HPACKError as error:
+            raise ValueError(f"headers that cannot be decoded: {error}") from error
+        headers = [(name.decode("latin-1"), value.decode("latin-1")) for name, value in found]
+        values = _locate(memoryview(block), (name for name, _ in headers))
+        return dict(headers), [value.move(-earlier) for value in values if value.at >= earlier]
+
+
+def _locate(block: memoryview, names: Iterable[str]) -> Iterator[Field]:
+    """Yield the values of headers, which the decoder does not locate. One that was sent before may only be a number."""
     at = 0
-    for name, _ in headers:
+    for name in names:
         while block[at] & 0xE0 == 0x20:  # another size of the table
-            at = _integer(block, at, 5)[1]
+            at += decode_integer(block[at:], 5)[1]
         first = block[at]
-        length, (index, at) = 0, _integer(block, at, 7 if first & 0x80 else 6 if first & 0x40 else 4)
+        index, size = decode_integer(block[at:], 7 if first & 0x80 else 6 if first & 0x40 else 4)
+        at, length = at + size, 0
         for _ in range(0 if first & 0x80 else 1 if index else 2):  # the name, if it is new, and the value
-            length, start = _integer(block, at, 7)
-            at = start + length
+            length, size = decode_integer(block[at:], 7)
+            at += size + length
         if length:
             is_data = name == ":path" or not (name in _NO_DATA or name.startswith(":"))
-            cls = FieldClass.PAYLOAD if is_data else FieldClass.PROTOCOL
-            yield Field(f"header.{name}", at - length, length, cls)
-
-
-def _integer(block: bytes, at: int, bits: int) -> tuple[int, int]:
-    """Return a number that begins in the last bits of a byte, and where it ends (RFC 7541, 5.1)."""
-    value, at = block[at] & (1 << bits) - 1, at + 1
-    if value == (1 << bits) - 1:
-        size = size_of(Form.VARINT, block[at : at + MAX_VARINT])
-        value, at = value + int(read_number(block[at : at + size], Form.VARINT) or 0), at + size
-    return value, at
+            yield Field(f"header.{name}", at - length, length, FieldClass.PAYLOAD if is_data else FieldClass.PROTOCOL)

@@ -8,7 +8,6 @@ Identity: the command with its database and collection, such as `insert shop.ord
 from __future__ import annotations
 
 import re
-from collections import OrderedDict
 from collections.abc import Callable, Iterator
 
 import msgspec
@@ -19,6 +18,7 @@ from straybit_faults.wire import Field, Message
 from straybit_faults.wire import FieldClass as C
 from straybit_faults.wires.bson import fields_in
 from straybit_faults.wires.framed import Framed, Frames, Kind, Kinds, Part, number
+from straybit_faults.wires.recent import Recent
 
 MAX_REQUESTS = 4_096
 """Maximum number of requests that are remembered for their replies."""
@@ -86,7 +86,7 @@ class _Session:
     """Names replies after their requests, which they refer to by number."""
 
     def __init__(self) -> None:
-        self.asked: OrderedDict[bytes, str] = OrderedDict()
+        self.asked: Recent[bytes, str] = Recent(MAX_REQUESTS)
 
     def name(self, message: Message, text: Callable[[Field], bytes]) -> Message:
         """Name a message after its command, database and collection."""
@@ -103,8 +103,6 @@ class _Session:
             identity = f"{command} {where}".rstrip()
         if identity is not None and (not is_reply or int.from_bytes(head.get("flags", b""), "little") & _MORE_TO_COME):
             self.asked[head["request_id"]] = identity
-            if len(self.asked) > MAX_REQUESTS:
-                self.asked.popitem(last=False)
 
         def value(name: str) -> float | None:
             field = found.get(name)

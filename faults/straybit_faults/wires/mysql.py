@@ -33,6 +33,7 @@ _TYPE, _REST = Part("type", 1, C.TYPE), Part("rest", cls=C.PROTOCOL)
 _ID, _SQL = Part("statement", 4, C.PROTOCOL), Part("sql")
 _STATUS, _WARNINGS = number("status", 2, C.FLAGS), number("warnings", 2, C.FLAGS)
 _NAMES = [part for name in ("catalog", "schema", "table", "source", "name", "column") for part in _text(name, C.TYPE)]
+_SIZES = (Part("more", -13, C.TYPE), Part("sizes", 7, C.TYPE))
 _QUERY = Kind("query", (_TYPE, _SQL))
 
 _OTHERS = {
@@ -40,10 +41,7 @@ _OTHERS = {
     **{25: "close", 26: "reset", 27: "set_option", 28: "fetch", 31: "reset_connection"},
 }
 _COMMANDS: dict[bytes, Kind | Kinds] = {
-    **{
-        bytes([code]): Kind(name, (_TYPE, _ID) if 25 <= code <= 28 else (_TYPE, _REST))
-        for code, name in _OTHERS.items()
-    },
+    **{bytes([code]): Kind(name, (_TYPE, _ID if 25 <= code <= 28 else _REST)) for code, name in _OTHERS.items()},
     b"\x03": Kinds(5, {b"\0\1": Kind("query", (_TYPE, Part("attributes", 2, C.FLAGS), _SQL))}, _QUERY),  # MySQL 8
     b"\x16": Kind("prepare", (_TYPE, _SQL)),
     b"\x17": Kind("execute", (_TYPE, _ID, Part("options", 5, C.FLAGS), Part("values"))),
@@ -56,10 +54,7 @@ _ANSWERS = _expected(
     Kind("ok", (_TYPE, *(number(one, form=Form.LENENC) for one in (COUNT, "new_id")), _STATUS, _WARNINGS, _REST)),
     Kind("error", (_TYPE, number("code", 2, C.TYPE), Part("mark", 1, C.TYPE), Part("state", 5), _REST), error="state"),
     Kind("columns", (number("columns", cls=C.LENGTH, form=Form.LENENC), _REST)),
-    Kind(
-        "column",
-        (*_NAMES, Part("more", -13, C.TYPE), Part("sizes", 7, C.TYPE), _TYPE, number("flags", 1, C.FLAGS), _REST),
-    ),
+    Kind("column", (*_NAMES, *_SIZES, _TYPE, number("flags", 1, C.FLAGS), _REST)),
     Kind("row", (Repeat(None, _text("column{}")),)),
     Kind("binary_row", (_TYPE, Part("values"))),
     Kind("end", (_TYPE, _WARNINGS, _STATUS)),

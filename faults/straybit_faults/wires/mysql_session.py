@@ -5,12 +5,11 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable, Sequence
 
-import msgspec
-
 from straybit_faults.wire import Direction, Field, Message
 from straybit_faults.wires.framed import Expected
 from straybit_faults.wires.mysql_binary import UNSIGNED, Column, params_in, values_in_row
 from straybit_faults.wires.pending import Pending
+from straybit_faults.wires.recent import Recent
 from straybit_faults.wires.sql import abridged, renamed, titles
 
 HEAD = 2
@@ -25,7 +24,7 @@ MAX_PIPELINED = 65_536
 LONGEST = 0xFFFFFF + 4
 """Size of the longest packet. Only rows can be that long."""
 
-_COMPRESS, _MORE_RESULTS, _CURSOR = 0x20, 0x08, 0x40  # flags of a login, and of a status
+_COMPRESS, _UNSIGNED, _MORE_RESULTS, _CURSOR = 0x20, 0x20, 0x08, 0x40  # flags of a login, a column and a status
 
 
 class _Statement:
@@ -43,7 +42,7 @@ class MysqlSession:
     direction = Direction.UP
 
     def __init__(self) -> None:
-        self.known: dict[bytes, _Statement] = {}
+        self.known: Recent[bytes, _Statement] = Recent(MAX_STATEMENTS)
         self.waiting: Pending[tuple[str, _Statement]] = Pending(MAX_PIPELINED)
         self.waiting.add(("login", _Statement("LOGIN")))
         self.last = self.waiting[0][1]
@@ -87,7 +86,7 @@ class MysqlSession:
         elif kind == "execute" and statement.params:
             statement.params, found = params_in(words["values"], fields[-1].at, statement.params)
             fields = (*fields[:-1], *found)
-        return msgspec.structs.replace(message, identity=statement.identity, layout=fields)
+        return Message(kind, message.size, fields, statement.identity, error=message.error)
 
     def _ask(self, kind: str, words: defaultdict[str, bytes]) -> _Statement:
         """Return the statement that a command refers to."""
@@ -112,13 +111,10 @@ class MysqlSession:
             self.definitions, self.rows, statement.columns = _integer(words["columns"]), 0, []
         elif kind == "column":
             self.definitions -= self.definitions > 0
-            statement.columns.append(
-                (words["name"], _integer(words["type"]) + (_integer(words["flags"]) & 0x20 and UNSIGNED))
-            )
+            sign = UNSIGNED if _integer(words["flags"]) & _UNSIGNED else 0
+            statement.columns.append((words["name"], _integer(words["type"]) + sign))
         elif kind == "prepared":
             self.known[words["statement"]] = statement
-            if len(self.known) > MAX_STATEMENTS:
-                del self.known[next(iter(self.known))]
             statement.params = [("", 0)] * _integer(words["params"])
             self.definitions = len(statement.params) + _integer(words["columns"])
             self.waiting.popleft()

@@ -7,7 +7,6 @@ Identity: the subject, as in `publish orders.new`. An answer has the subject of 
 from __future__ import annotations
 
 import re
-from collections import OrderedDict
 from collections.abc import Callable, Iterator
 
 import msgspec
@@ -15,6 +14,7 @@ import msgspec
 from straybit_faults.about import About, Value, WholeMessage, payload
 from straybit_faults.wire import Direction, Field, FieldClass, Message
 from straybit_faults.wires.lines import LineKind, Lines
+from straybit_faults.wires.recent import Recent
 
 MAX_REQUESTS = 4_096
 """Maximum number of requests whose subject is remembered for their answer."""
@@ -33,7 +33,7 @@ class _Session:
     direction = Direction.UP
 
     def __init__(self) -> None:
-        self.asked: OrderedDict[str, str] = OrderedDict()
+        self.asked: Recent[str, str] = Recent(MAX_REQUESTS)
 
     def name(self, message: Message, text: Callable[[Field], bytes]) -> Message:
         """Name a message after its subject."""
@@ -49,8 +49,6 @@ class _Session:
             fields = tuple(msgspec.structs.replace(one, cls=_CLASSES.get(one.name, one.cls)) for one in fields)
         if "reply_to" in words:
             self.asked[words["reply_to"]] = name
-            if len(self.asked) > MAX_REQUESTS:
-                self.asked.popitem(last=False)
         error = (
             _ERROR.match(words.get("headers", "") + words.get("payload", "")) if message.kind == "delivery" else None
         )

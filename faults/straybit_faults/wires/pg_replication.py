@@ -17,6 +17,7 @@ import msgspec
 from straybit_faults.wire import Field, Message
 from straybit_faults.wire import FieldClass as C
 from straybit_faults.wires.framed import MAX_CONTENT, Kind, Kinds, Part, Repeat, number
+from straybit_faults.wires.recent import Recent
 from straybit_faults.wires.sql import titles
 
 MAX_TABLES = 4_096
@@ -92,7 +93,7 @@ class Replication:
 
     def __init__(self, sql: bytes) -> None:
         self.copied = "changes" if _LOGICAL.search(sql) else "wal"
-        self.tables: dict[bytes, tuple[str, tuple[str, ...]]] = {}
+        self.tables: Recent[bytes, tuple[str, tuple[str, ...]]] = Recent(MAX_TABLES)
 
     def name(self, message: Message, text: Callable[..., bytes]) -> Message:
         """Return the message with its identity, and its values by the names of their columns."""
@@ -106,8 +107,6 @@ class Replication:
                 f"{words['schema'].decode(errors='replace')}.{words['table'].decode(errors='replace')}",
                 columns,
             )
-            if len(self.tables) > MAX_TABLES:
-                del self.tables[next(iter(self.tables))]
         elif change in (b"S", b"E"):
             self.copied = "streamed" if change == b"S" else "changes"
         table, columns = self.tables.get(relation, ("", ()))

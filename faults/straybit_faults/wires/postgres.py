@@ -23,6 +23,7 @@ from straybit_faults.wire import FieldClass as C
 from straybit_faults.wires.framed import Expected, Framed, Frames, Kind, Kinds, Part, Repeat, number
 from straybit_faults.wires.pending import Pending
 from straybit_faults.wires.pg_replication import COPIED, Replication
+from straybit_faults.wires.recent import Recent
 from straybit_faults.wires.sql import abridged, data_in_sql, renamed, titles
 from straybit_faults.wires.tls import OPAQUE, RECORDS
 
@@ -202,7 +203,8 @@ class _Session:
     """Matches each message to its statement, since the server answers requests in order."""
 
     def __init__(self) -> None:
-        self.known: dict[tuple[bytes, bytes], _Statement] = {}  # key: `S` or `P`, then the statement's or portal's name
+        self.known: Recent[tuple[bytes, bytes], _Statement] = Recent(2 * MAX_STATEMENTS)
+        """Statements (`S`) and portals (`P`) by name."""
         self.last = _Statement()
         self.waiting: Pending[_Request] = Pending(MAX_PIPELINED)
         self.copies = ""  # who sends copied data: the `client`, the `server`, or nobody
@@ -252,9 +254,9 @@ class _Session:
         if kind == "parse":
             key = b"S", words.get("statement", b"")
             replaced = (key, self.known[key]) if key[1] and key in self.known else None
-            self._remember(*key, statement)
+            self.known[key] = statement
         elif kind == "bind":
-            self._remember(b"P", words.get("portal", b""), statement)
+            self.known[b"P", words.get("portal", b"")] = statement
         if kind in _DATA_ENDS and self.copies == "client":
             self.copies = ""
         elif kind in _DATA_ENDS or (kind in _ENDS and not (kind == "sync" and self.copies == "client")):
@@ -263,12 +265,6 @@ class _Session:
 
     def _find(self, what: bytes, name: bytes) -> _Statement:
         return self.known.get((what, name)) or _Statement()
-
-    def _remember(self, what: bytes, name: bytes, statement: _Statement) -> None:
-        self.known.pop((what, name), None)
-        self.known[what, name] = statement
-        if len(self.known) > 2 * MAX_STATEMENTS:
-            del self.known[next(iter(self.known))]
 
     def _answered(self, type_: bytes, kind: str) -> None:
         """Remove the requests that this message completes."""
