@@ -1,7 +1,7 @@
-"""Is a history of one key linearizable? A small checker, after Wing and Gong (1993) and Lowe (2017).
+"""A small linearizability checker for the history of one key, after Wing and Gong (1993) and Lowe (2017).
 
-A history is linearizable if every operation can be given one moment between its beginning and its end,
-so that each read returns what the write before it wrote.
+A history is linearizable if every operation can be assigned an instant between its beginning and its end,
+such that each read returns the value of the preceding write.
 An operation that was never answered may take effect at any time after its beginning, or never.
 Written values must be unique; None is absence, which any delete may have caused.
 """
@@ -17,7 +17,7 @@ from dataclasses import dataclass, field
 
 @dataclass(eq=False)
 class Operation:
-    """A read that returned `value`, or a write of it; `ended` is infinite for one that was never answered."""
+    """A read that returned `value`, or a write of it; `ended` is infinite if the operation was never answered."""
 
     key: str
     reads: bool
@@ -28,25 +28,25 @@ class Operation:
 
 @dataclass
 class History:
-    """Operations of several clients, by a clock that never gives the same time twice."""
+    """The operations of several clients, timed by a clock that never returns the same time twice."""
 
     operations: list[Operation] = field(default_factory=list)
     _ticks: itertools.count = field(default_factory=itertools.count)
 
     def begin(self, key: str, value: object = None, *, reads: bool = False) -> Operation:
-        """Begin an operation; only a read that is `end`ed counts."""
+        """Begin an operation; a read only counts once `end` is called for it."""
         operation = Operation(key, reads, value, next(self._ticks))
         self.operations.append(operation)
         return operation
 
     def end(self, operation: Operation, value: object = None) -> None:
-        """The operation was answered; `value` is what a read returned."""
+        """Record that the operation was answered; `value` is the result of a read."""
         if operation.reads:
             operation.value = value
         operation.ended = next(self._ticks)
 
     def violations(self) -> list[Operation]:
-        """For each key that is not linearizable, the first operation that no order can explain."""
+        """Return, for each key that is not linearizable, the first operation that no order can explain."""
         keys = defaultdict(list)
         for operation in self.operations:
             keys[operation.key].append(operation)
@@ -54,7 +54,7 @@ class History:
 
 
 def unexplained(operations: list[Operation]) -> Operation | None:
-    """The first operation of one key by whose end every order contradicts something; None if one explains all."""
+    """Return the first operation of one key after which no consistent order remains, or None if there is none."""
     seen = {operation.value for operation in operations if operation.reads and operation.ended < math.inf}
     relevant = [o for o in operations if o.ended < math.inf or (not o.reads and o.value in seen)]
     events = sorted(
@@ -76,7 +76,7 @@ def unexplained(operations: list[Operation]) -> Operation | None:
 def _after(
     states: set[tuple[object, frozenset[Operation]]], ending: Operation, open_: set[Operation]
 ) -> set[tuple[object, frozenset[Operation]]]:
-    """The states in which `ending` has taken effect: the key's value, and the open operations that have as well."""
+    """Return the states in which `ending` has taken effect: the key's value and the open operations applied so far."""
     found, known, left = set(), set(states), list(states)
     while left:
         value, done = left.pop()
@@ -92,14 +92,14 @@ def _after(
 
 
 def _next(value: object, operations: set[Operation]) -> Iterator[Operation]:
-    """Those that may take effect now; of unanswered writes of the same value one is as good as another."""
+    """Yield the operations that may take effect now; unanswered writes of the same value are interchangeable."""
     spare = {o.value: o for o in sorted(operations, key=lambda o: -o.began) if o.ended == math.inf and o.value != value}
     yield from spare.values()
     yield from (o for o in operations if o.ended < math.inf and (not o.reads or o.value == value))
 
 
 def _fewest(states: set[tuple[object, frozenset[Operation]]]) -> set[tuple[object, frozenset[Operation]]]:
-    """Without states that only differ from another one in having used up more unanswered writes."""
+    """Drop the states that differ from another one only in having used more unanswered writes."""
     groups = defaultdict(list)
     for value, done in sorted(states, key=lambda state: len(state[1])):
         spent = frozenset(o for o in done if o.ended == math.inf)

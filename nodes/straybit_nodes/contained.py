@@ -89,7 +89,7 @@ class Layout:
 
 def layout_from(environment: Mapping[str, str]) -> Layout:
     """Return the layout that a container's environment describes. Raises ValueError."""
-    return Layout(_read(environment, "STRAYBIT_TOPOLOGY", Topology, Topology()), environment.get("STRAYBIT_NET") or NET)
+    return Layout(_read(environment, "STRAYBIT_TOPOLOGY", Topology()), environment.get("STRAYBIT_NET") or NET)
 
 
 def node_config(name: str, environment: Mapping[str, str], *, token: str) -> NodeConfig:
@@ -109,20 +109,20 @@ def node_config(name: str, environment: Mapping[str, str], *, token: str) -> Nod
         token=token,
         data_dir=f"{DATA}/{name}",
         defences=tuple(sorted(parse_defences(environment.get("STRAYBIT_DEFENCES") or "all"))),
-        rules=_read(environment, "STRAYBIT_RULES", Rules, Rules()),
-        seed=_read(environment, "STRAYBIT_SEED", int, 0),
-        held=_read(environment, "STRAYBIT_HELD", bool, False),
-        ticks=_read(environment, "STRAYBIT_TICKS", bool, True),
+        rules=_read(environment, "STRAYBIT_RULES", Rules()),
+        seed=_read(environment, "STRAYBIT_SEED", 0),
+        held=_read(environment, "STRAYBIT_HELD", False),
+        ticks=_read(environment, "STRAYBIT_TICKS", True),
         access_key=environment.get("STRAYBIT_ACCESS_KEY", ""),
         secret_key=environment.get("STRAYBIT_SECRET_KEY", ""),
     )
 
 
-def _read(environment: Mapping[str, str], name: str, kind: type[_T], default: _T) -> _T:
+def _read(environment: Mapping[str, str], name: str, default: _T) -> _T:
     text = environment.get(name)
     if not text:
         return default
     try:
-        return msgspec.json.Decoder(kind).decode(text)
+        return msgspec.json.Decoder(type(default)).decode(text)
     except msgspec.DecodeError as error:
         raise ValueError(f"{name}={text!r} cannot be read: {error}") from None

@@ -38,7 +38,7 @@ class NodeLog:
         return self._dropped + self._waiting.count(b"\n")
 
     def write(self, event: str, /, **fields: Any) -> None:  # noqa: ANN401 - any field that JSON can hold
-        """Append one line about `event`, and those that wait."""
+        """Append one line about `event`, and any lines still waiting to be written."""
         if self._fd < 0:
             return
         line = _encode({"t": machine.monotonic(), "service": self._service, "event": event, **fields}) + b"\n"

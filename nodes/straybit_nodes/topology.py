@@ -105,7 +105,7 @@ class Topology(msgspec.Struct, frozen=True):
 
     def members(self) -> tuple[Service, ...]:
         """Return the gossip members: all gossip nodes and balancers."""
-        return _members(self)
+        return tuple(s for s in self.services() if s.kind is not ServiceKind.STORAGE)
 
     def links(self, caller: str | None = None) -> tuple[LinkSpec, ...]:
         """Return all directed links, or those of one `caller`. Each has its own listener on the proxy."""
@@ -129,11 +129,8 @@ class Topology(msgspec.Struct, frozen=True):
             if caller.kind is ServiceKind.STORAGE:
                 yield LinkSpec(caller.name, caller.member, ServiceKind.GOSSIP, "gossip")
             else:
-                yield from (
-                    LinkSpec(caller.name, m.name, ServiceKind.GOSSIP, "gossip")
-                    for m in members
-                    if m.name != caller.name
-                )
+                others = (member for member in members if member.name != caller.name)
+                yield from (LinkSpec(caller.name, other.name, ServiceKind.GOSSIP, "gossip") for other in others)
             if caller.kind is not ServiceKind.GOSSIP:
                 for callee in services:
                     near = callee.kind is ServiceKind.STORAGE and callee.region == caller.region
@@ -150,11 +147,6 @@ def _services(topology: Topology) -> tuple[Service, ...]:
         *(Service(f"{kind}-{number}", kind, region, number, at) for kind in kinds for region, number, at in servers),
         *(Service(f"lb-{number}", ServiceKind.BALANCER, region, number, at) for region, number, at in balancers),
     )
-
-
-@lru_cache(maxsize=16)
-def _members(topology: Topology) -> tuple[Service, ...]:
-    return tuple(s for s in topology.services() if s.kind is not ServiceKind.STORAGE)
 
 
 def _numbered(counts: list[tuple[str, int]], low: Callable[[int], tuple[int, int]]) -> list[tuple[str, int, int]]:

@@ -23,7 +23,7 @@ from straybit_nodes.storage.conditions import COPY_SOURCE
 from straybit_nodes.storage.errors import S3Error
 from straybit_nodes.storage.gathering import RATE
 from straybit_nodes.storage.legs import PlaceSource
-from straybit_nodes.storage.record import STAMP_HEADER, Stamps, sealed_stamp, unsealed_stamp
+from straybit_nodes.storage.record import STAMP_HEADER, Stamps, seal_stamp, unseal_stamp
 from straybit_nodes.storage.request import MAX_BODY
 from straybit_nodes.topology import ServiceKind
 
@@ -31,7 +31,7 @@ TRIES = 0.95
 """Share of the client's deadline for all tries of a request, without its data, until the head of a reply arrives."""
 TRY = 0.5
 """Share of the client's deadline for one try; it leaves time for a second one if a coordinator hangs."""
-_BEHIND_S = 8.0
+_EXTRA_S = 8.0
 """Additional time for a copy, a completion or a deletion of many keys, since the balancer cannot know their cost."""
 _SPAN = re.compile("bytes=([0-9]{1,19})-([0-9]{1,19})").fullmatch
 _STAMPS = 3
@@ -45,7 +45,7 @@ class _Unreached(OSError):
 def allowance_s(request: Request) -> float:
     """Return how much later all deadlines of a request are because of its data, in seconds."""
     if request.method == "POST" or _copies(request):
-        return _BEHIND_S
+        return _EXTRA_S
     asked = next(
         (match for name, value in request.headers if name.lower() == "range" and (match := _SPAN(value))), None
     )
@@ -92,7 +92,7 @@ class Relay:
             account.tries += 1
             node, member = left[0]
             try:
-                reply = await self._try(_stamped(request, stamp), node, member, time_left, hold)
+                reply = await self._try(_add_stamp(request, stamp), node, member, time_left, hold)
             except _Unreached:
                 left.pop(0)
                 continue
@@ -102,7 +102,7 @@ class Relay:
                 continue
             except HttpError as error:
                 raise S3Error("BadGateway", f"The reply of {node} cannot be passed on: {error}.") from error
-            newest = unsealed_stamp(reply.header(STAMP_HEADER))
+            newest = unseal_stamp(reply.header(STAMP_HEADER))
             if not newest or not certain or account.tries >= _STAMPS:
                 account.coordinator = node
                 return reply
@@ -122,7 +122,7 @@ class Relay:
                 replied = True
                 hold(length)
             begins = loop.time() + self._tries_s
-            if status < 200:  # what was announced before is still being written
+            if status < 200:  # data that was announced earlier is still being written
                 begins = max(begins, limit.when() or begins)
             limit.reschedule(begins + length / RATE)
 
@@ -147,10 +147,10 @@ def _copies(request: Request) -> bool:
     return any(name.lower() == COPY_SOURCE for name, _ in request.headers)
 
 
-def _stamped(request: Request, stamp: str) -> Request:
+def _add_stamp(request: Request, stamp: str) -> Request:
     """Return the request with its stamp, which replaces any such header from the client.
 
-    A read is no version; there, the stamp tells the coordinator that interim replies are welcome.
+    A read creates no version; its stamp only tells the coordinator that it may send interim replies.
     """
     headers = [(name, value) for name, value in request.headers if name.lower() != STAMP_HEADER]
-    return msgspec.structs.replace(request, headers=(*headers, (STAMP_HEADER, sealed_stamp(stamp))))
+    return msgspec.structs.replace(request, headers=(*headers, (STAMP_HEADER, seal_stamp(stamp))))

@@ -58,23 +58,21 @@ class Bounds:
 
     def sift(self, values: Iterable[V], now: float) -> Iterator[tuple[V, str]]:
         """Yield the impossible values of one message, each with a reason."""
-        suspects = [value for value in values if self._past(value, now)]
+        suspects = [value for value in values if self._is_impossible(value, now)]
         if suspects:
-            self._heed(suspects, now)
+            self._adopt_majority_age(suspects, now)
         for value in suspects:
-            if self._past(value, now):
+            if self._is_impossible(value, now):
                 yield value, f"generation {value.generation} cannot have reached version {value.version} yet"
 
-    def _past(self, value: V, now: float) -> bool:
-        past = value.generation + value.version * self._interval > self._latest(now)
-        if not past and self._beyond:
-            self._beyond.pop(value.owner, None)
-        return past
+    def _is_impossible(self, value: V, now: float) -> bool:
+        latest = self._generation + OLDER * (now - self._began) + ALLOWANCE_S
+        if value.generation + value.version * self._interval > latest:
+            return True
+        self._beyond.pop(value.owner, None)
+        return False
 
-    def _latest(self, now: float) -> float:
-        return self._generation + OLDER * (now - self._began) + ALLOWANCE_S
-
-    def _heed(self, suspects: Iterable[V], now: float) -> None:
+    def _adopt_majority_age(self, suspects: Iterable[V], now: float) -> None:
         """Adopt the age that a majority claims, if it is higher."""
         for value in suspects:
             if value.owner in self._beyond or len(self._beyond) < self._members:

@@ -3,14 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TypeVar
 
-from straybit_nodes.gossip.bounds import Bounds
+from straybit_nodes.gossip.bounds import Bounds, V
 from straybit_nodes.gossip.effects import Outbox
-from straybit_nodes.gossip.messages import DigestRow, GossipEntry
+from straybit_nodes.gossip.messages import GossipEntry
 from straybit_nodes.gossip.seal import Seals
-
-V = TypeVar("V", GossipEntry, DigestRow)
 
 
 class Checks:
@@ -26,15 +23,15 @@ class Checks:
         """Return this member's own entry with its digest, if `entry-digest` is enabled."""
         return entry if self._seals is None else self._seals.sealed(entry)
 
-    def passed(self, entries: Sequence[GossipEntry], sender: str, now: float, crc: int) -> Sequence[GossipEntry]:
+    def filter_state(self, entries: Sequence[GossipEntry], sender: str, now: float, crc: int) -> Sequence[GossipEntry]:
         """Return the entries of a message that pass all checks; `crc` is the checksum of its frame, for the log."""
         if self._seals is not None:
             checked = [(entry, self._seals.check(entry)) for entry in entries]
             self._out.refused("entry-digest", sender, "state", crc, [f"{e.owner}: {why}" for e, why in checked if why])
             entries = [entry for entry, why in checked if not why]
-        return self.possible(entries, sender, "state", now, crc)
+        return self.filter_values(entries, sender, "state", now, crc)
 
-    def possible(self, values: Sequence[V], sender: str, kind: str, now: float, crc: int) -> Sequence[V]:
+    def filter_values(self, values: Sequence[V], sender: str, kind: str, now: float, crc: int) -> Sequence[V]:
         """Return the values whose generation and version a correct owner can have reached."""
         found = list(self._bounds.sift(values, now)) if self._bounds is not None else []
         if not found:

@@ -11,10 +11,8 @@ from __future__ import annotations
 
 import re
 import struct
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from functools import lru_cache
-from struct import Struct
-from typing import Any
 
 import google_crc32c
 import msgspec
@@ -26,8 +24,11 @@ _HEADER = HEADER.packed
 _CHECKSUM_END = CHECKSUM_AT + 4
 _ZERO = b"\0\0\0\0"
 _NAME = re.compile(rb"([A-Za-z0-9._-]{1,16})\0*")
-_FIXED = {kind: body.fixed.packed for kind, body in BODIES.items()}
-_ROWS = {kind: tuple(table.packed for _, table in body.lists) for kind, body in BODIES.items()}
+_LENGTH_AT, _FLAGS_AT, _TYPE_AT = (HEADER.offset(name) for name in ("length", "flags", "type"))
+_DIGEST, _STATE = BODIES["digest"].fixed.packed, BODIES["state"].fixed.packed
+(_ROW,) = (table.packed for _, table in BODIES["digest"].lists)
+_ENTRY, _WANTED = (table.packed for _, table in BODIES["state"].lists)
+_RECORDS: dict[str, Callable[..., m.Message]] = {kind: record for record, kind in m.KIND_OF.items()}
 _SEALED = 1
 
 
@@ -74,10 +75,10 @@ def encode(message: m.Message, sender: str, *, sealed: bool) -> bytes:
     """Encode a message, with a checksum if `sealed`. Raises ValueError if a name or number does not fit."""
     kind = m.KIND_OF[type(message)]
     try:
-        body = _PACK.get(kind, _pack_plain)(message)
+        body = _pack_body(message)
         flags = _SEALED if sealed else 0
         head = (MAGIC, PROTOCOL, BODIES[kind].type, flags, 0, len(body))
-        frame = _HEADER.pack(*head, 0, 0, _packed_name(sender)) + body
+        frame = _HEADER.pack(*head, 0, 0, _pack_name(sender)) + body
     except struct.error as error:
         raise ValueError(f"{kind} message does not fit its frame: {error}") from error
     if len(body) > MAX_BODY:
@@ -109,10 +110,7 @@ class Framer:
             return []
         self._buffer += data
         found: list[ValidFrame | Bad] = []
-        while self._buffer and not self._lost:
-            frame = self._next()
-            if frame is None:
-                break
+        while self._buffer and not self._lost and (frame := self._next()) is not None:
             self._lost = isinstance(frame, Bad)
             found.append(frame)
         return found
@@ -130,18 +128,18 @@ class Framer:
             why = f"guard {buffer[GUARD_AT:CHECKSUM_AT].hex()}, header has {right.hex()}"
             return self._bad("gossip-crc", why, bytes(buffer))
         if len(buffer) < _HEADER.size:
-            return self._early(_HEADER.size)
+            return self._check_incomplete(_HEADER.size)
         length = int.from_bytes(buffer[_LENGTH_AT : _LENGTH_AT + 4])
         if length > MAX_BODY:
             return self._bad("parse", f"length {length} is over the bound of {MAX_BODY}", bytes(buffer))
         size = _HEADER.size + length
         if len(buffer) < size:
-            return self._early(size)
+            return self._check_incomplete(size)
         raw = bytes(buffer[:size])
         del buffer[:size]
         return self._check_frame(raw)
 
-    def _early(self, size: int) -> Bad | None:
+    def _check_incomplete(self, size: int) -> Bad | None:
         """Return an error visible before `size` bytes have arrived; always None if frames have checksums."""
         if self._checked:
             return None
@@ -154,17 +152,15 @@ class Framer:
         return None
 
     def _check_frame(self, raw: bytes) -> ValidFrame | Bad:
-        crc = google_crc32c.value(raw)
         if self._checked:
             stored = int.from_bytes(raw[CHECKSUM_AT:_CHECKSUM_END])
             right = checksum(raw)
             if stored != right or not raw[_FLAGS_AT] & _SEALED:
                 return self._bad("gossip-crc", f"checksum {stored:08x}, bytes have {right:08x}", raw)
         try:
-            kind, sender, message = _parse(raw)
+            return ValidFrame(*_parse(raw), google_crc32c.value(raw), len(raw))
         except _Malformed as error:
             return self._bad("parse", str(error), raw)
-        return ValidFrame(kind, sender, message, crc, len(raw))
 
     def _bad(self, by: str, why: str, raw: bytes) -> Bad:
         kind, sender = "", ""
@@ -177,11 +173,6 @@ class Framer:
         return Bad(by, why, kind, sender, int(google_crc32c.value(raw)))
 
 
-_LENGTH_AT = HEADER.offset("length")
-_FLAGS_AT = HEADER.offset("flags")
-_TYPE_AT = HEADER.offset("type")
-
-
 def implied_length(frame: bytes | bytearray) -> int | None:
     """Return the body's length according to its kind and counts, None if they are missing or the kind is unknown."""
     if len(frame) < _HEADER.size:
@@ -189,22 +180,18 @@ def implied_length(frame: bytes | bytearray) -> int | None:
     body = BY_TYPE.get(frame[_TYPE_AT])
     if body is None:
         return None
-    fixed = _FIXED[body.kind]
+    fixed = body.fixed.packed
     if not body.lists:
         return fixed.size
     if len(frame) < _HEADER.size + fixed.size:
         return None
-    return fixed.size + sum(count * row.size for count, row in _lists(body, fixed.unpack_from(frame, _HEADER.size)))
-
-
-def _lists(body: Body, fixed: tuple[Any, ...]) -> Iterable[tuple[int, Struct]]:
-    """Return the count and the row format of each list; the counts are the last fixed fields, in the same order."""
-    rows = _ROWS[body.kind]
-    return zip(fixed[len(fixed) - len(rows) :], rows, strict=True)
+    # The counts are the last fixed fields, in the order of the lists.
+    counts: tuple[int, ...] = fixed.unpack_from(frame, _HEADER.size)[-len(body.lists) :]
+    return fixed.size + sum(count * table.packed.size for count, (_, table) in zip(counts, body.lists, strict=True))
 
 
 @lru_cache(maxsize=4096)
-def _packed_name(name: str) -> bytes:
+def _pack_name(name: str) -> bytes:
     packed = name.encode()
     if not _NAME.fullmatch(packed) or len(packed) > 16:
         raise ValueError(f"{name!r} cannot be a member's name; use 1 to 16 of A-Za-z0-9._-")
@@ -212,7 +199,7 @@ def _packed_name(name: str) -> bytes:
 
 
 @lru_cache(maxsize=4096)
-def _name(packed: bytes) -> str:
+def _unpack_name(packed: bytes) -> str:
     found = _NAME.fullmatch(packed)
     if found is None:
         raise _Malformed(f"{packed!r} is not a name")
@@ -226,64 +213,39 @@ def _parse(raw: bytes) -> tuple[str, str, m.Message]:
     body = BY_TYPE.get(number)
     if body is None:
         raise _Malformed(f"there is no type {number}")
-    return body.kind, _name(sender), _UNPACK.get(body.kind, _unpack_plain)(body, raw)
+    return body.kind, _unpack_name(sender), _unpack_body(body, raw)
 
 
-def _sized(body: Body, raw: bytes) -> tuple[Any, ...]:
-    """Return the fixed fields after checking the body's length against them."""
-    length = len(raw) - _HEADER.size
-    implied = implied_length(raw)
+def _unpack_body(body: Body, raw: bytes) -> m.Message:
+    length, implied = len(raw) - _HEADER.size, implied_length(raw)
     if implied != length:
         raise _Malformed(f"a {body.kind} of {length} bytes should have {implied}")
-    return _FIXED[body.kind].unpack_from(raw, _HEADER.size)
+    fixed = body.fixed.packed.unpack_from(raw, _HEADER.size)
+    lists = raw[_HEADER.size + body.fixed.packed.size :]
+    if body.kind == "digest":
+        rows = tuple([m.DigestRow(_unpack_name(row[0]), *row[1:]) for row in _ROW.iter_unpack(lists)])
+        return m.Digest(rows, *fixed[:-1])
+    if body.kind == "state":
+        replace, everything, upto, count, _ = fixed
+        split = count * _ENTRY.size
+        entries = tuple([m.GossipEntry(_unpack_name(row[0]), *row[1:]) for row in _ENTRY.iter_unpack(lists[:split])])
+        wanted = tuple([_unpack_name(row[0]) for row in _WANTED.iter_unpack(lists[split:])])
+        return m.StateMessage(entries, wanted, bool(replace & 1), bool(everything & 1), upto)
+    # The record of a kind without lists has the same fields, in the same order, as its layout.
+    return _RECORDS[body.kind](*(_unpack_name(value) if isinstance(value, bytes) else value for value in fixed))
 
 
-def _unpack_digest(body: Body, raw: bytes) -> m.Digest:
-    *marks, _ = _sized(body, raw)
-    rows = _ROWS["digest"][0].iter_unpack(raw[_HEADER.size + _FIXED["digest"].size :])
-    return m.Digest(tuple([m.DigestRow(_name(row[0]), *row[1:]) for row in rows]), *marks)
-
-
-def _unpack_state(body: Body, raw: bytes) -> m.StateMessage:
-    replace, everything, upto, count, _ = _sized(body, raw)
-    entry, wanted = _ROWS["state"]
-    at = _HEADER.size + _FIXED["state"].size
-    split = at + count * entry.size
-    entries = tuple([m.GossipEntry(_name(row[0]), *row[1:]) for row in entry.iter_unpack(raw[at:split])])
-    names = tuple([_name(row[0]) for row in wanted.iter_unpack(raw[split:])])
-    return m.StateMessage(entries, names, bool(replace & 1), bool(everything & 1), upto)
-
-
-def _unpack_plain(body: Body, raw: bytes) -> m.Message:
-    """Decode a kind without lists, whose record has the same fields in the same order as the layout."""
-    values = _sized(body, raw)
-    return _RECORDS[body.kind](*(_name(value) if isinstance(value, bytes) else value for value in values))
-
-
-def _pack_digest(message: m.Digest) -> bytes:
-    pack = _ROWS["digest"][0].pack
-    rows = [pack(_packed_name(row.owner), row.generation, row.version, row.hash) for row in message.rows]
-    marks = (message.since, message.upto, message.heard, message.summary)
-    return _FIXED["digest"].pack(*marks, len(rows)) + b"".join(rows)
-
-
-def _pack_state(message: m.StateMessage) -> bytes:
-    entry, wanted = _ROWS["state"]
-    counts = len(message.entries), len(message.wanted)
-    head = _FIXED["state"].pack(message.replace, message.everything, message.upto, *counts)
-    entries = [
-        entry.pack(_packed_name(e.owner), e.address, e.status, e.load, e.generation, e.version, e.digest)
-        for e in message.entries
-    ]
-    return b"".join([head, *entries, *(wanted.pack(_packed_name(name)) for name in message.wanted)])
-
-
-def _pack_plain(message: m.Message) -> bytes:
-    values = msgspec.structs.astuple(message)
-    fixed = _FIXED[m.KIND_OF[type(message)]]
-    return fixed.pack(*(_packed_name(value) if isinstance(value, str) else value for value in values))
-
-
-_RECORDS: dict[str, Callable[..., m.Message]] = {kind: record for record, kind in m.KIND_OF.items()}
-_PACK: dict[str, Callable[[Any], bytes]] = {"digest": _pack_digest, "state": _pack_state}
-_UNPACK: dict[str, Callable[[Body, bytes], m.Message]] = {"digest": _unpack_digest, "state": _unpack_state}
+def _pack_body(message: m.Message) -> bytes:
+    if isinstance(message, m.Digest):
+        rows = [_ROW.pack(_pack_name(row.owner), row.generation, row.version, row.hash) for row in message.rows]
+        return _DIGEST.pack(message.since, message.upto, message.heard, message.summary, len(rows)) + b"".join(rows)
+    if isinstance(message, m.StateMessage):
+        entries = [
+            _ENTRY.pack(_pack_name(e.owner), e.address, e.status, e.load, e.generation, e.version, e.digest)
+            for e in message.entries
+        ]
+        wanted = [_WANTED.pack(_pack_name(name)) for name in message.wanted]
+        head = _STATE.pack(message.replace, message.everything, message.upto, len(entries), len(wanted))
+        return b"".join([head, *entries, *wanted])
+    values = (_pack_name(value) if isinstance(value, str) else value for value in msgspec.structs.astuple(message))
+    return BODIES[m.KIND_OF[type(message)]].fixed.packed.pack(*values)

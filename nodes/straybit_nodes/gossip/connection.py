@@ -11,26 +11,26 @@ _UNREAD_MAX = 4 << 20
 """Maximum number of bytes waiting for a peer that does not read; beyond that, it is disconnected."""
 
 
-class Hearer(Protocol):
+class ConnectionOwner(Protocol):
     """The owner of connections."""
 
-    def made(self, connection: GossipConnection) -> None:
+    def on_open(self, connection: GossipConnection) -> None:
         """Handle a new connection."""
 
-    def heard(self, connection: GossipConnection, frames: list[ValidFrame | Bad]) -> None:
+    def on_frames(self, connection: GossipConnection, frames: list[ValidFrame | Bad]) -> None:
         """Handle received frames; a `Bad` is always the last."""
 
-    def gone(self, connection: GossipConnection) -> None:
+    def on_close(self, connection: GossipConnection) -> None:
         """Handle the end of a connection."""
 
 
 class GossipConnection(asyncio.Protocol):
     """`id` is the owner's number for the connection; `checked` requires checksums on received frames."""
 
-    __slots__ = ("_framer", "_hearer", "id", "open", "transport")
+    __slots__ = ("_framer", "_owner", "id", "open", "transport")
 
-    def __init__(self, hearer: Hearer, *, checked: bool, number: int = 0) -> None:
-        self._hearer = hearer
+    def __init__(self, owner: ConnectionOwner, *, checked: bool, number: int = 0) -> None:
+        self._owner = owner
         self._framer = Framer(checked=checked)
         self.id = number
         self.open = False
@@ -41,25 +41,25 @@ class GossipConnection(asyncio.Protocol):
         assert isinstance(transport, asyncio.Transport)
         self.transport = transport
         self.open = True
-        self._hearer.made(self)
+        self._owner.on_open(self)
 
     def data_received(self, data: bytes) -> None:
         """See asyncio.Protocol."""
         frames = self._framer.feed(data)
         if frames:
-            self._hearer.heard(self, frames)
+            self._owner.on_frames(self, frames)
 
     def eof_received(self) -> bool:
         """See asyncio.Protocol."""
         bad = self._framer.end()
         if bad is not None:
-            self._hearer.heard(self, [bad])
+            self._owner.on_frames(self, [bad])
         return False
 
     def connection_lost(self, exc: Exception | None) -> None:
         """See asyncio.Protocol."""
         self.open = False
-        self._hearer.gone(self)
+        self._owner.on_close(self)
 
     def send(self, frame: bytes) -> None:
         """Send a frame; abort the connection if the peer does not read."""

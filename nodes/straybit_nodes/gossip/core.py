@@ -79,10 +79,10 @@ class Core:
         bounds = Bounds(origin.generation, age_s, now, rules.heartbeat_interval_s, members=len(members) + 1)
         self.name = origin.name
         self.rules = rules
-        self.view = EntryTable(_memory(origin, now))
+        self.view = EntryTable(_memory_id(origin, now))
         self.peers = Peers(origin.name, members, self.view, rng)
         self.out = Outbox()
-        self.timers = Timers(self._live)
+        self.timers = Timers(self._is_live)
         self.jobs = Jobs(origin, self.peers, rules, defences, self.out, self.timers)
         self._checks = Checks(
             Seals(origin.key) if "entry-digest" in defences else None,
@@ -92,10 +92,10 @@ class Core:
         self.own = OwnEntry(origin, self._checks.seal)
         self._rng = rng
         self._era = 0
+        """Increases when ticks are switched or the member stops, which cancels earlier ROUND and BEAT timers."""
         self._ticks = False
-        self._inbound: dict[int, str | None] = {}
-        self._pending: dict[int, tuple[str, int]] = {}
-        """The peer of each exchange that lacks its last message, and the `upto` of the own message."""
+        self._inbound: dict[int, tuple[str, int] | None] = {}
+        """Inbound connections; once a digest is answered, each has its peer and the `upto` of the answer."""
         self.subscribers: set[int] = set()
         """The connections of storage nodes: one or none."""
         self._changed: dict[str, None] = {}
@@ -113,12 +113,11 @@ class Core:
 
     def resume(self, now: float, contacts: Iterable[str] | None = None, *, ticks: bool = True) -> None:
         """Start. `contacts` limits the configured members to contact before they are in the view; None allows all."""
-        self.jobs.running = True
+        self.jobs.start()
         if self.own.status == LEFT:
             self.own.status, self.own.generation = UP, self.own.generation + 1
             self._adopt_own(self.own.first())
         self.peers.limit(contacts)
-        self.jobs.suspicion.begin()
         self.tick(now, on=ticks)
         for conn in self.subscribers:
             self._send_view(conn)
@@ -137,7 +136,6 @@ class Core:
         self.jobs.stop(now)
         for conn in [each for each in self._inbound if each not in self.subscribers]:
             self._finish(conn)
-        self._pending.clear()
         self.timers.clear()
 
     def clear(self) -> None:
@@ -148,7 +146,7 @@ class Core:
             each.clear()
         self.peers.changed()
         self._adopt_own(self.own.first())
-        self._push(urgent=True, replace=True)
+        self._push(replace=True)
 
     def wake(self, now: float) -> None:
         """Handle all timers that are due."""
@@ -158,7 +156,7 @@ class Core:
                 case Due.ROUND:
                     self.timers.add(now + self.rules.gossip_interval_s, Due.ROUND, number)
                     self.jobs.round(now)
-                    self._push(urgent=True)
+                    self._push()
                 case Due.BEAT:
                     self.timers.add(now + self.rules.heartbeat_interval_s, Due.BEAT, number)
                     self.heartbeat()
@@ -170,10 +168,10 @@ class Core:
                     why = {Due.CONNECT: "nobody there", Due.ANSWER: "no answer in time", Due.IDLE: "silent"}[what]
                     self._cut(number, now, why)
 
-    def _live(self, due: Due, number: int) -> bool:
+    def _is_live(self, due: Due, number: int) -> bool:
         """Return whether a timer is still needed."""
         if due is Due.ROUND or due is Due.BEAT:
-            return self._ticks and self.jobs.running and number == self._era
+            return number == self._era
         if due is Due.IDLE:
             return number in self._inbound and number not in self.subscribers
         if due is Due.VERIFY:
@@ -196,7 +194,7 @@ class Core:
         """Set the own status and publish it."""
         self.own.status = status
         self.heartbeat(status)
-        self._push(urgent=True)
+        self._push()
 
     def leave(self) -> list[str]:
         """Announce that this member leaves; return a few random members to exchange with before it is stopped.
@@ -226,7 +224,7 @@ class Core:
         known = view.entries
         if self._checks.are_on:
             entries = [entry for entry in entries if known.get(entry.owner) is not entry]
-            passed = self._checks.passed(entries, sender, now, crc)
+            passed = self._checks.filter_state(entries, sender, now, crc)
             entries, whole = passed, len(passed) == len(entries)
         for entry in entries:
             owner = entry.owner
@@ -240,14 +238,15 @@ class Core:
                 self._changed[owner] = None
                 heard(owner)
                 if held is None or LEFT in (held.status, entry.status):
-                    self._joined_or_left(entry)
+                    self._update_membership(entry)
             if owner in marks and entry.status != LEFT and self.jobs.suspicion.news(entry):
                 self.jobs.reopen(owner, now)
             urgent = urgent or held is None or held.address != entry.address or held.status != entry.status
-        self._push(urgent=urgent or not self._ticks)
+        if urgent or not self._ticks:  # other changes wait for the next round
+            self._push()
         return whole
 
-    def _joined_or_left(self, entry: m.GossipEntry) -> None:
+    def _update_membership(self, entry: m.GossipEntry) -> None:
         """Handle the new entry of a member that joined, left or returned."""
         owner = entry.owner
         self.peers.changed()
@@ -272,11 +271,9 @@ class Core:
             self.view.drop(owner)
             self.peers.bury(owner)
 
-    def _push(self, *, urgent: bool, replace: bool = False) -> None:
-        """Send changes to subscribers, immediately if `urgent`, otherwise with the next round."""
-        if not urgent or not self._changed:
-            return
-        if self.subscribers:
+    def _push(self, *, replace: bool = False) -> None:
+        """Send the changed entries to subscribers."""
+        if self._changed and self.subscribers:
             changed = m.StateMessage(tuple([self.view.entries[owner] for owner in self._changed]), (), replace)
             for conn in sorted(self.subscribers):
                 self.out.add(fx.Send(conn, changed))
@@ -320,7 +317,6 @@ class Core:
                 self.jobs.failed(job, now, why)
             return
         self._inbound.pop(conn, None)
-        self._pending.pop(conn, None)
         if conn in self.subscribers:
             self.subscribers.discard(conn)
             self.jobs.release_all(conn, now)
@@ -342,7 +338,6 @@ class Core:
         elif conn in self.subscribers:
             self.serve(conn, message, now)
         elif conn in self._inbound:
-            self._inbound[conn] = sender
             if self.jobs.suspicion.contact(sender):
                 self.jobs.reopen(sender, now)
             self._answer(conn, sender, message, now, crc)
@@ -368,15 +363,15 @@ class Core:
         """Answer a message on a connection that another member opened."""
         match message:
             case m.Digest():
-                rows = self._checks.possible(message.rows, sender, "digest", now, crc)
+                rows = self._checks.filter_values(message.rows, sender, "digest", now, crc)
                 if rows is not message.rows:
                     message = msgspec.structs.replace(message, rows=tuple(rows))
                 state = self._sync.answer(sender, message)
-                self._pending[conn] = sender, state.upto
+                self._inbound[conn] = sender, state.upto
                 self.out.add(fx.Send(conn, state))
             case m.StateMessage():
                 whole = self._merge(message.entries, sender, now, crc)
-                if (pending := self._pending.pop(conn, None)) is not None:
+                if (pending := self._inbound[conn]) is not None:
                     self._sync.end(*pending, message, whole=whole)
                 self._finish(conn)
             case m.Failed(owner, _, _):
@@ -401,7 +396,6 @@ class Core:
 
     def _finish(self, conn: int) -> None:
         self._inbound.pop(conn, None)
-        self._pending.pop(conn, None)
         self.out.add(fx.Close(conn))
 
     def _cut(self, conn: int, now: float, why: str) -> None:
@@ -409,6 +403,6 @@ class Core:
         self.lost(conn, now, why)
 
 
-def _memory(origin: Origin, now: float) -> int:
+def _memory_id(origin: Origin, now: float) -> int:
     """Return the number that identifies a member's memory: always 1 for a first start, for reproducible runs."""
     return 2 + crc32(struct.pack(">d", now)) if origin.kept.generation else 1

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from straybit_nodes.gossip import effects as fx
+from straybit_nodes.gossip.alarm import FailureAlarm
 from straybit_nodes.gossip.effects import Outbox
 from straybit_nodes.gossip.messages import Denied, Granted, Reason
 from straybit_nodes.gossip.own import Origin
@@ -30,6 +31,8 @@ class Jobs:
         self.exchanges = {"ok": 0, "failed": 0}
         self.verifications: dict[int, tuple[str, int]] = {}
         """Peer and remaining retries of each scheduled verification."""
+        self._alarm = FailureAlarm()
+        self._raises_alarms = "gossip-alarm" in defences
         self._origin = origin
         self._peers = peers
         self._rules = rules
@@ -41,7 +44,7 @@ class Jobs:
         """Exchange with `peer`, or a random member; if `done` is given, a `Done` with this number reports the end."""
         peer = peer if peer is not None else self._peers.partner(self.marks)
         if peer is None:
-            self._done(done, "there is nobody to gossip with")
+            self._report_done(done, "there is nobody to gossip with")
         else:
             self._enter(Job(self._out.number(), Work.GOSSIP, peer, self._rules.verify_retries, done=done), now)
 
@@ -54,11 +57,11 @@ class Jobs:
         address = self._peers.address(peer)
         job = Job(self._out.number(), Work.REQUEST, peer, self._rules.verify_retries, ticket=ticket)
         if not self.running or address is None or ticket in self._tickets:
-            self._answer(job, Reason.STOPPED if not self.running else Reason.UNKNOWN, "unknown")
+            self._report_failure(job, Reason.STOPPED if not self.running else Reason.UNKNOWN, "unknown")
         elif not self._rules.gossip_before_request:
             self._grant(job, address)
         elif peer in self.marks and not self._origin.balancer:  # otherwise, one paused server would block all others
-            self._answer(job, Reason.FAILED, f"{peer} is marked as failed")
+            self._report_failure(job, Reason.FAILED, f"{peer} is marked as failed")
         else:
             self._tickets[ticket] = job
             self._enter(job, now)
@@ -77,12 +80,17 @@ class Jobs:
         for _, number in [ticket for ticket in self._tickets if ticket[0] == conn]:
             self.release(number, now, conn)
 
+    def start(self) -> None:
+        """Allow new jobs, and forget the results of earlier exchanges."""
+        self.running = True
+        self._alarm = FailureAlarm()
+
     def stop(self, now: float) -> None:
         """Stop all jobs and deny pending requests for places."""
         self.running = False
         for job in self.places.clear(now):
             self._out.add(fx.Close(job.id))
-            self._answer(job, Reason.STOPPED, "stopped")
+            self._report_failure(job, Reason.STOPPED, "stopped")
         self._tickets.clear()
         self.verifications.clear()
 
@@ -90,13 +98,12 @@ class Jobs:
 
     def succeeded(self, job: Job, now: float) -> None:
         """Handle a successful exchange."""
-        self.exchanges["ok"] += 1
         self._record(job.peer, ok=True)
         self.settle(job.peer)
         if job.ticket is not None:
             self._grant(job, self._peers.address(job.peer) or 0)
         else:
-            self._done(job.done, None)
+            self._report_done(job.done, None)
             self.leave(job, now)
 
     def failed(self, job: Job, now: float, why: str) -> None:
@@ -104,9 +111,8 @@ class Jobs:
         self.leave(job, now)
         if job.work is Work.TELL:
             return
-        self.exchanges["failed"] += 1
         self._record(job.peer, ok=False)
-        self._answer(job, Reason.FAILED, why)
+        self._report_failure(job, Reason.FAILED, why)
         known = self._peers.version(job.peer)
         if job.peer not in self.marks:
             self._out.log("marked", {"peer": job.peer, "why": why})
@@ -149,8 +155,8 @@ class Jobs:
             self._out.log("unmarked", {"peer": peer})
 
     def _record(self, peer: str, *, ok: bool) -> None:
-        alarm = self.suspicion.record(peer, ok=ok)
-        if alarm is not None:
+        self.exchanges["ok" if ok else "failed"] += 1
+        if self._raises_alarms and (alarm := self._alarm.record(peer, ok=ok)):
             self._out.detections["gossip-alarm"] += 1
             self._out.log("alarm", {"defence": "gossip-alarm", **alarm})
 
@@ -164,9 +170,9 @@ class Jobs:
 
     def _enter(self, job: Job, now: float) -> None:
         if self._peers.address(job.peer) is None or not self.running:
-            self._answer(job, Reason.UNKNOWN, f"{job.peer} is not known or this member is not running")
+            self._report_failure(job, Reason.UNKNOWN, f"{job.peer} is not known or this member is not running")
         elif not self.places.enter(job, now):
-            self._answer(job, Reason.FULL, "the queue is full")
+            self._report_failure(job, Reason.FULL, "the queue is full")
         elif job.id in self.places.busy:
             self._begin(job, now)
 
@@ -180,14 +186,14 @@ class Jobs:
         conn, number = job.ticket
         self._out.add(fx.Send(conn, Granted(number, address)))
 
-    def _answer(self, job: Job, reason: Reason, why: str) -> None:
+    def _report_failure(self, job: Job, reason: Reason, why: str) -> None:
         """Report the failure of a job to its requester."""
-        self._done(job.done, why)
+        self._report_done(job.done, why)
         if job.ticket is not None and not job.granted:
             self._tickets.pop(job.ticket, None)
             conn, number = job.ticket
             self._out.add(fx.Send(conn, Denied(number, reason)))
 
-    def _done(self, number: int | None, error: str | None) -> None:
+    def _report_done(self, number: int | None, error: str | None) -> None:
         if number is not None:
             self._out.add(fx.Done(number, error))

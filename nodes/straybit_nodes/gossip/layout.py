@@ -34,26 +34,18 @@ class Item(msgspec.Struct, frozen=True):
         """Return its size in bytes."""
         return calcsize(">" + self.code)
 
-    @property
-    def number(self) -> bool:
-        """Return whether it is an integer rather than a byte string."""
-        return not self.code.endswith("s")
 
+class FieldTable:
+    """Consecutive fields, without gaps; `packed` is the `struct` that reads and writes them."""
 
-class FieldTable(msgspec.Struct, frozen=True):
-    """Consecutive fields, without gaps."""
-
-    items: tuple[Item, ...]
-
-    @property
-    def packed(self) -> Struct:
-        """Return the `struct` that reads and writes them."""
-        return Struct(">" + "".join(item.code for item in self.items))
+    def __init__(self, *items: Item) -> None:
+        self.items = items
+        self.packed = Struct(">" + "".join(item.code for item in items))
 
     def fields(self, at: int, prefix: str = "") -> Iterator[Field]:
         """Yield the fields of a record that begins at `at`; `prefix` is added before each name."""
         for item in self.items:
-            yield Field(prefix + item.name, at, item.size, item.cls, item.number)
+            yield Field(prefix + item.name, at, item.size, item.cls, number=not item.code.endswith("s"))
             at += item.size
 
     def offset(self, name: str) -> int:
@@ -69,16 +61,12 @@ class Body(msgspec.Struct, frozen=True):
 
     kind: str
     type: int
-    fixed: FieldTable = FieldTable(())
+    fixed: FieldTable = FieldTable()
     lists: tuple[tuple[str, FieldTable], ...] = ()
     way: Direction | None = Direction.UP
 
 
-def _table(*items: Item) -> FieldTable:
-    return FieldTable(items)
-
-
-HEADER = _table(
+HEADER = FieldTable(
     Item("magic", "2s", C.PROTOCOL),
     Item("protocol", "B", C.PROTOCOL),
     Item("type", "B", C.TYPE),
@@ -95,7 +83,7 @@ CHECKSUM_AT = HEADER.offset("checksum")
 _OWNER, _GENERATION, _VERSION = Item("owner", "16s"), Item("generation", "Q"), Item("version", "Q")
 _ADDRESS = Item("address", "I", C.ADDRESS)
 _ID = Item("id", "I")
-_ENTRY = _table(
+_ENTRY = FieldTable(
     _OWNER,
     _ADDRESS,
     Item("status", "B"),
@@ -104,10 +92,10 @@ _ENTRY = _table(
     _VERSION,
     Item("digest", "Q", C.CHECKSUM),  # computed by the owner, see `seal`
 )
-_DIGEST = _table(
+_DIGEST = FieldTable(
     Item("since", "Q"), Item("upto", "Q"), Item("heard", "Q"), Item("summary", "Q"), Item("rows", "H", C.LENGTH)
 )
-_STATE = _table(
+_STATE = FieldTable(
     Item("replace", "B", C.FLAGS),
     Item("everything", "B", C.FLAGS),
     Item("upto", "Q"),
@@ -118,13 +106,13 @@ _STATE = _table(
 BODIES: dict[str, Body] = {
     body.kind: body
     for body in (
-        Body("digest", 1, _DIGEST, (("rows", _table(_OWNER, _GENERATION, _VERSION, Item("hash", "Q"))),)),
-        Body("state", 2, _STATE, (("entries", _ENTRY), ("wants", _table(Item("wanted", "16s")))), way=None),
-        Body("failed", 3, _table(_OWNER, _GENERATION, _VERSION)),
-        Body("place", 4, _table(_ID, Item("peer", "16s"))),
-        Body("granted", 5, _table(_ID, _ADDRESS), way=Direction.DOWN),
-        Body("denied", 6, _table(_ID, Item("reason", "B")), way=Direction.DOWN),
-        Body("release", 7, _table(_ID)),
+        Body("digest", 1, _DIGEST, (("rows", FieldTable(_OWNER, _GENERATION, _VERSION, Item("hash", "Q"))),)),
+        Body("state", 2, _STATE, (("entries", _ENTRY), ("wants", FieldTable(Item("wanted", "16s")))), way=None),
+        Body("failed", 3, FieldTable(_OWNER, _GENERATION, _VERSION)),
+        Body("place", 4, FieldTable(_ID, Item("peer", "16s"))),
+        Body("granted", 5, FieldTable(_ID, _ADDRESS), way=Direction.DOWN),
+        Body("denied", 6, FieldTable(_ID, Item("reason", "B")), way=Direction.DOWN),
+        Body("release", 7, FieldTable(_ID)),
         Body("subscribe", 8),
         Body("ok", 9, way=Direction.DOWN),
     )

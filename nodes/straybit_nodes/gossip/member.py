@@ -24,13 +24,13 @@ from straybit_nodes.gossip.messages import KIND_OF, Message
 from straybit_nodes.gossip.ring import FrameRing
 from straybit_nodes.gossip.seal import key_of
 from straybit_nodes.gossip.tickets import Tickets
-from straybit_nodes.gossip.view import shown
+from straybit_nodes.gossip.view import format_entry
 from straybit_nodes.listening import Listener
 from straybit_nodes.topology import ServiceKind
 
 INBOUND_MAX = 1024
 """Maximum number of inbound connections; further ones are closed at once."""
-_SILENT_WITHIN_S = 2.0
+_CLOSE_TIMEOUT_S = 2.0
 
 
 class GossipMember:
@@ -66,7 +66,7 @@ class GossipMember:
             now=machine.monotonic(),
         )
         self._metrics = edges.metrics
-        self._metrics.update = self._measure
+        self._metrics.update = self._update_metrics
         self.listener = Listener()
         self._closing = False
         self._connections: dict[int, GossipConnection] = {}
@@ -76,7 +76,7 @@ class GossipMember:
         self.frames = FrameRing()
         self._places = Tickets(self._serve)
         self._exchanges: dict[int, asyncio.Future[str | None]] = {}
-        self._silent = asyncio.Event()
+        self._connection_ended = asyncio.Event()
         self._carry_out()
 
     # Starting and stopping
@@ -100,21 +100,21 @@ class GossipMember:
             connection.transport.abort()
         for task in [*self._dialling.values()]:
             task.cancel()
-        await self._silence(subscribers=True)
+        await self._wait_closed(subscribers=True)
         self._kept.close()
 
     async def resume(self, contacts: tuple[str, ...] | None) -> None:
         """Start; `contacts` are the configured members that may be contacted before they are in the view."""
-        self._enter("running")
+        self._set_state("running")
         self.core.resume(machine.monotonic(), contacts, ticks=self._ticks)
         self._carry_out()
 
     async def stop(self) -> None:
         """Stop communicating with other members; return when all connections are closed."""
-        self._enter("stopped")
+        self._set_state("stopped")
         self.core.stop(machine.monotonic())
         self._carry_out()
-        await self._silence()
+        await self._wait_closed()
 
     async def leave(self) -> None:
         """Tell a few other members that this one leaves, then stop. Raises BadCommandError 409 unless it is running."""
@@ -151,7 +151,7 @@ class GossipMember:
 
     def entries(self) -> dict[str, dict[str, int]]:
         """Return the known entries of all members, including this one."""
-        return {owner: shown(entry) for owner, entry in self.core.view.entries.items()}
+        return {owner: format_entry(entry) for owner, entry in self.core.view.entries.items()}
 
     def marked(self) -> frozenset[str]:
         """Return the members that could not be reached at the last attempt."""
@@ -217,8 +217,8 @@ class GossipMember:
 
     # Connections
 
-    def made(self, connection: GossipConnection) -> None:
-        """See Hearer."""
+    def on_open(self, connection: GossipConnection) -> None:
+        """See ConnectionOwner."""
         now = machine.monotonic()
         self._open.add(connection)
         if self._closing:
@@ -234,8 +234,8 @@ class GossipMember:
             self._connections[connection.id] = connection
         self._carry_out()
 
-    def heard(self, connection: GossipConnection, frames: list[ValidFrame | Bad]) -> None:
-        """See Hearer."""
+    def on_frames(self, connection: GossipConnection, frames: list[ValidFrame | Bad]) -> None:
+        """See ConnectionOwner."""
         now = machine.monotonic()
         for frame in frames:
             self._metrics.count("frames", "in", frame.kind)
@@ -248,22 +248,21 @@ class GossipMember:
                 self.core.received(connection.id, frame.sender, frame.message, now, frame.crc)
         self._carry_out()
 
-    def gone(self, connection: GossipConnection) -> None:
-        """See Hearer."""
+    def on_close(self, connection: GossipConnection) -> None:
+        """See ConnectionOwner."""
         self._open.discard(connection)
         if self._connections.pop(connection.id, None) is not None:
             self.core.lost(connection.id, machine.monotonic(), "closed by the other side")
             self._carry_out()
-        self._silent.set()
+        self._connection_ended.set()
 
-    async def _silence(self, *, subscribers: bool = False) -> None:
+    async def _wait_closed(self, *, subscribers: bool = False) -> None:
         """Wait until all connections are closed, except those of subscribers unless `subscribers`."""
-        kept = 0 if subscribers else 1
         try:
-            async with asyncio.timeout(_SILENT_WITHIN_S):
-                while self._dialling or len(self._open) > kept * len(self.core.subscribers):
-                    self._silent.clear()
-                    await self._silent.wait()
+            async with asyncio.timeout(_CLOSE_TIMEOUT_S):
+                while self._dialling or len(self._open) > (0 if subscribers else len(self.core.subscribers)):
+                    self._connection_ended.clear()
+                    await self._connection_ended.wait()
         except TimeoutError:
             self._log.write("state", state=self.state, why=f"{len(self._open)} connections would not close")
 
@@ -277,7 +276,7 @@ class GossipMember:
             self._carry_out()
         finally:
             self._dialling.pop(number, None)
-            self._silent.set()
+            self._connection_ended.set()
 
     # Effects
 
@@ -289,7 +288,7 @@ class GossipMember:
     def _carry_out(self) -> None:
         core = self.core
         for effect in core.out.drain():
-            self._effect(effect)
+            self._apply(effect)
         at = core.timers.next
         if at is None or (self._timer is not None and self._timer.when() <= at):
             return
@@ -297,7 +296,7 @@ class GossipMember:
             self._timer.cancel()
         self._timer = asyncio.get_running_loop().call_at(at, self._wake)
 
-    def _effect(self, effect: fx.Effect) -> None:
+    def _apply(self, effect: fx.Effect) -> None:
         match effect:
             case fx.Send(fx.HERE, message):
                 self._places.take_answer(message)
@@ -320,14 +319,12 @@ class GossipMember:
                 self._log.write(event, **fields)
 
     def _drop(self, number: int) -> None:
-        connection = self._connections.pop(number, None)
-        if connection is not None:
+        if connection := self._connections.pop(number, None):
             connection.transport.close()
-        task = self._dialling.pop(number, None)
-        if task is not None:
+        if task := self._dialling.pop(number, None):
             task.cancel()
 
-    def _measure(self) -> None:
+    def _update_metrics(self) -> None:
         """Copy the totals of the core to the metrics."""
         out, jobs, totals = self.core.out, self.core.jobs, self._metrics.totals
         totals["detections"] = {(defence,): total for defence, total in out.detections.items()}
@@ -335,7 +332,7 @@ class GossipMember:
         totals["slot_seconds"] = {(work,): total for work, total in jobs.places.spent(machine.monotonic()).items()}
         totals["failed_talk"] = {**jobs.suspicion.talk}
 
-    def _enter(self, state: str) -> None:
+    def _set_state(self, state: str) -> None:
         if self.state != state:
             self.state = state
             self._log.write("state", state=state)

@@ -27,7 +27,6 @@ class Origin(msgspec.Struct, frozen=True, kw_only=True):
     address: int
     generation: int
     balancer: bool = False
-    status: int = UP
     kept: Keep = Keep()
     age_s: float = 0.0
     key: bytes = b""
@@ -40,7 +39,7 @@ class OwnEntry:
     """
 
     def __init__(self, origin: Origin, seal: Callable[[GossipEntry], GossipEntry]) -> None:
-        self.name, self.address, self.status = origin.name, origin.address, origin.status
+        self.name, self.address, self.status = origin.name, origin.address, UP
         self.left, self.heartbeats = origin.kept.left, origin.kept.heartbeats
         self.generation = origin.generation + self.left
         self.said: deque[tuple[int, int]] = deque(maxlen=SAID_KEPT)
@@ -49,9 +48,8 @@ class OwnEntry:
     def first(self, kept_generation: int = 0) -> GossipEntry:
         """Return the first entry of a member, which has the true values and is newer than the one kept on disk."""
         self._remember()
-        return self._seal(
-            GossipEntry(self.name, self.address, self.status, 0, max(self.generation, kept_generation), 0)
-        )
+        generation = max(self.generation, kept_generation)
+        return self._seal(GossipEntry(self.name, self.address, self.status, 0, generation, 0))
 
     def next(self, held: GossipEntry, address: int, status: int, load: int) -> GossipEntry:
         """Return an entry newer than `held` with these values, even if they are wrong."""

@@ -16,10 +16,10 @@ from straybit_nodes.gossip.messages import GossipEntry, Message, StateMessage, S
 from straybit_nodes.gossip.ring import FrameRing
 from straybit_nodes.gossip.seal import Seals, key_of
 from straybit_nodes.gossip.tickets import Tickets
-from straybit_nodes.gossip.view import shown
+from straybit_nodes.gossip.view import format_entry
 from straybit_nodes.topology import ServiceKind
 
-_AGAIN_AFTER_S = 0.05
+_RECONNECT_AFTER_S = 0.05
 
 
 class Sibling:
@@ -36,11 +36,11 @@ class Sibling:
         self._places = Tickets(self._send)
         self._connection: GossipConnection | None = None
         self._gone = asyncio.Event()
-        self._background = Background(self._stay)
+        self._background = Background(self._keep_connected)
 
     def entries(self) -> dict[str, dict[str, int]]:
         """Return the entries from the gossip node by owner."""
-        return {owner: shown(entry) for owner, entry in self._entries.items()}
+        return {owner: format_entry(entry) for owner, entry in self._entries.items()}
 
     @property
     def connected(self) -> bool:
@@ -74,13 +74,13 @@ class Sibling:
 
     # The connection
 
-    def made(self, connection: GossipConnection) -> None:
-        """See Hearer."""
+    def on_open(self, connection: GossipConnection) -> None:
+        """See ConnectionOwner."""
         self._connection = connection
         self._send(Subscribe())
 
-    def heard(self, connection: GossipConnection, frames: list[ValidFrame | Bad]) -> None:
-        """See Hearer."""
+    def on_frames(self, connection: GossipConnection, frames: list[ValidFrame | Bad]) -> None:
+        """See ConnectionOwner."""
         now = machine.monotonic()
         for frame in frames:
             self.frames.add(frame, now)
@@ -91,13 +91,13 @@ class Sibling:
             else:
                 self._take(frame)
 
-    def gone(self, connection: GossipConnection) -> None:
-        """See Hearer."""
+    def on_close(self, connection: GossipConnection) -> None:
+        """See ConnectionOwner."""
         if connection is self._connection:
             self._places.deny_all("the line to the gossip node broke")
             self._gone.set()
 
-    async def _stay(self) -> None:
+    async def _keep_connected(self) -> None:
         loop = asyncio.get_running_loop()
         while True:
             with contextlib.suppress(OSError):
@@ -105,18 +105,18 @@ class Sibling:
                 place = await self._edges.dials.find(self._address, ServiceKind.GOSSIP)
                 await loop.create_connection(lambda: GossipConnection(self, checked=self._sealed), *place)
                 await self._gone.wait()
-            await asyncio.sleep(_AGAIN_AFTER_S)
+            await asyncio.sleep(_RECONNECT_AFTER_S)
 
     def _take(self, frame: ValidFrame) -> None:
         match frame.message:
             case StateMessage(entries, _, replace):
                 if replace:
                     self._entries.clear()
-                self._entries.update((entry.owner, entry) for entry in entries if self._whole(entry, frame))
+                self._entries.update((entry.owner, entry) for entry in entries if self._verify_entry(entry, frame))
             case answer:
                 self._places.take_answer(answer)
 
-    def _whole(self, entry: GossipEntry, frame: ValidFrame) -> bool:
+    def _verify_entry(self, entry: GossipEntry, frame: ValidFrame) -> bool:
         why = self._seals.check(entry) if self._seals is not None else None
         if why is not None:
             self._refuse(Bad("entry-digest", f"{entry.owner}: {why}", frame.kind, frame.sender, frame.crc))

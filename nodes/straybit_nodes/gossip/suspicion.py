@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import Counter
 
-from straybit_nodes.gossip.alarm import FailureAlarm
 from straybit_nodes.gossip.messages import GossipEntry
 from straybit_nodes.gossip.rules import Rules
 
@@ -24,23 +23,13 @@ class Suspicion:
         self._rules = rules
         self._damps = "failed-peer-damping" in defences
         self._next: dict[tuple[str, str], float] = {}
-        self._alarm = FailureAlarm() if "gossip-alarm" in defences else None
         self.marks: dict[str, tuple[int, int]] = {}
         self.talk: Counter[tuple[str, ...]] = Counter()
-
-    def begin(self) -> None:
-        """Forget the results of earlier exchanges."""
-        if self._alarm is not None:
-            self._alarm = FailureAlarm()
 
     def clear(self) -> None:
         """Forget every mark."""
         self.marks.clear()
         self._next.clear()
-
-    def record(self, peer: str, *, ok: bool) -> dict[str, object] | None:
-        """Record the result of an exchange with `peer`; return an alarm if one starts."""
-        return self._alarm.record(peer, ok=ok) if self._alarm is not None else None
 
     def news(self, entry: GossipEntry) -> bool:
         """Return whether this entry is newer than its owner's mark, and therefore reopens the case."""

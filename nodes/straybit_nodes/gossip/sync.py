@@ -10,7 +10,7 @@ So a digest says after which mark its rows begin, and up to which mark its sende
 If the receiver lacks earlier changes (its memory is new, or it missed the end of an exchange), it says so in its answer
 and gets everything.
 If the sender's mark refers to a memory that the receiver no longer has, the receiver sends all it has.
-A member that starts again has sent nothing to anybody, so its first digest to each member carries all its rows.
+A member that restarts has not sent anything yet, so its first digest to each member carries all its rows.
 Marks are never trusted for long:
 if both members have nothing to send, their summaries must be equal, or they send each other everything.
 So a flipped mark, or an exchange whose end was refused, costs one more exchange but no entry.
@@ -64,15 +64,14 @@ class Sync:
         """
         view = self._view
         upto = view.mark if quiet else opened
-        _note(self._told, peer, upto)
-        _note(self._heard, peer, state.upto if whole else 0)
+        self.end(peer, upto, state, whole=whole)
         entries = tuple(view.entries.values()) if state.everything else view.pick(state.wanted, self._own)
         return StateMessage(entries, upto=upto)
 
     def end(self, peer: str, upto: int, last: StateMessage, *, whole: bool) -> None:
-        """Complete an exchange after the callee has merged the last message; `upto` is that of its own message."""
-        _note(self._told, peer, upto)
-        _note(self._heard, peer, last.upto if whole else 0)
+        """Store the marks of an exchange after merging the peer's `last` message; `upto` is that of the own message."""
+        _store_mark(self._told, peer, upto)
+        _store_mark(self._heard, peer, last.upto if whole else 0)
 
     def forget(self, peer: str) -> None:
         """Forget the marks of a member that left."""
@@ -112,7 +111,7 @@ class Sync:
         return told, list(send.values()), list(want)
 
 
-def _note(marks: dict[str, int], peer: str, mark: int) -> None:
+def _store_mark(marks: dict[str, int], peer: str, mark: int) -> None:
     """Store the mark, unless it is 0 or there are already as many peers as a view can hold."""
     if mark and (peer in marks or len(marks) < EntryTable.LIMIT):
         marks[peer] = mark

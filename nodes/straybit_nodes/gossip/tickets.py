@@ -39,9 +39,8 @@ class Tickets:
     def take_answer(self, message: Message) -> None:
         """Complete or fail a request if `message` is the answer to one; ignore any other message."""
         match message:
-            case Granted(number, address) if number in self._waiting:
-                if not self._waiting[number].done():
-                    self._waiting[number].set_result(address)
+            case Granted(number, address) if number in self._waiting and not self._waiting[number].done():
+                self._waiting[number].set_result(address)
             case Denied(number, reason) if number in self._waiting:
                 words = Reason(reason).name.lower() if reason in list(Reason) else f"reason {reason}"
                 _fail(self._waiting[number], f"no place for talking: {words}")

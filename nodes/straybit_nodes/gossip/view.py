@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from operator import attrgetter
 
 from straybit_nodes.gossip.messages import LEFT, DigestRow, GossipEntry
 
 _COUNT_BITS = 40
 """Bits of a mark that count changes: enough for 2,000 per second for 17 years. The other 24 identify the memory."""
+_rank = attrgetter("generation", "version", "address", "status", "load")
 
 
-def shown(entry: GossipEntry) -> dict[str, int]:
+def format_entry(entry: GossipEntry) -> dict[str, int]:
     """Return an entry in the format of /view."""
     return {name: getattr(entry, name) for name in ("address", "status", "load", "generation", "version")}
 
@@ -31,28 +33,25 @@ class EntryTable:
         self.summary = 0
         self.mark = (memory % (1 << 24) or 1) << _COUNT_BITS
         self._changed: dict[str, int] = {}
-        self._rows: tuple[DigestRow, ...] | None = None
 
     def put(self, entry: GossipEntry) -> None:
         """Store an entry, replacing any earlier one."""
         owner = entry.owner
         held = self.entries.get(owner)
         if held is not None:
-            self.summary ^= _share(held)
+            self.summary ^= _summary_hash(held)
             del self._changed[owner]
         self.entries[owner] = entry
-        self.summary ^= _share(entry)
+        self.summary ^= _summary_hash(entry)
         self.mark += 1
         self._changed[owner] = self.mark
-        self._rows = None
 
     def drop(self, owner: str) -> None:
         """Remove the entry of an owner."""
         held = self.entries.pop(owner, None)
         if held is not None:
-            self.summary ^= _share(held)
+            self.summary ^= _summary_hash(held)
             del self._changed[owner]
-            self._rows = None
 
     def better(self, entry: GossipEntry) -> bool:
         """Return whether the rules prefer this entry to the stored one; tombstones of unknown members are ignored."""
@@ -65,15 +64,12 @@ class EntryTable:
         """Remove all entries and reset the marks."""
         self.entries.clear()
         self._changed.clear()
-        self._rows = None
         self.summary = 0
         self.mark = 1 << _COUNT_BITS
 
     def rows(self) -> tuple[DigestRow, ...]:
         """Return the rows of a digest that covers all entries."""
-        if self._rows is None:
-            self._rows = tuple([entry.row for entry in self.entries.values()])
-        return self._rows
+        return tuple([entry.row for entry in self.entries.values()])
 
     def since(self, mark: int) -> list[GossipEntry] | None:
         """Return the entries that changed after `mark`, the latest first, or None if the mark is of another memory."""
@@ -100,12 +96,8 @@ def wins(theirs: GossipEntry, ours: GossipEntry) -> bool:
     A correct owner never creates two different entries with the same version, so if these are equal, one is damaged.
     The larger entry wins, as in last-writer-wins registers, so all members end with the same one in any order.
     """
-    if theirs.generation != ours.generation:
-        return theirs.generation > ours.generation
-    if theirs.version != ours.version:
-        return theirs.version > ours.version
-    return (theirs.address, theirs.status, theirs.load) > (ours.address, ours.status, ours.load)
+    return _rank(theirs) > _rank(ours)
 
 
-def _share(entry: GossipEntry) -> int:
+def _summary_hash(entry: GossipEntry) -> int:
     return 0 if entry.status == LEFT else entry.row.hash

@@ -12,7 +12,7 @@ def contents(record: Record) -> tuple[int, int, str]:
     return record.crc, record.size, record.etag
 
 
-def conflict(record: Record, answers: Iterable[tuple[str, Record | None]]) -> str:
+def describe_conflict(record: Record, answers: Iterable[tuple[str, Record | None]]) -> str:
     """Return how holders of the same version differ, or "" if they do not."""
     for node, other in answers:
         if other is not None and other.stamp == record.stamp and contents(other) != contents(record):
@@ -21,7 +21,7 @@ def conflict(record: Record, answers: Iterable[tuple[str, Record | None]]) -> st
     return ""
 
 
-def unlike(record: Record, data: bytes) -> str:
+def describe_mismatch(record: Record, data: bytes) -> str:
     """Return how the data differs from its record, or "" if it does not."""
     found = crc(data)
     if record.deleted or (found, len(data)) == (record.crc, record.size):

@@ -57,7 +57,7 @@ def attributes_xml(record: Record, asked: Collection[str]) -> bytes:
 
 def delete_xml(results: Iterable[tuple[NamedObject, S3Error | None]], *, quiet: bool) -> bytes:
     """Return the answer to DeleteObjects, given each key and the error if it could not be deleted."""
-    return document("DeleteResult", *(_deleted(*result) for result in results if result[1] or not quiet))
+    return document("DeleteResult", *(_delete_result(*result) for result in results if result[1] or not quiet))
 
 
 def upload_xml(bucket: str, key: str, upload: str) -> bytes:
@@ -184,6 +184,6 @@ def _checksums(record: Record) -> dict[str, str]:
     return {f"Checksum{name.upper()}": value for name, value in record.checksums.items()}
 
 
-def _deleted(item: NamedObject, error: S3Error | None) -> dict[str, object]:
+def _delete_result(item: NamedObject, error: S3Error | None) -> dict[str, object]:
     named = {"Key": item.key, "VersionId": item.version or None}
     return {"Error": {**named, "Code": error.code, "Message": error}} if error else {"Deleted": named}

@@ -12,7 +12,7 @@ from straybit_nodes.http1 import SIZE_HEADER
 from straybit_nodes.storage.chunked import decode
 from straybit_nodes.storage.errors import S3Error
 from straybit_nodes.storage.record import STAMP_HEADER
-from straybit_nodes.storage.request import MAX_BODY, parse_number
+from straybit_nodes.storage.request import MAX_BODY, check_size, parse_number
 from straybit_nodes.storage.sigv4 import Signed
 
 IDLE_S = 5.0
@@ -39,8 +39,7 @@ async def read_body(
         if request.content_length is None:
             raise S3Error("MissingContentLength", "You must provide the Content-Length HTTP header.")
         return await read_raw(request, hold, limit), {}
-    if decoded > limit:
-        raise S3Error("EntityTooLarge", f"Your upload exceeds {limit} bytes.")
+    check_size(decoded, limit)
     framed = await read_raw(request, hold, limit + FRAMING, expected=decoded)
     signs = request.headers.get("x-amz-content-sha256", "").startswith("STREAMING-AWS4-")
     return decode(framed, decoded, signed if signs else None)
@@ -52,8 +51,7 @@ async def read_raw(request: web.BaseRequest, hold: Callable[[int], None], limit:
     Raises S3Error EntityTooLarge, SlowDown, IncompleteBody, RequestTimeout.
     """
     size = expected if request.content_length is None else request.content_length
-    if size > limit:
-        raise S3Error("EntityTooLarge", f"Your upload exceeds {limit} bytes.")
+    check_size(size, limit)
     hold(size)
     if request.headers.get("Expect", "").lower() == "100-continue":
         _write_interim(request)  # the client waits for this before it sends the body
@@ -71,10 +69,9 @@ async def _receive(request: web.BaseRequest, limit: int) -> bytes:
             async with asyncio.timeout(IDLE_S):
                 part = await request.content.readany()
             if not part:
-                return parts[0] if len(parts) == 1 else b"".join(parts)
+                return b"".join(parts)
             total += len(part)
-            if total > limit:
-                raise S3Error("EntityTooLarge", f"Your upload exceeds {limit} bytes.")
+            check_size(total, limit)
             parts.append(part)
     except TimeoutError:
         raise S3Error("RequestTimeout", "Your socket connection was not read from within the timeout.") from None
@@ -82,15 +79,15 @@ async def _receive(request: web.BaseRequest, limit: int) -> bytes:
         raise S3Error("IncompleteBody", "The body ended before its length.") from None
 
 
-def announcing(request: web.BaseRequest, hold: Callable[[int], None]) -> Callable[[int], None]:
+def announce_large(request: web.BaseRequest, hold: Callable[[int], None]) -> Callable[[int], None]:
     """Return a `hold` that also tells a balancer, recognised by its stamp, if reading the data will take a while."""
 
-    def held(size: int) -> None:
+    def hold_and_announce(size: int) -> None:
         hold(size)
         if size >= LARGE and request.version >= HttpVersion11 and STAMP_HEADER in request.headers:
             _write_interim(request, f"{SIZE_HEADER}: {size}\r\n")
 
-    return held
+    return hold_and_announce
 
 
 def _write_interim(request: web.BaseRequest, headers: str = "") -> None:

@@ -34,25 +34,25 @@ def decode(framed: bytes, decoded_length: int, signed: Signed | None = None) -> 
     while True:
         size, signature, at = _chunk_head(framed, at)
         if size and framed[at + size : at + size + 2] != b"\r\n":
-            raise _broken(f"the chunk before byte {at + size} does not end where it says")
+            raise _framing_error(f"the chunk before byte {at + size} does not end where it says")
         if signed:
-            before = _verified(signature, signed.chunk(before, framed[at : at + size]))
+            before = _verify(signature, signed.chunk(before, framed[at : at + size]))
         if size == 0:
             break
         parts.append(framed[at : at + size])
         at += size + 2
     body = b"".join(parts)
     if len(body) != decoded_length:
-        raise _broken(f"the chunks hold {len(body)} bytes, x-amz-decoded-content-length says {decoded_length}")
+        raise _framing_error(f"the chunks hold {len(body)} bytes, x-amz-decoded-content-length says {decoded_length}")
     trailers = _trailers(framed[at:])
     told = trailers.pop(_SIGNATURE, "")
     if signed and trailers:
         lines = "".join(f"{name}:{value}\n" for name, value in trailers.items())
-        _verified(told.encode(), signed.trailer(before, lines.encode()))
+        _verify(told.encode(), signed.trailer(before, lines.encode()))
     return body, trailers
 
 
-def _verified(signature: bytes, right: str) -> str:
+def _verify(signature: bytes, right: str) -> str:
     if not hmac.compare_digest(signature, right.encode()):
         raise S3Error("SignatureDoesNotMatch", "A signature inside the aws-chunked body does not match.")
     return right
@@ -62,7 +62,7 @@ def _chunk_head(framed: bytes, at: int) -> tuple[int, bytes, int]:
     end = framed.find(b"\r\n", at, at + _HEAD_LIMIT)
     match = _HEAD.fullmatch(framed, at, end) if end >= 0 else None
     if match is None:
-        raise _broken(f"no chunk begins at byte {at}")
+        raise _framing_error(f"no chunk begins at byte {at}")
     return int(match[1], 16), match[2] or b"", end + 2
 
 
@@ -74,5 +74,5 @@ def _trailers(rest: bytes) -> dict[str, str]:
     return {name.strip().lower(): value.strip() for name, _, value in lines}
 
 
-def _broken(why: str) -> S3Error:
+def _framing_error(why: str) -> S3Error:
     return S3Error("IncompleteBody", f"The aws-chunked body cannot be read: {why}.")

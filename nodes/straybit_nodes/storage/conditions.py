@@ -19,13 +19,13 @@ WRITE_CONDITIONS = ("if-match", "if-none-match", "x-amz-if-match-last-modified-t
 def range_applies(record: Record, headers: Mapping[str, str]) -> bool:
     """Return whether to apply a Range: If-Range is missing, or matches this version's ETag or date."""
     text = headers.get("if-range")
-    return text is None or text == f'"{record.etag}"' or _time(text) == int(stamp_time_s(record.stamp))
+    return text is None or text == f'"{record.etag}"' or _parse_date(text) == int(stamp_time_s(record.stamp))
 
 
 def check_copy(record: Record, headers: Mapping[str, str]) -> None:
     """Check the source of a copy against `x-amz-copy-source-if-*`. Raises S3Error PreconditionFailed."""
     if not_modified(record, headers, f"{COPY_SOURCE}-"):
-        raise _failed()
+        raise _precondition_error()
 
 
 def check_write(record: Record | None, headers: Mapping[str, str]) -> None:
@@ -40,11 +40,11 @@ def check_write(record: Record | None, headers: Mapping[str, str]) -> None:
     if none_match is not None and none_match.strip() != "*":
         raise S3Error("NotImplemented", "This server offers If-None-Match on a write only with *.")
     if none_match is not None and record is not None:
-        raise _failed()
+        raise _precondition_error()
     if match is not None and record is None:
         raise S3Error("NoSuchKey", "The specified key does not exist.")
     if match is not None and record is not None and not _matches(record, match):
-        raise _failed()
+        raise _precondition_error()
 
 
 def not_modified(record: Record, headers: Mapping[str, str], prefix: str = "") -> bool:
@@ -54,15 +54,15 @@ def not_modified(record: Record, headers: Mapping[str, str], prefix: str = "") -
     """
     made = int(stamp_time_s(record.stamp))
     match = headers.get(f"{prefix}if-match")
-    since = _time(headers.get(f"{prefix}if-unmodified-since"))
+    since = _parse_date(headers.get(f"{prefix}if-unmodified-since"))
     if match is not None and not _matches(record, match):
-        raise _failed()
+        raise _precondition_error()
     if match is None and since is not None and made > since:
-        raise _failed()
+        raise _precondition_error()
     none_match = headers.get(f"{prefix}if-none-match")
     if none_match is not None:
         return _matches(record, none_match)
-    since = _time(headers.get(f"{prefix}if-modified-since"))
+    since = _parse_date(headers.get(f"{prefix}if-modified-since"))
     return since is not None and made <= since
 
 
@@ -72,7 +72,7 @@ def _matches(record: Record, header: str) -> bool:
     return "*" in tags or record.etag in tags
 
 
-def _time(header: str | None) -> float | None:
+def _parse_date(header: str | None) -> float | None:
     """Return a date in seconds since 1970, or None for an invalid one, which is ignored (RFC 9110, 13.1.3)."""
     if header is None:
         return None
@@ -82,5 +82,5 @@ def _time(header: str | None) -> float | None:
         return None
 
 
-def _failed() -> S3Error:
+def _precondition_error() -> S3Error:
     return S3Error("PreconditionFailed", "At least one of the pre-conditions you specified did not hold")

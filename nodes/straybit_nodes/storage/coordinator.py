@@ -47,7 +47,7 @@ import msgspec
 
 from straybit_nodes import machine
 from straybit_nodes.gossip.rules import Rules
-from straybit_nodes.storage.agreement import conflict, contents, unlike
+from straybit_nodes.storage.agreement import contents, describe_conflict, describe_mismatch
 from straybit_nodes.storage.errors import Outdated, S3Error
 from straybit_nodes.storage.gathering import Gathering
 from straybit_nodes.storage.listing import MAX_KEYS, ListQuery, Page, Summary, cut, merge
@@ -67,7 +67,7 @@ A shorter page is valid, and better than a long wait.
 """
 
 
-def _whole(record: Record) -> range:
+def _full_range(record: Record) -> range:
     return range(record.size)
 
 
@@ -109,13 +109,13 @@ class Coordinator:
         and no read can have returned it, this raises Outdated.
         """
         if record.stamp:
-            if (known := await self._known(record.bucket, record.key)) > record.stamp:
+            if (known := await self._local_stamp(record.bucket, record.key)) > record.stamp:
                 raise Outdated(known)
             await self._write(record, data)
             return record
         newest = ""
         for _ in range(_STAMPS):
-            known = await self._known(record.bucket, record.key)
+            known = await self._local_stamp(record.bucket, record.key)
             version = msgspec.structs.replace(record, stamp=self._stamps.make(max(newest, known)))
             try:
                 await self._write(version, data)
@@ -131,7 +131,7 @@ class Coordinator:
         return got[0] if got else None
 
     async def fetch(
-        self, bucket: str, key: str, wanted: Callable[[Record], range | None] = _whole
+        self, bucket: str, key: str, wanted: Callable[[Record], range | None] = _full_range
     ) -> tuple[Record, bytes] | None:
         """Return the newest version of an object and the bytes selected by `wanted`, None if absent or deleted.
 
@@ -148,13 +148,12 @@ class Coordinator:
             others = [name for name in holding if name not in having]
             if len(having) < len(answers):
                 self._on_divergence(bucket, key)
-            if len(having) < quorum(holding) and not await self.spread(
-                newest, having, others, quorum(holding) - len(having)
-            ):
+            missing = quorum(holding) - len(having)
+            if missing > 0 and not await self.spread(newest, having, others, missing):
                 continue
             if newest.deleted:
                 return None
-            why = conflict(newest, answers) if self._compare else ""
+            why = describe_conflict(newest, answers) if self._compare else ""
             got = await self._read(newest, [*having, *others], wanted(newest), why)
             if got is not None:
                 return got
@@ -163,7 +162,7 @@ class Coordinator:
     async def survey(self, bucket: str, key: str) -> dict[str, Record | None]:
         """Return the record on each holder that answers, for an object, part or bucket, including delete markers."""
         holding = self.holders(bucket, key)
-        return dict(await self.legs.all([partial(self._look, name, bucket, key) for name in holding]))
+        return dict(await self.legs.all([partial(self._find_on, name, bucket, key) for name in holding]))
 
     def holders(self, bucket: str, key: str) -> tuple[str, ...]:
         """Return the names of the holders of an object or part, or of a bucket if the key is empty.
@@ -180,7 +179,7 @@ class Coordinator:
         """
         data = b""
         if record.key and not record.deleted:
-            got = await self._fetch_from(sources, record, _whole(record))
+            got = await self._fetch_from(sources, record, _full_range(record))
             if got is None:
                 return False
             record, data = got
@@ -195,7 +194,7 @@ class Coordinator:
 
         Raises S3Error ServiceUnavailable if no two holders agree.
         """
-        right, data = await self._agreed(record, "")
+        right, data = await self._fetch_agreed(record, "")
         await self.write(msgspec.structs.replace(right, stamp=make_stamp(0, self.node, right.stamp)), data)
 
     async def bucket(self, name: str) -> Record | None:
@@ -252,15 +251,15 @@ class Coordinator:
         """
         if not why:
             got = (newest, b"") if span is None else await self._fetch_from(names, newest, span)
-            if got is None or not self._compare or span != _whole(newest):
+            if got is None or not self._compare or span != _full_range(newest):
                 return got
-            why = unlike(*got)
+            why = describe_mismatch(*got)
             if not why:
                 return got
-        record, data = await self._agreed(newest, why)
+        record, data = await self._fetch_agreed(newest, why)
         return record, data[span.start : span.stop] if span else b""
 
-    async def _agreed(self, record: Record, why: str) -> tuple[Record, bytes]:
+    async def _fetch_agreed(self, record: Record, why: str) -> tuple[Record, bytes]:
         """Return the bytes of a version on which two holders agree.
 
         Raises S3Error ServiceUnavailable if no two holders agree.
@@ -272,7 +271,7 @@ class Coordinator:
         found = await self.legs.all(
             [partial(self.replicas[name].fetch, record.bucket, record.key) for name in holding], record.size
         )
-        same = [got for got in found if got is not None and got[0].stamp == record.stamp and not unlike(*got)]
+        same = [got for got in found if got and got[0].stamp == record.stamp and not describe_mismatch(*got)]
         for got in same:
             if sum(contents(other[0]) == contents(got[0]) for other in same) >= quorum(holding):
                 return got
@@ -281,15 +280,15 @@ class Coordinator:
     async def _ask(self, bucket: str, key: str) -> list[tuple[str, Record | None]]:
         """Return (name, record) of as many holders as a read needs."""
         holding = self.holders(bucket, key)
-        return await self.legs.first([partial(self._look, name, bucket, key) for name in holding], quorum(holding))
+        return await self.legs.first([partial(self._find_on, name, bucket, key) for name in holding], quorum(holding))
 
-    async def _look(self, node: str, bucket: str, key: str) -> tuple[str, Record | None]:
+    async def _find_on(self, node: str, bucket: str, key: str) -> tuple[str, Record | None]:
         return node, await self.replicas[node].find(bucket, key)
 
     async def _fetch_from(self, names: Sequence[str], newest: Record, span: range) -> tuple[Record, bytes] | None:
         """Return the bytes `span` of a version from the first of `names` that has it, None if it was replaced."""
+        wanted = None if span == _full_range(newest) else span
         for name in names:
-            wanted = None if span == _whole(newest) else span
             call = self.replicas[name].fetch(newest.bucket, newest.key, wanted)
             try:
                 got = await self.legs.bounded(call, len(span))
@@ -299,7 +298,7 @@ class Coordinator:
                 return got if got[0].stamp == newest.stamp else None
         raise S3Error("ServiceUnavailable", "No replica could give the data.")
 
-    async def _known(self, bucket: str, key: str) -> str:
+    async def _local_stamp(self, bucket: str, key: str) -> str:
         """Return the stamp of the newest version on this node, or "" if there is none."""
         with suppress(OSError):
             record = await self.legs.bounded(self._own.find(bucket, key), 0)

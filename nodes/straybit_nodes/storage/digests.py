@@ -52,12 +52,12 @@ def check(body: bytes, headers: Mapping[str, str], trailers: Mapping[str, str]) 
     malformed = Refused("InvalidDigest", "The Content-MD5 you specified is not valid.")
     if md5 is not None and _differs(md5, _md5_of(body), malformed):
         raise Refused("BadDigest", "The Content-MD5 you specified did not match what we received.")
-    sent = [(name, headers[name]) for name in _checksums(headers)]
+    sent = [(name, headers[name]) for name in _checksum_headers(headers)]
     if trailer := headers.get("x-amz-trailer", "").strip().lower():
         sent.append((trailer, trailers.get(trailer, "")))
     if len(sent) > 1:
         raise Refused("InvalidRequest", "Expecting a single x-amz-checksum- header. Multiple types are not allowed.")
-    checksums = {name.removeprefix(PREFIX): _checked(name, value, body) for name, value in sent}
+    checksums = {name.removeprefix(PREFIX): _verify_checksum(name, value, body) for name, value in sent}
     if payload and payload != "UNSIGNED-PAYLOAD" and not payload.startswith("STREAMING-"):
         if not _SHA256.fullmatch(payload):
             raise Refused("InvalidArgument", "x-amz-content-sha256 must be UNSIGNED-PAYLOAD, STREAMING-..., or a hash.")
@@ -72,7 +72,7 @@ def checksum_header(headers: Mapping[str, str]) -> str:
     The signed hash of the payload counts if there is no stronger digest. Header names may be in any case.
     """
     signed = ["x-amz-content-sha256"] if _SHA256.fullmatch(headers.get("x-amz-content-sha256", "")) else []
-    names = ("content-md5", *_checksums(headers), "x-amz-trailer", *signed)
+    names = ("content-md5", *_checksum_headers(headers), "x-amz-trailer", *signed)
     return next((name for name in names if name in headers), "")
 
 
@@ -90,12 +90,12 @@ def _md5_of(body: bytes) -> bytes:
     return hashlib.md5(body, usedforsecurity=False).digest()
 
 
-def _checksums(headers: Iterable[str]) -> list[str]:
+def _checksum_headers(headers: Iterable[str]) -> list[str]:
     """Return the names of the headers with checksums, in lower case."""
     return sorted(name for name in map(str.lower, headers) if name.startswith(PREFIX) and name not in _NOT_DIGESTS)
 
 
-def _checked(header: str, value: str, body: bytes) -> str:
+def _verify_checksum(header: str, value: str, body: bytes) -> str:
     """Return the value of a checksum header or trailer if it is that of the body."""
     algorithm = header.removeprefix(PREFIX)
     if not header.startswith(PREFIX) or algorithm not in _COMPUTE:

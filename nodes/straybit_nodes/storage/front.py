@@ -10,12 +10,12 @@ import msgspec
 from aiohttp import web
 
 from straybit_nodes.storage.answers import S3Reply
-from straybit_nodes.storage.body import announcing, read_body
+from straybit_nodes.storage.body import announce_large, read_body
 from straybit_nodes.storage.conditions import COPY_SOURCE
 from straybit_nodes.storage.digests import PREFIX, check, md5_hex
 from straybit_nodes.storage.documents import MAX_DOCUMENT
 from straybit_nodes.storage.errors import S3Error
-from straybit_nodes.storage.record import STAMP_HEADER, unsealed_stamp
+from straybit_nodes.storage.record import STAMP_HEADER, unseal_stamp
 from straybit_nodes.storage.request import MAX_BODY, Operation, S3Call
 from straybit_nodes.storage.service import S3Service
 from straybit_nodes.storage.sigv2 import is_presigned, verify_url
@@ -45,22 +45,22 @@ class Front:
 
         Raises S3Error; Refused if the body does not match its digests.
         """
-        signed = self._verified(request)
+        signed = self._verify_signature(request)
         body, trailers = b"", dict[str, str]()
         if call.operation in _STORED and COPY_SOURCE not in request.headers:
             body, trailers = await read_body(request, hold, MAX_BODY, signed)
         elif call.operation in _DOCUMENTS and (request.content_length or not request.content.is_eof()):
             body, trailers = await read_body(request, hold, MAX_DOCUMENT, signed)
-        digests = _of_the_body(request.headers, call) if self.checksums else {}
-        checksums, md5 = await _digested(body, digests, trailers, stored=call.operation in _STORED)
+        digests = _body_headers(request.headers, call) if self.checksums else {}
+        checksums, md5 = await _compute_digests(body, digests, trailers, stored=call.operation in _STORED)
         await asyncio.sleep(0)  # lets the event loop notice whether the client has closed the connection
         if request.transport is None or request.transport.is_closing():
             raise S3Error("RequestTimeout", "The client did not wait for the answer.")
-        stamp = unsealed_stamp(request.headers.get(STAMP_HEADER, ""))
+        stamp = unseal_stamp(request.headers.get(STAMP_HEADER, ""))
         received = {"headers": request.headers, "body": body, "checksums": checksums, "md5": md5, "stamp": stamp}
-        return await self.service.handle(msgspec.structs.replace(call, **received, hold=announcing(request, hold)))
+        return await self.service.handle(msgspec.structs.replace(call, **received, hold=announce_large(request, hold)))
 
-    def _verified(self, request: web.BaseRequest) -> Signed | None:
+    def _verify_signature(self, request: web.BaseRequest) -> Signed | None:
         if self.credentials is None:
             return None
         headers = {name.lower(): ",".join(request.headers.getall(name)) for name in request.headers}
@@ -68,7 +68,7 @@ class Front:
         return check(request.method, request.raw_path, headers, credentials=self.credentials, now_s=self.now_ns() / 1e9)
 
 
-async def _digested(
+async def _compute_digests(
     body: bytes, digests: Mapping[str, str], trailers: Mapping[str, str], *, stored: bool
 ) -> tuple[dict[str, str], str]:
     """Return the checksums to store, and the MD5, which is an object's ETag. Raises the same errors as `check`.
@@ -82,7 +82,7 @@ async def _digested(
     return await asyncio.gather(asyncio.to_thread(check, body, digests, trailers), asyncio.to_thread(md5_hex, body))
 
 
-def _of_the_body(headers: Mapping[str, str], call: S3Call) -> Mapping[str, str]:
+def _body_headers(headers: Mapping[str, str], call: S3Call) -> Mapping[str, str]:
     """Return the headers without digests that do not cover the body, but the object created by a completion or copy."""
     if call.operation is Operation.COMPLETE_MULTIPART_UPLOAD or COPY_SOURCE in headers:
         return {name.lower(): value for name, value in headers.items() if not name.lower().startswith(PREFIX)}

@@ -39,13 +39,12 @@ class Gathering:
 
         Calls that are no longer needed are not cancelled.
         """
-        deadline = asyncio.timeout(self._legs_s + size / RATE)
         waiting = list(calls)
         pending: set[asyncio.Task[T]] = set()
         answers: list[T] = []
         wanted = len(calls) if all_at_once else need
         try:
-            async with deadline:
+            async with asyncio.timeout(self._legs_s + size / RATE):
                 while len(answers) < need:
                     while waiting and len(pending) + len(answers) < wanted:
                         pending.add(self._begin(waiting.pop(0), size))
@@ -69,10 +68,10 @@ class Gathering:
     def _begin(self, call: Callable[[], Awaitable[T]], size: int) -> asyncio.Task[T]:
         task = asyncio.ensure_future(self.bounded(call(), size))
         self.tasks.add(task)
-        task.add_done_callback(self._ended)
+        task.add_done_callback(self._on_done)
         return task
 
-    def _ended(self, task: asyncio.Task[T]) -> None:
+    def _on_done(self, task: asyncio.Task[T]) -> None:
         self.tasks.discard(task)
         if not task.cancelled():
             task.exception()  # retrieved so that asyncio does not report the exception of an abandoned request

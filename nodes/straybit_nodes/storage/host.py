@@ -24,7 +24,7 @@ class HostClock:
         return max(0, machine.time_ns() + int(self.offset_s * 1e9))
 
 
-def changed_host(store: ObjectStore, clock: HostClock) -> list[str]:
+def list_host_faults(store: ObjectStore, clock: HostClock) -> list[str]:
     """Return the active faults of this host, one line each."""
     faults = {
         f"its disk is {store.disk.delay_s:g} s slower": store.disk.delay_s,

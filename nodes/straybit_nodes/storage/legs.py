@@ -131,26 +131,26 @@ class RemoteReplica:
                 headers = (*own, *((name, value) for name, value in optional if value))
                 reply = await talk(stream, Request(method, target, headers, body), 2 * MAX_BODY)
         except (OSError, HttpError) as error:
-            raise self._failed(str(error) or type(error).__name__) from error
+            raise self._report_failure(str(error) or type(error).__name__) from error
         except asyncio.CancelledError:
-            self._failed("no answer in time")
+            self._report_failure("no answer in time")
             raise
         if reply.status in {404, 409} or 200 <= reply.status < 300:
             self._check(method, target, span, reply)
             try:
                 return read(reply)
             except ValueError as error:
-                raise self._failed(f"the reply cannot be read: {error}") from error
-        raise self._failed(f"{method} was answered {reply.status}")
+                raise self._report_failure(f"the reply cannot be read: {error}") from error
+        raise self._report_failure(f"{method} was answered {reply.status}")
 
     def _check(self, method: str, target: str, span: str, reply: HttpReply) -> None:
         right = leg_crc(f"{reply.status} {method} {target}{span}", reply.header(RECORD_HEADER), reply.body)
         if self.checksums and reply.header(CRC_HEADER) != right:
             why = f"the reply of {self.node} does not have its checksum"
             self.on_damage(method, target, why)
-            raise self._failed(why)
+            raise self._report_failure(why)
 
-    def _failed(self, why: str) -> ReplicaError:
+    def _report_failure(self, why: str) -> ReplicaError:
         self.on_failure(self.node, why)
         return ReplicaError(f"{self.node}: {why}")
 

@@ -11,14 +11,14 @@ from aiohttp import web
 from straybit_nodes import machine
 from straybit_nodes.logs import NodeLog
 from straybit_nodes.storage.errors import Outdated, S3Error, error_xml
-from straybit_nodes.storage.record import STAMP_HEADER, sealed_stamp
+from straybit_nodes.storage.record import STAMP_HEADER, seal_stamp
 from straybit_nodes.web import HttpListener, send
 
 Answer = Callable[[web.BaseRequest, Callable[[int], None]], Awaitable[web.Response]]
 
 
 class Limits(msgspec.Struct, frozen=True):
-    """What one listener takes on. Clients beyond `inflight` or `memory` are answered SlowDown."""
+    """The limits of one listener. Clients beyond `inflight` or `memory` are answered SlowDown."""
 
     inflight: int = 256
     """Maximum number of concurrent requests."""
@@ -54,7 +54,7 @@ class S3Listener(HttpListener):
             error = S3Error("InternalError", "We encountered an internal error. Please try again.")
         headers = {"Content-Type": "application/xml", **own_headers()}
         if isinstance(error, Outdated):
-            headers[STAMP_HEADER] = sealed_stamp(error.newest)
+            headers[STAMP_HEADER] = seal_stamp(error.newest)
         body = b"" if request.method == "HEAD" else error_xml(error, request.raw_path, headers["x-amz-request-id"])
         return web.Response(status=error.status, body=body, headers=headers)
 

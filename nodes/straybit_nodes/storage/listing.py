@@ -125,7 +125,7 @@ def cut(items: Iterable[Summary], query: ListQuery, *, more: bool) -> Page:
     prefixes: list[str] = []
     last, listed = query.after, query.listed
     for item in items:
-        common = _common(item.key, query)
+        common = _common_prefix(item.key, query)
         if not item.deleted and not (common and common == listed):
             if len(contents) + len(prefixes) >= query.max_keys:
                 more = True
@@ -142,7 +142,7 @@ def cut(items: Iterable[Summary], query: ListQuery, *, more: bool) -> Page:
     return Page(tuple(contents), tuple(prefixes), _make_token(last, listed), marker)
 
 
-def _common(key: str, query: ListQuery) -> str:
+def _common_prefix(key: str, query: ListQuery) -> str:
     """Return the common prefix of `key`, or "" if the key itself is listed."""
     if not query.delimiter:
         return ""

@@ -23,7 +23,7 @@ from straybit_nodes.storage.coordinator import Coordinator, newest_of
 from straybit_nodes.storage.errors import S3Error
 from straybit_nodes.storage.parts import parts_bucket
 from straybit_nodes.storage.placement import REPLICAS, quorum
-from straybit_nodes.storage.replica import Replica, is_over
+from straybit_nodes.storage.replica import Replica, is_obsolete_part
 from straybit_nodes.storage.store import ObjectStore
 
 KEYS_MAX = 4096
@@ -58,34 +58,34 @@ class Mender:
         self._store = store
         self._on_mended = on_mended
         self._keys: dict[tuple[str, str], None] = {}
-        self._round_wanted = False
+        self._comparison_due = False
         self._wake = asyncio.Event()
         self.background = Background(self._run)
 
     @property
     def waiting(self) -> int:
         """Return the number of keys to repair, plus one if a full comparison is due."""
-        return len(self._keys) + self._round_wanted
+        return len(self._keys) + self._comparison_due
 
     def note(self, bucket: str, key: str) -> None:
         """Queue a key for repair, or a bucket if the key is empty."""
         if len(self._keys) >= KEYS_MAX:
-            self._round_wanted = True
+            self._comparison_due = True
         else:
             self._keys[bucket, key] = None
         self._wake.set()
 
     def start(self) -> None:
         """Start with a full comparison, since it is unknown what this node missed."""
-        self._round_wanted = True
+        self._comparison_due = True
         self._wake.set()
         self.background.start()
 
     async def work(self, *, peer_pause_s: float = 0.0, key_pause_s: float = 0.0) -> bool:
         """Repair all queued keys now, with a pause after each; return whether none is left."""
         whole = False
-        if self._round_wanted or self._store.unnamed:
-            self._round_wanted = False
+        if self._comparison_due or self._store.unnamed:
+            self._comparison_due = False
             whole = await self._compare_all(peer_pause_s)
         for bucket, key in list(self._keys):
             with suppress(S3Error, OSError):
@@ -110,7 +110,7 @@ class Mender:
 
     async def _mend(self, bucket: str, key: str) -> bool:
         """Repair a key; return whether all holders have the newest version now."""
-        if is_over(self._store, bucket, key):
+        if is_obsolete_part(self._store, bucket, key):
             return True
         holding = self._coordinator.holders(bucket, key)
         found = await self._coordinator.survey(bucket, key)
@@ -141,12 +141,12 @@ class Mender:
         compared = []
         for other in self._replicas.values():
             if other.node != self._node:
-                compared.append(await self._compared(other))
+                compared.append(await self._compare_with(other))
                 await asyncio.sleep(pause_s)
-        self._round_wanted |= None in compared
+        self._comparison_due |= None in compared
         return all(compared)
 
-    async def _compared(self, other: Replica) -> bool | None:
+    async def _compare_with(self, other: Replica) -> bool | None:
         """Compare with another node; return whether it could read all its records, or None if it did not answer."""
         bounded = self._coordinator.legs.bounded
         try:
@@ -165,7 +165,7 @@ class Mender:
         own = {(record.bucket, record.key): record.stamp for record in self._store.records()}
         for bucket, key in sorted({name for name, _ in own.items() ^ theirs.items()}):
             holding = self._coordinator.holders(bucket, key)
-            if self._node in holding and other.node in holding and not is_over(self._store, bucket, key):
+            if self._node in holding and other.node in holding and not is_obsolete_part(self._store, bucket, key):
                 self.note(bucket, key)
             await asyncio.sleep(0)  # lets the event loop answer requests in between
         return whole

@@ -14,7 +14,6 @@ from __future__ import annotations
 
 import asyncio
 import base64
-import hashlib
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -30,7 +29,7 @@ from straybit_nodes.storage.metadata import checksum_headers, stored_headers
 from straybit_nodes.storage.objects import asked_algorithm, check_existing, fetch_source
 from straybit_nodes.storage.parts import MAX_PARTS, part_key, parts_bucket, split_part_key, stored_name
 from straybit_nodes.storage.record import Record
-from straybit_nodes.storage.request import MAX_BODY, S3Call, parse_number, parse_range
+from straybit_nodes.storage.request import MAX_BODY, S3Call, check_size, parse_number, parse_range
 
 MIN_PART = 5 * 1024 * 1024
 """Minimum size in bytes of all parts but the last (S3 User Guide, "Amazon S3 multipart upload limits")."""
@@ -60,10 +59,10 @@ class UploadService:
         """UploadPart, or UploadPartCopy if the headers name a source."""
         upload = call.query["uploadId"]
         number = parse_number("Part number", call.query.get("partNumber", ""), MAX_PARTS, least=1)
-        begun = await self._need(call)
+        begun = await self._require_upload(call)
         if COPY_SOURCE in call.headers:
             return await self._copy_part(call, begun, number)
-        needed = self._needed(begun)
+        needed = self._part_algorithm(begun)
         if needed and needed not in call.checksums:
             sent = next(iter(call.checksums), "null")
             raise S3Error(
@@ -76,10 +75,10 @@ class UploadService:
 
     async def list_parts(self, call: S3Call) -> S3Reply:
         """ListParts."""
-        await self._need(call)
+        await self._require_upload(call)
         marker = parse_number("part-number-marker", call.query.get("part-number-marker") or "0", MAX_PARTS)
         limit = parse_limit(call.query, "max-parts")
-        parts = {number: part for number, part in (await self._parts(call)).items() if number > marker}
+        parts = {number: part for number, part in (await self._list_parts(call)).items() if number > marker}
         upload = call.query["uploadId"]
         return S3Reply(200, XML, parts_xml(call.bucket, call.key, upload, parts=parts, limit=limit, marker=marker))
 
@@ -100,17 +99,20 @@ class UploadService:
         """CompleteMultipartUpload."""
         named = await asyncio.to_thread(parse_complete, call.body)
         begun = await self._find(call)
-        if begun is None:
-            return await self._completed_before(call, named)
+        record = await (self._find_completed(call, named) if begun is None else self._complete(call, begun, named))
+        return S3Reply(200, {**XML, **checksum_headers(record)}, complete_xml(call.bucket, call.key, record))
+
+    async def _complete(self, call: S3Call, begun: Record, named: Sequence[NamedPart]) -> Record:
+        """Join the named parts into an object, end the upload, and return the object's record."""
         await check_existing(self._coordinator, call)
-        needed = self._needed(begun)
+        needed = self._part_algorithm(begun)
         if lacking := [part.number for part in named if needed and needed not in part.checksums]:
             raise S3Error(
                 "InvalidRequest",
                 f"The upload was created using a {needed} checksum. The complete request must include the checksum "
                 f"for each part. It was missing for part {lacking[0]} in the request.",
             )
-        parts = await self._named(call, named)
+        parts = await self._fetch_parts(call, named)
         data = b"".join(body for _, body in parts)
         records = [record for record, _ in parts]
         checksums, composite = await asyncio.to_thread(self._object_checksums, call, begun, data, records)
@@ -119,18 +121,18 @@ class UploadService:
             key=call.key,
             stamp=call.stamp,
             parts=tuple(part.size for part in records),
-            etag=_joint_etag([part.etag for part in named]),
+            etag=_joint_etag(named),
             headers={name: value for name, value in begun.headers.items() if name not in {_ALGORITHM, _TYPE}},
             checksums=checksums,
             composite=composite,
         )
         record = await self._coordinator.write(record, data)
         await self._end(call)
-        return S3Reply(200, {**XML, **checksum_headers(record)}, complete_xml(call.bucket, call.key, record))
+        return record
 
     async def abort_multipart_upload(self, call: S3Call) -> S3Reply:
         """AbortMultipartUpload."""
-        await self._need(call)
+        await self._require_upload(call)
         await self._end(call)
         return S3Reply(204)
 
@@ -144,9 +146,8 @@ class UploadService:
                 )
             data = data[ranged.start : ranged.stop]
         algorithm = begun.headers.get(_ALGORITHM, "").lower()
-        checksums = (
-            {algorithm: await asyncio.to_thread(compute, algorithm, data)} if algorithm and self._checksums else {}
-        )
+        wanted = algorithm and self._checksums
+        checksums = {algorithm: await asyncio.to_thread(compute, algorithm, data)} if wanted else {}
         etag = await asyncio.to_thread(md5_hex, data)
         kept = await self._put(call, call.query["uploadId"], number, data, etag=etag, checksums=checksums)
         return S3Reply(200, XML, copy_xml("CopyPartResult", kept))
@@ -165,13 +166,13 @@ class UploadService:
         record = await self._coordinator.find(*name)
         return record if record is not None and record.etag >= bucket.stamp else None
 
-    async def _need(self, call: S3Call) -> Record:
+    async def _require_upload(self, call: S3Call) -> Record:
         record = await self._find(call)
         if record is None:
             raise S3Error("NoSuchUpload", "The specified multipart upload does not exist.")
         return record
 
-    async def _parts(self, call: S3Call) -> dict[int, Summary]:
+    async def _list_parts(self, call: S3Call) -> dict[int, Summary]:
         """Return the parts of an upload by number, in order."""
         prefix = part_key(call.key, call.query["uploadId"], 0)[:-5]
         found = await self._scan(parts_bucket(call.bucket), prefix)
@@ -181,13 +182,12 @@ class UploadService:
         page = await self._coordinator.page(bucket, ListQuery(prefix=prefix, max_keys=MAX_PARTS + 1))
         return page.contents
 
-    async def _named(self, call: S3Call, named: Sequence[NamedPart]) -> list[tuple[Record, bytes]]:
+    async def _fetch_parts(self, call: S3Call, named: Sequence[NamedPart]) -> list[tuple[Record, bytes]]:
         """Return the parts that the client named, with their data. Raises S3Error if they cannot be joined."""
         parts: list[tuple[Record, bytes]] = []
 
         def wanted(record: Record) -> range:
-            if record.size + sum(part.size for part, _ in parts) > MAX_BODY:
-                raise S3Error("EntityTooLarge", f"Your upload exceeds {MAX_BODY} bytes.")
+            check_size(record.size + sum(part.size for part, _ in parts), MAX_BODY)
             call.hold(2 * record.size)  # for the part, and for its share of the object
             return range(record.size)
 
@@ -206,7 +206,7 @@ class UploadService:
             )
         return parts
 
-    def _needed(self, begun: Record) -> str:
+    def _part_algorithm(self, begun: Record) -> str:
         """Return the algorithm of which each part needs a checksum, or "" if the upload has no composite checksum."""
         composite = self._checksums and begun.headers.get(_TYPE) == "COMPOSITE"
         return begun.headers.get(_ALGORITHM, "").lower() if composite else ""
@@ -219,18 +219,18 @@ class UploadService:
         if not self._checksums or not algorithm:
             return {}, False
         composite = begun.headers.get(_TYPE) == "COMPOSITE"
-        value = _composite(algorithm, parts) if composite else compute(algorithm, data)
+        value = _composite_checksum(algorithm, parts) if composite else compute(algorithm, data)
         told = call.headers.get(PREFIX + algorithm, value)
         if told != value and told != value.partition("-")[0]:
             raise S3Error("BadDigest", f"The {algorithm.upper()} you specified did not match the calculated checksum.")
         return {algorithm: value}, composite
 
-    async def _completed_before(self, call: S3Call, named: Sequence[NamedPart]) -> S3Reply:
-        etag = _joint_etag([part.etag for part in named])
+    async def _find_completed(self, call: S3Call, named: Sequence[NamedPart]) -> Record:
+        """Return the object that an earlier completion with the same parts created."""
         record = await self._coordinator.find(call.bucket, call.key)
-        if record is None or record.etag != etag:
+        if record is None or record.etag != _joint_etag(named):
             raise S3Error("NoSuchUpload", "The specified multipart upload does not exist.")
-        return S3Reply(200, {**XML, **checksum_headers(record)}, complete_xml(call.bucket, call.key, record))
+        return record
 
 
 def _checksum_kind(headers: Mapping[str, str]) -> dict[str, str]:
@@ -252,15 +252,15 @@ def _contradicts(named: NamedPart, part: Record) -> bool:
     return any(part.checksums.get(name, value) != value for name, value in named.checksums.items())
 
 
-def _joint_etag(etags: Sequence[str]) -> str:
+def _joint_etag(parts: Sequence[NamedPart]) -> str:
     """Return the MD5 of the parts' MD5s, followed by their number, or "" if an ETag is not an MD5."""
     try:
-        joined = b"".join(map(bytes.fromhex, etags))
+        joined = b"".join(bytes.fromhex(part.etag) for part in parts)
     except ValueError:
         return ""
-    return f"{hashlib.md5(joined, usedforsecurity=False).hexdigest()}-{len(etags)}"
+    return f"{md5_hex(joined)}-{len(parts)}"
 
 
-def _composite(algorithm: str, parts: Sequence[Record]) -> str:
+def _composite_checksum(algorithm: str, parts: Sequence[Record]) -> str:
     joined = b"".join(base64.b64decode(part.checksums[algorithm]) for part in parts)
     return f"{compute(algorithm, joined)}-{len(parts)}"

@@ -55,7 +55,7 @@ class ObjectService:
 
         got = await self._coordinator.fetch(call.bucket, call.key, wanted)
         if got is None:
-            raise await _absent(self._coordinator, call.bucket)
+            raise await _missing_key_error(self._coordinator, call.bucket)
         answer, span = _describe(got[0], call)
         if span is None:
             return answer
@@ -64,11 +64,11 @@ class ObjectService:
 
     async def head_object(self, call: S3Call) -> S3Reply:
         """HeadObject."""
-        return _describe(await self._need(call), call)[0]
+        return _describe(await self._require_object(call), call)[0]
 
     async def get_object_attributes(self, call: S3Call) -> S3Reply:
         """GetObjectAttributes."""
-        record = await self._need(call)
+        record = await self._require_object(call)
         asked = {name.strip() for name in call.headers.get("x-amz-object-attributes", "").split(",")}
         return S3Reply(200, {**XML, "Last-Modified": http_date(record.stamp)}, attributes_xml(record, asked))
 
@@ -84,7 +84,7 @@ class ObjectService:
         items, quiet = await asyncio.to_thread(parse_delete, call.body)
         await self._coordinator.need_bucket(call.bucket)
         slots = asyncio.Semaphore(_DELETES_AT_ONCE)
-        errors = await asyncio.gather(*(self._deleted(slots, call, item) for item in items))
+        errors = await asyncio.gather(*(self._try_delete(slots, call, item) for item in items))
         return S3Reply(200, XML, delete_xml(zip(items, errors, strict=True), quiet=quiet))
 
     async def _copy(self, call: S3Call) -> S3Reply:
@@ -108,7 +108,7 @@ class ObjectService:
         version = _version(call, await asyncio.to_thread(md5_hex, data), headers, checksums)
         return S3Reply(200, XML, copy_xml("CopyObjectResult", await self._coordinator.write(version, data)))
 
-    async def _deleted(self, slots: asyncio.Semaphore, call: S3Call, item: NamedObject) -> S3Error | None:
+    async def _try_delete(self, slots: asyncio.Semaphore, call: S3Call, item: NamedObject) -> S3Error | None:
         try:
             check_key(item.key)
             check_version(item.version or "null")
@@ -123,16 +123,15 @@ class ObjectService:
     async def _delete(self, call: S3Call, key: str) -> None:
         await self._coordinator.write(Record(bucket=call.bucket, key=key, stamp=call.stamp, deleted=True))
 
-    async def _need(self, call: S3Call) -> Record:
+    async def _require_object(self, call: S3Call) -> Record:
         record = await self._coordinator.find(call.bucket, call.key)
         if record is None:
-            raise await _absent(self._coordinator, call.bucket)
+            raise await _missing_key_error(self._coordinator, call.bucket)
         return record
 
 
 def _version(call: S3Call, etag: str, headers: dict[str, str], checksums: dict[str, str]) -> Record:
-    named = Record(bucket=call.bucket, key=call.key, stamp=call.stamp)
-    return msgspec.structs.replace(named, etag=etag, headers=headers, checksums=checksums)
+    return Record(bucket=call.bucket, key=call.key, stamp=call.stamp, etag=etag, headers=headers, checksums=checksums)
 
 
 def _describe(record: Record, call: S3Call) -> tuple[S3Reply, range | None]:
@@ -144,7 +143,7 @@ def _describe(record: Record, call: S3Call) -> tuple[S3Reply, range | None]:
     if "partNumber" in call.query:
         if span is not None:
             raise S3Error("InvalidRequest", "Cannot specify both Range header and partNumber query parameter.")
-        span = _part(record, parse_number("Part number", call.query["partNumber"], MAX_PARTS, least=1))
+        span = _part_range(record, parse_number("Part number", call.query["partNumber"], MAX_PARTS, least=1))
         headers |= {"x-amz-mp-parts-count": str(len(record.parts))} if record.parts else {}
     if span is None:
         answer = S3Reply(200, {**headers, **asked_checksum(record, call.headers)}, length=record.size)
@@ -161,7 +160,7 @@ async def _part_checksum(record: Record, data: bytes, call: S3Call) -> dict[str,
     return asked_checksum(msgspec.structs.replace(record, checksums=checksums), call.headers)
 
 
-def _part(record: Record, number: int) -> range:
+def _part_range(record: Record, number: int) -> range:
     """Return the range of a part in its object; an object that was not uploaded in parts has a single part."""
     sizes = record.parts or (record.size,)
     if number > len(sizes):
@@ -188,7 +187,7 @@ async def fetch_source(coordinator: Coordinator, call: S3Call) -> tuple[Record, 
 
     got = await coordinator.fetch(bucket, key, wanted)
     if got is None:
-        raise await _absent(coordinator, bucket)
+        raise await _missing_key_error(coordinator, bucket)
     return got
 
 
@@ -200,7 +199,7 @@ async def check_existing(coordinator: Coordinator, call: S3Call) -> None:
             check_write(record, call.headers)
 
 
-async def _absent(coordinator: Coordinator, bucket: str) -> S3Error:
+async def _missing_key_error(coordinator: Coordinator, bucket: str) -> S3Error:
     """Return the error for a missing key. Raises S3Error NoSuchBucket if the bucket is missing as well."""
     await coordinator.need_bucket(bucket)
     return S3Error("NoSuchKey", "The specified key does not exist.")

@@ -121,15 +121,15 @@ class Stamps:
         return make_stamp(self._now_ns(), f"{self._node}-{next(self._numbers):x}", after)
 
 
-def sealed_stamp(stamp: str) -> str:
+def seal_stamp(stamp: str) -> str:
     """Return the value of a header with the stamp and its CRC32C."""
     return f"{stamp} {crc(stamp.encode()):08x}"
 
 
-def unsealed_stamp(text: str) -> str:
+def unseal_stamp(text: str) -> str:
     """Return the stamp from the value of a header, or "" if it is missing or damaged."""
     match = _SEALED_STAMP.fullmatch(text)
-    return match[1] if match and sealed_stamp(match[1]) == text else ""
+    return match[1] if match and seal_stamp(match[1]) == text else ""
 
 
 def stamp_time_s(stamp: str) -> float:

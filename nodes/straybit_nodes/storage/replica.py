@@ -102,7 +102,7 @@ class LocalReplica:
         return self.store.buckets()
 
     def _put(self, record: Record, data: bytes) -> None:
-        if is_over(self.store, record.bucket, record.key):
+        if is_obsolete_part(self.store, record.bucket, record.key):
             return
         self._keep(record, data)
         if record.deleted and is_parts(record.bucket) and not split_part_key(record.key)[2]:
@@ -122,7 +122,7 @@ class LocalReplica:
                 raise ReplicaError("newer versions are there, and this one may have been here before them")
 
 
-def is_over(store: ObjectStore, bucket: str, key: str) -> bool:
+def is_obsolete_part(store: ObjectStore, bucket: str, key: str) -> bool:
     """Return whether this is a part of an upload that has ended, and is therefore no longer needed."""
     if not is_parts(bucket) or not key:
         return False

@@ -48,7 +48,7 @@ class ReplicaService:
                 answer = await self._fetch(bucket, key, headers.get("range"), hold)
             else:
                 answer = await self._read(method, bucket, key, query)
-            return self._sealed(answer, subject)
+            return self._add_checksum(answer, subject)
         except ValueError as error:
             raise S3Error("InvalidRequest", f"The leg's record is refused: {error}") from error
         except OSError as error:
@@ -83,7 +83,7 @@ class ReplicaService:
             return _answer(record, status=404 if record is None else 200)
         raise S3Error("MethodNotAllowed", f"No leg has the method {method}.")
 
-    def _sealed(self, answer: S3Reply, subject: str) -> S3Reply:
+    def _add_checksum(self, answer: S3Reply, subject: str) -> S3Reply:
         if not self._checksums:
             return answer
         crc = leg_crc(f"{answer.status} {subject}", answer.headers.get(RECORD_HEADER, ""), answer.body)

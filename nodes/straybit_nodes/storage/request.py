@@ -124,6 +124,12 @@ def check_key(key: str) -> None:
         raise S3Error("KeyTooLongError", f"Your key is longer than {MAX_KEY} bytes.")
 
 
+def check_size(size: int, limit: int) -> None:
+    """Raise S3Error EntityTooLarge if an upload of `size` bytes exceeds `limit`."""
+    if size > limit:
+        raise S3Error("EntityTooLarge", f"Your upload exceeds {limit} bytes.")
+
+
 def check_version(version: str) -> None:
     """Raise S3Error NoSuchVersion unless the version is `null`, the only one in buckets without versioning."""
     if version != "null":

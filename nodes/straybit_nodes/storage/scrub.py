@@ -39,19 +39,19 @@ class Scrubber:
 
     async def one_pass(self, rate: float = RATE) -> tuple[int, int]:
         """Check every file once; return the number of files, and how many of them were damaged."""
-        looked = damaged = 0
-        for record in self._store.records():
-            looked += 1
-            damaged += await self._look(record.bucket, record.key, record.stamp)
+        records = self._store.records()
+        damaged = 0
+        for record in records:
+            damaged += await self._check_file(record.bucket, record.key, record.stamp)
             await asyncio.sleep(pause_s(record.size, rate))
-        return looked, damaged
+        return len(records), damaged
 
     async def _run(self) -> None:
         while True:
             await asyncio.sleep(EVERY_S)
             await self.one_pass()
 
-    async def _look(self, bucket: str, key: str, stamp: str) -> bool:
+    async def _check_file(self, bucket: str, key: str, stamp: str) -> bool:
         """Check one file; return whether it was moved to quarantine."""
         try:
             await asyncio.to_thread(self._store.read, bucket, key, verify=True)

@@ -17,12 +17,12 @@ from straybit_nodes.control import BadCommandError, Routes
 from straybit_nodes.edges import Edges
 from straybit_nodes.gossip.sibling import Sibling
 from straybit_nodes.storage.answers import S3Reply
-from straybit_nodes.storage.body import announcing, read_raw
+from straybit_nodes.storage.body import announce_large, read_raw
 from straybit_nodes.storage.coordinator import Coordinator
 from straybit_nodes.storage.errors import Refused, S3Error
 from straybit_nodes.storage.findings import Findings
 from straybit_nodes.storage.front import Front
-from straybit_nodes.storage.host import HostClock, changed_host, host_routes
+from straybit_nodes.storage.host import HostClock, host_routes, list_host_faults
 from straybit_nodes.storage.legs import TOKEN_HEADER, RemoteReplica
 from straybit_nodes.storage.listener import Limits, S3Listener, own_headers
 from straybit_nodes.storage.mender import Mender
@@ -39,22 +39,21 @@ from straybit_nodes.topology import Service, ServiceKind
 class StorageNode:
     """One storage node, which coordinates clients' requests and answers those of other nodes from its own store.
 
-    `beside` is its connection to the gossip node of the same server.
+    `sibling` is its connection to the gossip node of the same server.
     While the node is held or stopped, it answers every request with 503.
     """
 
-    def __init__(self, config: NodeConfig, edges: Edges, beside: Sibling, limits: Limits | None = None) -> None:
+    def __init__(self, config: NodeConfig, edges: Edges, sibling: Sibling, limits: Limits | None = None) -> None:
         self._config = config
         self._edges = edges
-        self._beside = beside
+        self._sibling = sibling
         self._findings = Findings(edges)
         self._store = ObjectStore(Path(config.data_dir))
         self._clock = HostClock()
         self._checksums = "content-checksum" in config.defences
         name = config.service.name
-        local = LocalReplica(
-            name, self._store, verify="read-verify" in config.defences, on_damage=partial(self._damaged, "read-verify")
-        )
+        on_damage = partial(self._on_damage, "read-verify")
+        local = LocalReplica(name, self._store, verify="read-verify" in config.defences, on_damage=on_damage)
         others = (m for m in config.members if m.kind is ServiceKind.GOSSIP and m.region == config.service.region)
         remote = [self._remote(member) for member in others if member.number != config.service.number]
         self._coordinator = Coordinator(
@@ -68,7 +67,7 @@ class StorageNode:
             on_conflict=self._findings.conflict,
         )
         self._mender = Mender(self._coordinator, self._store, self._findings.mended)
-        self._scrubber = Scrubber(self._store, partial(self._damaged, "scrub"))
+        self._scrubber = Scrubber(self._store, partial(self._on_damage, "scrub"))
         self.listener = S3Listener(self._handle, edges.log, limits or Limits())
         service = S3Service(self._coordinator, checksums=self._checksums)
         self._front = Front(
@@ -97,7 +96,7 @@ class StorageNode:
         """Return the control port's routes."""
         return {
             **host_routes(self._store, self._clock, self._scrubber, self._mender),
-            ("GET", "/frames"): lambda ask: self._beside.frames.since(ask.get("since", int, 0)),
+            ("GET", "/frames"): lambda ask: self._sibling.frames.since(ask.get("since", int, 0)),
         }
 
     def view(self) -> dict[str, Any]:
@@ -106,10 +105,10 @@ class StorageNode:
             "name": self._config.service.name,
             "now": machine.monotonic(),
             "state": self.state,
-            "entries": self._beside.entries(),
+            "entries": self._sibling.entries(),
             "busy": len(self._coordinator.legs.tasks),
             "inflight": self.listener.inflight,
-            "changed": changed_host(self._store, self._clock),
+            "changed": list_host_faults(self._store, self._clock),
             "unwritten": self._edges.log.lost,
         }
 
@@ -121,9 +120,9 @@ class StorageNode:
         await self._mender.background.stop()
         await self._scrubber.background.stop()
         await self.listener.quiet(self._coordinator.legs.idle)
-        await self._beside.stop()
+        await self._sibling.stop()
 
-    def _damaged(self, defence: str, bucket: str, key: str, why: str) -> None:
+    def _on_damage(self, defence: str, bucket: str, key: str, why: str) -> None:
         self._findings.damage_at_rest(defence, bucket, key, why)
         self._mender.note(bucket, key)
 
@@ -131,7 +130,7 @@ class StorageNode:
         """See Node. Objects are kept; only the state from gossip is forgotten."""
         if self.state != "stopped":
             raise BadCommandError(409, f"this node is {self.state}; stop it before it is cleared")
-        self._beside.clear()
+        self._sibling.clear()
 
     async def resume(self, contacts: tuple[str, ...] | None) -> None:
         """See Node. `contacts` only matters to the gossip node."""
@@ -139,7 +138,7 @@ class StorageNode:
         if self.state != "running":
             self.state = "running"
             self._edges.log.write("state", state="running")
-            await self._beside.start()
+            await self._sibling.start()
             self._mender.start()
             if "scrub" in self._config.defences:
                 self._scrubber.background.start()
@@ -168,7 +167,7 @@ class StorageNode:
         if not hmac.compare_digest(token.encode(errors="replace"), self._config.token.encode()):
             raise S3Error("AccessDenied", "Access Denied")
         body = await read_raw(request, hold, MAX_BODY) if request.method == "PUT" else b""
-        hold = announcing(request, hold)
+        hold = announce_large(request, hold)
         return await self._replicas.handle(request.method, request.raw_path, request.headers, body, hold=hold)
 
     def _remote(self, member: Service) -> RemoteReplica:
@@ -176,7 +175,7 @@ class StorageNode:
         return RemoteReplica(
             f"storage-{member.number}",
             member.name,
-            places=self._beside,
+            places=self._sibling,
             dials=self._edges.dials,
             token=self._config.token,
             checksums=self._checksums,

@@ -70,7 +70,7 @@ def verify(method: str, target: str, headers: Mapping[str, str], *, credentials:
     path, _, query_text = target.partition("?")
     query = parse_qsl(query_text, keep_blank_values=True, errors="surrogateescape")
     presigned = "X-Amz-Algorithm" in dict(query)
-    claim = _presigned(dict(query)) if presigned else _in_header(headers)
+    claim = _parse_presigned(dict(query)) if presigned else _parse_header(headers)
     credential = _CREDENTIAL.fullmatch(claim.get("Credential", ""))
     names = claim.get("SignedHeaders", "").split(";")
     time, signature = claim.get("Date", ""), claim.get("Signature", "")
@@ -112,7 +112,7 @@ def verify(method: str, target: str, headers: Mapping[str, str], *, credentials:
     return Signed(key, time, scope, signature)
 
 
-def _in_header(headers: Mapping[str, str]) -> dict[str, str]:
+def _parse_header(headers: Mapping[str, str]) -> dict[str, str]:
     """Return the parts of the Authorization header, and the request's date."""
     kind, _, rest = headers.get("authorization", "").partition(" ")
     time = headers.get("x-amz-date", "")
@@ -123,7 +123,7 @@ def _in_header(headers: Mapping[str, str]) -> dict[str, str]:
     return {**dict(part.strip().partition("=")[::2] for part in rest.split(",")), "Date": time}
 
 
-def _presigned(query: Mapping[str, str]) -> dict[str, str]:
+def _parse_presigned(query: Mapping[str, str]) -> dict[str, str]:
     """Return the same parts, and the lifetime in seconds, from the query of a presigned URL."""
     if query["X-Amz-Algorithm"] != _ALGORITHM:
         raise S3Error(_QUERY_ERROR, f'X-Amz-Algorithm only supports "{_ALGORITHM}"')

@@ -8,7 +8,7 @@ Delete markers are never removed.
 
 A damaged file is moved to `quarantine` and never served. Its key remains *damaged*, even after a restart,
 until the same or a newer version replaces it. If it were treated as absent, an acknowledged object could seem missing.
-The known parts of its record still count as knowledge of that version.
+If its record is readable, the store still reports that version.
 
 Tolerated: the process may end at any time. Detected: a stored bit changes (`Damaged`).
 """
@@ -21,7 +21,7 @@ import os
 import threading
 from bisect import bisect_left, bisect_right, insort
 from collections.abc import Iterator
-from itertools import count
+from itertools import count, islice
 from pathlib import Path
 from typing import BinaryIO
 
@@ -29,16 +29,7 @@ import msgspec
 
 from straybit_nodes.storage.disk import Disk
 from straybit_nodes.storage.listing import Batch, Summary
-from straybit_nodes.storage.record import (
-    BLOCK,
-    FOOTER_MAX,
-    Damaged,
-    Record,
-    block_crcs,
-    crc,
-    footer,
-    parse_footer,
-)
+from straybit_nodes.storage.record import BLOCK, FOOTER_MAX, Damaged, Record, block_crcs, crc, footer, parse_footer
 
 
 class ObjectStore:
@@ -66,11 +57,11 @@ class ObjectStore:
             leftover.unlink()
         for path in [*self._root.glob("buckets/*"), *self._root.glob("objects/*/*")]:
             try:
-                self._remember(_read_record(path))
+                self._index(_read_record(path))
             except Damaged:
                 self._set_aside(path)
         for aside in [path for path in (self._root / "quarantine").rglob("*") if path.is_file()]:
-            self._recall(aside)
+            self._load_quarantined(aside)
 
     def buckets(self) -> tuple[Record, ...]:
         """Return every bucket's record, including delete markers."""
@@ -118,7 +109,7 @@ class ObjectStore:
             for path in filter(self._is_unreadable, [*self._damaged]):
                 (self._root / "lost").mkdir(exist_ok=True)
                 with contextlib.suppress(FileNotFoundError):
-                    self._aside(path).replace(self._root / "lost" / path.name)
+                    self._quarantine_path(path).replace(self._root / "lost" / path.name)
                 del self._damaged[path]
 
     def list(self, bucket: str, prefix: str, after: str, limit: int, *, skip_unreadable: bool = False) -> Batch:
@@ -131,15 +122,11 @@ class ObjectStore:
         partial = any(path.parent == folder and self._is_unreadable(path) for path in [*self._damaged])
         if partial and not skip_unreadable:
             raise Damaged("a record of this bucket could not be read when the store was opened")
-        items: list[Summary] = []
         with self._lock:
-            keys, records = self._keys.get(bucket, []), self._records.get(bucket, {})
-            for key in _under(keys, prefix, after):
-                if len(items) == limit:
-                    return Batch(tuple(items), more=True, partial=partial)
-                record = records[key]
-                items.append(Summary(record.key, record.stamp, record.deleted, record.size, record.etag))
-        return Batch(tuple(items), more=False, partial=partial)
+            keys = islice(_keys_under(self._keys.get(bucket, []), prefix, after), limit + 1)
+            records = [self._records[bucket][key] for key in keys]
+        items = tuple(Summary(r.key, r.stamp, r.deleted, r.size, r.etag) for r in records[:limit])
+        return Batch(items, more=len(records) > limit, partial=partial)
 
     def put(self, record: Record, data: bytes) -> bool:
         """Store a version durably; return False without any change if the same or a newer version exists.
@@ -156,13 +143,13 @@ class ObjectStore:
                 path.parent.mkdir(exist_ok=True)
                 _sync_folder(path.parent.parent)
             with self._lock:
-                if not self._wants(record, path):
+                if not self._should_store(record, path):
                     return False
                 temporary.replace(path)
                 if not self._is_unreadable(path):
                     known = self._known(record.bucket, record.key)
                     self._replaced[record.bucket, record.key] = known.stamp if known else ""
-                self._remember(record)
+                self._index(record)
                 self._heal(path)
         finally:
             temporary.unlink(missing_ok=True)
@@ -173,7 +160,7 @@ class ObjectStore:
         """Remove all records under `prefix` except `keep`, with their files: the parts of a finished upload."""
         with self._lock:
             keys = self._keys.get(bucket, [])
-            for key in [key for key in _under(keys, prefix) if key != keep]:
+            for key in [key for key in _keys_under(keys, prefix) if key != keep]:
                 path = self._path(bucket, key)
                 path.unlink(missing_ok=True)
                 self._heal(path)
@@ -221,8 +208,8 @@ class ObjectStore:
         Raises LookupError if the object or byte does not exist.
         """
         record = self.find(bucket, key)
-        there = record is not None and not record.deleted and self.is_sound(bucket, key)
-        if record is None or not there or not (0 <= offset < record.size and 0 <= bit < 8):
+        size = record.size if record is not None and not record.deleted and self.is_sound(bucket, key) else 0
+        if not (0 <= offset < size and 0 <= bit < 8):
             raise LookupError(f"there is no bit {bit} of byte {offset} of {bucket}/{key} here")
         with self._path(bucket, key).open("r+b") as file:
             file.seek(offset)
@@ -243,22 +230,22 @@ class ObjectStore:
     def _is_unreadable(self, path: Path) -> bool:
         return self._damaged.get(path, ()) is None
 
-    def _wants(self, record: Record, path: Path) -> bool:
+    def _should_store(self, record: Record, path: Path) -> bool:
         """Return whether a version is newer than the stored one, or repairs it."""
         known = self._known(record.bucket, record.key)
         return known is None or record.stamp > known.stamp or (record.stamp == known.stamp and path in self._damaged)
 
-    def _aside(self, path: Path) -> Path:
+    def _quarantine_path(self, path: Path) -> Path:
         return self._root / "quarantine" / path.relative_to(self._root)
 
     def _set_aside(self, path: Path) -> None:
-        aside = self._aside(path)
+        aside = self._quarantine_path(path)
         aside.parent.mkdir(parents=True, exist_ok=True)
         path.replace(aside)
         _sync_folder(aside.parent)
         _sync_folder(path.parent)
 
-    def _recall(self, aside: Path) -> None:
+    def _load_quarantined(self, aside: Path) -> None:
         """Handle a file found in quarantine after a restart: its key was either repaired or is still damaged."""
         path = self._root / aside.relative_to(self._root / "quarantine")
         if path.exists():
@@ -270,22 +257,22 @@ class ObjectStore:
             self._damaged[path] = None
         else:
             self._damaged[path] = (record.bucket, record.key)
-            self._remember(record)
+            self._index(record)
 
     def _heal(self, path: Path) -> None:
         """Delete the damaged file of a key that was repaired or removed."""
         if path in self._damaged:
             del self._damaged[path]
-            self._aside(path).unlink(missing_ok=True)
+            self._quarantine_path(path).unlink(missing_ok=True)
 
-    def _remember(self, record: Record) -> None:
+    def _index(self, record: Record) -> None:
         records = self._records.setdefault(record.bucket, {})
         if record.key and record.key not in records:
             insort(self._keys.setdefault(record.bucket, []), record.key)
         records[record.key] = record
 
 
-def _under(keys: list[str], prefix: str, after: str = "") -> Iterator[str]:
+def _keys_under(keys: list[str], prefix: str, after: str = "") -> Iterator[str]:
     """Yield the keys that begin with `prefix` and come after `after`; `keys` must be sorted."""
     for at in range(max(bisect_right(keys, after), bisect_left(keys, prefix)), len(keys)):
         if not keys[at].startswith(prefix):

@@ -23,10 +23,10 @@ def document(name: str, *contents: Mapping[str, object], attributes: str = _NAME
 
 def _elements(values: Mapping[str, object]) -> str:
     named = ((name, item) for name, value in values.items() for item in (value if isinstance(value, list) else [value]))
-    return "".join(f"<{name}>{_written(item)}</{name}>" for name, item in named if item is not None)
+    return "".join(f"<{name}>{_format_value(item)}</{name}>" for name, item in named if item is not None)
 
 
-def _written(value: object) -> str:
+def _format_value(value: object) -> str:
     if isinstance(value, Mapping):
         return _elements(value)
     if isinstance(value, bool):

@@ -17,5 +17,5 @@ from straybit_nodes.balancer.account import Account
     ],
 )
 def test_a_digest_that_was_refused_counts(checksum, status, code, rejected):
-    """Only a request with a digest that got a 400 with an integrity code is one that was rejected."""
+    """A request counts as rejected only if it has a digest and got a 400 with an integrity code."""
     assert Account(status=status, checksum=checksum, code=code).rejected == rejected

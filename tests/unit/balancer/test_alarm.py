@@ -1,4 +1,4 @@
-"""`bad-digest-alarm`: which balancer is named, and how seldom a good one is."""
+"""`bad-digest-alarm`: which balancer it reports, and how rarely it reports a healthy one."""
 
 import random
 
@@ -23,18 +23,18 @@ from straybit_nodes.balancer.alarm import FALSE_ALARM_RATE, MIN_REJECTED, _chanc
     ],
 )
 def test_the_one_that_stands_out_is_named(counts, named):
-    """A balancer is named when its share of refusals cannot be chance; alone it is compared with nobody."""
+    """A balancer is reported if chance cannot explain its share of refusals; a single balancer is never reported."""
     assert culprits(counts) == named
 
 
 def test_counts_that_cannot_be_are_refused():
-    """More refusals than requests is a mistake of the caller."""
+    """More refusals than requests is a caller's error."""
     with pytest.raises(ValueError, match="lb-1"):
         culprits({"lb-1": (1, 2)})
 
 
 def life(rng, shares, rate, requests):
-    """Whether a cluster is alarmed about in its life; counts are looked at whenever a refusal came."""
+    """Return whether a cluster ever raises an alarm; the counts are tested after each refusal."""
     counts = {f"lb-{n}": (0, 0) for n in range(len(shares))}
     for name in rng.choices(list(counts), shares, k=requests):
         refused = rng.random() < rate
@@ -47,7 +47,7 @@ def life(rng, shares, rate, requests):
 
 @pytest.mark.parametrize(("shares", "rate"), [((1, 1, 1), 0.1), ((1, 4, 4), 0.05), ((3, 1, 1), 0.1)])
 def test_a_clean_cluster_is_left_in_peace(shares, rate):
-    """Clients' own mistakes, alike everywhere, raise an alarm in at most the stated share of clusters' lives."""
+    """Client errors that affect all balancers alike raise an alarm in at most the stated share of clusters."""
     alarmed = sum(life(random.Random(seed), shares, rate, 500) for seed in range(120))
     assert alarmed / 120 <= 3 * FALSE_ALARM_RATE
 
@@ -58,14 +58,14 @@ def test_a_bad_balancer_is_named_before_its_tenth_refusal():
 
 
 def test_a_chance_whose_first_term_is_next_to_nothing_is_right():
-    """Far below what is to be expected the first term is 0 to the machine, and the chance is 1."""
+    """Far below the expected count, the first term underflows to 0, but the probability is still 1."""
     assert _chance(520, 57, 1472, 1009) == pytest.approx(1)
 
 
 @pytest.mark.slow  # SciPy is large
 @given(st.data())
 def test_the_chance_agrees_with_scipy(data):
-    """The tail of the hypergeometric distribution, from no refusal to all of them."""
+    """The result is the tail of the hypergeometric distribution, from no refusals to all of them."""
     from scipy.stats import hypergeom
 
     total = data.draw(st.integers(1, 100_000))

@@ -1,4 +1,4 @@
-"""The balancer between a client and storage nodes that are played by a script."""
+"""The balancer between a client and scripted storage nodes."""
 
 import asyncio
 from contextlib import asynccontextmanager
@@ -13,7 +13,7 @@ from straybit_nodes.edges import Edges
 from straybit_nodes.gossip.rules import Rules
 from straybit_nodes.storage.listener import Limits
 from straybit_nodes.storage.placement import holders
-from straybit_nodes.storage.record import STAMP_HEADER, make_stamp, sealed_stamp, unsealed_stamp
+from straybit_nodes.storage.record import STAMP_HEADER, make_stamp, seal_stamp, unseal_stamp
 from straybit_nodes.topology import ServiceKind, Topology
 
 TOPOLOGY = Topology.sized()
@@ -21,7 +21,7 @@ OK = b'HTTP/1.1 200 OK\r\nContent-Length: 2\r\nETag: "x"\r\nX-Odd-Case: 1\r\n\r\
 
 
 class Member:
-    """A gossip member that knows everybody and grants every place."""
+    """A gossip member that knows all members and grants every place."""
 
     state = "held"
 
@@ -65,7 +65,7 @@ class Member:
 
 
 class Backend:
-    """Storage nodes on sockets: each connection is read whole, then answered as `script` says."""
+    """Storage nodes on sockets that read each request completely, then answer according to `script`."""
 
     def __init__(self, script):
         self.script = list(script)
@@ -89,7 +89,7 @@ class Backend:
 
 
 def talk(tmp_path, script, *requests, member=None, deadline_s=1.0, limits=LIMITS):
-    """Send `requests` over one connection; what came back, what storage nodes heard, log lines and metrics."""
+    """Send `requests` over one connection; return the replies, what storage nodes received, log lines and metrics."""
     return asyncio.run(_talk(tmp_path, script, requests, member or Member(), Rules(deadline_s=deadline_s), limits))
 
 
@@ -152,7 +152,7 @@ def test_the_request_goes_on_byte_for_byte(tmp_path):
 
 
 def test_a_refused_digest_is_logged_and_counted(tmp_path):
-    """A 400 with an integrity code among requests that carry a digest is what the alarm lives on."""
+    """The balancer counts what the alarm needs: requests with a digest that get a 400 with an integrity code."""
     body = b"<Error><Code>BadDigest</Code></Error>"
     reply = b"HTTP/1.1 400 Bad Request\r\nContent-Length: %d\r\n\r\n%b" % (len(body), body)
     answer, _, (line,), metrics = talk(tmp_path, [reply], PUT)
@@ -162,7 +162,7 @@ def test_a_refused_digest_is_logged_and_counted(tmp_path):
 
 
 def test_refusals_of_one_client_are_counted_apart(tmp_path):
-    """The alarm leaves them out: whoever has the most refused may be broken."""
+    """The most refusals on one connection are counted; the alarm ignores them, since that client may be broken."""
     body = b"<Error><Code>BadDigest</Code></Error>"
     reply = b"HTTP/1.1 400 Bad Request\r\nContent-Length: %d\r\n\r\n%b" % (len(body), body)
     kept = PUT.replace(b"Connection: close\r\n", b"")
@@ -172,7 +172,7 @@ def test_refusals_of_one_client_are_counted_apart(tmp_path):
 
 
 def test_a_request_without_a_digest_is_not_counted(tmp_path):
-    """A GET's hash of its empty body is no digest of anything."""
+    """The hash of a GET's empty body does not count as a digest."""
     get = b"GET /photos/k HTTP/1.1\r\nHost: x\r\nx-amz-content-sha256: %b\r\nConnection: close\r\n\r\n" % (b"0" * 64)
     _, _, (line,), metrics = talk(tmp_path, [OK], get)
     assert line["checksum"] == ""
@@ -180,7 +180,7 @@ def test_a_request_without_a_digest_is_not_counted(tmp_path):
 
 
 def test_another_coordinator_is_tried_when_no_reply_came(tmp_path):
-    """A connection that ends without a byte means the next holder; what was not answered is asked again."""
+    """If a connection closes without any reply, the request is sent to the next holder."""
     member = Member()
     answer, heard, (line,), _ = talk(tmp_path, [b"", b"", OK], PUT, member=member)
     assert answer.startswith(b"HTTP/1.1 200 OK")
@@ -200,7 +200,7 @@ def test_three_tries_are_all(tmp_path):
 
 
 def test_a_denied_place_counts_as_no_reply(tmp_path):
-    """A coordinator that gossip cannot reach is passed over without a request."""
+    """A coordinator that gossip cannot reach is skipped without sending a request."""
     nodes = holders([f"storage-{n}" for n in range(4, 9)], "photos", "a b/ü//../")
     member = Member(denied={nodes[0].replace("storage", "gossip")})
     answer, heard, (line,), _ = talk(tmp_path, [OK], PUT, member=member)
@@ -221,14 +221,14 @@ def test_a_denied_place_counts_as_no_reply(tmp_path):
     ],
 )
 def test_a_broken_reply_is_502_and_no_other_try(tmp_path, reply):
-    """A reply that began and cannot be read ends the request: the write may have happened."""
+    """A reply that has started but cannot be read ends the request, since the write may have happened."""
     answer, heard, (line,), _ = talk(tmp_path, [reply, OK], PUT)
     assert answer.startswith(b"HTTP/1.1 502 ")
     assert (len(heard), line["code"]) == (1, "BadGateway")
 
 
 def test_an_error_of_the_coordinator_is_passed_on(tmp_path):
-    """A 503 is a reply: nobody else is asked."""
+    """A 503 counts as a reply, so no other node is tried."""
     reply = b"HTTP/1.1 503 Slow Down\r\nContent-Length: 0\r\n\r\n"
     answer, heard, _, _ = talk(tmp_path, [reply, OK], PUT)
     assert answer.startswith(b"HTTP/1.1 503 Slow Down")
@@ -236,14 +236,14 @@ def test_an_error_of_the_coordinator_is_passed_on(tmp_path):
 
 
 def test_a_coordinator_that_hangs_leaves_time_for_another(tmp_path):
-    """A try is given up in time for a second one within the deadline."""
+    """A try is abandoned early enough for a second one within the deadline."""
     answer, heard, (line,), _ = talk(tmp_path, [None, OK], PUT)
     assert answer.startswith(b"HTTP/1.1 200 OK")
     assert (len(heard), line["tries"]) == (2, 2)
 
 
 def test_without_a_retry_left_one_try_is_all(tmp_path, monkeypatch):
-    """When the budget of retries is spent, a request that nobody answered is an error at once."""
+    """If the retry budget is exhausted, an unanswered request fails immediately."""
     monkeypatch.setattr(relay_module.RetryBudget, "take", lambda _: False)
     answer, heard, (line,), _ = talk(tmp_path, [None, OK], PUT)
     assert answer.startswith(b"HTTP/1.1 503 ")
@@ -251,7 +251,7 @@ def test_without_a_retry_left_one_try_is_all(tmp_path, monkeypatch):
 
 
 def test_all_tries_together_have_a_deadline(tmp_path):
-    """When every coordinator hangs the client is answered within the deadline that the rules say."""
+    """If every coordinator hangs, the client still gets an answer within the configured deadline."""
     answer, heard, (line,), _ = talk(tmp_path, [None] * 3, PUT, deadline_s=0.2)
     assert answer.startswith(b"HTTP/1.1 503 ")
     assert len(heard) == 2
@@ -259,7 +259,7 @@ def test_all_tries_together_have_a_deadline(tmp_path):
 
 
 def test_framing_is_kept(tmp_path):
-    """A chunked body stays chunked, a PUT without a length stays without, and Expect is answered here."""
+    """A chunked body stays chunked, a PUT without a length gets none, and the balancer answers Expect itself."""
     chunked = (
         b"PUT /photos/k HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\nConnection: close\r\n\r\n"
         b"3\r\nabc\r\n2\r\nde\r\n0\r\n\r\n"
@@ -281,7 +281,7 @@ def test_framing_is_kept(tmp_path):
 
 
 def test_a_client_keeps_its_connection(tmp_path):
-    """Several requests go over one connection of the client, each over a new one to a coordinator."""
+    """Several requests share one client connection, but each uses a new connection to a coordinator."""
     first = PUT.replace(b"Connection: close\r\n", b"")
     answer, heard, lines, _ = talk(tmp_path, [OK, OK], first, PUT)
     assert answer.count(b"HTTP/1.1 200 OK") == 2
@@ -289,7 +289,7 @@ def test_a_client_keeps_its_connection(tmp_path):
 
 
 def test_a_head_keeps_the_length_of_what_it_has_no_body_of(tmp_path):
-    """The reply to HEAD says how long the object is."""
+    """The reply to HEAD contains the object's length."""
     reply = b"HTTP/1.1 200 OK\r\nContent-Length: 12345\r\n\r\n"
     answer, _, _, _ = talk(tmp_path, [reply], b"HEAD /photos/k HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
     assert b"Content-Length: 12345" in answer
@@ -297,7 +297,7 @@ def test_a_head_keeps_the_length_of_what_it_has_no_body_of(tmp_path):
 
 
 def test_a_body_that_is_too_large_is_refused(tmp_path):
-    """What would not fit into memory is refused before it is read."""
+    """A body that would not fit into memory is refused before it is read."""
     huge = PUT.replace(b"Content-Length: 4", b"Content-Length: 999999999").replace(b"body", b"")
     answer, heard, (line,), _ = talk(tmp_path, [], huge)
     assert b"EntityTooLarge" in answer
@@ -305,7 +305,7 @@ def test_a_body_that_is_too_large_is_refused(tmp_path):
 
 
 def test_requests_beyond_the_bound_are_told_to_slow_down(tmp_path):
-    """A balancer relays so many requests at a time and answers SlowDown beyond."""
+    """A balancer limits the number of concurrent requests and answers SlowDown to further ones."""
     answer, heard, (line,), _ = talk(tmp_path, [], PUT, limits=Limits(inflight=0))
     assert b"<Code>SlowDown</Code>" in answer
     assert (heard, line["tries"], line["code"]) == ([], 0, "SlowDown")
@@ -313,7 +313,7 @@ def test_requests_beyond_the_bound_are_told_to_slow_down(tmp_path):
 
 @pytest.mark.parametrize("sizes", [(50_000_000,), (50_000_000, 100)])
 def test_a_coordinator_that_says_what_it_reads_is_given_time(tmp_path, monkeypatch, sizes):
-    """An interim reply with the size of what is being read extends the deadline of the try, whatever follows."""
+    """An interim reply that announces a size extends the deadline of the try, whatever follows it."""
     waits = "".join(f"HTTP/1.1 100 Continue\r\nx-straybit-size: {size}\r\n\r\n" for size in sizes)
     late = []
 
@@ -344,25 +344,25 @@ def test_an_upload_of_many_parts_is_answered(tmp_path, interim, status):
 
 @pytest.mark.parametrize(("range_", "more_s"), [("bytes=0-2097152", 1), ("bytes=5-", 0), ("bytes=9-1", 0)])
 def test_a_range_is_given_time_for_its_size(range_, more_s):
-    """What a request asks for counts as what it sends does."""
+    """Requested data extends the deadline just like sent data."""
     request = relay_module.Request("GET", "/photos/k", (("Range", range_),), b"", "none")
     assert relay_module.allowance_s(request) == more_s
 
 
 def outdated(stamp):
-    """What a coordinator answers to a write that needs a stamp larger than `stamp`."""
-    header = f"{STAMP_HEADER}: {sealed_stamp(stamp)}\r\n".encode()
+    """Return a coordinator's reply to a write that needs a stamp larger than `stamp`."""
+    header = f"{STAMP_HEADER}: {seal_stamp(stamp)}\r\n".encode()
     return b"HTTP/1.1 503 Service Unavailable\r\nContent-Length: 0\r\n" + header + b"\r\n"
 
 
 def stamps(heard):
     heads = (head.decode().lower().split("\r\n") for head, _ in heard)
-    return [unsealed_stamp(line.partition(": ")[2]) for head in heads for line in head if STAMP_HEADER in line]
+    return [unseal_stamp(line.partition(": ")[2]) for head in heads for line in head if STAMP_HEADER in line]
 
 
 def test_a_write_keeps_its_stamp_in_every_try(tmp_path):
-    """However many coordinators get it, a write is one version; a client cannot choose which."""
-    forged = PUT.replace(b"Host:", f"{STAMP_HEADER}: {sealed_stamp(make_stamp(1, 'x'))}\r\nHost:".encode())
+    """A write has one stamp, however many coordinators receive it; a client cannot choose the stamp."""
+    forged = PUT.replace(b"Host:", f"{STAMP_HEADER}: {seal_stamp(make_stamp(1, 'x'))}\r\nHost:".encode())
     _, heard, _, _ = talk(tmp_path, [b"", b"", OK], forged)
     assert len(stamps(heard)) == 3
     assert len(set(stamps(heard))) == 1
@@ -377,7 +377,7 @@ def test_a_read_is_stamped(tmp_path):
 
 
 def test_a_write_that_needs_a_newer_stamp_gets_one(tmp_path):
-    """When a clock was behind, the write is repeated with a stamp after the newest."""
+    """If a clock is behind, the write is repeated with a stamp larger than the newest one."""
     newest = make_stamp(10**19, "x")
     answer, heard, _, _ = talk(tmp_path, [outdated(newest), OK], PUT)
     assert answer.startswith(b"HTTP/1.1 200 OK")
@@ -386,7 +386,7 @@ def test_a_write_that_needs_a_newer_stamp_gets_one(tmp_path):
 
 
 def test_a_write_that_may_have_happened_gets_no_newer_stamp(tmp_path):
-    """After a try without an answer nobody knows what was read: the client is told that the outcome is unknown."""
+    """After an unanswered try the write may have been read, so the client is told that the outcome is unknown."""
     answer, heard, _, _ = talk(tmp_path, [b"", outdated(make_stamp(10**19, "x")), OK], PUT)
     assert answer.startswith(b"HTTP/1.1 503 ")
     assert len(heard) == 2
@@ -401,7 +401,7 @@ def test_a_copy_is_sent_once(tmp_path):
 
 
 def test_a_reply_beyond_the_memory_bound_is_not_read(tmp_path):
-    """Replies that wait for their clients are bounded in sum, with the bodies of requests."""
+    """The total memory of request bodies and of replies that wait for their clients is limited."""
     replies = [b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n" % size + bytes(size) for size in (101, 100)]
     get = b"GET /photos/k HTTP/1.1\r\nHost: x\r\n%b\r\n"
     requests = (get % b"", get % b"Connection: close\r\n")

@@ -18,19 +18,19 @@ def member(node):
 
 
 def tried(router, *request):
-    """The storage nodes to try; each comes with its gossip member."""
+    """Return the storage nodes to try, and check that each is paired with its gossip member."""
     found = router.candidates(*request)
     assert all(beside == member(node) for node, beside in found)
     return tuple(node for node, _ in found)
 
 
 def test_an_objects_holders_are_tried_best_first():
-    """Candidates for a key are its holders in its own region, in the order every balancer agrees on."""
+    """The candidates for a key are its holders in the balancer's region, in the same order on every balancer."""
     assert tried(router(), "GET", "/photos/k", UP, ()) == holders(US, "photos", "k")
 
 
 def test_marked_and_unknown_members_come_last():
-    """A holder that gossip doubts is tried when nobody better is left."""
+    """A holder that is marked or unknown to gossip is tried last."""
     first, second, third = holders(US, "photos", "k")
     assert tried(router(), "PUT", "/photos/k", UP, {member(first)}) == (second, third, first)
     known = {name: status for name, status in UP.items() if name != member(second)}
@@ -38,20 +38,20 @@ def test_marked_and_unknown_members_come_last():
 
 
 def test_members_that_are_not_up_are_left_out():
-    """Gossip's word that a member does not serve is taken."""
+    """A member that is not serving according to gossip is left out."""
     first, second, third = holders(US, "photos", "k")
     assert tried(router(), "GET", "/photos/k", {**UP, member(first): 0}, ()) == (second, third)
 
 
 def test_those_that_failed_lately_come_behind():
-    """A holder that failed a moment ago is tried behind the others."""
+    """A holder that failed recently is tried after the others."""
     first, second, third = holders(US, "photos", "k")
     late = router(lambda names: sorted(names, key=lambda name: name == first))
     assert tried(late, "GET", "/photos/k", UP, ()) == (second, third, first)
 
 
 def test_requests_without_a_key_go_to_all_in_turn():
-    """Bucket requests, and those that cannot be read, are spread over the region."""
+    """Bucket requests and unparsable requests are spread over the region."""
     turns = router()
     firsts = [tried(turns, "GET", target, UP, ())[0] for target in ("/", "/photos", "/UPPER", "*", "/%FF/x")]
     assert sorted(firsts) == US

@@ -1,4 +1,4 @@
-"""Frames there and back, cut anywhere, damaged anywhere."""
+"""Encoding and decoding of frames, including split and damaged ones."""
 
 from itertools import pairwise
 
@@ -54,7 +54,7 @@ def pieces(data: bytes, cuts: list[int]) -> list[bytes]:
 
 @given(MESSAGES, st.booleans())
 def test_a_message_comes_back_as_it_was(message, sealed):
-    """Decoding what was encoded gives the same message and sender, with a checksum and without."""
+    """Decoding an encoded frame returns the same message and sender, with or without a checksum."""
     frame = encode(message, "gossip-1", sealed=sealed)
     (found,) = Framer(checked=sealed).feed(frame)
     assert isinstance(found, ValidFrame)
@@ -63,7 +63,7 @@ def test_a_message_comes_back_as_it_was(message, sealed):
 
 @given(st.lists(MESSAGES, max_size=4), st.lists(st.integers(0, 10_000), max_size=8), st.booleans())
 def test_cuts_do_not_matter(messages, cuts, sealed):
-    """However a stream is cut, the same messages come out, and nothing is left over."""
+    """However a stream is split, it yields the same messages and nothing is left over."""
     stream = b"".join(encode(message, "lb-1", sealed=sealed) for message in messages)
     framer = Framer(checked=sealed)
     found = [frame for piece in pieces(stream, cuts) for frame in framer.feed(piece)]
@@ -74,7 +74,7 @@ def test_cuts_do_not_matter(messages, cuts, sealed):
 @pytest.mark.parametrize("cuts", [[], [10, 15, 37, 40]], ids=["whole", "cut"])
 @pytest.mark.parametrize("message", SAMPLES, ids=lambda message: type(message).__name__)
 def test_no_flipped_bit_passes_a_checksum(message, cuts):
-    """Every single bit of a sealed frame is refused by `gossip-crc` by name, those that say where it ends included."""
+    """`gossip-crc` refuses a sealed frame with any single bit flipped, including the bits of its length."""
     frame = encode(message, "gossip-1", sealed=True)
     for bit in range(8 * len(frame)):
         damaged = bytearray(frame)
@@ -94,7 +94,7 @@ def test_a_length_that_contradicts_the_counts_is_seen_at_once():
 
 
 def test_a_checked_frame_that_is_cut_short_is_told_from_a_flipped_one():
-    """A stream that ends too soon has no wrong checksum: it is a parse error."""
+    """A truncated stream is a parse error, not a checksum error."""
     framer = Framer(checked=True)
     assert framer.feed(encode(SAMPLES[1], "gossip-1", sealed=True)[:-1]) == []
     assert framer.end().by == "parse"
@@ -111,7 +111,7 @@ def test_a_frame_without_checksum_is_refused_where_one_is_due():
 
 
 def test_without_the_defence_a_flipped_value_is_believed():
-    """With checksums off, a payload bit passes, whatever the flags and the checksum say."""
+    """With checksums off, a flipped payload bit is accepted, regardless of the flags and the checksum."""
     sent = m.StateMessage((ENTRY,))
     frame = bytearray(encode(sent, "gossip-1", sealed=True))
     frame[-9] ^= 1
@@ -138,7 +138,7 @@ def test_structure_is_always_checked(field, byte, why):
 
 
 def test_the_bound_on_a_frame_holds_at_the_limit():
-    """A length of one more than the bound is refused from the header alone; the bound itself is waited for."""
+    """A length above the limit is refused from the header alone; at the limit, the framer waits for the body."""
     frame = bytearray(encode(SAMPLES[1], "gossip-1", sealed=False))[: HEADER.packed.size]
     at = HEADER.offset("length")
     frame[at : at + 4] = (MAX_BODY + 1).to_bytes(4)
@@ -149,7 +149,7 @@ def test_the_bound_on_a_frame_holds_at_the_limit():
 
 @given(st.binary(max_size=300), st.booleans())
 def test_rubbish_never_raises(data, checked):
-    """Any bytes are answered with frames or one refusal, never an exception."""
+    """Arbitrary bytes yield frames or one refusal, never an exception."""
     framer = Framer(checked=checked)
     found = framer.feed(data)
     assert all(isinstance(each, ValidFrame | Bad) for each in found)
@@ -158,12 +158,12 @@ def test_rubbish_never_raises(data, checked):
 
 @pytest.mark.parametrize("name", ["", "a" * 17, "gossip 1", "gössip"])
 def test_a_name_that_cannot_go_is_refused(name):
-    """Names that the layout cannot hold are an error of the caller, not a damaged frame."""
+    """A name that does not fit the layout raises an error instead of producing a damaged frame."""
     with pytest.raises(ValueError, match="member's name"):
         encode(m.PlaceMessage(1, name), "gossip-1", sealed=False)
 
 
 def test_an_entry_is_as_long_as_the_layout_says():
-    """The frame is a header of 34 bytes and entries of 47: the figures in the docs."""
+    """The header has 34 bytes and an entry 47, as the docs say."""
     assert HEADER.packed.size == 34
     assert BODIES["state"].lists[0][1].packed.size == 47

@@ -1,4 +1,4 @@
-"""A gossip member as events see it: what it says, marks, tells, verifies and reopens."""
+"""The core of a gossip member: what it sends, marks, tells, verifies and reopens in response to events."""
 
 from random import Random
 
@@ -44,7 +44,7 @@ def sent(core):
 
 
 def begin(core, peer="gossip-2", now=0.0):
-    """An exchange with `peer` whose connection is up; its number."""
+    """Start an exchange with `peer`, connect it, and return its number."""
     core.jobs.round(now, peer)
     (dial,) = dials(core)
     assert dial.address == core.peers.address(peer)
@@ -57,14 +57,14 @@ def learn(core, *entries, sender="gossip-6", now=0.0):
 
 
 def fail(core, peer="gossip-2", now=0.0):
-    """An exchange with `peer` that finds nobody."""
+    """Start an exchange with `peer` that fails to connect."""
     core.jobs.round(now, peer)
     (dial,) = dials(core)
     core.lost(dial.id, now, "refused")
 
 
 def test_an_exchange_from_the_callers_side():
-    """Digest, then what is wanted and always the own entry, then the connection closes and the slot is free."""
+    """The caller sends a digest, then the requested entries and its own, then closes and frees the slot."""
     core = made()
     learn(core, entry("gossip-3"))
     core.out.drain()
@@ -95,7 +95,7 @@ def test_an_exchange_from_the_callees_side_takes_no_slot():
 
 
 def test_heartbeats_keep_what_is_stored_and_count_apart():
-    """A member believes a poisoned entry about itself: its heartbeat says it again, its origin stays known."""
+    """A member accepts a poisoned entry about itself and repeats it in its heartbeat, but remembers its origin."""
     core = made()
     learn(core, entry("gossip-1", address=0x81, version=7))
     core.heartbeat()
@@ -106,7 +106,7 @@ def test_heartbeats_keep_what_is_stored_and_count_apart():
 
 
 def test_an_owner_that_refutes_contradicts():
-    """With that rule a foreign address about oneself is answered with the true one at a higher version."""
+    """With `owner_refutes`, a member replaces a wrong address in its own entry, at a higher version."""
     core = made(Rules(owner_refutes=True))
     learn(core, entry("gossip-1", address=0x81, version=7))
     own = core.view.entries["gossip-1"]
@@ -114,7 +114,7 @@ def test_an_owner_that_refutes_contradicts():
 
 
 def test_an_owner_sets_its_own_status():
-    """A new status is originated and goes out with a higher version."""
+    """A new status is published with a higher version."""
     core = made()
     core.originate(3)
     own = core.view.entries["gossip-1"]
@@ -122,7 +122,7 @@ def test_an_owner_sets_its_own_status():
 
 
 def test_failure_marks_tells_and_verifies():
-    """A failed exchange marks the peer, tells so many others, and is verified again so many times, 0.2 s apart."""
+    """After a failed exchange the peer is marked, reported and verified as often as configured, 0.2 s apart."""
     core = made(Rules(tell_count=3, verify_retries=2))
     learn(core, entry(version=4))
     core.out.drain()
@@ -150,7 +150,7 @@ def test_failure_marks_tells_and_verifies():
 
 @pytest.mark.parametrize(("connects", "costs_s"), [(False, 0.5), (True, 1.0)])
 def test_a_member_that_does_not_answer_costs_a_time_out(connects, costs_s):
-    """Where nobody is, the connect timeout is all; a peer that is there has twice as long to answer."""
+    """An unreachable peer fails after the connect timeout; a connected one has twice as long to answer."""
     core = made(Rules(tell_count=0, verify_retries=0))
     core.jobs.round(5.0, "gossip-2")
     conn = dials(core)[0].id
@@ -164,7 +164,7 @@ def test_a_member_that_does_not_answer_costs_a_time_out(connects, costs_s):
 
 
 def test_a_balancer_only_marks():
-    """A balancer neither tells nor verifies, and takes no notice of being told."""
+    """A balancer neither reports nor verifies failures, and ignores reports from others."""
     core = made(balancer=True)
     fail(core)
     assert set(core.jobs.marks) == {"gossip-2"}
@@ -177,7 +177,7 @@ def test_a_balancer_only_marks():
 
 
 def test_who_is_told_verifies_unless_it_has_marked_the_peer():
-    """Being told leads to an exchange of one's own, once; about a marked peer or oneself to nothing."""
+    """A failure report starts one verification, unless it is about a marked peer or the member itself."""
     core = made()
     core.received(core.accepted(0.0), "gossip-4", m.Failed("gossip-2", GENERATION, 1), 0.0)
     assert [job.work for job in core.jobs.places.busy.values()] == [Work.VERIFY]
@@ -191,7 +191,7 @@ def test_who_is_told_verifies_unless_it_has_marked_the_peer():
 @pytest.mark.parametrize("on", [True, False])
 @pytest.mark.parametrize("how", ["news", "contact"])
 def test_good_news_about_a_marked_peer_reopens_its_case(how, on):
-    """A newer entry, or a word from it, takes the mark away and is verified; without the rule it stays marked."""
+    """A newer entry or a message from a marked peer unmarks and verifies it; without the rule it stays marked."""
     core = made(Rules(tell_count=0, verify_retries=0, reopen_on_news=on, reopen_on_contact=on))
     learn(core, entry(version=4))
     core.out.drain()
@@ -206,7 +206,7 @@ def test_good_news_about_a_marked_peer_reopens_its_case(how, on):
 
 
 def test_old_news_reopens_nothing():
-    """An entry no newer than the mark leaves it."""
+    """An entry that is not newer than the mark does not remove it."""
     core = made(Rules(tell_count=0, verify_retries=0))
     learn(core, entry(version=4))
     core.out.drain()
@@ -217,7 +217,7 @@ def test_old_news_reopens_nothing():
 
 
 def test_a_successful_exchange_unmarks():
-    """A marked peer that answers is good again."""
+    """A marked peer that answers is unmarked."""
     core = made(Rules(tell_count=0, verify_retries=0))
     fail(core)
     core.out.drain()
@@ -243,7 +243,7 @@ def test_an_answer_settles_what_was_to_be_verified():
 
 
 def test_rounds_avoid_marked_peers_and_now_and_then_try_one():
-    """Marked members are left out of rounds but for every tenth, so that one that returned is found."""
+    """Only every tenth round goes to a marked member, to find those that have returned."""
     core = made(Rules(tell_count=0, verify_retries=0, slots=None))
     fail(core)
     picked = []
@@ -255,7 +255,7 @@ def test_rounds_avoid_marked_peers_and_now_and_then_try_one():
 
 
 def test_contacts_limit_whom_a_member_speaks_to_first():
-    """After a resume with contacts only those are partners, until others are learnt of."""
+    """After a resume with contacts, only those are partners until the member learns of others."""
     core = made()
     core.stop(0.0)
     core.clear()
@@ -266,7 +266,7 @@ def test_contacts_limit_whom_a_member_speaks_to_first():
 
 
 def test_a_leg_waits_for_place_and_exchange_and_holds_its_slot():
-    """Granted after the exchange, the slot held until released; then whoever waited goes on."""
+    """A place is granted after the exchange and holds its slot until released; then the next queued job starts."""
     core = made(Rules(slots=1))
     core.jobs.request(7, "gossip-2", 0.0)
     core.jobs.request(8, "gossip-3", 0.0)
@@ -289,7 +289,7 @@ def test_a_leg_waits_for_place_and_exchange_and_holds_its_slot():
     ("peer", "reason"), [("gossip-9", m.Reason.UNKNOWN), ("gossip-2", m.Reason.FAILED), ("gossip-3", m.Reason.FULL)]
 )
 def test_why_a_place_is_denied(peer, reason):
-    """Unknown, failed or full: the storage node is told which, and nothing is held."""
+    """A denial tells the storage node its reason (unknown, failed or full) and holds no slot."""
     core = made(Rules(slots=1, queue=0, tell_count=0, verify_retries=0))
     fail(core)
     core.jobs.round(0.0, "gossip-4")
@@ -301,7 +301,7 @@ def test_why_a_place_is_denied(peer, reason):
 
 
 def test_a_place_whose_exchange_fails_is_denied():
-    """The leg does not go where gossip could not."""
+    """No leg is sent to a peer that gossip could not reach."""
     core = made(Rules(tell_count=0, verify_retries=0))
     core.jobs.request(1, "gossip-2", 0.0)
     core.lost(dials(core)[0].id, 0.0, "refused")
@@ -309,7 +309,7 @@ def test_a_place_whose_exchange_fails_is_denied():
 
 
 def test_stopping_ends_everything_and_denies_who_waits():
-    """All connections close, places are denied, nothing wakes it, and newcomers are turned away."""
+    """Stopping closes all connections, denies places, cancels timers, and refuses new connections."""
     core = made(Rules(slots=1), ticks=True)
     core.jobs.request(1, "gossip-2", 0.0)
     core.jobs.request(2, "gossip-3", 0.0)
@@ -326,7 +326,7 @@ def test_stopping_ends_everything_and_denies_who_waits():
 
 
 def test_only_a_member_that_is_not_running_can_be_cleared():
-    """Clearing a running member is an error; a stopped one is left with its own entry as configured."""
+    """Clearing a running member is an error; a stopped one keeps only its own entry, as configured."""
     core = made()
     learn(core, entry(), entry("gossip-1", address=0x81, version=3))
     with pytest.raises(ValueError, match="stop it"):
@@ -337,7 +337,7 @@ def test_only_a_member_that_is_not_running_can_be_cleared():
 
 
 def test_ticks_make_rounds_and_heartbeats_at_their_rates():
-    """In three seconds of ticks there are about twenty rounds and six heartbeats; off, there are none."""
+    """Three seconds of ticks have about twenty rounds and six heartbeats; with ticks off there are none."""
     core = made(Rules(slots=None, connect_timeout_s=100.0), ticks=True)
     while core.timers.next <= 3.0:
         core.wake(core.timers.next)
@@ -348,7 +348,7 @@ def test_ticks_make_rounds_and_heartbeats_at_their_rates():
 
 
 def test_a_silent_inbound_connection_is_closed():
-    """Whoever connects and says nothing is closed after a while; a subscriber is kept."""
+    """An idle inbound connection is closed after a while, unless it belongs to a subscriber."""
     core = made()
     silent, subscriber = core.accepted(0.0), core.accepted(0.0)
     core.received(subscriber, "storage-1", m.Subscribe(), 0.0)
@@ -360,7 +360,7 @@ def test_a_silent_inbound_connection_is_closed():
 
 
 def test_subscribers_hear_of_changes():
-    """All entries at first, then what changed; a changed address at once, mere versions with the next round."""
+    """A subscriber gets all entries, then changes: a new address at once, a new version with the next round."""
     core = made(ticks=True)
     conn = core.accepted(0.0)
     core.received(conn, "storage-1", m.Subscribe(), 0.0)
@@ -391,7 +391,7 @@ def test_a_refused_frame_is_counted_logged_and_fails_its_exchange():
 
 
 def test_an_answer_of_the_wrong_kind_fails_the_exchange():
-    """A peer that answers a digest with something else is not believed."""
+    """An answer to a digest that is not a state message is rejected."""
     core = made()
     conn = begin(core)
     core.received(conn, "gossip-2", m.Ok(), 0.0)
@@ -400,7 +400,7 @@ def test_an_answer_of_the_wrong_kind_fails_the_exchange():
 
 
 def test_a_kept_generation_is_what_a_restarted_member_says():
-    """It says the generation it last believed, at version 0, and goes on counting its heartbeats."""
+    """A restarted member uses its last generation, at version 0, and continues to count its heartbeats."""
     core = made(kept=fx.Keep(GENERATION + 5, 0, 40))
     own = core.view.entries["gossip-1"]
     assert (own.generation, own.version, core.own.generation, core.own.heartbeats) == (
@@ -416,7 +416,7 @@ def test_a_kept_generation_is_what_a_restarted_member_says():
 
 
 def test_verifications_that_wait_are_bounded():
-    """More failures than the queue has room for leave no more verifications behind than it has."""
+    """The number of scheduled verifications never exceeds the size of the queue."""
     core = made(Rules(queue=4, slots=None, tell_count=0))
     for peer in PEERS:
         core.jobs.round(0.0, peer)
@@ -428,7 +428,7 @@ def test_verifications_that_wait_are_bounded():
 
 @pytest.mark.parametrize("version", [0, 9])
 def test_a_digest_that_names_one_owner_often_gets_one_answer(version):
-    """A damaged or rude digest costs no more than a sound one."""
+    """A damaged or malicious digest costs no more than a valid one."""
     core = made()
     conn = core.accepted(0.0)
     row = m.DigestRow("gossip-1", GENERATION, version, 0)

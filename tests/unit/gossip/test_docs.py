@@ -1,4 +1,4 @@
-"""The page about gossip says what the code does."""
+"""The page about gossip matches the code."""
 
 from pathlib import Path
 
@@ -27,7 +27,7 @@ def described():
 
 
 def test_the_page_has_the_layout_of_the_code():
-    """The table of frames in the docs is the one by which frames are read and written."""
+    """The table of frames in the docs matches the layout that the codec uses."""
     _, _, rest = PAGE.read_text().partition("<!-- layout -->\n")
     table, _, _ = rest.partition("<!-- /layout -->")
     assert table.splitlines() == [*described()]

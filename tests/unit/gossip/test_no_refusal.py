@@ -1,4 +1,4 @@
-"""With every defence on, no good message is refused: however long a member has run, whatever its clocks did."""
+"""With every defence on, no valid message is refused, regardless of a member's uptime and clocks."""
 
 import time
 from collections import Counter
@@ -46,13 +46,13 @@ def member(name, *, now=0.0, age_s=0.0, kept=NEW):
 
 
 def say(core, version):
-    """Have a member say so of itself, as if it had beaten as often."""
+    """Set a member's own version, as if it had sent that many heartbeats."""
     core._adopt_own(core._checks.seal(msgspec.structs.replace(core.view.entries[core.name], version=version)))
     core.out.drain()
 
 
 class Talk:
-    """Exchanges over real frames, each member with a clock of its own."""
+    """Runs exchanges over real frames; each member has its own clock."""
 
     def __init__(self):
         self.refused = []
@@ -81,7 +81,7 @@ def detections(*cores):
 
 
 def test_after_a_year_of_uptime():
-    """A year of heartbeats later, two members that began together and one that restarts agree on everything."""
+    """After a year of heartbeats, two members that started together and one that restarts agree on everything."""
     one, two = member("gossip-1"), member("gossip-2")
     for core in (one, two):
         core.own.heartbeats = YEAR_BEATS - 1
@@ -103,7 +103,7 @@ def test_after_a_year_of_uptime():
 @settings(max_examples=100, deadline=None)
 @given(st.integers(0, 1 << 32))
 def test_whatever_the_clocks_do(seed):
-    """Members of years, restarted with clocks set back and forward by years, left and returned: nothing is refused."""
+    """Nothing is refused when old members restart with clocks that are wrong by years, leave and return."""
     rng = Random(seed)
     age = dict.fromkeys(NAMES, rng.uniform(0, 3) * YEAR_S)
     clock = dict.fromkeys(NAMES, 0.0)
@@ -125,7 +125,7 @@ def test_whatever_the_clocks_do(seed):
             cores[each].own.heartbeats += beaten
             say(cores[each], cores[each].view.entries[each].version + beaten)
         core = cores[name]
-        if rng.random() < 0.4:  # restart, with a wall clock that lies by years in either direction
+        if rng.random() < 0.4:  # restart, with a wall clock that is wrong by years in either direction
             if rng.random() < 0.3:
                 core.leave()
             wall = max(age[name] + rng.choice([-3, -0.1, 0.0, 0.1, 3]) * YEAR_S, 0.0)
@@ -144,7 +144,7 @@ def test_whatever_the_clocks_do(seed):
 
 
 def test_a_member_with_a_new_disk_in_an_old_cluster():
-    """After a year a member comes with nothing on its disk: it takes the others' word for the calendar at once."""
+    """A member that starts with an empty disk after a year adopts the cluster's age from the others at once."""
     one, two = (member(name, age_s=YEAR_S, kept=Keep(GENERATION, 0, YEAR_BEATS)) for name in NAMES[:2])
     for core in (one, two):
         say(core, YEAR_BEATS)
@@ -158,7 +158,7 @@ def test_a_member_with_a_new_disk_in_an_old_cluster():
 
 @pytest.mark.parametrize("jump_s", [-10 * YEAR_S, -3600.0, 3600.0, 10 * YEAR_S])
 def test_a_wall_clock_that_jumps_over_a_restart(tmp_path, monkeypatch, jump_s):
-    """A clock set back cannot make a member look too young for its heartbeats: they are kept as well."""
+    """Heartbeats are stored as well, so a clock that is set back cannot make a member seem too young for them."""
     before = Kept(tmp_path)
     before.keep(Keep(GENERATION, 0, YEAR_BEATS))
     before.close()
@@ -176,7 +176,7 @@ def test_a_wall_clock_that_jumps_over_a_restart(tmp_path, monkeypatch, jump_s):
 
 
 def test_the_check_finds_a_bound_that_is_too_tight(monkeypatch):
-    """The planted fault: a bound that allows for no uptime refuses honest members, and the year's test says so."""
+    """A planted fault: a bound that ignores uptime refuses correct members, and the one-year test detects it."""
     monkeypatch.setattr("straybit_nodes.gossip.bounds.ALLOWANCE_S", -2 * YEAR_S)
     with pytest.raises(AssertionError):
         test_after_a_year_of_uptime()

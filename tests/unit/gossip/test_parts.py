@@ -18,7 +18,7 @@ from straybit_nodes.gossip.view import EntryTable, wins
 from straybit_nodes.topology import GENERATION
 
 ORDER = ("generation", "version", "address", "status", "load")
-"""Fields of an entry, the one that decides first in front."""
+"""The fields of an entry, most significant first."""
 ENTRIES = st.builds(
     GossipEntry,
     st.just("gossip-1"),
@@ -35,7 +35,7 @@ def entry(owner="gossip-1", *, address=1, status=1, load=0, generation=GENERATIO
 
 @pytest.mark.parametrize("field", ORDER)
 def test_the_first_difference_decides_and_the_larger_wins(field):
-    """A larger value of a field wins over any loss in the fields after it in the order."""
+    """A larger value in one field wins, regardless of the less significant fields."""
     later = dict.fromkeys(ORDER[ORDER.index(field) + 1 :], 9)
     new = entry(**{field: getattr(entry(), field) + 1, **dict.fromkeys(later, 0)})
     old = entry(**{name: value for name, value in later.items() if name not in {"generation"}})
@@ -51,14 +51,14 @@ def test_the_rules_are_an_order(one, two):
 
 @pytest.mark.parametrize(("kept", "generation"), [(0, 100), (107, 107), (3, 100)])
 def test_what_an_owner_says_at_first(kept, generation):
-    """It begins with its configured generation, or with the one that it held before a restart if that is larger."""
+    """A member starts with its configured generation, or with the one from before a restart if that is larger."""
     own = OwnEntry(Origin(name="gossip-1", address=1, generation=100), lambda entry: entry)
     assert own.first(kept) == entry(generation=generation, version=0)
 
 
 @pytest.mark.parametrize(("held", "said"), [(9, 10), ((1 << 64) - 1, (1 << 64) - 1)])
 def test_every_word_of_an_owner_raises_its_version(held, said):
-    """The generation stays as it is held; a version that cannot rise stays as well."""
+    """A new entry keeps the stored generation, and a version at the maximum stays there."""
     own = OwnEntry(Origin(name="gossip-1", address=1, generation=100), lambda entry: entry)
     assert own.next(entry(generation=103, version=held), address=7, status=3, load=2) == entry(
         generation=103, version=said, address=7, status=3, load=2
@@ -67,7 +67,7 @@ def test_every_word_of_an_owner_raises_its_version(held, said):
 
 @given(st.lists(ENTRIES, min_size=1, max_size=4))
 def test_every_order_of_arrival_ends_the_same(entries):
-    """Whatever comes first, everybody ends with the same entry."""
+    """Entries can arrive in any order; all members end with the same one."""
     ends = set()
     for order in permutations(entries):
         view = EntryTable()
@@ -82,7 +82,7 @@ def test_every_order_of_arrival_ends_the_same(entries):
 
 
 def test_a_view_says_what_changed_since():
-    """The latest first; nothing after its own mark; None for a mark of another memory, or one that never was."""
+    """`since` returns the latest change first, nothing for the current mark, None for a foreign or future mark."""
     view = EntryTable(3)
     marks = []
     for each in (entry("a"), entry("b"), entry("a", version=2)):
@@ -98,7 +98,7 @@ def test_a_view_says_what_changed_since():
 
 
 def test_the_tombstone_of_a_stranger_is_not_taken():
-    """Who never heard of a member need not learn that it left; of a known one it is taken, and off the summary."""
+    """A tombstone is ignored for an unknown member; for a known one it is stored and left out of the summary."""
     view = EntryTable()
     assert not view.better(entry("a", status=LEFT))
     view.put(entry("a"))
@@ -110,7 +110,7 @@ def test_the_tombstone_of_a_stranger_is_not_taken():
 
 
 def test_a_view_is_bounded():
-    """Entries of owners beyond the limit are not taken; known owners still are."""
+    """Beyond the limit, entries of new owners are ignored; those of known owners are still accepted."""
     view = EntryTable()
     for number in range(EntryTable.LIMIT):
         view.entries[str(number)] = entry(str(number))
@@ -126,7 +126,7 @@ def job(number, work=Work.GOSSIP):
 
 
 def test_slots_then_queue_then_no():
-    """Slots fill first, then the queue, at the limit nothing more enters, and whoever waited longest is next."""
+    """Slots fill first, then the queue, then jobs are refused; the job that has waited longest starts next."""
     places = Places(2, 2)
     jobs = [job(number) for number in range(5)]
     assert [places.enter(each, 0.0) for each in jobs] == [True, True, True, True, False]
@@ -139,7 +139,7 @@ def test_slots_then_queue_then_no():
 
 
 def test_an_operators_job_does_not_wait():
-    """What a control command asks for starts at once beyond the slots, and its end starts nobody beyond them."""
+    """A commanded job starts at once in an extra slot, which is not passed on when the job ends."""
     places = Places(1, 1)
     one, two, commanded = job(1), job(2), Job(3, Work.GOSSIP, "gossip-2", done=1)
     assert all(places.enter(each, 0.0) for each in (one, two, commanded))
@@ -149,14 +149,14 @@ def test_an_operators_job_does_not_wait():
 
 
 def test_without_a_bound_nobody_waits():
-    """`slots` None gives everybody a slot."""
+    """If `slots` is None, every job gets a slot."""
     places = Places(None, 0)
     assert all(places.enter(job(number), 0.0) for number in range(1000))
     assert len(places.busy) == 1000
 
 
 def test_slot_time_is_counted_by_work():
-    """Time in slots counts for the work that held them, waiting does not, and work under way counts so far."""
+    """Slot time is counted by kind of work, including work in progress and excluding time in the queue."""
     places = Places(1, 1)
     tell, request = job(1, Work.TELL), job(2, Work.REQUEST)
     places.enter(tell, 0.0)
@@ -171,7 +171,7 @@ def test_slot_time_is_counted_by_work():
 
 
 def test_timers_fire_in_order_and_only_what_matters():
-    """The earliest first, equal ones as added, outdated ones never, not even as a time to wake."""
+    """Timers fire by time, then in the order they were added; outdated ones neither fire nor wake the core."""
     dead = set()
     timers = Timers(lambda _, number: number not in dead)
     for at, number in ((3.0, 3), (1.0, 1), (2.0, 2), (2.0, 20)):
@@ -222,10 +222,10 @@ def test_bounds_at_their_limits(age_s, value, possible):
     interval_s=st.sampled_from([0.1, 0.5, 2.0]),
 )
 def test_no_honest_entry_is_ever_refused(uptime_s, age_s, born_s, apart_s, interval_s):
-    """After years of uptime, after any partition and from members first started up to half a day apart.
+    """Correct values pass after years of uptime, after any partition, and with first starts half a day apart.
 
-    An honest owner was born when its generation says, give or take `apart_s`,
-    and has beaten at most once an interval since then, however little of that this member has seen.
+    A correct owner first started at the time of its generation, give or take `apart_s`,
+    and has sent at most one heartbeat per interval since then, however few of them this member has seen.
     """
     mine = GENERATION
     bounds = Bounds(mine, age_s, 50.0, interval_s)
@@ -238,7 +238,7 @@ def test_no_honest_entry_is_ever_refused(uptime_s, age_s, born_s, apart_s, inter
 
 @pytest.mark.parametrize("age_s", [-5 * YEAR_S, 0.0, 5 * YEAR_S])
 def test_a_clock_that_jumped_refuses_nobody(age_s):
-    """A wall clock set back counts as no time at all, one set forward only loosens the bound."""
+    """A wall clock that is set back counts as zero elapsed time; one that is set forward only loosens the bound."""
     bounds = Bounds(GENERATION, age_s, 1000.0, 0.5)
     assert not list(bounds.sift([entry(version=2 * 3600)], 1000.0 + 3600))
 
@@ -248,7 +248,7 @@ def refused(bounds, *values):
 
 
 def test_a_majority_is_believed_about_the_calendar_and_nobody_alone():
-    """On a new disk after a year: one old entry, or two, is impossible; three of five members cannot all be wrong."""
+    """A member with a new disk after a year refuses one or two old entries, but accepts three out of five."""
     bounds = Bounds(GENERATION, 0.0, 100.0, 0.5, members=5)
     old = [entry(name, version=int(2 * YEAR_S * share)) for name, share in (("a", 0.9), ("b", 0.95), ("c", 1.0))]
     flipped = entry("d", version=1 << 62)
@@ -259,7 +259,7 @@ def test_a_majority_is_believed_about_the_calendar_and_nobody_alone():
 
 
 def test_a_claim_that_was_refused_is_taken_back():
-    """Flips in entries of one owner after the other are no majority: each said something possible in between."""
+    """Successive flips in different owners' entries are no majority if each owner sent a valid one in between."""
     bounds = Bounds(GENERATION, 0.0, 100.0, 0.5, members=3)
     for name in ("a", "b", "c", "a"):
         assert refused(bounds, entry(name, version=1 << 40)) == [name]
@@ -274,7 +274,7 @@ def feed(alarm, outcomes, peer="gossip-2"):
 
 
 def test_the_alarm_fires_at_a_fifth_of_the_window_and_once_per_episode():
-    """Three failures in twenty are silent, the fourth fires, more are the same episode, a quiet time ends it."""
+    """The fourth failure in twenty raises the alarm; further ones are the same episode, until a quiet period."""
     alarm = FailureAlarm()
     assert feed(alarm, [True] * WINDOW + [False] * 3) == []
     (found,) = feed(alarm, [False] * 5)
@@ -302,7 +302,7 @@ def test_a_peer_that_never_was_reached_is_not_counted():
 
 
 def test_talk_about_one_failed_member_rests_between():
-    """One of a kind per member and period; other kinds and other members are not held back."""
+    """Damping allows one action per kind, member and period; other kinds and members are not affected."""
     suspicion = Suspicion(Rules(), frozenset({"failed-peer-damping"}))
     assert suspicion.may("tell", "a", 10.0)
     assert not suspicion.may("tell", "a", 10.0 + 0.99 * PERIOD_S)

@@ -1,4 +1,4 @@
-"""The owner's digest: whatever changes in an entry on its way, it shows."""
+"""The owner's digest detects any change to an entry in transit."""
 
 import msgspec
 import pytest
@@ -12,7 +12,7 @@ BITS = {"address": 32, "status": 8, "load": 16, "generation": 64, "version": 64,
 
 
 def test_what_its_owner_made_is_good():
-    """A sealed entry passes, sealed again it is the same, and another entry has another digest."""
+    """A sealed entry passes, sealing it again changes nothing, and another entry has another digest."""
     assert SEALS.check(ENTRY) is None
     assert SEALS.sealed(ENTRY) == ENTRY
     assert SEALS.sealed(msgspec.structs.replace(ENTRY, version=42)).digest != ENTRY.digest
@@ -20,14 +20,14 @@ def test_what_its_owner_made_is_good():
 
 @pytest.mark.parametrize("field", BITS)
 def test_every_flipped_bit_shows(field):
-    """Each single bit of each field, the digest itself included, is found."""
+    """A flip of any single bit in any field, including the digest, is detected."""
     for bit in range(BITS[field]):
         damaged = msgspec.structs.replace(ENTRY, **{field: getattr(ENTRY, field) ^ 1 << bit})
         assert SEALS.check(damaged) is not None, bit
 
 
 def test_a_digest_fits_one_owner_and_one_cluster():
-    """Another name, one that differs in one bit included, another seed and no digest at all are all found."""
+    """Another name (even by one bit), another seed and a missing digest are all detected."""
     for other in ("gossip-3", "gossip-22", "lb-1"):
         assert SEALS.check(msgspec.structs.replace(ENTRY, owner=other)) is not None
     assert Seals(key_of(8)).check(ENTRY) is not None

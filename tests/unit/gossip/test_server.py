@@ -33,7 +33,7 @@ BLACK_HOLE = 0x0A0100FE
 
 
 class Cluster:
-    """Three gossip nodes on ports of their own, stepped unless `ticks`."""
+    """Three gossip nodes, each on its own port; they are stepped unless `ticks` is set."""
 
     def __init__(self, folder, *, defences=(), rules=None, ticks=False):
         self.folder = folder
@@ -105,7 +105,7 @@ async def until(what, within_s=5.0):
 
 
 async def spoken(port, data):
-    """What a listener answers to these bytes until it closes."""
+    """Send these bytes to a listener and return everything it answers until it closes."""
     reader, writer = await asyncio.open_connection("127.0.0.1", port)
     writer.write(data)
     answer = await asyncio.wait_for(reader.read(), 5)
@@ -147,7 +147,7 @@ def test_two_exchanges_bring_everybody_level(tmp_path, defences):
 
 
 def test_with_ticks_news_travels_by_itself(tmp_path):
-    """A status that its owner sets reaches every view without a word from the control port."""
+    """A status that its owner sets reaches every view without further control commands."""
 
     async def run():
         async with cluster(tmp_path, ticks=True) as made:
@@ -199,7 +199,7 @@ def test_refused_at_once_when_failure_is_fast(tmp_path):
 
 @pytest.mark.parametrize("on", [True, False])
 def test_gossip_crc_refuses_a_flipped_version(tmp_path, on):
-    """On: refused, counted once, logged by name, nothing adopted. Off: believed."""
+    """On: the frame is refused, counted once and logged by name, and nothing is adopted. Off: it is accepted."""
 
     async def run():
         async with cluster(tmp_path, defences=("gossip-crc",) if on else ()) as made:
@@ -231,7 +231,7 @@ def sealed_entry(owner, **values):
 
 @pytest.mark.parametrize("on", [True, False])
 def test_entry_digest_refuses_what_was_damaged_before_its_checksum(tmp_path, on):
-    """On: refused though its frame's checksum is right, counted once, logged; the rest is taken. Off: believed."""
+    """On: only the entry is refused, counted once and logged, despite a valid frame checksum. Off: it is accepted."""
 
     async def run():
         defences = ("gossip-crc", "entry-digest") if on else ("gossip-crc",)
@@ -256,7 +256,7 @@ def test_entry_digest_refuses_what_was_damaged_before_its_checksum(tmp_path, on)
 
 @pytest.mark.parametrize("on", [True, False])
 def test_the_storage_node_judges_entries_as_well(tmp_path, on):
-    """The last hop is no exception: what its gossip node tells a storage node is held against the owner's digest."""
+    """A storage node also verifies the owner's digest of the entries that it gets from its gossip node."""
 
     async def run():
         async def tell(reader, writer):
@@ -283,7 +283,7 @@ def test_the_storage_node_judges_entries_as_well(tmp_path, on):
 @pytest.mark.parametrize("on", [True, False])
 @pytest.mark.parametrize(("field", "bit"), [("generation", 40), ("version", 62)])
 def test_value_bounds_refuse_an_impossible_jump(tmp_path, on, field, bit):
-    """On: the entry is refused and counted, and others in the same message are taken. Off: believed."""
+    """On: the entry is refused and counted, and others in the same message are accepted. Off: all are accepted."""
 
     async def run():
         async with cluster(tmp_path, defences=("value-bounds",) if on else ()) as made:
@@ -299,7 +299,7 @@ def test_value_bounds_refuse_an_impossible_jump(tmp_path, on, field, bit):
 
 @pytest.mark.parametrize("on", [True, False])
 def test_gossip_alarm_fires_once_and_names_the_peer(tmp_path, on):
-    """On: a peer whose exchanges fail raises one alarm with its name. Off: silence."""
+    """On: a peer whose exchanges fail raises one alarm that names it. Off: there is no alarm."""
 
     async def run():
         rules = Rules(connect_timeout_s=0.15, tell_count=0, verify_retries=0)
@@ -323,7 +323,7 @@ def test_gossip_alarm_fires_once_and_names_the_peer(tmp_path, on):
 
 @pytest.mark.parametrize("on", [True, False])
 def test_failed_peer_damping_bounds_what_the_metric_counts(tmp_path, on):
-    """Eight failures of one peer: off, each is told of; on, one in two seconds is, and the rest counts as damped."""
+    """Of eight failures of one peer, all are reported if off; if on, one per two seconds, and the rest are damped."""
 
     async def run():
         rules = Rules(slow_failure=False, tell_count=1, verify_retries=0)
@@ -351,7 +351,7 @@ def test_failed_peer_damping_bounds_what_the_metric_counts(tmp_path, on):
 
 @pytest.mark.parametrize("defences", [(), ("gossip-crc",)])
 def test_rubbish_harms_nobody(tmp_path, defences):
-    """Bytes that are no frame close their own connection at most; exchanges go on."""
+    """Invalid bytes close at most their own connection; exchanges continue."""
 
     async def run():
         async with cluster(tmp_path, defences=defences, rules=Rules(connect_timeout_s=0.25)) as made:
@@ -372,7 +372,7 @@ def test_rubbish_harms_nobody(tmp_path, defences):
 
 @asynccontextmanager
 async def beside(made, service):
-    """A storage node's line to the gossip node of `service`."""
+    """Yield a storage node's connection to the gossip node of `service`."""
     config = made.config(service, f"storage-{service.number}")
     line = Sibling(config, made.edges(config))
     await line.start()
@@ -383,7 +383,7 @@ async def beside(made, service):
 
 
 def test_a_sibling_knows_what_its_gossip_node_knows(tmp_path):
-    """A storage node's view follows its gossip node's, through a clear as well."""
+    """A storage node's view follows that of its gossip node, also after a clear."""
 
     async def run():
         async with cluster(tmp_path, defences=("gossip-crc",)) as made, beside(made, SERVICES[0]) as line:
@@ -425,7 +425,7 @@ def test_a_place_comes_after_an_exchange_and_is_bounded(tmp_path):
 
 
 def test_places_are_given_back_when_the_storage_node_dies(tmp_path):
-    """A broken line frees the slots it held, and denies those that wait on it."""
+    """A broken connection frees its slots and denies its pending requests."""
 
     async def run():
         async with cluster(tmp_path) as made, beside(made, SERVICES[0]) as line:
@@ -460,7 +460,7 @@ def test_without_gossip_before_request_no_place_is_needed(tmp_path):
 
 
 def test_a_sibling_comes_back_when_its_gossip_node_does(tmp_path):
-    """A restarted gossip node is found again at its new place without help."""
+    """A storage node reconnects by itself to a gossip node that restarted at a new address."""
 
     async def run():
         async with cluster(tmp_path) as made, beside(made, SERVICES[0]) as line:
@@ -477,7 +477,7 @@ def test_a_sibling_comes_back_when_its_gossip_node_does(tmp_path):
 
 
 def test_stop_is_silence_and_clear_wants_it(tmp_path):
-    """A running node is not cleared; a stopped one closes what comes, denies places, and forgets on request."""
+    """A running node cannot be cleared; a stopped one closes new connections, denies places, and can be cleared."""
 
     async def run():
         async with cluster(tmp_path) as made:
@@ -506,7 +506,7 @@ def test_stop_is_silence_and_clear_wants_it(tmp_path):
 
 
 def test_one_that_leaves_says_so_and_comes_back_as_another(tmp_path):
-    """Its word reaches the others before it is silent; started again on the same disk it is of the next generation."""
+    """A leaving member informs the others before it stops; restarted on the same disk, it has the next generation."""
 
     async def run():
         async with cluster(tmp_path) as made:
@@ -532,7 +532,7 @@ def test_one_that_leaves_says_so_and_comes_back_as_another(tmp_path):
 
 
 def test_connections_from_others_are_bounded(tmp_path, monkeypatch):
-    """At the limit one more is closed at once, and when one goes there is room again."""
+    """At the limit, a new connection is closed at once; when another one closes, there is room again."""
     monkeypatch.setattr(member, "INBOUND_MAX", 2)
 
     async def run():
@@ -552,29 +552,29 @@ def test_connections_from_others_are_bounded(tmp_path, monkeypatch):
 
 
 class Deaf(asyncio.Protocol):
-    """Accepts, and never reads."""
+    """Accepts connections but never reads from them."""
 
     def connection_made(self, transport):
-        # Python 3.11.2 begins to read behind this call, whatever is said in it.
+        # Python 3.11.2 starts reading after this call, whatever the call does.
         asyncio.get_running_loop().call_soon(transport.pause_reading)
         self.transport = transport
 
 
 class Owner:
-    """Of connections, indifferent to what comes."""
+    """An owner of connections that ignores all events."""
 
-    def made(self, connection):
+    def on_open(self, connection):
         pass
 
-    def heard(self, connection, frames):
+    def on_frames(self, connection, frames):
         pass
 
-    def gone(self, connection):
+    def on_close(self, connection):
         pass
 
 
 def test_a_peer_that_does_not_read_is_cut_off(monkeypatch):
-    """What waits for a peer that never reads is bounded: beyond that its connection is closed."""
+    """The data buffered for a peer that never reads is limited; beyond the limit, its connection is closed."""
     monkeypatch.setattr(connection, "_UNREAD_MAX", 1 << 20)
 
     async def run():
@@ -597,7 +597,7 @@ def test_a_peer_that_does_not_read_is_cut_off(monkeypatch):
 
 
 def test_the_ring_of_frames_is_bounded(tmp_path, monkeypatch):
-    """Only the last frames are kept; the sequence numbers go on."""
+    """Only the last frames are kept, but sequence numbers keep increasing."""
     kept = 100
     monkeypatch.setattr(ring, "FRAMES_KEPT", kept)
 
@@ -615,7 +615,7 @@ def test_the_ring_of_frames_is_bounded(tmp_path, monkeypatch):
 
 
 def test_generation_and_heartbeats_survive_a_crash(tmp_path):
-    """What a member believed of its generation and counted of its heartbeats is there after a restart."""
+    """A member's generation and heartbeat count survive a restart."""
 
     async def run():
         async with cluster(tmp_path) as made:
@@ -637,7 +637,7 @@ def test_generation_and_heartbeats_survive_a_crash(tmp_path):
 
 
 def test_an_incomplete_file_counts_as_absent(tmp_path):
-    """A half-written file on disk starts the node with its configured generation instead of keeping it down."""
+    """With a half-written file on disk, the node still starts, with its configured generation."""
 
     async def run():
         made = Cluster(tmp_path)
@@ -652,7 +652,7 @@ def test_an_incomplete_file_counts_as_absent(tmp_path):
 
 
 def test_the_node_runs_at_once_unless_held(tmp_path):
-    """A gossip node obeys every route of its control port, and `held` keeps it silent."""
+    """Every route of a gossip node's control port works, and a `held` node sends nothing."""
 
     async def run():
         made = Cluster(tmp_path)
@@ -678,7 +678,7 @@ def test_the_node_runs_at_once_unless_held(tmp_path):
 
 @pytest.mark.parametrize("turns", range(5))
 def test_who_is_accepted_while_a_member_closes_is_closed_too(tmp_path, turns):
-    """However far a connection has come when the end begins: nobody is left holding an open line to nobody."""
+    """Closing a node closes every connection, however far its setup has progressed."""
 
     async def run():
         async with cluster(tmp_path) as made:

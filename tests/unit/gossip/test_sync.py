@@ -19,7 +19,7 @@ def entry(owner="a", *, address=1, status=m.UP, load=0, version=1):
 
 
 class Member:
-    """A view with its marks: a member that does nothing but exchange."""
+    """A view with its marks: a member that only exchanges."""
 
     def __init__(self, name, *entries, memory=1):
         self.name = name
@@ -42,7 +42,7 @@ class Member:
 
 
 def exchange(caller, callee, *, lose_last=False, tamper=lambda message: message):
-    """One exchange; the messages that went."""
+    """Run one exchange and return the messages that were sent."""
     digest = tamper(caller.sync.open(callee.name))
     answer = callee.sync.answer(caller.name, digest)
     down = tamper(answer)
@@ -73,7 +73,7 @@ def size(messages):
     ],
 )
 def test_an_exchange_sends_what_is_lacking_and_wants_what_is_newer(caller, sent, wanted):
-    """By digest alone: newer or missing entries go, older ones are wanted, ties of unequal hash do both."""
+    """Given only a digest, newer or missing entries are sent, older ones requested, and ties with unequal hash both."""
     callee = Member("me", entry("a"))
     state = callee.sync.answer("x", m.Digest(tuple(each.row for each in caller)))
     assert sorted(each.owner for each in state.entries) == sent
@@ -99,7 +99,7 @@ def test_an_exchange_grows_with_what_changed_and_not_with_what_is_known(changed)
 
 
 def test_what_was_told_is_not_told_again():
-    """The next digest between two that agree has no row, in either direction."""
+    """Once two members agree, the next digest has no rows, in either direction."""
     one, two = Member("one", entry("a"), entry("b")), Member("two", entry("c"))
     for _ in range(2):
         exchange(one, two)
@@ -108,7 +108,7 @@ def test_what_was_told_is_not_told_again():
 
 
 def test_who_lost_the_end_of_a_talk_is_told_everything():
-    """Where the last message did not come, the callee has not heard so far, says so, and gets it the next time."""
+    """If the last message is lost, the callee reports the gap and gets the entries in the next exchange."""
     one, two = Member("one", entry("a")), Member("two")
     exchange(one, two, lose_last=True)
     assert "a" not in two.view.entries
@@ -119,7 +119,7 @@ def test_who_lost_the_end_of_a_talk_is_told_everything():
 
 @pytest.mark.parametrize("first", ["one", "two"])
 def test_a_member_with_a_new_memory_is_told_everything(first):
-    """After a restart or a clear, whoever calls first, the old marks are known to be void and nothing is missed."""
+    """After a restart or a clear, old marks are recognised as invalid and nothing is missed, whoever calls first."""
     one, two = Member("one", entry("a"), entry("b")), Member("two", entry("c"))
     exchange(one, two)
     exchange(two, one)
@@ -132,7 +132,7 @@ def test_a_member_with_a_new_memory_is_told_everything(first):
 
 
 def test_an_entry_that_was_refused_comes_again():
-    """Whoever did not take all of a message asks for everything the next time, though nothing has changed."""
+    """A member that refused part of a message requests everything the next time, even if nothing has changed."""
     one, two = Member("one", entry("a")), Member("two")
     digest = one.sync.open("two")
     down = two.sync.answer("one", digest)
@@ -145,7 +145,7 @@ def test_an_entry_that_was_refused_comes_again():
 @pytest.mark.parametrize("field", ["since", "upto", "heard", "summary"])
 @pytest.mark.parametrize("bit", [0, 3, 20, 41, 63])
 def test_a_flipped_mark_costs_an_exchange_and_no_entry(field, bit):
-    """Whatever bit of a mark flips on its way, without any check: two exchanges later both know everything."""
+    """If any bit of a mark flips in transit without a check, both members know everything two exchanges later."""
     one, two = Member("one", entry("a")), Member("two", entry("b"))
     exchange(one, two)
     exchange(two, one)
@@ -167,7 +167,7 @@ def test_a_flipped_mark_costs_an_exchange_and_no_entry(field, bit):
 @settings(max_examples=150, deadline=None)
 @given(st.integers(0, 1 << 32))
 def test_whatever_happens_in_between_all_end_level(seed):
-    """News, ties, lost ends, restarts in any order between four members: a few exchanges later all views are equal."""
+    """Four members agree a few exchanges after any sequence of updates, ties, lost last messages and restarts."""
     rng = Random(seed)
     members = [Member(name, memory=number) for number, name in enumerate("abcd", 1)]
     for _ in range(rng.randrange(30)):
@@ -192,7 +192,7 @@ def test_whatever_happens_in_between_all_end_level(seed):
 
 
 def test_marks_are_bounded(monkeypatch):
-    """Marks of more talkers than a view has room for are not kept."""
+    """Marks are kept for no more peers than a view can hold."""
     monkeypatch.setattr(EntryTable, "LIMIT", 3)
     one = Member("one")
     for number in range(5):

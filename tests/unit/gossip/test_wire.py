@@ -1,4 +1,4 @@
-"""The wire description of gossip: names, places and classes of every field."""
+"""The wire description of gossip: the name, position and class of every field."""
 
 import re
 from importlib.metadata import entry_points
@@ -52,7 +52,7 @@ def test_the_entry_point_leads_here():
 
 @pytest.mark.parametrize("message", MESSAGES, ids=lambda message: type(message).__name__)
 def test_every_byte_has_exactly_one_name(message):
-    """The fields of a message cover its bytes once, in order, and are those the kind may have."""
+    """The fields of a message cover each byte once, in order, and are all declared for its kind."""
     frame = encode(message, "gossip-1", sealed=True)
     found = only(frame)
     ends = [0]
@@ -84,7 +84,7 @@ def test_a_named_bit_is_the_bit_of_that_value(name, bit, field, value):
 
 
 def test_a_bare_name_means_the_senders_own_entry():
-    """`version` without an owner is the field of the entry the sender speaks for, wherever it stands."""
+    """`version` without an owner refers to the sender's own entry, wherever it is in the message."""
     found = only(encode(STATE, "gossip-1", sealed=False))
     assert found.field("version") == found.field("gossip-1.version") != found.field("lb-1.version")
     assert found.field("gossip-3.wanted") is not None
@@ -100,7 +100,7 @@ def test_guard_bits_are_known_by_class():
 
 
 def test_resealing_makes_a_flip_pass_the_check():
-    """A repaired flip is accepted by a receiver that checks; a frame without checksum stays without."""
+    """A checking receiver accepts a flipped frame that was resealed; a frame without a checksum does not get one."""
     damaged = flipped(encode(STATE, "gossip-1", sealed=True), "version", 62)
     assert WIRE.reseal(damaged)
     (frame,) = Framer(checked=True).feed(damaged)
@@ -115,7 +115,7 @@ def test_resealing_makes_a_flip_pass_the_check():
 
 @given(st.lists(st.sampled_from(MESSAGES), min_size=1, max_size=4), st.lists(st.integers(0, 2000), max_size=8))
 def test_cuts_do_not_matter(messages, cuts):
-    """However the stream is cut, the same messages are found."""
+    """However the stream is split, the same messages are found."""
     stream = b"".join(encode(message, "gossip-1", sealed=True) for message in messages)
     whole = list(Reader(WIRE, WIRE.open().down, 0).feed(memoryview(stream)))
     reader = Reader(WIRE, WIRE.open().down, 0)
@@ -126,7 +126,7 @@ def test_cuts_do_not_matter(messages, cuts):
 
 
 def test_garbage_is_refused_at_once():
-    """Another protocol behind a good frame is told, not waited for."""
+    """Bytes of another protocol after a valid frame are reported at once."""
     good = encode(m.Ok(), "gossip-1", sealed=False)
     reader = Reader(WIRE, WIRE.open().up, 0)
     assert len(list(reader.feed(memoryview(good)))) == 1
@@ -135,6 +135,6 @@ def test_garbage_is_refused_at_once():
 
 
 def test_an_unknown_kind_is_named():
-    """Asking for the fields of a kind that is not there says which there are."""
+    """The error for an unknown kind lists the known kinds."""
     with pytest.raises(ValueError, match="digest, state"):
         WIRE.fields("statr")

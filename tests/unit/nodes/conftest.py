@@ -1,4 +1,4 @@
-"""A small cluster, every node in one event loop in one thread, linked directly."""
+"""A small cluster whose nodes are linked directly and share one event loop in one thread."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ QUICK = Rules(gossip_interval_s=0.05, heartbeat_interval_s=0.2)
 
 
 class Ports:
-    """Ports that are ours: bound, never listening, until the end."""
+    """Reserved ports: they stay bound until the end, but never listen."""
 
     def __init__(self):
         self._sockets = []
@@ -44,7 +44,7 @@ class Ports:
 
 
 class Mini:
-    """Nodes by name; `kill` ends one as a crash would, as far as others see."""
+    """Nodes by name; to the other nodes, `kill` looks like a crash."""
 
     def __init__(self, topology, folder, *, defences, rules=QUICK):
         self.topology = topology
@@ -100,7 +100,7 @@ class Mini:
         return [line for line in map(msgspec.json.decode, lines) if line["event"] == event]
 
     def wait_until(self, true, within_s=10):
-        """Wait for `true()`; the nodes' own loop is what the time is spent on."""
+        """Wait until `true()` holds, while the nodes' event loop keeps running."""
         tick = threading.Event()
         for _ in range(int(within_s / 0.02)):
             if true():
@@ -151,7 +151,7 @@ class Mini:
 
 @contextlib.contextmanager
 def mini_cluster(folder, *, defences=GROUPS["all"], servers=3, rules=QUICK):
-    """A region of `servers` and one balancer, running and known to each other; a busy disk fails no request."""
+    """A running region of `servers` and one balancer that all know each other; a busy disk fails no request."""
     home = data_folder(folder, keep=False)
     mini = Mini(Topology((Region("eu", servers, 1),)), home, defences=defences, rules=rules)
     try:

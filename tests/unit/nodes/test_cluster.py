@@ -14,7 +14,7 @@ def s3(mini):
 
 
 def holders_of(mini, key):
-    """The storage nodes that have `key`, and the etags they have it under."""
+    """Return the storage nodes that have `key`, with their ETags for it."""
     found = {}
     for name in filter(lambda name: name.startswith("storage"), mini.running):
         found.update((name, o["etag"]) for o in mini.control(name, "GET", "/objects") if o["key"] == key)
@@ -26,7 +26,7 @@ def all_hold(mini, key, count=3):
 
 
 def test_what_is_put_through_the_balancer_is_on_every_holder(mini, s3):
-    """A write reaches three nodes, a read gives it back, and the balancer logs one line for each."""
+    """A write reaches three nodes, a read returns it, and the balancer logs one line for each."""
     s3.put_object(Bucket="photos", Key="a key/ü", Body=b"some bytes")
     assert s3.get_object(Bucket="photos", Key="a key/ü")["Body"].read() == b"some bytes"
     mini.wait_until(all_hold(mini, "a key/ü"))
@@ -38,7 +38,7 @@ def test_what_is_put_through_the_balancer_is_on_every_holder(mini, s3):
 
 
 def test_a_rotten_copy_is_passed_over_for_a_good_one(mini, s3):
-    """Whichever holder rots, the client gets the right bytes, and the damage is counted once."""
+    """Whichever holder has a flipped bit, the client gets the right bytes, and the damage is counted once."""
     s3.put_object(Bucket="photos", Key="k", Body=b"some bytes")
     mini.wait_until(all_hold(mini, "k"))
     for number in (1, 2):
@@ -76,7 +76,7 @@ def test_a_crashed_server_loses_nothing(mini, s3):
 
 
 def test_two_crashed_servers_are_an_error_and_never_an_old_value(mini, s3):
-    """Without a quorum a request fails: nobody is told that an object is absent."""
+    """Without a quorum, a request fails instead of reporting the object as absent."""
     s3.put_object(Bucket="photos", Key="k", Body=b"data")
     for number in (2, 3):
         mini.kill(f"storage-{number}")
@@ -107,7 +107,7 @@ def test_a_stopped_cluster_is_silent_and_comes_back_whole(mini, s3):
 
 
 def test_writes_survive_a_restart_of_everything(tmp_path):
-    """What was acknowledged is on disk: a cluster started again over the same folders has it."""
+    """Acknowledged writes are on disk: a cluster that restarts with the same folders still has them."""
     with mini_cluster(tmp_path) as mini:
         s3 = mini.s3()
         s3.create_bucket(Bucket="photos")
@@ -140,7 +140,7 @@ def test_more_servers_than_holders_share_the_keys(tmp_path):
 
 
 def test_rubbish_at_the_balancer_costs_nobody_else(mini, s3):
-    """A client that sends rubbish gets a 400 of its own; others are served on."""
+    """A client that sends garbage gets a 400; other clients are not affected."""
     assert mini.request("lb-1", "PUT", "/UPPER/k", body=b"x").status == 400
     assert mini.request("lb-1", "PUT", "/photos/%FF", body=b"x").status == 400
     assert mini.request("lb-1", "PATCH", "/photos/k").status == 405

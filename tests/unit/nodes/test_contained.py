@@ -12,7 +12,7 @@ from straybit_nodes.topology import Topology
 
 
 def test_an_empty_environment_is_the_default_cluster():
-    """By hand: the default topology, every defence, running at once."""
+    """Without variables, a node has the default topology and every defence, and starts at once."""
     one = node_config("storage-3", {}, token="secret")
     assert one.members == Topology().members()
     assert "gossip-crc" in one.defences
@@ -23,7 +23,7 @@ def test_an_empty_environment_is_the_default_cluster():
 
 
 def test_the_environment_decides():
-    """Every variable of compose.yaml changes what it names."""
+    """Every variable in compose.yaml changes the corresponding setting."""
     environment = {
         "STRAYBIT_TOPOLOGY": '{"regions":[{"name":"eu","servers":3,"balancers":0}],"storage":false}',
         "STRAYBIT_NET": "10.9.8",
@@ -53,13 +53,13 @@ def test_the_environment_decides():
     ],
 )
 def test_a_variable_that_cannot_be_read_is_named(environment, said):
-    """One line, with the variable."""
+    """The error is one line that names the variable."""
     with pytest.raises(ValueError, match=said):
         node_config("gossip-2", environment, token="secret")
 
 
 def test_a_service_that_is_not_there_is_refused(capsys, monkeypatch):
-    """The program says which services there are, and ends with 2."""
+    """The program lists the existing services and exits with 2."""
     monkeypatch.delenv("STRAYBIT_TOPOLOGY", raising=False)
     monkeypatch.setenv("STRAYBIT_TOKEN", "secret")
     assert main(["storage-99"]) == 2
@@ -67,7 +67,7 @@ def test_a_service_that_is_not_there_is_refused(capsys, monkeypatch):
 
 
 def test_those_who_share_a_volume_agree_on_a_token(tmp_path):
-    """Whoever comes first draws it, the others read it; only the owner may read the file, and no other is left."""
+    """The first node creates the token, the others read it; only the owner may read it, and no other file remains."""
     with ThreadPoolExecutor(8) as pool:
         tokens = set(pool.map(lambda _: shared_token(tmp_path), range(32)))
     assert len(tokens) == 1
@@ -77,7 +77,7 @@ def test_those_who_share_a_volume_agree_on_a_token(tmp_path):
 
 
 def test_the_links_are_what_the_proxy_is_told(capsys, monkeypatch):
-    """`links` prints them as POST /populate takes them."""
+    """`links` prints the links in the format of POST /populate."""
     monkeypatch.setenv("STRAYBIT_NET", "10.9.8")
     assert main(["links"]) == 0
     told = {link["name"]: link for link in json.loads(capsys.readouterr().out)}

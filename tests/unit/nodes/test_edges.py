@@ -22,7 +22,7 @@ from straybit_nodes.topology import ServiceKind
 
 
 def test_a_log_line_is_one_json_object(tmp_path):
-    """Lines are appended, carry clock, service and event first, and survive anything in their fields."""
+    """Lines are appended, begin with time, service and event, and accept any value in their fields."""
     log = NodeLog("storage-1", str(tmp_path / "log"))
     log.write("refused", target="/ü\n", code=7)
     log.close()
@@ -37,7 +37,7 @@ def test_a_log_line_is_one_json_object(tmp_path):
 
 
 def test_a_log_that_cannot_be_written_costs_the_line_only(tmp_path):
-    """A full disk does not end a node."""
+    """A full disk does not stop a node."""
     log = NodeLog("storage-1", "/dev/full")
     log.write("started")
     log.close()
@@ -45,7 +45,7 @@ def test_a_log_that_cannot_be_written_costs_the_line_only(tmp_path):
 
 
 def test_a_line_that_was_cut_short_is_completed(tmp_path, monkeypatch):
-    """A disk that fills up in the middle of a line delays it until there is room again; until then, it is counted."""
+    """If the disk fills up in the middle of a line, the line counts as lost until there is room to finish it."""
     log = NodeLog("storage-1", str(tmp_path / "log"))
     write, room = os.write, [20]
 
@@ -65,7 +65,7 @@ def test_a_line_that_was_cut_short_is_completed(tmp_path, monkeypatch):
 
 
 def test_a_standard_output_that_nobody_reads_does_not_stop_a_node():
-    """Lines wait for the reader of a full pipe, up to a limit; what is lost beyond it is counted."""
+    """Lines wait for the reader of a full pipe, up to a limit; lines dropped beyond it are counted."""
     code = (
         "from straybit_nodes.logs import NodeLog; import sys; log = NodeLog('storage-1')\n"
         "for number in range(2000): log.write('refused', number=number, why='x' * 100)\n"
@@ -81,7 +81,7 @@ def test_a_standard_output_that_nobody_reads_does_not_stop_a_node():
 
 
 def test_metrics_of_two_nodes_are_apart():
-    """Each node counts for itself, under Prometheus' names."""
+    """Each node has its own counters, with Prometheus names."""
     one, other = Metrics(), Metrics()
     for _ in range(3):
         one.count("detections", "gossip-crc")
@@ -119,12 +119,12 @@ def dial(*rows, slow=True, timeout_s=0.05):
 
 
 def test_an_address_in_the_table_is_dialled():
-    """A row leads to its listener."""
+    """Dialling a known address connects to its listener."""
     assert dial(7) == "connected"
 
 
 def test_an_address_outside_the_table_is_a_black_hole():
-    """Nobody is dialled, and the whole timeout is lost; with slow failure off nothing is."""
+    """An unknown address is not dialled and fails after the whole timeout, or at once without `slow_failure`."""
     error, seconds = dial(8)
     assert error is TimeoutError
     assert seconds >= 0.04
@@ -134,7 +134,7 @@ def test_an_address_outside_the_table_is_a_black_hole():
 
 
 class Recorder:
-    """A member that notes what it was told."""
+    """A member that records the calls it receives."""
 
     state = "running"
 
@@ -166,7 +166,7 @@ class Recorder:
 
 
 def ask(*requests):
-    """Answers of a control port to (method, path, body, token)."""
+    """Return the answers of a control port to (method, path, body, token)."""
 
     async def serve():
         member = Recorder()
@@ -189,13 +189,13 @@ def ask(*requests):
 @pytest.mark.parametrize("token", [None, "", "guess", "s3cret2", "\u00fc"])
 @pytest.mark.parametrize("path", ["/healthz", "/metrics", "/nowhere"])
 def test_every_path_wants_the_token(path, token):
-    """Without the run's token nothing is shown, not even which paths there are."""
+    """Without the run's token nothing is revealed, not even which paths exist."""
     ((answer,), _) = ask(("GET", path, None, token))
     assert answer.status == 401
 
 
 def test_commands_reach_the_member():
-    """Each path is one method, with its arguments read from the body."""
+    """Each path calls one method, with arguments from the body."""
     answers, told = ask(
         ("GET", "/healthz"),
         ("GET", "/view"),
@@ -248,7 +248,7 @@ def test_commands_reach_the_member():
     ],
 )
 def test_what_cannot_be_obeyed_is_answered_in_one_line(method, path, body, status):
-    """A bad command has a 4xx and says why; the member is not told."""
+    """A bad command gets a 4xx with the reason, and does not reach the member."""
     ((answer,), told) = ask((method, path, body))
     assert answer.status == status
     assert "\n" not in answer.json()["error"]
@@ -257,7 +257,7 @@ def test_what_cannot_be_obeyed_is_answered_in_one_line(method, path, body, statu
 
 @pytest.mark.parametrize("content", [None, b"{", b"{}"])
 def test_a_node_without_a_sound_configuration_says_so(tmp_path, capsys, content):
-    """A file that is missing or wrong is one line and exit code 2."""
+    """A missing or invalid file results in one line of output and exit code 2."""
     path = tmp_path / "node.json"
     if content is not None:
         path.write_bytes(content)

@@ -1,4 +1,4 @@
-"""The page that lists every metric and every event is the code's."""
+"""The page that lists all metrics and events matches the code."""
 
 import re
 from pathlib import Path
@@ -17,7 +17,7 @@ def rows(part):
 
 
 def test_every_metric_is_on_the_page():
-    """Names as a scrape has them; none is missing, and none is made up."""
+    """The page lists exactly the metric names that a scrape returns."""
     families = Metrics().registry.collect()
     names = {f"{family.name}_total" for family in families}
     assert rows(METRICS) == names
@@ -25,7 +25,7 @@ def test_every_metric_is_on_the_page():
 
 
 def test_what_is_scraped_can_be_read():
-    """The text form is Prometheus' own."""
+    """The text is in Prometheus' format."""
     metrics = Metrics()
     metrics.count("detections", "scrub")
     samples = [s for f in text_string_to_metric_families(metrics.text().decode()) for s in f.samples]
@@ -33,7 +33,7 @@ def test_what_is_scraped_can_be_read():
 
 
 def test_every_event_is_on_the_page():
-    """Whatever a node writes to its log, by the words in the code."""
+    """The page lists exactly the events that the source code logs."""
     written = set()
     for source in (ROOT / "nodes").rglob("*.py"):
         text = source.read_text()

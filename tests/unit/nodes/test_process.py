@@ -1,4 +1,4 @@
-"""A node as a process of its own."""
+"""A node in its own process."""
 
 import signal
 import subprocess
@@ -18,7 +18,7 @@ HEAVY = ("boto3", "botocore", "scipy", "numpy", "docker", "hypothesis", "pytest"
 
 @contextmanager
 def process(tmp_path):
-    """A storage node started as `python -m straybit_nodes`; gives it, its url and its control port's url."""
+    """Start a storage node as `python -m straybit_nodes`; provide the process, its URL and its control URL."""
     config = NodeConfig(
         service=SERVICE,
         members=(Service("gossip-1", ServiceKind.GOSSIP, "eu", 1, SERVICE.address),),
@@ -77,7 +77,7 @@ def test_a_signal_ends_a_node_in_order(tmp_path, number):
 
 @pytest.mark.slow
 def test_a_node_loads_nothing_heavy(tmp_path):
-    """A node's modules leave out what only tests, clients and statistics need."""
+    """A node does not import modules that only tests, clients and statistics need."""
     code = (
         "import sys; import straybit_nodes.storage.server, straybit_nodes.balancer.server, straybit_nodes.serve, "
         "straybit_nodes.gossip.member, straybit_nodes.gossip.sibling, straybit_nodes.balancer.alarm; "
@@ -89,7 +89,7 @@ def test_a_node_loads_nothing_heavy(tmp_path):
 
 @pytest.mark.slow
 def test_a_port_in_use_is_one_line(tmp_path):
-    """A node whose port is taken says so and ends with exit code 2."""
+    """A node whose port is taken reports this and exits with code 2."""
     with process(tmp_path) as (_, url, _):
         config = msgspec.json.decode((tmp_path / "node.json").read_bytes())
         config["listen"] = ["127.0.0.1", int(url.rpartition(":")[2])]

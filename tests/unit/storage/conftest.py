@@ -1,4 +1,4 @@
-"""One storage node on loopback, in a thread of its own, without anybody beside it."""
+"""A single storage node on loopback, in its own thread, without peers."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ TOKEN = "token-of-the-test"
 
 
 class Nobody:
-    """A sibling that knows no one, for a node whose region has one server."""
+    """A sibling without any entries, for a node whose region has one server."""
 
     def entries(self):
         return {}
@@ -44,7 +44,7 @@ class Nobody:
 
 
 class Lone:
-    """A running node, and how to speak to it."""
+    """A running node, with helpers for sending requests to it."""
 
     def __init__(self, running, log, loop):
         self.running = running
@@ -147,6 +147,6 @@ def bare(tmp_path):
 
 @pytest.fixture
 def lone_with(tmp_path):
-    """Start a lone node with the defences that are named, and what its configuration is to say besides."""
+    """Start a lone node with the named defences and any further configuration."""
     with ExitStack() as stack:
         yield lambda defences, **config: stack.enter_context(run_lone(tmp_path, defences=frozenset(defences), **config))

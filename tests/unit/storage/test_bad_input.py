@@ -1,4 +1,4 @@
-"""Clients that send rubbish, stop half way, or promise what they do not keep."""
+"""Clients that send garbage, stop halfway, or send less than they announced."""
 
 import socket
 import threading
@@ -14,11 +14,11 @@ from straybit_nodes.storage.listener import Limits
 from .conftest import run_lone
 
 UNREAD = 16_000_000
-"""Bytes of a reply: more than the kernel buffers for a connection."""
+"""Size of a reply in bytes: more than the kernel buffers for a connection."""
 
 
 def raw(node, *pieces, shut=False):
-    """Send bytes as they are and give back everything that comes until the node closes."""
+    """Send raw bytes and return everything received until the node closes the connection."""
     with socket.create_connection(("127.0.0.1", node.port), timeout=5) as connection:
         for piece in pieces:
             connection.sendall(piece)
@@ -28,13 +28,13 @@ def raw(node, *pieces, shut=False):
 
 
 def retried(condition):
-    """Whether a condition holds within five seconds."""
+    """Return whether a condition holds within five seconds."""
     return LIVE.wait_until(condition, 5, every_s=0.02)
 
 
 @contextmanager
 def unread(node):
-    """A connection over which an object was asked for, whose reply the kernel cannot take whole."""
+    """A connection that has requested an object too large for the kernel's buffers."""
     with socket.socket() as connection:
         connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
         connection.settimeout(5)
@@ -61,7 +61,7 @@ def node(lone):
     "rubbish", [b"\x00\xff" * 100 + b"\r\n\r\n", b"GET\r\n\r\n", b"sb\x01\x02" + b"\0" * 40 + b"\r\n\r\n"]
 )
 def test_rubbish_is_answered_400(node, rubbish):
-    """Bytes that are no HTTP are answered as such, and the node serves on."""
+    """Bytes that are not HTTP are refused, and the node keeps serving."""
     assert raw(node, rubbish).startswith((b"HTTP/1.1 400", b"HTTP/1.0 400"))
     (line,) = node.events("parse-error")
     assert line["why"]
@@ -111,7 +111,7 @@ def test_rubbish_is_answered_400(node, rubbish):
     ],
 )
 def test_a_bad_request_has_s3s_own_code(node, request_head, body, status, code):
-    """A request that cannot be right is refused with status, code and request id, and nothing is stored."""
+    """An invalid request is refused with status, code and request id, and nothing is stored."""
     answer = raw(node, request_head, body)
     assert answer.startswith(f"HTTP/1.1 {status} ".encode())
     assert b"<Code>" + code + b"</Code>" in answer
@@ -124,7 +124,7 @@ def test_a_body_that_ends_early_is_not_stored(node):
 
 
 def test_a_client_that_stalls_is_told_so(tmp_path, monkeypatch):
-    """A body that stops coming is answered RequestTimeout."""
+    """A body that stalls is answered with RequestTimeout."""
     monkeypatch.setattr(body_module, "IDLE_S", 0.05)
     with run_lone(tmp_path) as lone:
         answer = raw(lone, head("PUT", "/photos/k", "Content-Length: 10"), b"half")
@@ -132,7 +132,7 @@ def test_a_client_that_stalls_is_told_so(tmp_path, monkeypatch):
 
 
 def test_bodies_beyond_the_memory_bound_are_told_to_slow_down(tmp_path):
-    """Bodies in memory are bounded in sum; beyond that a client gets SlowDown."""
+    """The total size of bodies in memory is limited; beyond the limit, a client gets SlowDown."""
     with run_lone(tmp_path, limits=Limits(memory=100)) as lone:
         lone.request("PUT", "/photos")
         assert lone.request("PUT", "/photos/k", body=b"x" * 100).status == 200
@@ -143,7 +143,7 @@ def test_bodies_beyond_the_memory_bound_are_told_to_slow_down(tmp_path):
 
 @pytest.mark.parametrize("wanted", [{}, {"Range": "bytes=1-"}])
 def test_replies_count_towards_the_memory_bound(tmp_path, wanted):
-    """A client that does not read its reply holds its memory; another one is told to slow down, until it leaves."""
+    """An unread reply holds its memory, so other clients get SlowDown until its client disconnects."""
     with run_lone(tmp_path, limits=Limits(memory=UNREAD + 1000)) as lone:
         lone.request("PUT", "/photos")
         lone.request("PUT", "/photos/k", body=bytes(UNREAD))
@@ -155,7 +155,7 @@ def test_replies_count_towards_the_memory_bound(tmp_path, wanted):
 
 
 def test_a_client_that_does_not_read_is_cut_off(tmp_path, monkeypatch):
-    """A reply that nobody reads is given up, and its memory with it."""
+    """A reply that nobody reads is abandoned, and its memory is released."""
     monkeypatch.setattr(web_module, "_IDLE_S", 0.05)
     with run_lone(tmp_path) as lone:
         lone.request("PUT", "/photos")
@@ -177,7 +177,7 @@ def test_a_client_that_has_gone_writes_nothing(tmp_path):
 
 
 def test_a_body_is_asked_for_before_it_is_sent(node):
-    """`Expect: 100-continue` is answered with 100 when the head is good, and with the error at once when not."""
+    """`Expect: 100-continue` is answered with 100 if the head is valid, and otherwise with the error at once."""
     with socket.create_connection(("127.0.0.1", node.port), timeout=5) as connection:
         connection.sendall(head("PUT", "/photos/e", "Content-Length: 3", "Expect: 100-continue"))
         assert connection.recv(100) == b"HTTP/1.1 100 Continue\r\n\r\n"
@@ -201,7 +201,7 @@ def test_a_refused_body_is_not_taken_for_the_next_request(lone, whole):
 
 
 def test_a_held_node_serves_nobody(tmp_path):
-    """Held and stopped nodes answer 503 ServiceUnavailable; resumed they serve."""
+    """Held and stopped nodes answer 503 ServiceUnavailable; after a resume they serve requests."""
     with run_lone(tmp_path, held=True) as lone:
         assert lone.request("GET", "/").status == 503
         assert lone.control("POST", "/resume", {}).json() == {"state": "running"}
@@ -216,7 +216,7 @@ def test_a_held_node_serves_nobody(tmp_path):
 
 
 def test_requests_beyond_the_bound_are_told_to_slow_down(tmp_path):
-    """A node takes so many requests at a time and answers SlowDown beyond."""
+    """A node limits the number of concurrent requests and answers SlowDown to further ones."""
     with run_lone(tmp_path, limits=Limits(inflight=1)) as lone:
         assert lone.request("GET", "/").status == 200
         with socket.create_connection(("127.0.0.1", lone.port), timeout=5) as connection:
@@ -227,7 +227,7 @@ def test_requests_beyond_the_bound_are_told_to_slow_down(tmp_path):
 
 
 def test_a_stop_does_not_wait_for_a_client_that_stalls(tmp_path):
-    """A stop gives requests their time, and no client can hold it up."""
+    """Stopping waits for requests in progress, but no client can delay it indefinitely."""
     with (
         run_lone(tmp_path, limits=Limits(end_s=0.05)) as lone,
         socket.create_connection(("127.0.0.1", lone.port), timeout=5) as connection,

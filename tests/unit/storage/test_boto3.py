@@ -36,7 +36,7 @@ def code_of(call, **arguments):
 
 @pytest.mark.parametrize("key", KEYS)
 def test_any_key_comes_back_as_it_was_put(s3, key):
-    """A key is stored under its own name, whatever a file system would make of it."""
+    """A key is stored under its own name, even if a file system would interpret it differently."""
     body = f"body of {key}".encode()
     put = s3.put_object(Bucket="photos", Key=key, Body=body, Metadata={"colour": "red"}, ContentType="text/plain")
     got = s3.get_object(Bucket="photos", Key=key)
@@ -66,7 +66,7 @@ def test_the_checksum_a_client_sent_is_given_back(s3, algorithm):
 
 
 def test_ranges_are_served(s3):
-    """A GET of one range is answered with it alone."""
+    """A GET with one range returns only that range."""
     s3.put_object(Bucket="photos", Key="k", Body=b"0123456789")
     got = s3.get_object(Bucket="photos", Key="k", Range="bytes=2-4")
     assert (got["Body"].read(), got["ContentRange"]) == (b"234", "bytes 2-4/10")
@@ -88,7 +88,7 @@ def test_pages_and_prefixes_as_a_paginator_reads_them(s3):
 
 
 def test_buckets_are_made_listed_and_removed(s3):
-    """A bucket exists from its creation to its deletion, which wants it empty."""
+    """A bucket exists from its creation to its deletion, which requires it to be empty."""
     s3.create_bucket(Bucket="second")
     s3.head_bucket(Bucket="second")
     assert [bucket["Name"] for bucket in s3.list_buckets()["Buckets"]] == ["photos", "second"]
@@ -104,7 +104,7 @@ def test_buckets_are_made_listed_and_removed(s3):
 
 @pytest.mark.parametrize("size", [0, 1, 5_000_000])
 def test_a_body_of_any_size_comes_back(s3, size):
-    """Empty and large bodies are bodies too."""
+    """Empty and large bodies are stored like any other."""
     body = bytes(range(256)) * (size // 256 + 1)
     body = body[:size]
     s3.put_object(Bucket="photos", Key="k", Body=io.BytesIO(body))
@@ -121,7 +121,7 @@ def test_what_is_not_offered_is_not_done(s3):
 
 
 def test_a_crc64nvme_is_verified_stored_and_given_back(s3):
-    """The checksum that newer clients prefer counts as any other; botocore sends it when it is told the value."""
+    """The checksum that newer clients prefer works like any other; botocore sends it if it is given the value."""
     right, wrong = "rosUhgp5mIg=", "rosUhgp5mIk="  # of 123456789, the catalogue's check value
     put = s3.put_object(Bucket="photos", Key="k", Body=b"123456789", ChecksumCRC64NVME=right)
     assert put["ChecksumCRC64NVME"] == right
@@ -130,7 +130,7 @@ def test_a_crc64nvme_is_verified_stored_and_given_back(s3):
 
 
 def test_damage_behind_the_node_is_found_by_the_client(bare):
-    """With every defence off a rotten byte is served; a system of early 2008 keeps no checksum to notice it by."""
+    """With every defence off, a damaged byte is served: as in early 2008, there is no checksum to detect it."""
     s3 = bare.s3()
     s3.create_bucket(Bucket="photos")
     s3.put_object(Bucket="photos", Key="k", Body=b"data")
@@ -142,7 +142,7 @@ def test_damage_behind_the_node_is_found_by_the_client(bare):
 
 
 def test_rot_with_checksums_but_unverified_reads_is_found_by_boto3(lone_with):
-    """Where only what comes in is checked, the client's own checksum still finds what rotted."""
+    """If only uploads are checked, the client's own checksum still detects damage at rest."""
     lone = lone_with({"content-checksum"})
     s3 = lone.s3()
     s3.create_bucket(Bucket="photos")

@@ -16,7 +16,7 @@ def frame(parts, trailers=(), *, signed=False):
 
 @given(st.lists(st.binary(min_size=1, max_size=50)), st.booleans())
 def test_the_body_comes_out_as_it_went_in(parts, signed):
-    """Whatever the chunks and whether signed, decoding gives the body and the trailers."""
+    """Decoding returns the body and the trailers for any chunks, signed or not."""
     body = b"".join(parts)
     framed = frame(parts, [b"x-amz-checksum-crc32:AAAAAA=="], signed=signed)
     assert decode(framed, len(body)) == (body, {"x-amz-checksum-crc32": "AAAAAA=="})
@@ -24,14 +24,14 @@ def test_the_body_comes_out_as_it_went_in(parts, signed):
 
 
 def test_a_trailer_may_end_with_a_line_feed_of_its_own():
-    """MinIO's client for Go sends one before the end of the line."""
+    """MinIO's client for Go sends an extra line feed before the end of the line."""
     framed = b"3\r\nabc\r\n0\r\nx-amz-checksum-crc32:AAAAAA==\n\r\n\r\n"
     assert decode(framed, 3) == (b"abc", {"x-amz-checksum-crc32": "AAAAAA=="})
 
 
 @given(st.lists(st.binary(min_size=1, max_size=20), min_size=1), st.data())
 def test_a_body_cut_anywhere_is_refused(parts, data):
-    """Framing that ends early is never taken for a whole body."""
+    """Truncated framing is never mistaken for a complete body."""
     framed = frame(parts, [b"x-amz-checksum-crc32:AAAAAA=="])
     cut = data.draw(st.integers(0, len(framed) - 1))
     with pytest.raises(S3Error) as refused:
@@ -41,7 +41,7 @@ def test_a_body_cut_anywhere_is_refused(parts, data):
 
 @given(st.lists(st.binary(min_size=1, max_size=20), min_size=1), st.data())
 def test_a_flipped_bit_gives_a_body_of_the_same_length_or_an_error(parts, data):
-    """Damaged framing cannot make a body longer or shorter than was said."""
+    """Damaged framing cannot make a body longer or shorter than announced."""
     framed = bytearray(frame(parts))
     bit = data.draw(st.integers(0, 8 * len(framed) - 1))
     framed[bit // 8] ^= 1 << bit % 8
@@ -71,7 +71,7 @@ def test_a_flipped_bit_gives_a_body_of_the_same_length_or_an_error(parts, data):
     ],
 )
 def test_rubbish_is_refused(framed, length, code):
-    """Each way to get the framing wrong has S3's own code."""
+    """Each kind of framing error has S3's error code."""
     with pytest.raises(S3Error) as refused:
         decode(framed, length)
     assert refused.value.code == code

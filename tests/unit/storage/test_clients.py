@@ -31,9 +31,9 @@ LARGE = bytes(range(256)) * (20 * 4096)
 
 @pytest.fixture
 def node():
-    """A node with every defence that a lone one can have, which knows one access key.
+    """A lone node with every applicable defence and one access key.
 
-    Its files are in memory where there is room for that: thousands of syncs of a busy disk are no client's fault.
+    Its files are kept in memory if there is room, so that thousands of syncs on a busy disk cannot fail a client.
     """
     memory = Path("/dev/shm")
     defences = {"content-checksum", "read-verify", "scrub", "replica-compare"}
@@ -53,7 +53,7 @@ def files(tmp_path):
 
 
 class Program:
-    """A client's program; each call ends well within `timeout_s` or is a failure, with what it said."""
+    """A client program; a call that fails or exceeds `timeout_s` fails the test with the program's output."""
 
     def __init__(self, folder, environment, *head, timeout_s=60):
         self._folder = folder
@@ -76,7 +76,7 @@ class Program:
 
 
 def same(one, other):
-    """Two folders hold the same files."""
+    """Return whether two folders hold the same files."""
     found = [
         {str(path.relative_to(top)): path.read_bytes() for path in top.rglob("*") if path.is_file()}
         for top in (one, other)
@@ -85,7 +85,7 @@ def same(one, other):
 
 
 def stored(node):
-    """Keys and sizes, as the node itself has them."""
+    """Return the keys and sizes that the node has stored."""
     records = node.control("GET", "/objects").json()
     return sorted((item["key"], item["size"]) for item in records if item["key"])  # buckets have no key
 
@@ -200,7 +200,7 @@ def test_the_minio_client(node, tmp_path):
 @pytest.mark.fetched
 @there
 def test_the_functional_tests_of_another_client(node, tmp_path):
-    """Tests that others wrote for S3: what MinIO's client for Go expects of ETags, checksums, ranges and lists."""
+    """Third-party S3 tests: what MinIO's client for Go expects of ETags, checksums, ranges and lists."""
     environment = {
         "SERVER_ENDPOINT": f"127.0.0.1:{node.port}",
         "ACCESS_KEY": KEYS["access_key"],

@@ -19,7 +19,7 @@ DEADLINE_S = 0.35
 
 
 def run(coroutine):
-    """Run it on virtual time, where a replica that hangs costs nothing."""
+    """Run on virtual time, so that a hanging replica causes no delay."""
     loop = VirtualLoop()
     task = loop.create_task(coroutine)
     with suppress(DeadlockError):  # nothing is left to do
@@ -28,7 +28,7 @@ def run(coroutine):
 
 
 class Fake:
-    """A replica in memory, as LocalReplica is; `mode` is `up`, `down` (fails) or `hung` (never answers)."""
+    """An in-memory LocalReplica; `mode` is `up`, `down` (fails) or `hung` (never answers)."""
 
     def __init__(self, node, mode="up"):
         self.node = node
@@ -107,7 +107,7 @@ def test_a_write_wants_two_of_three(modes):
 @pytest.mark.parametrize("before", [modes for modes in MODES if modes.count("up") >= 2 and "hung" not in modes])
 @pytest.mark.parametrize("after", MODES)
 def test_a_read_sees_every_acknowledged_write_or_fails(before, after):
-    """Whoever was away at the write and is away at the read: the newest version, or an error, never an older one."""
+    """Whichever holders miss the write or the read, it returns the newest version or fails, never an older one."""
     coordinator, fakes = region("up", "up", "up")
     run(coordinator.write(record(1), b"old"))
     for fake, mode in zip(fakes, before, strict=True):
@@ -124,7 +124,7 @@ def test_a_read_sees_every_acknowledged_write_or_fails(before, after):
 
 
 def test_a_key_is_absent_only_if_two_say_so():
-    """With one holder to ask, nothing can be said about a key."""
+    """With only one reachable holder, a read fails instead of reporting the key as absent."""
     coordinator, _ = region("up", "up", "down")
     assert run(coordinator.fetch("photos", "k")) is None
     coordinator, _ = region("up", "down", "down")
@@ -158,7 +158,7 @@ def test_a_healthy_read_asks_two_and_no_more():
 
 @pytest.mark.parametrize("missing", [(), (2,), (2, 3)])
 def test_a_list_may_miss_one_node_of_the_region(missing):
-    """With one node away a list has every acknowledged object; with two it is refused."""
+    """With one node down, a list has every acknowledged object; with two, it is refused."""
     coordinator, fakes = region("up", "up", "up", "up", "up")
     keys = [f"key-{n}" for n in range(20)]
     for n, key in enumerate(keys):
@@ -180,7 +180,7 @@ def test_a_list_may_miss_one_node_of_the_region(missing):
 
 
 def test_a_bucket_wants_a_majority_and_is_then_known_here():
-    """A bucket made elsewhere is found, kept, and taken at its word from then on."""
+    """A bucket created on other nodes is found, stored locally, and not looked up again."""
     coordinator, fakes = region("up", "up", "up")
     made = Record(bucket="photos", key="", stamp=make_stamp(1, "storage-2"))
     fakes[1].kept["photos", ""] = (made, b"")
@@ -195,7 +195,7 @@ def test_a_bucket_wants_a_majority_and_is_then_known_here():
 
 
 def test_a_defect_of_ours_is_not_taken_for_a_failed_replica():
-    """An exception that no replica may raise comes out as it is."""
+    """An unexpected exception from a replica propagates unchanged."""
     coordinator, fakes = region("up", "up", "up")
 
     async def broken(*_):
@@ -207,7 +207,7 @@ def test_a_defect_of_ours_is_not_taken_for_a_failed_replica():
 
 
 def test_holders_are_spread_and_keep_their_keys():
-    """Every node holds its share of keys, and a node more moves only the keys it takes."""
+    """Every node holds its share of keys, and adding a node moves only the keys that it takes over."""
     nodes = [f"storage-{n}" for n in range(1, 9)]
     before = {key: holders(nodes, "photos", str(key)) for key in range(800)}
     shares = [sum(node in held for held in before.values()) for node in nodes]
@@ -220,7 +220,7 @@ def test_holders_are_spread_and_keep_their_keys():
 
 
 def test_a_page_looks_beyond_many_delete_markers(monkeypatch):
-    """A page is filled over several rounds where most of what replicas have is deleted."""
+    """A page is filled over several rounds if most records are delete markers."""
     monkeypatch.setattr(module, "MAX_KEYS", 3)
     coordinator, _ = region("up", "up", "up")
     for n in range(12):
@@ -236,7 +236,7 @@ def test_a_page_looks_beyond_many_delete_markers(monkeypatch):
 
 
 def test_a_write_that_was_held_back_does_not_win():
-    """A coordinator that resumes with an old request changes nothing: holders refuse what is older."""
+    """A coordinator that resumes with an old request changes nothing, since holders refuse older versions."""
     coordinator, fakes = region("up", "up", "up")
     run(Coordinator("storage-2", fakes).write(record(2), b"new"))
     with pytest.raises(Outdated) as refused:
@@ -246,7 +246,7 @@ def test_a_write_that_was_held_back_does_not_win():
 
 
 def test_a_write_that_may_have_been_read_is_not_made_again():
-    """A version that two holders had before a newer one came is acknowledged, and gets no other stamp."""
+    """A version that two holders stored before a newer one arrived is acknowledged and keeps its stamp."""
     coordinator, (one, *others) = region("up", "up", "up")
     elsewhere = Coordinator("storage-2", [one, *others], deadline_s=DEADLINE_S)
     one.mode = "down"
@@ -258,7 +258,7 @@ def test_a_write_that_may_have_been_read_is_not_made_again():
 
 
 def test_a_write_of_unknown_fate_is_an_error():
-    """Two newer versions later nobody can tell whether the version was ever read."""
+    """After two newer versions, it is unknown whether the version was ever read."""
     coordinator, (one, *others) = region("up", "up", "up")
     elsewhere = Coordinator("storage-2", [one, *others], deadline_s=DEADLINE_S)
     one.mode = "down"
@@ -272,7 +272,7 @@ def test_a_write_of_unknown_fate_is_an_error():
 
 @pytest.mark.parametrize("deleted", [False, True])
 def test_reads_do_not_go_back_after_a_failed_write(deleted):
-    """Once a read has returned what a failed write left at one holder, every later read returns it."""
+    """Once a read has returned a version that a failed write left on one holder, every later read returns it."""
     _, fakes = region("up", "up", "up")
     coordinators = [Coordinator(fake.node, fakes, deadline_s=DEADLINE_S) for fake in fakes]
     run(coordinators[0].write(record(1), b"old"))
@@ -285,7 +285,7 @@ def test_reads_do_not_go_back_after_a_failed_write(deleted):
 
 
 def test_a_read_that_cannot_confirm_what_it_found_is_an_error():
-    """What a failed write left at one holder is not returned while no second holder can take it."""
+    """A version that a failed write left on one holder is not returned until a second holder can store it."""
     coordinator, (one, two, three) = region("up", "up", "up")
     run(coordinator.write(record(1), b"old"))
     one.kept["photos", "k"] = (record(2), b"new")

@@ -19,7 +19,7 @@ def b64(data):
 
 
 def digests_of(body):
-    """By header: its value, and S3's code for a body that is another."""
+    """For each header: its value, and S3's error code for a body that does not match."""
     return {
         "Content-MD5": (b64(hashlib.md5(body).digest()), "BadDigest"),
         "x-amz-checksum-crc32": (b64(zlib.crc32(body).to_bytes(4, "big")), "BadDigest"),
@@ -32,7 +32,7 @@ def digests_of(body):
 
 DIGESTS = digests_of(BODY)
 LARGE = 10_000
-"""Times the body: large ones are hashed beside the event loop."""
+"""Factors for the size of the body; large bodies are hashed outside the event loop."""
 
 
 def put(node, body, headers):
@@ -74,7 +74,7 @@ def test_a_damaged_body_is_refused_and_the_old_version_stays(lone, name, times):
 @pytest.mark.parametrize("times", [1, LARGE])
 @pytest.mark.parametrize("name", DIGESTS)
 def test_without_the_defence_damage_is_stored_under_a_matching_etag(bare, name, times):
-    """A system of early 2008 ignores digests: damaged bytes look healthy for ever, and nothing is counted."""
+    """As in early 2008, digests are ignored: damaged bytes are never detected, and nothing is counted."""
     damaged = BODY * (times - 1) + DAMAGED
     answer = put(bare, damaged, {name: DIGESTS[name][0]})
     assert answer.status == 200
@@ -86,19 +86,19 @@ def test_without_the_defence_damage_is_stored_under_a_matching_etag(bare, name, 
 
 
 def test_a_malformed_digest_is_refused_with_the_defence(lone):
-    """What is no digest at all is an error of its own, unless digests are ignored."""
+    """A malformed digest has its own error code, unless digests are ignored."""
     answer = put(lone, BODY, {"Content-MD5": "rubbish"})
     assert (answer.status, b"InvalidDigest" in answer.data) == (400, True)
     assert lone.detections("content-checksum") == 1
 
 
 def test_a_malformed_digest_is_ignored_without_the_defence(bare):
-    """With the defence off not even the form of a digest matters."""
+    """With the defence off, even a malformed digest is ignored."""
     assert put(bare, BODY, {"Content-MD5": "rubbish", "x-amz-content-sha256": "abc"}).status == 200
 
 
 def test_a_trailing_checksum_is_held_against_the_decoded_body(lone):
-    """aws-chunked framing is taken off, and its trailer is verified."""
+    """aws-chunked framing is removed, and its trailer is verified."""
     framed, headers = chunked(BODY, b64(zlib.crc32(BODY).to_bytes(4, "big")).encode())
     answer = put(lone, framed, headers)
     assert (answer.status, answer.headers["x-amz-checksum-crc32"]) == (200, DIGESTS["x-amz-checksum-crc32"][0])
@@ -112,7 +112,7 @@ def test_a_trailing_checksum_is_held_against_the_decoded_body(lone):
 
 
 def test_framing_is_taken_off_without_the_defence_as_well(bare):
-    """Decoding is no defence: nobody wants the framing inside an object."""
+    """Framing is removed even with the defence off, since it must never end up in an object."""
     framed, headers = chunked(DAMAGED, DIGESTS["x-amz-checksum-crc32"][0].encode())
     assert put(bare, framed, headers).status == 200
     assert bare.request("GET", "/photos/k").data == DAMAGED
@@ -133,7 +133,7 @@ def test_a_rotten_copy_is_never_served(lone):
 
 
 def test_a_rotten_copy_is_served_without_the_defence(bare):
-    """Without `read-verify` the damaged bytes go out, and nobody says a word."""
+    """Without `read-verify`, damaged bytes are served and nothing is reported."""
     put(bare, BODY, {})
     bare.control("POST", "/rot", {"bucket": "photos", "key": "k", "offset": 3, "bit": 5})
     got = bare.request("GET", "/photos/k")
@@ -154,7 +154,7 @@ def version(stamp, **fields):
 
 
 def test_a_leg_carries_record_and_body(lone):
-    """A replica keeps what a coordinator sends, newest first, and gives it back with its record."""
+    """A replica stores the newest version that a coordinator sends, and returns it with its record."""
     assert leg(lone, "GET").status == 404
     assert leg(lone, "PUT", b"new", record=version(2)).status == 200
     stale = leg(lone, "PUT", b"old", record=version(1))
@@ -168,7 +168,7 @@ def test_a_leg_carries_record_and_body(lone):
 
 
 def test_a_damaged_leg_is_refused(lone):
-    """With `content-checksum` a leg whose body changed on the way is not stored; nor is one without a checksum."""
+    """With `content-checksum`, a leg is not stored if its body changed in transit or it has no checksum."""
     good = leg_crc("PUT /photos/k", pack_record(version(1)), BODY)
     for crc in (good, ""):
         answer = leg(lone, "PUT", DAMAGED, record=version(1), crc=crc)
@@ -178,7 +178,7 @@ def test_a_damaged_leg_is_refused(lone):
 
 
 def test_a_damaged_leg_is_stored_without_the_defence(bare):
-    """Without it replicas believe each other."""
+    """Without `content-checksum`, replicas do not verify legs."""
     assert leg(bare, "PUT", DAMAGED, record=version(1), crc="").status == 200
     assert leg(bare, "GET").data == DAMAGED
 
@@ -192,13 +192,13 @@ def test_a_damaged_leg_is_stored_without_the_defence(bare):
     ],
 )
 def test_a_leg_without_a_sound_record_is_refused(bare, record, target):
-    """A record must be there and name what the request names."""
+    """A leg must have a record, which must name the same object as the request."""
     headers = {TOKEN_HEADER: "token-of-the-test", RECORD_HEADER: pack_record(record) if record else "?"}
     answer = bare.http.request("PUT", bare.url + target, body=b"x", headers=headers)
     assert (answer.status, b"InvalidRequest" in answer.data) == (400, True)
 
 
 def test_a_leg_wants_the_token(lone):
-    """Whoever lacks the run's token cannot write behind a client's back."""
+    """A leg without the run's token cannot write anything."""
     answer = leg(lone, "PUT", b"x", record=version(1), token="guess")
     assert (answer.status, b"AccessDenied" in answer.data) == (403, True)

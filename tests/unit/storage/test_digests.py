@@ -1,4 +1,4 @@
-"""Digests that a client announced against the body that came."""
+"""Verification of a body against the digests that the client sent."""
 
 import base64
 import hashlib
@@ -40,7 +40,7 @@ def code_of(headers, body=BODY, trailers=None):
 
 @pytest.mark.parametrize("name", digests_of(b""))
 def test_a_right_digest_passes(name):
-    """Each kind of digest accepts the body it was made of."""
+    """Each kind of digest accepts the body that it was computed from."""
     kept = check(BODY, {name: digests_of(BODY)[name]}, {})
     algorithm = name.removeprefix("x-amz-checksum-")
     assert kept == ({algorithm: digests_of(BODY)[name]} if algorithm != name else {})
@@ -58,7 +58,7 @@ def test_no_flipped_bit_passes(name, body, data):
 
 
 def test_the_checksum_of_a_trailer_is_held_against_the_body():
-    """A digest that comes behind the body counts as one that came before it."""
+    """A digest in a trailer is treated like one in a header."""
     headers = {"x-amz-trailer": "x-amz-checksum-crc32"}
     right = digests_of(BODY)["x-amz-checksum-crc32"]
     assert check(BODY, headers, {"x-amz-checksum-crc32": right}) == {"crc32": right}
@@ -90,7 +90,7 @@ def test_a_checksum_is_named_before_the_signed_hash():
     ],
 )
 def test_a_malformed_digest_is_refused_with_its_own_code(headers, code):
-    """What cannot be a digest is no damage to the body."""
+    """A malformed digest is not reported as damage to the body."""
     assert code_of(headers) == code
 
 

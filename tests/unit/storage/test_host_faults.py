@@ -1,4 +1,4 @@
-"""Faults at a host, each on a node over real sockets, each with its receipt."""
+"""Host faults and their receipts, on a node with real sockets."""
 
 import time
 
@@ -25,7 +25,7 @@ DELAY_MS = 300
 
 
 class Here:
-    """A cluster of one node, as faults see it."""
+    """A cluster of one node, with the interface that faults use."""
 
     def __init__(self, lone):
         self._control = Control("storage-1", ("127.0.0.1", lone.running.control.listener.port), TOKEN)
@@ -55,7 +55,7 @@ def hosts(lone):
 
 
 def test_a_full_disk_refuses_writes_and_keeps_what_it_has(s3, hosts):
-    """A write that does not fit is an error, nothing of it is visible, and reads go on; with room again all is well."""
+    """A write that does not fit fails without a trace, reads continue, and writes work again once there is room."""
     with struck(hosts, FullDisk("storage-1", free=3)) as receipt:
         assert (receipt.before, receipt.after) == (
             {"delay_ms": 0, "free": None},
@@ -71,7 +71,7 @@ def test_a_full_disk_refuses_writes_and_keeps_what_it_has(s3, hosts):
 
 
 def test_a_slow_disk_holds_up_whoever_needs_it_and_nobody_else(s3, hosts):
-    """A read of a file takes the delay longer; what needs no file does not, also at the same time."""
+    """Reading a file is delayed; concurrent requests that need no file are not."""
     with struck(hosts, SlowDisk("storage-1", DELAY_MS)) as receipt:
         assert receipt.after["delay_ms"] == DELAY_MS
         began = time.monotonic()
@@ -82,7 +82,7 @@ def test_a_slow_disk_holds_up_whoever_needs_it_and_nobody_else(s3, hosts):
 
 @pytest.mark.parametrize("offset_s", [-3600, 3600])
 def test_a_wrong_clock_does_not_lose_the_newest_version(s3, hosts, offset_s):
-    """A version is newer than the one before it, whatever the clock says then."""
+    """A version is newer than the previous one, regardless of the clock."""
     with struck(hosts, WrongClock("storage-1", offset_s)) as receipt:
         assert (receipt.before, receipt.after) == (0.0, float(offset_s))
         s3.put_object(Bucket="photos", Key="k", Body=b"second")
@@ -92,7 +92,7 @@ def test_a_wrong_clock_does_not_lose_the_newest_version(s3, hosts, offset_s):
 
 
 def test_rot_has_a_place_and_a_receipt(s3, hosts, lone):
-    """A bit at (object, offset, bit) changes on disk; beside an object there is none to change."""
+    """The bit at (object, offset, bit) is flipped on disk; a position outside the object is an error."""
     receipt = strike(hosts, BitRot("storage-1", "photos", "k", 1, 3))
     assert (receipt.before, receipt.after) == (ord("a"), ord("a") ^ 8)
     assert hosts.control("").scrub().damaged == 1
@@ -104,7 +104,7 @@ def test_rot_has_a_place_and_a_receipt(s3, hosts, lone):
 
 
 def test_processes_are_killed_paused_and_restarted(hosts):
-    """What the backend does to a process is a fault like any other, and is taken back like one."""
+    """The backend's actions on a process are faults like any other, and are undone in the same way."""
     for fault in (Kill("storage-1"), Pause("storage-1"), Restart("storage-1")):
         assert strike(hosts, fault).fault == fault
         heal(hosts, fault)
@@ -114,12 +114,12 @@ def test_processes_are_killed_paused_and_restarted(hosts):
 
 @pytest.mark.parametrize("wrong", [{"delay_ms": -1}, {"delay_ms": 60_001}, {"free": -2}, {"delay_ms": "slow"}])
 def test_a_fault_that_cannot_be_is_refused(lone, wrong):
-    """A delay and a size have limits, and are numbers."""
+    """The delay and the size must be numbers within their limits."""
     assert lone.control("POST", "/disk", wrong).status == 400
 
 
 def test_without_scrub_nobody_looks(lone_with):
-    """Off, rot that no client reads stays unknown; the scrubber looks only when it is asked."""
+    """With `scrub` off, damage that no client reads stays undetected; the scrubber only runs on request."""
     lone = lone_with({"content-checksum", "read-verify"})
     lone.request("PUT", "/photos")
     lone.request("PUT", "/photos/k", body=b"data")

@@ -1,4 +1,4 @@
-"""Every key that S3 allows, and nothing but keys."""
+"""All keys that S3 allows."""
 
 import itertools
 
@@ -10,7 +10,7 @@ from .conftest import run_lone
 
 BUCKETS = (f"keys-{number}" for number in itertools.count())
 ANY = st.characters(exclude_categories=("Cs",))
-"""Every character there is, control characters among them."""
+"""All characters, including control characters."""
 
 
 @pytest.fixture(scope="module")
@@ -25,7 +25,7 @@ def s3(tmp_path_factory):
 @settings(max_examples=20, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
 @pytest.mark.slow
 def test_keys_are_put_listed_read_and_deleted_by_their_own_names(s3, keys):
-    """Whatever characters a key has: it comes back under its name, in order of its bytes, and goes by it."""
+    """A key with any characters can be read and deleted by its name, and is listed in byte order."""
     keys = {key for key in keys if key not in {".", ".."} and not key.startswith(("./", "../", "/"))}
     bucket = next(BUCKETS)
     s3.create_bucket(Bucket=bucket)

@@ -1,4 +1,4 @@
-"""Legs to another storage node, which is played by a script."""
+"""Legs to a scripted storage node."""
 
 import asyncio
 from contextlib import asynccontextmanager, suppress
@@ -18,7 +18,7 @@ PACKED = pack_record(RECORD)
 
 
 class Places:
-    """Grants every place until told otherwise, and knows how many are held."""
+    """Grants every place until told otherwise, and counts the places that are held."""
 
     def __init__(self, *, denied=False):
         self.denied = denied
@@ -49,7 +49,7 @@ def reply(status=200, record=PACKED, body=b"data", crc=None, subject="GET /photo
 
 
 class Played:
-    """What a leg did: its result or error, what was reported, what went over the wire."""
+    """The outcome of a leg: its result or error, what was reported, and what was sent."""
 
     def __init__(self):
         self.failures = []
@@ -105,7 +105,7 @@ def fetch(replica):
 
 
 def test_a_leg_holds_a_place_for_as_long_as_it_lasts():
-    """A place is taken for the leg and given back; the answer is record and data."""
+    """A place is held during the leg and then released; the result is the record and the data."""
     played = play(reply(), fetch)
     assert played.result == (RECORD, b"data")
     assert played.places.most == 1
@@ -115,7 +115,7 @@ def test_a_leg_holds_a_place_for_as_long_as_it_lasts():
 
 
 def test_absent_is_an_answer():
-    """404 says that the replica has no such key; it is no failure."""
+    """A 404 means that the replica has no such key; it is not a failure."""
     assert play(reply(404, "", b""), fetch).result is None
 
 
@@ -134,7 +134,7 @@ def test_absent_is_an_answer():
     ],
 )
 def test_what_cannot_be_used_is_a_failed_leg(answer):
-    """No reply, a broken one and an error are failures that name the node, once each."""
+    """A missing reply, a broken reply and an error are each reported once as a failure of that node."""
     played = play(answer, fetch)
     assert played.result is ReplicaError
     assert [node for node, _ in played.failures] == ["storage-2"]
@@ -148,7 +148,7 @@ def test_a_denied_place_is_a_failed_leg():
 
 
 def test_a_leg_without_an_answer_is_reported_when_it_is_given_up():
-    """Whoever stops waiting for a leg has it reported as failed, and the place is free again."""
+    """A cancelled leg is reported as failed, and its place is released."""
 
     async def impatient(replica):
         async with asyncio.timeout(0.05):
@@ -169,20 +169,20 @@ def test_a_leg_without_an_answer_is_reported_when_it_is_given_up():
     ],
 )
 def test_a_damaged_answer_is_refused(answer):
-    """With `content-checksum` an answer without its checksum is damage, reported as such."""
+    """With `content-checksum`, a reply without a valid checksum is reported as damage."""
     played = play(answer, fetch)
     assert played.result is ReplicaError
     assert [(method, target) for method, target, _ in played.damage] == [("GET", "/photos/k")]
 
 
 def test_a_damaged_answer_is_believed_without_the_defence():
-    """Without it the bytes are taken as they come."""
+    """Without `content-checksum`, the bytes are accepted unverified."""
     played = play(reply(crc="00000000"), fetch, checksums=False)
     assert (played.result, played.damage) == ((RECORD, b"data"), [])
 
 
 def test_a_write_names_the_object_as_a_client_would():
-    """Put and delete are legs of those methods on the object's own target."""
+    """Put and delete send legs with those methods to the object's own target."""
 
     async def put(replica):
         await replica.put(RECORD, b"data")
@@ -198,7 +198,7 @@ def test_a_write_names_the_object_as_a_client_would():
 
 @pytest.mark.parametrize("body", [b"{}", b"[1]", b"nothing"])
 def test_a_list_that_cannot_be_read_is_a_failed_leg(body):
-    """A replica's list must be one."""
+    """A replica's reply to a scan must be a valid list."""
 
     async def scan(replica):
         return await replica.scan("photos", "a/", "a/b c", 10)
@@ -209,7 +209,7 @@ def test_a_list_that_cannot_be_read_is_a_failed_leg(body):
 
 
 def test_who_failed_is_asked_last_for_two_seconds():
-    """A suspect moves behind the others and comes back by itself."""
+    """A suspect is ordered last, and regains its position after a while."""
     now = [0.0]
     suspects = Suspects(lambda: now[0])
     suspects.failed("b")

@@ -25,7 +25,7 @@ from straybit_nodes.machine import MACHINE, Machine
 from straybit_nodes.storage.coordinator import Coordinator
 from straybit_nodes.storage.errors import Outdated, S3Error, error_code, error_xml
 from straybit_nodes.storage.mender import Mender
-from straybit_nodes.storage.record import STAMP_HEADER, Record, Stamps, make_stamp, sealed_stamp, unsealed_stamp
+from straybit_nodes.storage.record import STAMP_HEADER, Record, Stamps, make_stamp, seal_stamp, unseal_stamp
 from straybit_nodes.storage.replica import ReplicaError
 from straybit_nodes.storage.request import parse_request
 from straybit_nodes.storage.service import S3Service
@@ -63,7 +63,7 @@ class Virtual(Machine):
 
 
 class Node:
-    """A storage node that can be paused and killed; its replica keeps what it has, as a disk does."""
+    """A storage node that can be paused and killed; its replica keeps its data, like a disk."""
 
     def __init__(self, name, world):
         self.name = name
@@ -92,24 +92,24 @@ class Node:
         self.start()
 
     async def answer(self, request):
-        """What the node's server does with a request."""
+        """Handle a request like the node's server."""
         await self.running.wait()
         headers = {name.lower(): value for name, value in request.headers}
-        stamp = unsealed_stamp(headers.get(STAMP_HEADER, ""))
+        stamp = unseal_stamp(headers.get(STAMP_HEADER, ""))
         try:
             call = msgspec.structs.replace(
                 parse_request(request.method, request.target), headers=headers, body=request.body, stamp=stamp
             )
             answer = await self.service.handle(call)
         except S3Error as error:
-            newer = ((STAMP_HEADER, sealed_stamp(error.newest)),) if isinstance(error, Outdated) else ()
+            newer = ((STAMP_HEADER, seal_stamp(error.newest)),) if isinstance(error, Outdated) else ()
             return HttpReply(error.status, "", newer, error_xml(error, "", ""))
         await self.running.wait()
         return HttpReply(answer.status, "", (), answer.body)
 
 
 class Link:
-    """How `caller` reaches the replica of `callee`: after a while, or with a connection that breaks on either way."""
+    """The link from `caller` to the replica of `callee`; it has a delay, and may break in either direction."""
 
     def __init__(self, caller, callee):
         self.node = callee.name
@@ -149,7 +149,7 @@ class HereRelay(Relay):
         task = asyncio.ensure_future(node.answer(request))
         node.requests.add(task)
         task.add_done_callback(node.requests.discard)
-        done, _ = await asyncio.wait([task], timeout=left)  # a coordinator does not stop because nobody waits
+        done, _ = await asyncio.wait([task], timeout=left)  # a coordinator continues even if nobody waits for it
         if not done or task.cancelled():
             raise TimeoutError
         return task.result()
@@ -248,13 +248,13 @@ async def _leave_it(*_):
 @pytest.mark.parametrize(
     ("target", "name", "replacement", "fault"),
     [
-        (relay_module, "_stamped", lambda request, _: request, "pause"),
+        (relay_module, "_add_stamp", lambda request, _: request, "pause"),
         (Coordinator, "spread", _leave_it, "cut"),
     ],
     ids=["a stamp for each try", "no read repair"],
 )
 def test_the_checker_finds_a_protocol_that_is_wrong(monkeypatch, target, name, replacement, fault):
-    """The planted defects: each try of a write is a version of its own; a read believes a single holder."""
+    """Planted defects: each try of a write creates its own version; a read trusts a single holder."""
     monkeypatch.setattr(target, name, replacement)
     assert any(storm(seed, (fault,)).history.violations() for seed in range(40))
 
@@ -277,7 +277,7 @@ def histories(draw):
 
 
 def explained(operations):
-    """Whether some order of the answered operations and some of the others explains all; by trying every one."""
+    """Return whether any order of the answered operations and some of the others is consistent, by brute force."""
     answered = [o for o in operations if o.ended < math.inf]
     spare = [o for o in operations if o.ended == math.inf and not o.reads]
     chosen = (answered + list(some) for size in range(len(spare) + 1) for some in combinations(spare, size))
@@ -295,5 +295,5 @@ def _works(order):
 
 @given(histories())
 def test_the_checker_agrees_with_trying_every_order(operations):
-    """On small histories the checker says what brute force does."""
+    """On small histories, the checker agrees with brute force."""
     assert (unexplained(operations) is None) == explained(operations)

@@ -20,7 +20,7 @@ def batch_of(records, query, limit):
 
 
 def walk(nodes, query, limit):
-    """Every page from the first on, as a client with a paginator asks for them."""
+    """All pages from the first on, as a client with a paginator requests them."""
     pages, token = [], ""
     while True:
         asked = parse_list({**query, **({"continuation-token": token} if token else {})})
@@ -44,7 +44,7 @@ def walk(nodes, query, limit):
 )
 @pytest.mark.slow
 def test_pages_together_are_what_was_stored(keys, max_keys, limit, delimiter, prefix, old):
-    """Whatever the cut into pages, batches and nodes, each key or common prefix is listed once, in order."""
+    """However the keys are split into pages, batches and nodes, each key or common prefix is listed once, in order."""
     newest = [summary(key, "2", deleted=gone) for key, gone in keys.items()]
     stale = [summary(key, "1") for key in old if key in keys]
     query = {"max-keys": str(max_keys), "delimiter": delimiter, "prefix": prefix}
@@ -74,14 +74,14 @@ def test_a_list_by_markers_gets_past_a_large_folder():
 
 
 def test_a_key_beyond_a_cut_batch_waits_for_the_next_page():
-    """A node that told only part of its keys limits how far a page may reach."""
+    """A node that returned only some of its keys limits how far a page may reach."""
     cut_short = Batch((summary("a"), summary("b")), more=True)
     whole = Batch((summary("a", "2"), summary("z")), more=False)
     assert [(item.key, item.stamp) for item in merge([cut_short, whole])] == [("a", "2"), ("b", "1")]
 
 
 def test_no_keys_asked_for_is_no_keys():
-    """max-keys 0 gives an empty page that says it is whole."""
+    """max-keys 0 returns an empty page that is not truncated."""
     page = cut([summary("a")], parse_list({"max-keys": "0"}), more=False)
     assert (page.contents, page.next_token) == ((), "")
 

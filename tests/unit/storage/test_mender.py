@@ -20,7 +20,7 @@ UPLOAD = "0" * 32
 
 
 class Far:
-    """Another node's replica: reached unless it is down."""
+    """Another node's replica, which is reachable unless that node is down."""
 
     def __init__(self, node):
         self._node = node
@@ -119,7 +119,7 @@ def region(tmp_path):
 
 
 def test_a_hint_brings_what_a_node_missed(region):
-    """A write that one holder missed is brought to it by the coordinator that noticed, once it is back."""
+    """The coordinator copies a write to the holder that missed it, once the holder is back."""
     one, _, three = region.nodes
     region.write("k", b"data", missed=[three])
     three.down = True
@@ -133,7 +133,7 @@ def test_a_hint_brings_what_a_node_missed(region):
 
 
 def test_a_node_that_returns_asks_for_what_nobody_remembers(region):
-    """New versions, deletions, buckets and uploads that a node missed come to it by a comparison of its own."""
+    """A full comparison brings a node the versions, deletions, buckets and uploads that it missed."""
     _, two, three = region.nodes
     region.write("new", b"data", missed=[three])
     region.write("gone", b"data")
@@ -141,7 +141,7 @@ def test_a_node_that_returns_asks_for_what_nobody_remembers(region):
     three.down = True
     region.run(two.coordinator.write(Record(bucket="second", key="", stamp=stamp(1))))
     three.down = False
-    three.mender._round_wanted = True
+    three.mender._comparison_due = True
     assert region.run(three.mender.work()) == [True]
     assert three.read("new") == b"data"
     assert three.store.find("photos", "gone").deleted
@@ -149,16 +149,16 @@ def test_a_node_that_returns_asks_for_what_nobody_remembers(region):
 
 
 def test_a_node_that_returns_gives_what_others_lack(region):
-    """What reached one holder alone, its coordinator dead before it reached two, comes to all."""
+    """A write that reached only one holder before its coordinator died is copied to all holders."""
     one = region.nodes[0]
     one.store.put(Record(bucket="photos", key="k", stamp=stamp(1), etag="e"), b"data")
-    one.mender._round_wanted = True
+    one.mender._comparison_due = True
     assert region.run(one.mender.work()) == [True]
     assert region.copies("k") == [b"data"] * 3
 
 
 def test_a_read_whose_holders_differ_is_mended(region):
-    """Read repair: a read that found one holder behind says so."""
+    """Read repair: a read reports a holder that is behind."""
     one, two, three = region.nodes
     region.write(
         "k",
@@ -193,7 +193,7 @@ def test_a_rotten_copy_is_replaced_from_a_sound_one(region, finder):
 
 
 def test_a_record_that_cannot_be_read_after_a_restart_is_healed(region, tmp_path):
-    """A key whose very name is lost is found by comparing with the others, and is no longer in the way of lists."""
+    """A key whose record is unreadable is recovered by comparing with other nodes, and no longer blocks lists."""
     one = region.nodes[0]
     region.write("k", b"data")
     path = one.store._path("photos", "k")
@@ -206,7 +206,7 @@ def test_a_record_that_cannot_be_read_after_a_restart_is_healed(region, tmp_path
 
 
 def test_a_record_nobody_else_has_is_given_up_and_kept_as_evidence(region, tmp_path):
-    """What was never acknowledged by two is no reason to refuse lists for ever; with a node away it still is."""
+    """An unreadable file that no other node has stops blocking lists, but only once all nodes have answered."""
     one, _, three = region.nodes
     one.store.put(Record(bucket="photos", key="only here", stamp=stamp(1)), b"data")
     path = one.store._path("photos", "only here")
@@ -224,7 +224,7 @@ def test_a_record_nobody_else_has_is_given_up_and_kept_as_evidence(region, tmp_p
 
 
 def test_nothing_older_takes_the_place_of_what_was_lost(region):
-    """With the only other sound copy out of reach a damaged key waits: the third holder's older version is not it."""
+    """If the only other intact copy is unreachable, the repair waits instead of using the third holder's older one."""
     one, two, three = region.nodes
     region.write("k", b"old")
     region.write("k", b"new", 2, missed=[three])
@@ -240,7 +240,7 @@ def test_nothing_older_takes_the_place_of_what_was_lost(region):
 
 
 def flip_silently(node, key):
-    """One bit of a copy and its own checksum: damage from before the checksum was made."""
+    """Flip one bit of a copy and update its checksum, as if the damage happened before the checksum was computed."""
     record = node.store.find("photos", key)
     body = bytearray(node.read(key))
     body[0] ^= 1
@@ -249,7 +249,7 @@ def flip_silently(node, key):
 
 
 def test_replica_compare_refuses_what_only_one_of_three_has(region):
-    """A copy that differs under a checksum of its own is outvoted, named, counted, and mended."""
+    """A copy that differs but has a valid checksum is outvoted, reported, counted and repaired."""
     one = region.nodes[0]
     region.write("k", b"data")
     flip_silently(one, "k")
@@ -263,7 +263,7 @@ def test_replica_compare_refuses_what_only_one_of_three_has(region):
 
 
 def test_replica_compare_has_no_answer_where_no_two_agree(region):
-    """Two copies that differ and none to decide between them are an error, and no value."""
+    """If two copies differ and there is no third, the read fails."""
     one, two, three = region.nodes
     region.write("k", b"data")
     flip_silently(one, "k")
@@ -276,7 +276,7 @@ def test_replica_compare_has_no_answer_where_no_two_agree(region):
 
 
 def test_without_replica_compare_the_first_copy_is_believed(tmp_path):
-    """Off, the damaged copy is what a client gets, and nobody says a word."""
+    """With the defence off, the client gets the damaged copy and nothing is reported."""
     region = Region(tmp_path, compare=False)
     one = region.nodes[0]
     region.write("k", b"data")
@@ -286,7 +286,7 @@ def test_without_replica_compare_the_first_copy_is_believed(tmp_path):
 
 
 def test_replica_compare_sees_rot_that_reads_do_not_verify(tmp_path):
-    """With `read-verify` off the bytes are still held against what another holder has."""
+    """With `read-verify` off, the bytes are still compared with another holder's."""
     region = Region(tmp_path, verify=False)
     one = region.nodes[0]
     region.write("k", b"data")
@@ -307,7 +307,7 @@ def test_a_clock_that_is_behind_does_not_lose_what_it_acknowledges(region):
 
 
 def test_parts_go_with_their_upload(region):
-    """A holder that gets an upload's delete marker drops the parts, also late ones and those it is to mend."""
+    """A holder that gets an upload's delete marker drops its parts, including late ones and those queued for repair."""
     one, _, three = region.nodes
     bucket = parts_bucket("photos")
 
@@ -322,7 +322,7 @@ def test_parts_go_with_their_upload(region):
     assert [item.key for item in one.store.list(bucket, "", "", 9).items] == [part(0).key]
     assert len(three.store.list(bucket, "", "", 9).items) == 3
     region.run(one.coordinator.write(part(1, 5), b"late"))
-    three.mender._round_wanted = True
+    three.mender._comparison_due = True
     assert region.run(three.mender.work()) == [True]
     for node in region.nodes:
         assert [item.key for item in node.store.list(bucket, "", "", 9).items] == [part(0).key]
@@ -331,7 +331,7 @@ def test_parts_go_with_their_upload(region):
 
 
 def test_too_many_hints_become_a_comparison(region, monkeypatch):
-    """The list of keys to mend has a limit; beyond it everything is compared instead, and nothing is forgotten."""
+    """The repair queue has a limit; beyond it, a full comparison is made instead, so no key is forgotten."""
     monkeypatch.setattr(module, "KEYS_MAX", 2)
     one, _, three = region.nodes
     for number in range(5):
@@ -343,7 +343,7 @@ def test_too_many_hints_become_a_comparison(region, monkeypatch):
 
 
 def test_a_mender_works_by_itself_and_rests(region, monkeypatch):
-    """Once started it mends what is noted, without being asked; with nothing to do it sends nothing."""
+    """Once started, the mender repairs queued keys by itself; with nothing to repair, it sends nothing."""
     for name in ("START_S", "PEER_PAUSE_S", "KEY_PAUSE_S"):
         monkeypatch.setattr(module, name, 0.0)
     one, _, three = region.nodes
@@ -363,5 +363,5 @@ def test_a_mender_works_by_itself_and_rests(region, monkeypatch):
 
 @pytest.mark.parametrize(("size", "rate", "pause"), [(0, FILE_COST, 1.0), (FILE_COST, FILE_COST, 2.0)])
 def test_scrubbing_stays_below_its_rate(size, rate, pause):
-    """A file costs its bytes and the opening."""
+    """The pause after a file depends on its size plus a fixed cost for opening it."""
     assert pause_s(size, rate) == pause

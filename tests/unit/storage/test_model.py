@@ -30,7 +30,7 @@ EXAMPLES = int(os.environ.get("STRAYBIT_MODEL_EXAMPLES", "25"))
 
 
 def die_at(step):
-    """Have this process end when its store reaches that step, which for a folder's sync is right after the rename."""
+    """Kill this process when its store reaches that step; the sync of a folder comes right after the rename."""
     owner, name = STEPS[step]
     real = getattr(owner, name)
 
@@ -43,7 +43,7 @@ def die_at(step):
 
 
 def in_a_process(work):
-    """Run `work` in a process of its own; True when it was killed."""
+    """Run `work` in a separate process; return whether it was killed."""
     pid = os.fork()
     if pid == 0:
         try:
@@ -59,7 +59,7 @@ def record(key, number, *, deleted=False):
 
 
 class Model(RuleBasedStateMachine):
-    """`may` holds for each key every value that a read may give: more than one only after a crash in a write."""
+    """`may` holds the values that a read of each key may return: several only after a crash during a write."""
 
     @initialize()
     def begin(self):
@@ -108,7 +108,7 @@ class Model(RuleBasedStateMachine):
     @precondition(lambda self: self.may)
     @rule(data=st.data())
     def rot(self, data):
-        """A bit of a file changes, anywhere in it."""
+        """Flip a bit anywhere in a file."""
         files = [path for path in (self.root / "objects").rglob("*") if path.is_file()]
         if not files:
             return
@@ -132,7 +132,7 @@ class Model(RuleBasedStateMachine):
 
     @rule(key=KEYS)
     def heal(self, key):
-        """The same version comes again from a replica."""
+        """Store the same version again, as from a replica."""
         known = None if not self.store.is_sound("photos", key) else self.store.find("photos", key)
         if key in self.hurt and known is None and key in self.may and self.number:
             (body,) = self.may[key]
@@ -175,7 +175,7 @@ def model(tmp_path):
 
 @pytest.mark.slow
 def test_a_read_gives_the_models_value_or_an_error(model):
-    """Whatever happens in whatever order: never another value, and an error only where a bit rotted."""
+    """In any sequence of operations, a read never returns a wrong value, and fails only if a bit was flipped."""
     machine = model.TestCase
     machine.settings = settings(max_examples=EXAMPLES, stateful_step_count=20, deadline=None)
     machine("runTest").runTest()
@@ -183,7 +183,7 @@ def test_a_read_gives_the_models_value_or_an_error(model):
 
 @pytest.mark.proof
 def test_the_model_finds_a_store_that_does_not_look(model, monkeypatch):
-    """The planted fault: a store that reads without verifying gives another value, and the machine says so."""
+    """A planted fault: a store that does not verify reads returns a wrong value, and the state machine detects it."""
     read = ObjectStore.read
     monkeypatch.setattr(ObjectStore, "read", lambda self, bucket, key, *, verify: read(self, bucket, key, verify=False))
     machine = model.TestCase
@@ -215,7 +215,7 @@ def test_a_kill_at_any_step_leaves_old_or_new(tmp_path, step):
 
 
 def test_a_kill_in_the_middle_of_a_quarantine_leaves_the_key_damaged(tmp_path):
-    """A damaged key is an error before, during and after it is moved aside."""
+    """Reading a damaged key fails before, during and after the move to quarantine."""
     store = ObjectStore(tmp_path)
     store.open()
     store.put(record("k", 1), b"data")
@@ -237,7 +237,7 @@ def test_a_kill_in_the_middle_of_a_quarantine_leaves_the_key_damaged(tmp_path):
 
 
 def test_a_damaged_key_is_known_over_restarts_and_healed_by_its_own_version(tmp_path):
-    """What is in quarantine is not absent: its record is known, and only as new a version takes its place."""
+    """A key in quarantine is not absent: its record is known, and only the same or a newer version replaces it."""
     store = ObjectStore(tmp_path)
     store.open()
     store.put(record("k", 2), b"data")

@@ -1,4 +1,4 @@
-"""Uploads in parts, with an unmodified boto3."""
+"""Multipart uploads with an unmodified boto3."""
 
 import base64
 import hashlib
@@ -26,7 +26,7 @@ def md5(body):
 
 
 class Upload:
-    """One upload under way."""
+    """An upload in progress."""
 
     def __init__(self, s3, key="k", **arguments):
         self.s3 = s3
@@ -75,7 +75,7 @@ def test_what_boto3_uploads_in_parts_comes_back(s3):
 
 
 def test_an_upload_is_invisible_until_it_is_complete(s3, lone):
-    """Parts are listed as parts, never as objects; what is there before stays; afterwards no part is left on disk."""
+    """Parts are never listed as objects, the old object stays meanwhile, and no part is left on disk afterwards."""
     s3.put_object(Bucket="photos", Key="k", Body=b"before")
     upload = Upload(s3)
     upload.put(2, LAST)
@@ -98,7 +98,7 @@ def test_an_upload_is_invisible_until_it_is_complete(s3, lone):
 
 
 def test_uploads_under_way_are_listed_until_they_are_aborted(s3):
-    """By key, in pages, and gone when aborted; of an upload that is gone nothing can be asked."""
+    """Uploads are listed by key, in pages; an aborted upload is not listed, and requests for it fail."""
     uploads = [Upload(s3, key) for key in ("b", "a!", "a")]
     uploads[0].put(1, b"part")
     listed = s3.list_multipart_uploads(Bucket="photos")["Uploads"]
@@ -119,7 +119,7 @@ def test_uploads_under_way_are_listed_until_they_are_aborted(s3):
 
 
 def test_a_completion_names_what_was_uploaded_or_is_refused(s3):
-    """A part that is not there, another ETag, a wrong order, a part too small: S3's own codes, and no object."""
+    """A missing part, a wrong ETag, a wrong order and a part that is too small get S3's codes and create no object."""
     upload = Upload(s3)
     upload.put(1, b"small")
     upload.put(2, LAST)
@@ -137,14 +137,14 @@ def test_a_completion_names_what_was_uploaded_or_is_refused(s3):
 
 
 def test_a_completion_asked_for_twice_is_answered_twice(s3):
-    """A client whose first answer was lost is told the same again."""
+    """A client that repeats a completion because the answer was lost gets the same answer."""
     upload = Upload(s3)
     upload.put(1, b"data")
     assert upload.complete()["ETag"] == upload.complete()["ETag"]
 
 
 def test_a_damaged_part_is_refused(s3):
-    """A part is held against its digest before it can be part of anything."""
+    """A part is verified against its digest before it is stored."""
     upload = Upload(s3)
     wrong = base64.b64encode(hashlib.md5(b"other").digest()).decode()
     assert code_of(s3.upload_part, **upload.name, PartNumber=1, Body=b"data", ContentMD5=wrong) == "BadDigest"
@@ -163,7 +163,7 @@ def test_a_part_too_many_is_refused(s3, number):
     [("CRC64NVME", "COMPOSITE", False), ("SHA256", "FULL_OBJECT", False), ("CRC32", "FULL_OBJECT", True)],
 )
 def test_checksums_are_joined_as_their_kind_allows(s3, algorithm, kind, allowed):
-    """A CRC of the whole object can be made of parts, a hash cannot."""
+    """A full-object checksum of an upload can be a CRC, but not a hash."""
     asked = {"Bucket": "photos", "Key": "k", "ChecksumAlgorithm": algorithm, "ChecksumType": kind}
     if not allowed:
         assert code_of(s3.create_multipart_upload, **asked) == "InvalidRequest"
@@ -180,7 +180,7 @@ def test_checksums_are_joined_as_their_kind_allows(s3, algorithm, kind, allowed)
 
 
 def test_each_part_needs_the_checksum_of_its_upload(lone):
-    """A composite checksum is made of those of the parts, so no part may lack its own, neither sent nor named."""
+    """A composite checksum needs a checksum for every part, both in its upload and in the completion."""
     s3 = lone.s3(request_checksum_calculation="when_required")
     s3.create_bucket(Bucket="photos")
     upload = Upload(s3, ChecksumAlgorithm="SHA256")
@@ -195,7 +195,7 @@ def test_each_part_needs_the_checksum_of_its_upload(lone):
 
 
 def test_a_balancer_is_told_of_a_long_read(s3, lone):
-    """A coordinator announces the size of a large object before it reads it, to a balancer alone."""
+    """A coordinator announces the size of a large object before reading it, but only to a balancer."""
     s3.put_object(Bucket="photos", Key="k", Body=FIRST)
     for stamp, begin in (
         (f"{STAMP_HEADER}: x\r\n", b"HTTP/1.1 100 Continue\r\nx-straybit-size: 5242880"),
@@ -227,7 +227,7 @@ def test_parts_are_copied_from_objects(s3):
 
 @pytest.mark.parametrize("upload", ["", "x", "../../../../etc/passwd", "0" * 31, "0" * 33, "é" * 32])
 def test_what_is_no_upload_names_nothing(s3, upload):
-    """An upload's id is never a place on disk."""
+    """An upload's id is never used as a path on disk."""
     with pytest.raises(ClientError) as refused:
         s3.list_parts(Bucket="photos", Key="k", UploadId=upload or "-")
     assert refused.value.response["Error"]["Code"] == "NoSuchUpload"
@@ -244,7 +244,7 @@ def test_without_content_checksum_no_checksum_is_kept(bare):
 
 
 def test_an_upload_ends_with_its_bucket(lone):
-    """A bucket that is made again under the same name does not have the uploads of the one before."""
+    """A bucket that is created again with the same name does not have the uploads of the old one."""
     s3 = lone.s3()
     s3.create_bucket(Bucket="again")
     upload = {"Bucket": "again", "Key": "k"}

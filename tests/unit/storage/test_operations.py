@@ -1,4 +1,4 @@
-"""Copies, deletions of many, older lists, versions and conditions, with an unmodified boto3."""
+"""Copies, batch deletions, older lists, versions and conditions, with an unmodified boto3."""
 
 import datetime
 
@@ -48,7 +48,7 @@ def test_a_copy_has_data_metadata_and_checksum_of_its_source(s3):
 
 
 def test_a_copy_that_cannot_be_is_refused(s3):
-    """No source, a source that fails its condition, a copy to itself that changes nothing: S3's own codes."""
+    """A missing source, a failed condition and an unchanged copy to itself get S3's error codes."""
     put(s3, "k")
     source = {"Bucket": "photos", "Key": "k"}
     assert code_of(s3.copy_object, Bucket="photos", Key="k", CopySource=source) == "InvalidRequest"
@@ -62,7 +62,7 @@ def test_a_copy_that_cannot_be_is_refused(s3):
 
 
 def test_many_are_deleted_at_once(s3):
-    """Each key for itself: what was not there is gone as well, another version is an error of its own."""
+    """Keys are deleted independently: a missing key counts as deleted, and an unknown version gets its own error."""
     keys = [f"k {n}/<&>" for n in range(30)]
     put(s3, *keys, "stays")
     named = [{"Key": key} for key in [*keys, "never was"]] + [{"Key": "stays", "VersionId": "7"}]
@@ -76,7 +76,7 @@ def test_many_are_deleted_at_once(s3):
 
 
 def test_older_clients_list_with_markers(s3):
-    """ListObjects goes on behind a key or a common prefix until everything was named once."""
+    """ListObjects continues after a key or a common prefix until everything is listed once."""
     put(s3, "a/1", "a/2", "b", "c/1", "d")
     found, marker = [], ""
     while True:
@@ -91,7 +91,7 @@ def test_older_clients_list_with_markers(s3):
 
 
 def test_every_object_is_its_one_version(s3):
-    """A bucket without versions lists what is there under the version `null`, and gives it by that name."""
+    """An unversioned bucket lists its objects with the version `null`, and returns them for that version."""
     put(s3, "a", "b/1", "b/2")
     s3.delete_object(Bucket="photos", Key="a")
     pages = list(s3.get_paginator("list_object_versions").paginate(Bucket="photos", PaginationConfig={"PageSize": 1}))
@@ -108,7 +108,7 @@ def test_every_object_is_its_one_version(s3):
 
 
 def test_a_read_has_conditions(s3):
-    """If-Match and If-Unmodified-Since refuse, If-None-Match and If-Modified-Since say that nothing is new."""
+    """If-Match and If-Unmodified-Since refuse a request; If-None-Match and If-Modified-Since report "not modified"."""
     put(s3, "k")
     head = s3.head_object(Bucket="photos", Key="k")
     etag, made = head["ETag"], head["LastModified"]
@@ -134,7 +134,7 @@ def test_a_read_has_conditions(s3):
 
 
 def test_a_write_has_conditions(s3):
-    """A write may want the key to be absent, or to be what its client knows."""
+    """A write can require the key to be absent, or to have a given ETag."""
     first = s3.put_object(Bucket="photos", Key="k", Body=b"1", IfNoneMatch="*")
     assert code_of(s3.put_object, Bucket="photos", Key="k", Body=b"2", IfNoneMatch="*") == "PreconditionFailed"
     assert code_of(s3.put_object, Bucket="photos", Key="k", Body=b"2", IfMatch='"other"') == "PreconditionFailed"
@@ -145,7 +145,7 @@ def test_a_write_has_conditions(s3):
 
 
 def test_a_deletion_has_conditions(s3):
-    """With an ETag that is not the object's, nothing is deleted, alone or among many; with the right one it is."""
+    """A single or batch deletion with an ETag only succeeds if the ETag is the object's."""
     put(s3, "k")
     etag = s3.head_object(Bucket="photos", Key="k")["ETag"]
     assert code_of(s3.delete_object, Bucket="photos", Key="k", IfMatch='"other"') == "PreconditionFailed"
@@ -160,7 +160,7 @@ def test_a_deletion_has_conditions(s3):
 
 
 def test_an_object_has_attributes_and_parts(s3):
-    """GetObjectAttributes and `partNumber` tell of the parts an object was uploaded in; any other has one."""
+    """GetObjectAttributes and `partNumber` describe the parts of an upload; any other object has one part."""
     upload = {"Bucket": "photos", "Key": "k"}
     upload["UploadId"] = s3.create_multipart_upload(**upload, ChecksumAlgorithm="CRC32")["UploadId"]
     bodies = [b"a" * MIN_PART, b"b" * 10]
@@ -195,7 +195,7 @@ def test_a_range_is_for_one_version(lone, s3):
 
 @pytest.mark.parametrize("span", [(0, 0), (BLOCK - 1, BLOCK), (BLOCK, 2 * BLOCK - 1), (5, 2 * BLOCK + 5)])
 def test_a_range_of_a_large_object_is_verified_without_the_rest(lone, s3, span):
-    """Rot in the blocks of a range is noticed, rot elsewhere does not matter to it."""
+    """Damage in the blocks of a range is detected; damage elsewhere does not affect the read."""
     body = bytes(range(256)) * (2 * BLOCK // 256) + b"the end"
     put(s3, "k", body=body)
     first, last = span
@@ -210,7 +210,7 @@ def test_a_range_of_a_large_object_is_verified_without_the_rest(lone, s3, span):
 
 
 def test_a_head_of_a_range_and_overridden_headers(s3):
-    """A HEAD counts a range as a GET does, and a query may say what a reply's headers are."""
+    """A HEAD handles a range like a GET, and query parameters can override the headers of a reply."""
     put(s3, "k", body=b"0123456789")
     head = s3.head_object(Bucket="photos", Key="k", Range="bytes=2-4")
     assert (head["ContentLength"], head["ContentRange"]) == (3, "bytes 2-4/10")
@@ -239,7 +239,7 @@ def test_a_head_of_a_range_and_overridden_headers(s3):
     ids=range(12),
 )
 def test_a_deletion_that_cannot_be_read_deletes_nothing(lone, s3, body):
-    """XML that is none, says something else, names too much or brings entities along is MalformedXML."""
+    """XML that is invalid, has the wrong content, names too many items or declares entities is MalformedXML."""
     put(s3, "k")
     answer = lone.request("POST", "/photos?delete", body=body)
     assert (answer.status, b"MalformedXML" in answer.data) == (400, True)
@@ -264,7 +264,7 @@ def test_a_completion_that_cannot_be_read_is_refused(lone, s3, body):
 
 
 def test_a_bucket_is_made_wherever_it_is_asked_for(lone, s3):
-    """Any region will do; to make it again is an error where S3 has it so; rubbish is refused."""
+    """Any region is accepted, creating the bucket again fails where it does in S3, and garbage is refused."""
     elsewhere = {"LocationConstraint": "eu-west-1"}
     s3.create_bucket(Bucket="second", CreateBucketConfiguration=elsewhere)
     s3.create_bucket(Bucket="second")

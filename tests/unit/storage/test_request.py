@@ -17,7 +17,7 @@ KEYS = st.text(st.characters(codec="utf-8"), min_size=1, max_size=300).filter(la
 
 @given(KEYS)
 def test_any_key_survives_its_quoting(key):
-    """A key of any characters is read from the target as it was quoted."""
+    """A key with any characters is parsed correctly from its quoted target."""
     assert parse_request("PUT", f"/photos/{quote(key, safe='/')}").key == key
 
 
@@ -49,7 +49,7 @@ def test_any_key_survives_its_quoting(key):
     ],
 )
 def test_a_request_line_is_read(method, target, operation, bucket, key):
-    """Method and target say operation, bucket and key."""
+    """The method and target determine operation, bucket and key."""
     request = parse_request(method, target)
     assert (request.operation, request.bucket, request.key) == (operation, bucket, key)
 
@@ -78,7 +78,7 @@ def test_a_request_line_is_read(method, target, operation, bucket, key):
     ],
 )
 def test_what_is_not_offered_is_refused_by_name(method, target, code):
-    """A request that cannot be served has S3's own code for why."""
+    """A request that cannot be served gets S3's error code for the reason."""
     with pytest.raises(S3Error) as refused:
         parse_request(method, target)
     assert refused.value.code == code
@@ -86,17 +86,17 @@ def test_what_is_not_offered_is_refused_by_name(method, target, code):
 
 @pytest.mark.parametrize("operation", Operation)
 def test_every_operation_has_one_method(operation):
-    """What is parsed can be carried out."""
+    """Every operation that can be parsed has an implementation."""
     services = S3Service(None)._services
     assert [hasattr(service, operation.name.lower()) for service in services].count(True) == 1
 
 
 ELSEWHERE = {"ListDirectoryBuckets", "WriteGetObjectResponse", "SelectObjectContent"}
-"""Operations that boto3 sends to a host of their own, or that need another one's target to be told apart."""
+"""Operations that boto3 sends to a separate host, or that have the same target as another operation."""
 
 
 def test_every_operation_of_s3_is_offered_or_refused_by_name():
-    """An operation that is not offered is answered 501; none is taken for another one."""
+    """An unsupported operation is answered with 501 and never mistaken for another one."""
     model = botocore.session.get_session().get_service_model("s3")
     for name in set(model.operation_names) - ELSEWHERE:
         operation = model.operation_model(name)
@@ -115,7 +115,7 @@ def test_every_operation_of_s3_is_offered_or_refused_by_name():
 
 @pytest.mark.parametrize("header", ["bytes=0-" + "9" * 5000, "bytes=" + "9" * 5000 + "-", "bytes=-" + "9" * 20])
 def test_a_range_of_too_many_digits_is_the_clients_error(header):
-    """A number that no size has is refused before it is converted."""
+    """A number that is too long for any size is refused before it is converted."""
     with pytest.raises(S3Error) as refused:
         parse_range(header, 10)
     assert refused.value.status == 400
@@ -137,7 +137,7 @@ def test_a_range_of_too_many_digits_is_the_clients_error(header):
     ],
 )
 def test_a_range_is_read(header, expected):
-    """One range of bytes is a range of ten; anything else means the whole."""
+    """A single byte range selects part of ten bytes; any other header selects all of them."""
     assert parse_range(header, 10) == expected
 
 
@@ -174,14 +174,14 @@ def test_kept_headers_are_those_of_the_object():
     ],
 )
 def test_a_put_that_asks_for_more_is_refused(headers, code):
-    """A header that would have to be ignored or cannot be kept is an error."""
+    """A header that would have to be ignored or cannot be stored is an error."""
     with pytest.raises(S3Error) as refused:
         stored_headers(headers)
     assert refused.value.code == code
 
 
 def test_the_code_of_an_error_can_be_read_from_its_body():
-    """A balancer finds in a reply the code that a storage node put there."""
+    """A balancer can read the error code from a storage node's reply."""
     body = error_xml(S3Error("BadDigest", "<&>"), "/b/<k>", "1")
     assert error_code(body) == "BadDigest"
     assert b"&lt;&amp;&gt;" in body

@@ -7,7 +7,7 @@ from straybit.check.state import StateError, differences, expect
 
 
 def test_objects_with_their_types_and_metadata(lone, monkeypatch):
-    """A flip in the metadata is seen as well as one in the body."""
+    """A flip in the metadata is detected, like one in the body."""
     monkeypatch.setenv("AWS_ACCESS_KEY_ID", "any")
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "any")
     monkeypatch.setenv("AWS_DEFAULT_REGION", "us-east-1")

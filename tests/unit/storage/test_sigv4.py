@@ -1,4 +1,4 @@
-"""Signatures: what an unmodified botocore signs is taken, whatever differs by one bit is not."""
+"""Signatures: requests signed by an unmodified botocore are accepted; those that differ by one bit are not."""
 
 import time
 
@@ -52,13 +52,13 @@ def test_what_botocore_signs_is_taken(key, query):
 
 
 def test_parameters_are_sorted_by_name():
-    """A name that begins with another one comes after it, although "-" sorts before "="."""
+    """A name sorts after another one that is its prefix, although "-" sorts before "="."""
     target = "/photos/k?x-amz-meta-file=1&x-amz-meta-file-name=1"
     assert refusal("GET", target, signed_by_botocore("GET", target)) is None
 
 
 def test_whatever_is_signed_cannot_differ():
-    """Another method, path, query, header, secret, payload or signature, by one character, is refused by S3's code."""
+    """Changing one character of the method, path, query, header, secret, payload or signature gets S3's error code."""
     target = "/photos/k?uploadId=7"
     good = signed_by_botocore("PUT", target, b"data", **{"x-amz-meta-a": "b"})
     assert refusal("PUT", target, good) is None
@@ -86,7 +86,7 @@ def test_whatever_is_signed_cannot_differ():
     ],
 )
 def test_a_header_that_is_no_signature_says_why(change, code):
-    """What cannot be a signature has a code of its own; so has a header that came along unsigned."""
+    """A malformed signature and an unsigned header each have their own error code."""
     good = signed_by_botocore("GET", "/photos/k")
     assert refusal("GET", "/photos/k", {**good, **change}) == code
 
@@ -94,7 +94,7 @@ def test_a_header_that_is_no_signature_says_why(change, code):
 @pytest.mark.parametrize(("off_s", "code"), [(SKEW_S - 60, None), (SKEW_S + 60, "RequestTimeTooSkewed")])
 @pytest.mark.parametrize("sign", [-1, 1])
 def test_a_request_is_good_for_a_quarter_of_an_hour(off_s, code, sign):
-    """A clock that is wrong by more, on either side, is told so."""
+    """A request whose time is off by more than the limit, in either direction, is refused as skewed."""
     good = signed_by_botocore("GET", "/photos/k")
     assert refusal("GET", "/photos/k", good, now_s=time.time() + sign * off_s) == code
 
@@ -121,7 +121,7 @@ def client(node, secret="secret", **config):
 
 
 def test_boto3_with_the_right_secret_does_everything(node):
-    """Put, list, copy, multipart, delete: every request of boto3 is signed and taken."""
+    """Put, list, copy, multipart, delete: every request of boto3 is signed and accepted."""
     s3 = client(node)
     s3.create_bucket(Bucket="photos")
     s3.put_object(Bucket="photos", Key="a ü/~+*'()", Body=b"data", Metadata={"a": "b  c"})
@@ -140,7 +140,7 @@ def test_boto3_with_the_right_secret_does_everything(node):
 
 
 def test_whoever_has_another_secret_does_nothing(node):
-    """A wrong secret and no signature at all: refused, nothing stored, nothing told."""
+    """A wrong secret or a missing signature is refused; nothing is stored or revealed."""
     s3, thief = client(node), client(node, "secreu")
     s3.create_bucket(Bucket="photos")
     for call in (lambda: thief.put_object(Bucket="photos", Key="k", Body=b"x"), thief.list_buckets):
@@ -154,7 +154,7 @@ def test_whoever_has_another_secret_does_nothing(node):
 
 
 def test_a_presigned_url_is_good_until_it_is_over(node):
-    """A URL that boto3 made serves whoever has it, for its key, its method and its time, and nothing else."""
+    """A URL presigned by boto3 works for anyone, but only for its key, method and lifetime."""
     s3 = client(node)
     s3.create_bucket(Bucket="photos")
     http = urllib3.PoolManager(retries=False)
@@ -178,7 +178,7 @@ def test_a_presigned_url_is_good_until_it_is_over(node):
 
 
 def test_a_presigned_url_of_default_settings_works(node):
-    """boto3 and the AWS command line presign with version 2: for its key, method, headers and time, nothing else."""
+    """A version 2 URL, as boto3 and the AWS CLI presign it, is bound to its key, method, headers and lifetime."""
     s3, thief = node.s3(), client(node, "secreu", signature_version="s3")
     s3.create_bucket(Bucket="photos")
     http = urllib3.PoolManager(retries=False)
@@ -200,7 +200,7 @@ def test_a_presigned_url_of_default_settings_works(node):
 
 
 class Chain:
-    """Signatures that are easy to foresee."""
+    """Predictable signatures."""
 
     signature = "0" * 64
 
@@ -219,7 +219,7 @@ def framed(chunks, trailers=b"\r\n"):
 
 
 def test_each_chunk_is_signed_after_the_one_before():
-    """Chunks in another order, one left out, one without a signature: refused as a signature that does not match."""
+    """Reordered, missing or unsigned chunks are refused as a signature mismatch."""
     one, two, end = (b"abc", 4), (b"de", 7), (b"", 8)
     assert decode(framed([one, two, end]), 5, Chain()) == (b"abcde", {})
     unsigned = b"3\r\nabc\r\n2\r\nde\r\n0\r\n\r\n"
@@ -231,7 +231,7 @@ def test_each_chunk_is_signed_after_the_one_before():
 
 
 def test_trailers_are_signed_as_well():
-    """A trailer is covered by a signature of its own, which is no trailer itself."""
+    """A trailer has its own signature, which is not returned as a trailer."""
     end = [(b"abc", 4), (b"", 5)]
     line = b"x-amz-checksum-crc32:AAAAAA=="
     right = b"x-amz-trailer-signature:%064x" % (5 + 100 * (len(line) + 1))

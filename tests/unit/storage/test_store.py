@@ -47,7 +47,7 @@ def test_what_was_put_is_there_after_a_restart(store):
 
 @given(st.lists(st.tuples(st.integers(1, 9), st.booleans()), min_size=1, max_size=8, unique_by=lambda v: v[0]))
 def test_the_newest_stamp_wins_in_any_order(tmp_path_factory, versions):
-    """Versions and delete markers may come in any order: the largest stamp is what stays."""
+    """Versions and delete markers may arrive in any order; the one with the largest stamp is kept."""
     store = ObjectStore(tmp_path_factory.mktemp("store"))
     store.open()
     for stamp, deleted in versions:
@@ -60,7 +60,7 @@ def test_the_newest_stamp_wins_in_any_order(tmp_path_factory, versions):
 
 
 def test_an_older_version_is_not_kept(store):
-    """A write that comes late is told that it lost."""
+    """A put of an older version reports that it was not stored."""
     assert store.put(record(stamp=2), b"new")
     assert not store.put(record(stamp=1), b"old")
     assert not store.put(record(stamp=2), b"same")
@@ -89,7 +89,7 @@ def test_a_write_is_synced_before_and_after_its_rename(store, monkeypatch):
 
 @pytest.mark.parametrize("step", ["fsync", "replace"])
 def test_a_write_that_fails_leaves_the_old_version(store, monkeypatch, step):
-    """A disk that refuses leaves what was there, and no file behind."""
+    """If the disk fails, the previous version stays and no temporary file is left."""
     store.put(record(stamp=1), b"old")
 
     def refuse(*_):
@@ -104,7 +104,7 @@ def test_a_write_that_fails_leaves_the_old_version(store, monkeypatch, step):
 
 
 def test_what_a_crash_left_half_written_is_removed(store):
-    """A file that was never renamed is no version of anything."""
+    """A file that was never renamed does not count as a version."""
     (store._root / "tmp" / "7").write_bytes(b"half a fi")
     assert not reopened(store).records()
     assert not list((store._root / "tmp").iterdir())
@@ -112,7 +112,7 @@ def test_what_a_crash_left_half_written_is_removed(store):
 
 @pytest.mark.parametrize("key", ["../../escape", "/etc/passwd", "a/../../b", ".", "..", "nul\0byte", "x" * 1024])
 def test_no_key_names_a_place_outside(store, key):
-    """Whatever the key, its file lies in the bucket's folder."""
+    """The file of any key is in its bucket's folder."""
     store.put(record(key), b"data")
     files = [path for path in store._root.parent.rglob("*") if path.is_file()]
     assert [path.parent for path in files] == [store._root / "objects" / "photos"]
@@ -135,7 +135,7 @@ def test_a_bit_that_rots_is_noticed_on_reading(tmp_path_factory, body, data):
 
 @given(st.data())
 def test_a_bit_that_rots_in_the_record_is_noticed(data):
-    """Any flipped bit behind the data is found."""
+    """Any flipped bit after the data is detected."""
     tail = footer(record(etag="e"))
     bit = data.draw(st.integers(0, 8 * len(tail) - 1))
     flipped = bytearray(tail)
@@ -162,7 +162,7 @@ def test_a_damaged_record_is_damaged_and_not_absent(store, keep):
 
 
 def test_rot_wants_a_bit_that_exists(store):
-    """A fault cannot be aimed beside an object."""
+    """A bit outside of an object cannot be flipped."""
     store.put(record(), b"data")
     for aim in (("photos", "other", 0, 0), ("photos", "k", 4, 0), ("photos", "k", -1, 0), ("photos", "k", 0, 8)):
         with pytest.raises(LookupError):
@@ -170,7 +170,7 @@ def test_rot_wants_a_bit_that_exists(store):
 
 
 def test_a_list_has_delete_markers_and_says_when_it_was_cut(store):
-    """Keys come in order after a point, under a prefix, and no more than asked for."""
+    """Keys are listed in order, after a given key, under a prefix, and up to the limit."""
     for key in ("b/2", "a", "b/1", "c", "b/3"):
         store.put(record(key), b"")
     store.put(record("b/2", 2, deleted=True), b"")
@@ -181,7 +181,7 @@ def test_a_list_has_delete_markers_and_says_when_it_was_cut(store):
 
 
 def test_a_stamp_grows_even_when_the_clock_falls_back():
-    """A new version is newer than the one before, whatever the clock says."""
+    """A new version is newer than the previous one, regardless of the clock."""
     first = make_stamp(1000, "storage-1")
     assert make_stamp(5, "storage-2", first) > first
     assert make_stamp(2000, "storage-1", first) > make_stamp(1000, "storage-9")
