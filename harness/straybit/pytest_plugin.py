@@ -84,8 +84,8 @@ def pytest_configure(config: pytest.Config) -> None:
     """Choose the seed once; xdist's workers get it from the controller."""
     config.pluginmanager.register(pytest_reports, "straybit-reports")
     worker = getattr(config, "workerinput", {})
-    told = worker.get("straybit_seed")
-    text = setting(config, "seed") if told is None else str(told)
+    inherited = worker.get("straybit_seed")
+    text = setting(config, "seed") if inherited is None else str(inherited)
     if text != "random" and not (text.isascii() and text.isdigit()):
         raise pytest.UsageError(f"--straybit-seed {text!r} is neither a number nor random")
     given = {str(argument).partition("=")[0] for argument in config.invocation_params.args}
@@ -280,18 +280,18 @@ def cluster(
             "defences": straybit_defences,
             "backend": straybit_backend,
             "seed": str(straybit_seed),
-            "budgets": _unusual(straybit_budgets),
+            "budgets": _format_changed_budgets(straybit_budgets),
         }
     )
     found: Cluster | System
     system: System
     if isinstance(straybit_target, Topology):
-        found = _cluster_of(straybit_systems, straybit_target, straybit_backend, straybit_defences, straybit_seed)
+        found = _get_cluster(straybit_systems, straybit_target, straybit_backend, straybit_defences, straybit_seed)
         system = found.system = ClusterSystem(found, traffic=straybit_workload, steady=straybit_steady)
         played.folder, played.about = found.folder, describe_cluster(found.topology, found.defences)
     else:
         name = setting(request.config, "target") if straybit_target is request.config.stash.get(FOUND, None) else ""
-        found = system = _system_of(straybit_systems, straybit_target, name, straybit_seed)
+        found = system = _get_system(straybit_systems, straybit_target, name, straybit_seed)
         played.folder = getattr(system.backend, "home", None)
         played.about = {"backend": getattr(system.backend, "name", "")}
 
@@ -309,7 +309,7 @@ def cluster(
             request.node.user_properties.append((UNREAD, ", ".join(trial.record.unread)))
 
 
-def _system_of(systems: Clusters, target: Target | Compose | str | Path, name: str, seed: int) -> System:
+def _get_system(systems: Clusters, target: Target | Compose | str | Path, name: str, seed: int) -> System:
     """Return the running system of a target. If it cannot start, fail the test with a one-line message."""
     from straybit.backends import BackendError  # noqa: PLC0415 - as above
     from straybit.targets.compose.target import Compose  # noqa: PLC0415 - as above
@@ -326,13 +326,13 @@ def _system_of(systems: Clusters, target: Target | Compose | str | Path, name: s
     pytest.fail(why, pytrace=False)
 
 
-def _unusual(budgets: dict[str, float]) -> str:
+def _format_changed_budgets(budgets: dict[str, float]) -> str:
     from straybit.trial.budgets import BUDGETS  # noqa: PLC0415 - as above
 
     return ",".join(f"{name}={value:g}s" for name, value in sorted(budgets.items()) if BUDGETS.get(name) != value)
 
 
-def _cluster_of(clusters: Clusters, target: Topology, backend: str, defences: str, seed: int) -> Cluster:
+def _get_cluster(clusters: Clusters, target: Topology, backend: str, defences: str, seed: int) -> Cluster:
     """Return a cluster. If it cannot start, fail the test with a plain message and without an internal traceback."""
     from straybit.backends import BackendError  # noqa: PLC0415 - as above
     from straybit.targets.reference.clusters import wanted_cluster  # noqa: PLC0415 - as above

@@ -17,7 +17,6 @@ import tenacity
 
 from straybit.backends.stalls import HostWatch
 from straybit.backends.threads import Workers as Threads
-from straybit.backends.waiting import StopAt
 from straybit.workload import load
 
 if TYPE_CHECKING:
@@ -27,7 +26,7 @@ T = TypeVar("T")
 
 
 class Clock(ABC):
-    """The operations that differ between real time and virtual time, and what is made of them."""
+    """The operations that differ between real time and virtual time, and helpers built on them."""
 
     @abstractmethod
     def now(self) -> float:
@@ -59,10 +58,11 @@ class Clock(ABC):
 
     def wait_until(self, done: Callable[[], bool], within_s: float, *, every_s: float = 0.05) -> bool:
         """Return whether `done()` became true within `within_s`. It is called at least once, and `every_s` apart."""
+        deadline = self.now() + within_s
         retrying = tenacity.Retrying(
             retry=tenacity.retry_if_result(lambda ok: not ok),
             wait=tenacity.wait_fixed(every_s),
-            stop=StopAt(self, self.now() + within_s),
+            stop=lambda _: self.now() >= deadline,
             sleep=self.pause,
             retry_error_callback=lambda _: False,
         )

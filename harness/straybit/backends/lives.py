@@ -12,7 +12,7 @@ from straybit.target import Exit
 
 
 class _Life:
-    """One service, through all its starts."""
+    """The state of one service, kept across restarts."""
 
     def __init__(self) -> None:
         self.since = float("-inf")
@@ -77,7 +77,7 @@ class Lives:
             return self._changed.wait_for(lambda: self.lost or all(map(self.ended, wanted)), within_s)
 
     def wait_past(self, name: str, start: int, within_s: float) -> bool:
-        """Return whether that start of a service is over in time, or everything is being stopped."""
+        """Return whether, within `within_s`, that start of the service ends or the whole system begins to stop."""
         life = self._lives[name]
         with self._mutex:
             return self._changed.wait_for(

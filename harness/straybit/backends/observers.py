@@ -1,4 +1,4 @@
-"""Collect what is observed of a cluster, from its logs and by others, in a list that callers can wait on."""
+"""Collect observations of a cluster, from its logs and other sources, in a list that callers can wait on."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ class Observation(msgspec.Struct, frozen=True):
 
 
 class Observers:
-    """Reads the logs whenever it is asked, and accepts observations from others. Usable from several threads.
+    """Reads the logs on demand, and accepts observations from other sources. Usable from several threads.
 
     `gaps` is that of the follower.
     """

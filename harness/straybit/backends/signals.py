@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from types import FrameType
 
-TOLD = (signal.SIGTERM, signal.SIGHUP)
+STOP_SIGNALS = (signal.SIGTERM, signal.SIGHUP)
 TWICE_S = 1.0
 """`timeout` signals its command and then the whole group. Signals within this time count as one request."""
 
@@ -28,21 +28,21 @@ def orderly() -> Iterator[list[Terminated]]:
 
     Yields the list of exceptions raised so far, because not every later error is chained to them.
     """
-    heard_at = -TWICE_S
+    received_at = -TWICE_S
     raised: list[Terminated] = []
 
-    def hear(number: int, _: FrameType | None) -> None:
-        nonlocal heard_at
-        before, heard_at = heard_at, time.monotonic()
-        if heard_at - before >= TWICE_S:
+    def handle(number: int, _: FrameType | None) -> None:
+        nonlocal received_at
+        before, received_at = received_at, time.monotonic()
+        if received_at - before >= TWICE_S:
             raised.append(Terminated(number))
             raise raised[-1]
 
     usual = {}
     try:
-        for number in TOLD if threading.current_thread() is threading.main_thread() else ():
+        for number in STOP_SIGNALS if threading.current_thread() is threading.main_thread() else ():
             if signal.getsignal(number) is signal.SIG_DFL:
-                usual[number] = signal.signal(number, hear)
+                usual[number] = signal.signal(number, handle)
         yield raised
     finally:
         for number, handler in usual.items():
@@ -58,10 +58,10 @@ def interruption(error: BaseException) -> KeyboardInterrupt | None:
 def chain(error: BaseException) -> Iterator[BaseException]:
     """Yield an error and all errors that it is chained to, even if `from None` hides them from the traceback."""
     seen: dict[int, BaseException] = {}
-    behind: list[BaseException | None] = [error]
-    while behind:
-        each = behind.pop()
+    pending: list[BaseException | None] = [error]
+    while pending:
+        each = pending.pop()
         if each is not None and id(each) not in seen:
             seen[id(each)] = each
-            behind += [each.__context__, each.__cause__]
+            pending += [each.__context__, each.__cause__]
             yield each

@@ -15,7 +15,7 @@ TICK_S = 0.02
 STALL = 0.6
 """Fraction of a timeout. After a longer stall, a timeout may have expired for no reason."""
 LOOK_S = 1.0
-"""Interval between looks at the processor time that other programs take."""
+"""Interval for measuring the processor time that other programs take."""
 TAKEN = 0.3
 """Share of the processors. If other programs take more, a timeout may have expired for no reason."""
 SPARE = 0.05
@@ -100,7 +100,7 @@ class HostWatch(WatchAttributes):
     def _tick(self) -> float:
         """Measure the delay since the last call, and return the time.
 
-        A look at many processes takes long without any stall, so this is also called between them.
+        Reading many processes takes long even without a stall, so this is also called between two processes.
         """
         now = self._clock()
         self.late_s = max(self.late_s, now - self._due)

@@ -33,21 +33,21 @@ class HeldBack:
     """
 
     def __enter__(self) -> Self:
-        self._came: list[int] = []
+        self._pending: list[int] = []
         self._usual: dict[int, Callable[[int, FrameType | None], object]] = {}
         if threading.current_thread() is threading.main_thread():
             try:
                 self._hold()
             except BaseException:  # a signal arrived before all were deferred
-                self._give_back()
+                self._restore_handlers()
                 raise
         return self
 
     def __exit__(self, *_: object) -> None:
         try:
-            self._give_back()
+            self._restore_handlers()
         finally:
-            self._tell()
+            self._deliver()
 
     def _hold(self) -> None:
         for number in HELD:
@@ -56,7 +56,7 @@ class HeldBack:
                 self._usual[number] = usual
                 signal.signal(number, self._note)
 
-    def _give_back(self) -> None:
+    def _restore_handlers(self) -> None:
         try:
             while self._usual:
                 number, usual = next(iter(self._usual.items()))
@@ -64,20 +64,20 @@ class HeldBack:
                 del self._usual[number]
         finally:
             if self._usual:
-                self._give_back()
+                self._restore_handlers()
 
-    def _tell(self) -> None:
+    def _deliver(self) -> None:
         """Deliver every deferred signal, even if a handler raises; later exceptions are chained to earlier ones."""
         try:
-            if self._came:
-                signal.raise_signal(self._came.pop(0))
+            if self._pending:
+                signal.raise_signal(self._pending.pop(0))
         finally:
-            if self._came:
-                self._tell()
+            if self._pending:
+                self._deliver()
 
     def _note(self, number: int, _: FrameType | None) -> None:
-        if number not in self._came:
-            self._came.append(number)
+        if number not in self._pending:
+            self._pending.append(number)
 
 
 class Workers:

@@ -12,12 +12,13 @@ from importlib.metadata import version
 import click
 
 from straybit.backends.signals import Terminated, interruption, orderly
-from straybit.cli._ending import code_of, words_for
+from straybit.cli._ending import describe_interruption
 from straybit.cli._pipe import outlive_readers
 from straybit_faults.names import what_there_is
 
 __all__ = ["main"]
 
+NO_VERDICT = 2
 COMMANDS = {
     "demo": "replay both S3 incidents of 2008, without defences and with them",
     "run": "run one scenario",
@@ -38,12 +39,12 @@ COMMANDS = {
     "sweep": "remove containers that a killed run left behind",
     "report": "regenerate a run's report from its journal",
 }
-"""Each lives in the module of its name; `straybit --help` reads this table and imports none of them."""
+"""Each command is in the module of the same name; `straybit --help` reads this table and imports none of them."""
 
 
 class _Lazy(click.Group):
     def list_commands(self, ctx: click.Context) -> list[str]:
-        return [*COMMANDS]  # `list` is a command here: its module takes the name
+        return [*COMMANDS]  # the submodule `list` shadows the builtin
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command:
         if cmd_name not in COMMANDS:
@@ -85,37 +86,25 @@ def main() -> None:
 def _run(raised: list[Terminated]) -> int:
     try:
         code = cli.main(standalone_mode=False)
-    except click.exceptions.Exit as exit_:
-        code = exit_.exit_code
     except click.exceptions.NoArgsIsHelpError as help_:
         help_.show()
-        code = 2
-    except click.ClickException as error:
-        click.echo(f"Error: {' '.join(error.format_message().split())}", err=True)
-        code = code_of(_find_interrupt(raised, error))
-    except (KeyboardInterrupt, click.Abort) as end:
-        told = _find_interrupt(raised, end)
-        click.echo(words_for(end, told), err=True)
-        code = code_of(told)
+        return NO_VERDICT
     except BrokenPipeError:
         sys.stderr.close()
-        code = 2
-    except Exception as error:
-        told = _find_interrupt(raised, error)
-        if told is not None:
-            click.echo(words_for(error, told), err=True)
+        return NO_VERDICT
+    except (KeyboardInterrupt, Exception) as error:
+        interrupt = raised[-1] if raised else interruption(error)
+        if isinstance(error, click.ClickException):
+            click.echo(f"Error: {' '.join(error.format_message().split())}", err=True)
+        elif interrupt is not None or isinstance(error, click.Abort):
+            click.echo(describe_interruption(error, interrupt), err=True)
         else:
-            _say(error)
-        code = code_of(told)
+            _print_error(error)
+        return 128 + interrupt.number if isinstance(interrupt, Terminated) else NO_VERDICT
     return code if isinstance(code, int) else 0
 
 
-def _find_interrupt(raised: list[Terminated], error: BaseException) -> KeyboardInterrupt | None:
-    """Return the signal or the Ctrl-C that ended the process, if any."""
-    return raised[-1] if raised else interruption(error)
-
-
-def _say(error: Exception) -> None:
+def _print_error(error: BaseException) -> None:
     """Print an error in one line. An unexpected one is reported as a bug."""
     from straybit.backends import BackendError  # noqa: PLC0415 - `straybit --help` needs none of it
 

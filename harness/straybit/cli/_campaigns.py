@@ -1,9 +1,8 @@
-"""What the commands about stepped trials share: setups, executors, errors in one line."""
+"""Options, executors and error handling shared by the commands for stepped trials."""
 
 from __future__ import annotations
 
 import sqlite3
-import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import wraps
@@ -24,8 +23,8 @@ from straybit_faults.flip import FlipIdError
 LANES_MAX = 256
 NODES_MAX = 1000
 INVALID_SHARE = 0.01
-"""Share of the trials that may be INVALID before there is no verdict."""
-_OURS = (
+"""If a larger share of the trials is INVALID, there is no verdict."""
+_KNOWN_ERRORS = (
     BackendError,
     TargetError,
     ExecutorError,
@@ -43,7 +42,7 @@ def one_line() -> Iterator[None]:
     """Turn known errors into a usage error of one line, with exit code 2."""
     try:
         yield
-    except _OURS as error:
+    except _KNOWN_ERRORS as error:
         raise click.UsageError(" ".join(str(error).split())) from error
 
 
@@ -87,14 +86,11 @@ lanes_option = click.option(
 backend_option = click.option("--backend", type=click.Choice(list(BACKENDS)), default="sim", show_default=True)
 
 
-def lanes_of(lanes: int, scheduler: str | None = None) -> Lanes:
+def open_executor(lanes: int, scheduler: str | None = None) -> Lanes:
     """Return the executor that these options ask for. Raises ExecutorError."""
-    return Dask(Player, scheduler) if scheduler else Here(Player) if lanes == 1 else ProcessLanes(Player, lanes)
-
-
-def say(text: str, *, as_json: bool) -> None:
-    """Print text to standard output, or to standard error if the output is JSON."""
-    click.echo(text, file=sys.stderr if as_json else sys.stdout)
+    if scheduler:
+        return Dask(Player, scheduler)
+    return Here(Player) if lanes == 1 else ProcessLanes(Player, lanes)
 
 
 def read_share(text: str) -> float:

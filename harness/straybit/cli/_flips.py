@@ -8,10 +8,11 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from functools import partial
 from pathlib import Path
+from typing import Any
 
 import click
 
-from straybit.cli._options import fresh_folder
+from straybit.cli._options import bad_parameter, fresh_folder
 from straybit.cli._screen import Screen
 from straybit.journal.file import Journal
 from straybit.journal.head import command_line, describe_run, run_id
@@ -30,31 +31,21 @@ from straybit.trial.budgets import options_of
 from straybit.trial.errors import TargetError
 from straybit.trial.flips import check_flip
 from straybit.trial.trial import Trial
-from straybit_faults.flip import Flip, FlipIdError
+from straybit_faults.flip import Flip
 
 
 def replay_on_cluster(ids: Sequence[str], settings: Settings, *, out: Path | None, screen: Screen) -> int:
     """Play one trial on the reference cluster; return the exit code. Raises click.BadParameter for impossible flips."""
-    flips = _parsed(ids)
-    try:
+    with bad_parameter("FLIP"):
+        flips = tuple(map(Flip.parse, ids))
         for flip in flips:
             check_flip(flip, settings.topology)
-    except FlipIdError as error:
-        raise click.BadParameter(str(error), param_hint="FLIP") from None
     folder = fresh_folder(out, run_id("replay", settings.seed))
     with open_backend(settings.backend) as runner:
-        head = describe_run(
-            "single",
-            command=command_line(),
-            id=folder.name,
-            backend=settings.backend,
-            seed=settings.seed,
-            date=runner.clock.date(),
-            budgets=settings.budgets,
-            replay=settings.replay_command(flips),
-            **describe_cluster(settings.topology, settings.defences),
-        )
-        start = partial(_cluster, runner, settings, folder)
+        about = describe_cluster(settings.topology, settings.defences)
+        replay = settings.replay_command(flips)
+        head = _describe(folder, settings, backend=settings.backend, date=runner.clock.date(), replay=replay, **about)
+        start = partial(_start_cluster, runner, settings, folder)
         return _replay(flips, head, start, folder, screen, now=runner.clock.now)
 
 
@@ -65,38 +56,31 @@ def replay_on_target(
 
     Raises click.BadParameter for a target that cannot be found and for impossible flips.
     """
-    flips = _parsed(ids)
+    with bad_parameter("FLIP"):
+        flips = tuple(map(Flip.parse, ids))
     try:
         target = find_target(name)
     except TargetError as error:
         raise click.BadParameter(str(error)) from None
     folder = fresh_folder(out, run_id("replay", settings.seed))
     options = [*(["--aftershock"] if aftershock else []), *options_of("process", settings.seed, settings.budgets)]
-    head = describe_run(
-        "single",
-        command=command_line(),
-        id=folder.name,
-        backend="docker" if isinstance(target, Compose) else "process",
-        seed=settings.seed,
-        target=name,
-        budgets=settings.budgets,
-        replay=shlex.join(["straybit", "replay", *ids, "--target", name, *options]),
-    )
+    replay = shlex.join(["straybit", "replay", *ids, "--target", name, *options])
+    backend = "docker" if isinstance(target, Compose) else "process"
+    head = _describe(folder, settings, backend=backend, target=name, replay=replay)
     start = partial(start_target, target, name=name, seed=settings.seed, folder=folder)
     return _replay(flips, head, start, folder, screen, aftershock=aftershock)
 
 
-def _parsed(ids: Sequence[str]) -> tuple[Flip, ...]:
-    try:
-        return tuple(map(Flip.parse, ids))
-    except FlipIdError as error:
-        raise click.BadParameter(str(error), param_hint="FLIP") from None
+def _describe(folder: Path, settings: Settings, **more: Any) -> RunStarted:  # noqa: ANN401 - as for describe_run
+    """Return the first record of the run's journal."""
+    return describe_run(
+        "single", command=command_line(), id=folder.name, seed=settings.seed, budgets=settings.budgets, **more
+    )
 
 
 @contextmanager
-def _cluster(runner: ClusterBackend, settings: Settings, folder: Path) -> Iterator[System]:
-    topology, defences = settings.topology, settings.defences
-    with runner.start(topology, defences=defences, seed=settings.seed, folder=folder) as cluster:
+def _start_cluster(runner: ClusterBackend, settings: Settings, folder: Path) -> Iterator[System]:
+    with runner.start(settings.topology, defences=settings.defences, seed=settings.seed, folder=folder) as cluster:
         yield cluster.system
 
 

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterator
+from contextlib import contextmanager
 from functools import wraps
 from pathlib import Path
 from typing import Any, TypeVar
@@ -20,14 +21,24 @@ from straybit_nodes.topology import Topology
 F = TypeVar("F", bound=Callable[..., Any])
 
 
+@contextmanager
+def bad_parameter(hint: str | None = None) -> Iterator[None]:
+    """Turn a ValueError into click.BadParameter for the parameter `hint`, by default the one being parsed."""
+    try:
+        yield
+    except ValueError as error:
+        raise click.BadParameter(str(error), param_hint=hint) from None
+
+
 def checked(parse: Callable[[str], Any]) -> Callable[[click.Context, click.Parameter, Any], Any]:
-    """A callback that turns the parser's ValueError into one line of usage error."""
+    """Return a callback that parses each given value, and reports a ValueError as a usage error."""
 
     def callback(_: click.Context, __: click.Parameter, value: Any) -> Any:  # noqa: ANN401 - click passes anything
+        if value is None:
+            return None
         try:
-            return tuple(map(parse, value)) if isinstance(value, tuple) else parse(value)
-        except ValueError as error:
-            raise click.BadParameter(str(error)) from None
+            with bad_parameter():
+                return tuple(map(parse, value)) if isinstance(value, tuple) else parse(value)
         except SystemExit:
             raise click.BadParameter(f"{value} exits when it is loaded; it should only define a scenario") from None
 
@@ -59,10 +70,8 @@ def refuse_options(names: Collection[str], why: str) -> None:
 
 def _read_budgets(_: click.Context, __: click.Parameter, texts: tuple[str, ...]) -> dict[str, float]:
     """Return the default budgets, updated with those given on the command line. Raises click.BadParameter."""
-    try:
+    with bad_parameter():
         return budgets_with(texts)
-    except ValueError as error:
-        raise click.BadParameter(str(error)) from None
 
 
 seed_option = click.option(
@@ -106,7 +115,7 @@ size_options = together(
 
 
 def as_settings(command: Callable[..., None]) -> Callable[..., None]:
-    """Call `command` with one `settings`, instead of the options that describe a cluster and what is played on it."""
+    """Combine the options that describe a cluster and its run into one argument, `settings`."""
 
     @wraps(command)
     def call(**given: Any) -> None:  # noqa: ANN401 - click passes anything
@@ -125,10 +134,8 @@ def emit(value: object) -> None:
 
 def read_size(servers: tuple[int, int], balancers: tuple[int, int]) -> Topology:
     """Return the topology with these sizes for eu and us. Raises click.BadParameter."""
-    try:
+    with bad_parameter("--servers"):
         return Topology.sized(eu=(servers[0], balancers[0]), us=(servers[1], balancers[1]))
-    except ValueError as error:
-        raise click.BadParameter(str(error), param_hint="--servers") from None
 
 
 def fresh_folder(out: Path | None, name: str) -> Path:

@@ -1,4 +1,4 @@
-"""Standard output that survives its reader, as in `straybit run ... | head`: the exit code stays the verdict."""
+"""Ignore a closed standard output, as in `straybit run ... | head`, so that the exit code is still the verdict."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 class _Output(io.FileIO):
     def write(self, data: ReadableBuffer, /) -> int:
-        """Write, or drop the data when nobody reads any more. Raises any other OSError once, as for a full disk."""
+        """Write, or drop the data if the reader is gone. Any other OSError, such as a full disk, is raised once."""
         try:
             return super().write(data)
         except OSError as error:

@@ -24,7 +24,7 @@ def busy(what: str) -> AbstractContextManager[object]:
 
 
 class Screen:
-    """Standard output for people, or standard error when standard output is for machines."""
+    """Prints text for people: to standard output, or to standard error if the output is JSON."""
 
     def __init__(self, *, as_json: bool) -> None:
         self.as_json = as_json

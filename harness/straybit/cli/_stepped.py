@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
 from contextlib import closing
+from functools import partial
 from pathlib import Path
+
+import click
 
 from straybit.campaign.spec import Setup, TrialSpec
 from straybit.campaign.store import DATABASE, StoreError, read_campaign
-from straybit.cli._campaigns import one_line, say
+from straybit.cli._campaigns import one_line
 from straybit.cli._options import emit
 from straybit.cli._screen import busy
 from straybit.journal.records import Trial
@@ -21,17 +25,28 @@ _ID = re.compile(r"[0-9a-f]{6}-[0-9]+")
 
 
 def is_campaign_trial(text: str) -> bool:
-    """Whether it looks like the id of a campaign's trial: six hex digits, and a number."""
+    """Return whether the text looks like the id of a campaign's trial: six hex digits and a number."""
     return _ID.fullmatch(text) is not None
 
 
-def campaign_trial(id_: str, folder: Path | None) -> tuple[TrialSpec, Trial | None, str]:
-    """The trial's spec, its record where it was played, and its backend.
+def list_folders(file: str, folder: Path | None) -> list[Path]:
+    """Return `folder` if it is given, otherwise every folder below straybit-out that has `file`, the newest first."""
+    if folder is not None:
+        return [folder]
+    found = sorted(Path("straybit-out").glob(f"**/{file}"), key=lambda path: path.stat().st_mtime, reverse=True)
+    return [path.parent for path in found]
 
-    It is looked for in `folder`, else in every campaign below straybit-out, the newest first. Raises StoreError.
-    """
-    found = sorted(Path("straybit-out").glob(f"**/{DATABASE}"), key=lambda path: path.stat().st_mtime, reverse=True)
-    for place in [folder] if folder else [path.parent for path in found]:
+
+def compare_outcomes(name: str, then: Outcome, now: Outcome, say: Callable[[str], None]) -> int:
+    """Print both outcomes of a trial. Return 0 if they are the same, 1 if not, and 2 if the new one is INVALID."""
+    same = "the same" if now is then else "not the same"
+    say(f"trial {name}: {same}: {then} then, {now} now")
+    return 2 if now is Outcome.INVALID else int(now is not then)
+
+
+def _find_in_campaigns(id_: str, folder: Path | None) -> tuple[TrialSpec, Trial | None, str]:
+    """Return the trial's spec, its record if it was played, and its backend. Raises StoreError."""
+    for place in list_folders(DATABASE, folder):
         try:
             store = read_campaign(place)
         except StoreError:
@@ -45,13 +60,13 @@ def campaign_trial(id_: str, folder: Path | None) -> tuple[TrialSpec, Trial | No
     raise StoreError(f"no campaign in {where} has a trial {id_!r}; its map.json names them, --run its folder")
 
 
-def spec_of(ids: tuple[str, ...], folder: Path | None, setup: Setup) -> tuple[TrialSpec, Trial | None, str]:
-    """A campaign's trial with its record and backend, or these flips under this setup with neither.
+def find_spec(ids: tuple[str, ...], folder: Path | None, setup: Setup) -> tuple[TrialSpec, Trial | None, str]:
+    """Return the spec, the record and the backend of a campaign's trial.
 
-    Raises StoreError, FlipIdError.
+    For flip ids, return a new spec with `setup`, no record and no backend. Raises StoreError, FlipIdError.
     """
     if len(ids) == 1 and is_campaign_trial(ids[0]):
-        return campaign_trial(ids[0], folder)
+        return _find_in_campaigns(ids[0], folder)
     spec = TrialSpec(id="t1", flips=ids, setup=setup)
     for flip in spec.parsed():
         check_flip(flip, Topology.gossip_only(setup.nodes))
@@ -64,14 +79,11 @@ def replay_stepped(ids: tuple[str, ...], folder: Path | None, setup: Setup, back
     Without an earlier record, 1 means a dangerous outcome. An empty `backend` means the earlier one, or `sim`.
     """
     with one_line(), busy("repeating the trial"), closing(Player()) as player:
-        spec, before, where = spec_of(ids, folder, setup)
+        spec, before, where = find_spec(ids, folder, setup)
         now = player.attempts(backend or where or "sim", spec)[-1]
     if as_json:
         emit(now)
-    say(f"outcome {now.outcome}: {now.why}", as_json=as_json)
+    click.echo(f"outcome {now.outcome}: {now.why}", err=as_json)
     if before is not None:
-        same = "the same" if before.outcome is now.outcome else "not the same"
-        say(f"trial {spec.id}: {same}: {before.outcome} then, {now.outcome} now", as_json=as_json)
-    if now.outcome is Outcome.INVALID:
-        return 2
-    return int(now.outcome in DANGEROUS if before is None else before.outcome is not now.outcome)
+        return compare_outcomes(spec.id, before.outcome, now.outcome, partial(click.echo, err=as_json))
+    return 2 if now.outcome is Outcome.INVALID else int(now.outcome in DANGEROUS)

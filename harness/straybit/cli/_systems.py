@@ -49,7 +49,7 @@ class _Options(NamedTuple):
 
 
 class _Check(NamedTuple):
-    """A check that is ready to begin. Each trial is played when `trials` is asked for it."""
+    """A check that is ready to begin. Iterating over `trials` plays them."""
 
     version: str
     total: int
@@ -122,10 +122,8 @@ def _prepare_s3(options: _Options, repeat: Flip | None) -> Iterator[_Check]:
     if repeat is not None and str(repeat).rpartition("/")[0] not in {str(one).rpartition("/")[0] for one in flips}:
         raise ValueError(f"{repeat} is not in the content of an object; take a flip from the report")
     flips = flips if repeat is None else [repeat]
-    with open_endpoint(options.words[1:], dict(options.settings), Permit(options.may_damage), options.seed) as (
-        name,
-        s3,
-    ):
+    endpoint = open_endpoint(options.words[1:], dict(options.settings), Permit(options.may_damage), options.seed)
+    with endpoint as (name, s3):
         trials = (s3.play(f"t{number:03}", flip) for number, flip in enumerate(flips, 1))
         yield _Check(name, len(flips), trials, tabulate_clients, describe_clients)
 
@@ -144,7 +142,7 @@ def _run(options: _Options) -> int:
                     check.version, command=command_line(), id=folder.name, backend="process", seed=options.seed, **more
                 )
             )
-            for trial in _count(check):
+            for trial in _show_progress(check):
                 trials.append(msgspec.structs.replace(trial, replay=_repeat_command(options, trial.flips[0])))
                 journal.write(trials[-1])
             for record in (check.tabulate(trials), *conclude(trials)):
@@ -158,7 +156,7 @@ def _run(options: _Options) -> int:
     return exit_code(result.verdict)
 
 
-def _count(check: _Check) -> Iterator[Trial]:
+def _show_progress(check: _Check) -> Iterator[Trial]:
     """Yield the trials, and show a bar on a terminal or a line now and then."""
     console = Console(stderr=True)
     shown = track(check.trials, "trials", check.total, console=console, transient=True, disable=not console.is_terminal)

@@ -1,4 +1,4 @@
-"""`straybit agree`: the same flips on two backends, and the share that ended alike."""
+"""`straybit agree`: run the same flips on two backends, and report how many outcomes agree."""
 
 from __future__ import annotations
 
@@ -12,13 +12,12 @@ import msgspec
 
 from straybit.campaign.executors import Lanes
 from straybit.campaign.spec import TrialSpec
-from straybit.cli._campaigns import INVALID_SHARE, lanes_of, lanes_option, one_line, read_share, say
+from straybit.cli._campaigns import INVALID_SHARE, lanes_option, one_line, open_executor, read_share
 from straybit.cli._options import checked, emit, fresh_folder, json_option, out_option, seed_option
 from straybit.cli._screen import busy
-from straybit.journal import records
 from straybit.journal.file import Journal
 from straybit.journal.head import command_line, describe_run, run_id
-from straybit.journal.records import Trial
+from straybit.journal.records import RunEnded, Trial
 from straybit.targets.reference.agreement import Agreement, agreement, chosen
 from straybit.targets.reference.backends import BACKENDS
 from straybit.targets.reference.settings import defences_word, describe_cluster
@@ -79,22 +78,22 @@ def command(
     with one_line(), busy(f"trying {size} flips on {', '.join(backends)}"):
         specs = chosen(size, nodes=nodes, seed=seed, served="sim" not in backends)
         played: dict[str, dict[str, Trial]] = {}
-        for name, backend in _columns(backends, times):
-            with closing(lanes_of(lanes)) as executor:
+        for name, backend in _name_passes((*backends, *backends[-1:] * (times - 1))):
+            with closing(open_executor(lanes)) as executor:
                 played[name] = _play(name, backend, specs, executor, folder)
-            say(f"{name}: {len(specs)} trials done", as_json=as_json)
+            click.echo(f"{name}: {len(specs)} trials done", err=as_json)
         found = agreement(specs, played)
         (folder / "agreement.json").write_bytes(msgspec.json.format(msgspec.json.encode(found), indent=2))
     if as_json:
         emit(found)
-    say("\n".join([*_lines(found), f"journals: {folder}"]), as_json=as_json)
-    sys.exit(_code(found, at_least))
+    click.echo("\n".join([*_describe(found), f"journals: {folder}"]), err=as_json)
+    sys.exit(_exit_code(found, at_least))
 
 
-def _columns(backends: tuple[str, ...], times: int) -> Iterator[tuple[str, str]]:
+def _name_passes(backends: tuple[str, ...]) -> Iterator[tuple[str, str]]:
     """Yield the folder name and the backend of each pass over the flips."""
-    for number, backend in enumerate((*backends, *backends[-1:] * (times - 1))):
-        taken = (*backends, *backends[-1:] * (times - 1))[:number].count(backend)
+    for number, backend in enumerate(backends):
+        taken = backends[:number].count(backend)
         yield (f"{backend}-{taken + 1}" if taken else backend), backend
 
 
@@ -119,14 +118,14 @@ def _play(name: str, backend: str, specs: tuple[TrialSpec, ...], executor: Lanes
                 for trial in done.attempts:
                     journal.write(trial)
                 found[done.trial.id] = done.trial
-        journal.write(records.RunEnded())
+        journal.write(RunEnded())
     return found
 
 
-def _lines(found: Agreement) -> Iterator[str]:
-    yield f"{' and '.join(found.backends[:6])}: {_share(found.overall.same, found.overall.flips)} ended alike"
+def _describe(found: Agreement) -> Iterator[str]:
+    yield f"{' and '.join(found.backends[:6])}: {_format_share(found.overall.same, found.overall.flips)} ended alike"
     for row in (*found.rows, found.overall):
-        yield f"  {row.name:<9} {_share(row.same, row.flips)} ({100 * row.low:.1f} to {100 * row.high:.1f})"
+        yield f"  {row.name:<9} {_format_share(row.same, row.flips)} ({100 * row.low:.1f} to {100 * row.high:.1f})"
     yield f"  {found.undefended} of {found.overall.flips} without defences, {found.invalid} INVALID, not counted"
     for each in found.differing:
         yield f"{each.flip} with {defences_word(each.defences)}:"
@@ -136,11 +135,11 @@ def _lines(found: Agreement) -> Iterator[str]:
         yield f"no verdict: {found.lopsided}, so agreeing proves little; take another seed or a larger sample"
 
 
-def _share(same: int, flips: int) -> str:
+def _format_share(same: int, flips: int) -> str:
     return f"{same} of {flips}, {100 * same / flips:.1f}%" if flips else "none"
 
 
-def _code(found: Agreement, at_least: float) -> int:
+def _exit_code(found: Agreement, at_least: float) -> int:
     if found.overall.flips and found.share < at_least:
         return 1
     tried = found.overall.flips + found.invalid

@@ -1,10 +1,11 @@
-"""`straybit campaign`: a census or a sample of the bits of one message, ending in a map of the dangerous ones."""
+"""`straybit campaign`: flip all or some bits of one message, and draw a map of the dangerous ones."""
 
 from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
+from functools import partial
 from pathlib import Path
 
 import click
@@ -15,18 +16,17 @@ from straybit.campaign.diff import check_comparable, newly_dangerous, read_map
 from straybit.campaign.figures import Tally
 from straybit.campaign.golden import golden
 from straybit.campaign.map import Map, draw_map
-from straybit.campaign.space import Margin, Plan, Recorded, census, sample
+from straybit.campaign.space import Margin, Plan, census, sample
 from straybit.campaign.spec import Aimed, Setup
 from straybit.campaign.stop import Stop, read_stop
 from straybit.campaign.store import Store, StoreError, journal_paths, read_campaign
 from straybit.cli._campaigns import (
     INVALID_SHARE,
     backend_option,
-    lanes_of,
     lanes_option,
     one_line,
+    open_executor,
     read_share,
-    say,
     stepped_options,
 )
 from straybit.cli._options import checked, emit, json_option, out_option
@@ -42,18 +42,13 @@ from straybit.targets.reference.settings import defences_word, defended
 from straybit.targets.reference.stepped.record import record_message
 
 
-def read_aim(text: str | None) -> Aimed | None:
-    """The message that a campaign is about. Raises ValueError."""
-    return None if text is None else Aimed.parse(text)
-
-
 @click.command("campaign")
 @click.argument("target", default="reference")
 @click.option(
-    "--census", "every", metavar="LINK/KIND", callback=checked(read_aim), help="Flip every bit of this message."
+    "--census", "every", metavar="LINK/KIND", callback=checked(Aimed.parse), help="Flip every bit of this message."
 )
 @click.option(
-    "--sample", "some", metavar="LINK/KIND", callback=checked(read_aim), help="Flip a random selection of its bits."
+    "--sample", "some", metavar="LINK/KIND", callback=checked(Aimed.parse), help="Flip a random selection of its bits."
 )
 @click.option(
     "--margin", default="5%", show_default=True, callback=checked(read_share), help="Margin of error of a sample."
@@ -121,7 +116,9 @@ def command(
         if old := resume or rebuild:
             folder, store = old, read_campaign(old)
         else:
-            aimed = _aimed(every, some)
+            aimed = every or some
+            if aimed is None or (every and some):
+                raise ValueError("use --census LINK/KIND for every bit of a message, or --sample LINK/KIND for some")
             if target == "reference":
                 message = record_message(aimed, setup)
             else:
@@ -129,17 +126,14 @@ def command(
                     raise ValueError("a compose application runs only once; leave out --lanes and --scheduler")
                 backend = "process"
                 setup = Setup(nodes=0, rounds=0, aftershock=setup.aftershock, seed=setup.seed, target=target)
-                message = _record_message(aimed, setup)
-            if every:
-                plan = census(message, setup, repair=repair, fields=fields, ends_early=stop != Stop())
-            else:
-                plan = sample(
-                    message, setup, Margin(margin, confidence), repair=repair, fields=fields, ends_early=stop != Stop()
-                )
+                with closing(TargetPlayer()) as player:
+                    message = record_on_target(player.system(target, setup.seed), aimed)
+            make_plan = census if every else partial(sample, margin=Margin(margin, confidence))
+            plan = make_plan(message, setup, repair=repair, fields=fields, ends_early=stop != Stop())
             if before is not None:
                 check_comparable(before, str(plan.message.aimed))
-            folder, store = _folder(out, aimed, plan), Store(plan, backend)
-        with closing(lanes_of(lanes, scheduler)) as executor, _progress(as_json=as_json) as progress:
+            folder, store = _make_folder(out, aimed, plan), Store(plan, backend)
+        with closing(open_executor(lanes, scheduler)) as executor, _show_progress(as_json=as_json) as progress:
             if len(store.done()) < len(store.plan.flips) and not rebuild:
                 golden(store.plan, executor, store.backend)
             ended = conduct(store, folder, executor, stop=stop, command=command_line(), progress=progress)
@@ -148,29 +142,15 @@ def command(
         page = write_map(found, folder)
     if as_json:
         emit(found)
-    say(_ending(found, ended, page), as_json=as_json)
+    click.echo(_summarise(found, ended, page), err=as_json)
     worse = bool(newly_dangerous(before, found)) or found.detected.control_detected > 0
-    if not worse and (doubt := _doubt(before, found)):
-        say(f"no verdict: {doubt}", as_json=as_json)
+    if not worse and (doubt := _explain_no_verdict(before, found)):
+        click.echo(f"no verdict: {doubt}", err=as_json)
         sys.exit(2)
     sys.exit(int(worse))
 
 
-def _record_message(aimed: Aimed, setup: Setup) -> Recorded:
-    """The message as it passes on a target of one's own."""
-    with closing(TargetPlayer()) as player:
-        return record_on_target(player.system(setup.target, setup.seed), aimed)
-
-
-def _aimed(every: Aimed | None, some: Aimed | None) -> Aimed:
-    if (every is None) == (some is None):
-        raise ValueError("use --census LINK/KIND for every bit of a message, or --sample LINK/KIND for some")
-    aimed = every or some
-    assert aimed is not None
-    return aimed
-
-
-def _folder(out: Path | None, aimed: Aimed, plan: Plan) -> Path:
+def _make_folder(out: Path | None, aimed: Aimed, plan: Plan) -> Path:
     """Create a folder for the campaign and return it. Raises OSError, and StoreError if it has a campaign already."""
     link = aimed.link.replace(":", "+")
     name = run_id(f"campaign-{link}-{aimed.kind}", plan.setup.seed, defences_word(plan.setup.defences))
@@ -184,7 +164,7 @@ def _folder(out: Path | None, aimed: Aimed, plan: Plan) -> Path:
 
 
 @contextmanager
-def _progress(*, as_json: bool) -> Iterator[Callable[[Tally], None]]:
+def _show_progress(*, as_json: bool) -> Iterator[Callable[[Tally], None]]:
     """Show the progress: in a live line on a terminal, elsewhere in a line for each tenth of the plan."""
     console = Console(stderr=as_json, highlight=False)
     tenths: set[int] = set()
@@ -201,7 +181,7 @@ def _progress(*, as_json: bool) -> Iterator[Callable[[Tally], None]]:
         yield lambda tally: status.update(tally.line())
 
 
-def _ending(found: Map, ended: Tally, page: Path) -> str:
+def _summarise(found: Map, ended: Tally, page: Path) -> str:
     lines = [map_text(found).rstrip()]
     if ended.played:
         lines.append(f"{ended.played} trials in {ended.elapsed_s:.1f} s: {ended.per_second:.1f}/s")
@@ -210,7 +190,7 @@ def _ending(found: Map, ended: Tally, page: Path) -> str:
     return "\n".join([*lines, f"map: {page}"])
 
 
-def _doubt(before: Map | None, found: Map) -> str:
+def _explain_no_verdict(before: Map | None, found: Map) -> str:
     """Return why a campaign that found nothing (newly) dangerous has no verdict, or an empty string if it has one."""
     invalid = found.invalid + found.controls_invalid
     done = found.tried + found.controls + invalid

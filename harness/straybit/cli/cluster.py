@@ -1,23 +1,37 @@
-"""`straybit cluster`: the reference cluster, to play with."""
+"""`straybit cluster`: start the reference cluster and keep it running for experiments."""
 
 from __future__ import annotations
 
+import json
 import sys
+from collections import Counter
+from collections.abc import Iterator
 from pathlib import Path
 
 import click
+from rich.console import Console
+from rich.table import Table
 
 from straybit.cli._options import as_settings, defences_option, emit, json_option, seed_option, size_options
 from straybit.cli._screen import busy
-from straybit.cli._standing import print_status, welcome
 from straybit.targets.reference.backends import BACKENDS
 from straybit.targets.reference.settings import Settings
 from straybit.targets.reference.standing import attach, end, start
 from straybit.targets.reference.standing.cluster_file import FOLDER, Card
-from straybit.targets.reference.standing.status import status_of
+from straybit.targets.reference.standing.status import Status, read_status
 
 STANDING = [name for name in BACKENDS if name != "sim"]
-"""Backends whose clusters other processes can reach: virtual time stands still when nobody waits for it."""
+"""Backends whose clusters other processes can reach. Virtual time only advances while its own process waits."""
+SHOWN = 10
+"""Maximum number of disagreements to print; `--json` has all of them."""
+_FLIP = json.dumps(
+    {
+        "name": "one-bit",
+        "type": "bitflip",
+        "stream": "upstream",
+        "attributes": {"wire": "gossip", "message": "state", "ordinal": 0, "field": "version", "bits": [62]},
+    }
+)
 
 cluster_option = click.option(
     "--cluster",
@@ -47,9 +61,9 @@ def up(folder: Path, settings: Settings, as_json: bool) -> None:
     with busy("starting the cluster"):
         card = start(settings, folder)
     if as_json:
-        emit(_shown(card, folder))
+        emit(_as_json(card, folder))
     else:
-        click.echo("\n".join(welcome(card, folder)))
+        click.echo("\n".join(_describe_cluster(card, folder)))
 
 
 @command.command("down")
@@ -74,15 +88,15 @@ def status(folder: Path, as_json: bool) -> None:
     The exit code is 0 if all is well, 1 if not, and 2 if there is no cluster.
     """
     with attach(folder) as cluster:
-        found = status_of(cluster)
+        found = read_status(cluster)
     if as_json:
         emit(found)
     else:
-        print_status(found)
+        _print_status(found)
     sys.exit(0 if found.ok else 1)
 
 
-def _shown(card: Card, folder: Path) -> dict[str, object]:
+def _as_json(card: Card, folder: Path) -> dict[str, object]:
     services = card.wanted.topology.services()
     return {
         "endpoint": next(iter(card.endpoints.values()), ""),
@@ -96,3 +110,49 @@ def _shown(card: Card, folder: Path) -> dict[str, object]:
         "defences": sorted(card.wanted.defences),
         "folder": str(folder),
     }
+
+
+def _describe_cluster(card: Card, folder: Path) -> Iterator[str]:
+    """Yield the lines that give the endpoint, the credentials, and commands to try."""
+    counts = Counter(str(s.kind) for s in card.wanted.topology.services())
+    url, *others = card.endpoints.values()
+    proxy = "http://{}:{}".format(*card.proxy)
+    yield f"The cluster is up: {', '.join(f'{n} {kind}' for kind, n in counts.items())}, with a proxy on every link."
+    yield f"  endpoint    {url}{''.join(f', {other}' for other in others)}"
+    yield f"  access key  {card.access_key}"
+    yield f"  secret key  {card.secret_key}"
+    yield f"  proxy       {proxy}"
+    if card.network is not None:
+        yield "  network     http://{}:{}, Toxiproxy, for network faults".format(*card.network)
+    yield f"  defences    {', '.join(sorted(card.wanted.defences)) or 'none'}"
+    yield f"  logs        {folder / 'logs'}"
+    yield "Try:"
+    yield f"  export AWS_ACCESS_KEY_ID={card.access_key} AWS_SECRET_ACCESS_KEY={card.secret_key} AWS_REGION=us-east-1"
+    yield f"  aws --endpoint-url {url} s3 mb s3://photos"
+    yield f"  aws --endpoint-url {url} s3 cp README.md s3://photos/"
+    yield f"  curl -d '{_FLIP}' {proxy}/proxies/gossip-1:gossip-2/toxics"
+    option = "" if folder == FOLDER else f" --cluster {folder}"
+    yield f"  straybit cluster status{option}"
+    yield f"  straybit restore{option} --plan"
+    yield f"  straybit cluster down{option}"
+
+
+def _print_status(status: Status) -> None:
+    """Print the table of nodes, the disagreements and the alarms."""
+    console = Console(highlight=False)
+    table = Table("node", "region", "state", "knows", "wrong", "queued", "marked as failed")
+    for node in status.nodes:
+        style = None if node.state == "running" and not node.wrong else "bold red"
+        cells = (node.name, node.region, node.state, str(node.knows), str(node.wrong), str(node.queued))
+        table.add_row(*cells, ", ".join(node.marked), style=style)
+    console.print(table)
+    for line in status.disagreements[:SHOWN]:
+        console.print(line, markup=False)
+    if len(status.disagreements) > SHOWN:
+        console.print(f"and {len(status.disagreements) - SHOWN} more: `--json` has all of them")
+    for alarm in status.alarms:
+        who = ", ".join(alarm.by)
+        console.print(f"alarm {alarm.name}: {alarm.culprit}, raised by {who}, {alarm.ago_s:.0f} s ago", markup=False)
+    console.print(
+        "All is well." if status.ok else "Something is wrong. If the state is corrupted, run `straybit restore`."
+    )

@@ -1,4 +1,4 @@
-"""`straybit demo`: both events of 2008, undefended then defended."""
+"""`straybit demo`: replay both incidents of 2008, without defences and with them."""
 
 from __future__ import annotations
 
@@ -89,7 +89,7 @@ def command(settings: Settings, out: Path | None, as_json: bool) -> None:
     try:
         play_all(folder, settings, open_backend(settings.backend), screen)
     except BaseException:
-        with suppress(OSError):  # what went wrong first is what counts
+        with suppress(OSError):  # do not hide the original error
             write_reports(folder)
         raise
     result = write_reports(folder)
@@ -102,7 +102,7 @@ def command(settings: Settings, out: Path | None, as_json: bool) -> None:
 
 
 def play_all(folder: Path, settings: Settings, backend: AbstractContextManager[ClusterBackend], screen: Screen) -> None:
-    """Play the four runs, one after another, each in a folder of its own, under one journal that expects them all."""
+    """Play the four runs in order, each in its own folder. The demo's journal records their expected verdicts."""
     with Journal(folder / "journal.ndjson") as journal:
         journal.write(_describe_demo(folder.name, settings))
         with on_record(journal, "demo"):
@@ -137,19 +137,19 @@ def play_all(folder: Path, settings: Settings, backend: AbstractContextManager[C
 
 @contextmanager
 def _begin_all(settings: Settings, folder: Path) -> Iterator[dict[DemoRun, Future[RunResult]]]:
-    """Begin all runs at once where they cannot disturb each other: on virtual time, each in a process of its own."""
+    """On virtual time, where runs cannot disturb each other, start all of them at once in separate processes."""
     if settings.backend != "sim":
         yield {}
         return
-    with ProcessPoolExecutor(min(len(PARTS), os.cpu_count() or 1), get_context("spawn"), _leave_interrupts) as pool:
+    with ProcessPoolExecutor(min(len(PARTS), os.cpu_count() or 1), get_context("spawn"), _ignore_interrupts) as pool:
         try:
             yield {part: pool.submit(_play_alone, part, settings, folder, command_line()) for part in PARTS}
         finally:
             pool.shutdown(wait=False, cancel_futures=True)
 
 
-def _leave_interrupts() -> None:
-    """Leave Ctrl-C to the process that began this one."""
+def _ignore_interrupts() -> None:
+    """Ignore Ctrl-C; the parent process handles it."""
     signal.signal(signal.SIGINT, signal.SIG_IGN)
 
 
@@ -160,7 +160,6 @@ def _play_alone(part: DemoRun, settings: Settings, folder: Path, command: str) -
 
 
 def _describe_demo(id: str, settings: Settings) -> records.RunStarted:
-    command = ["straybit", "demo", *options_of(settings.backend, settings.seed, settings.budgets)]
     return describe_run(
         "demo",
         command=command_line(),
@@ -169,5 +168,5 @@ def _describe_demo(id: str, settings: Settings) -> records.RunStarted:
         seed=settings.seed,
         budgets=settings.budgets,
         servers=sizes_of(settings.topology),
-        replay=shlex.join(command),
+        replay=shlex.join(["straybit", "demo", *options_of(settings.backend, settings.seed, settings.budgets)]),
     )

@@ -1,4 +1,4 @@
-"""`straybit diff`: two maps, and what got worse."""
+"""`straybit diff`: compare two maps, and report what got worse."""
 
 from __future__ import annotations
 
@@ -30,12 +30,11 @@ def command(old: Path, new: Path, bits: bool, as_json: bool) -> None:
         emit(found)
     else:
         click.echo(f"old  {headline(before)}\nnew  {headline(after)}")
-        for line in _lines(found, bits=bits):
-            click.echo(line)
+        click.echo("\n".join(_describe(found, bits=bits)))
     sys.exit(1 if found.worse else 0 if before.complete and after.complete else 2)
 
 
-def _lines(found: Diff, *, bits: bool) -> list[str]:
+def _describe(found: Diff, *, bits: bool) -> list[str]:
     lines: list[str] = []
     for change in found.changes:
         lines.append(str(change))

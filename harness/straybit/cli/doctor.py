@@ -1,4 +1,4 @@
-"""`straybit doctor`: what this machine can do."""
+"""`straybit doctor`: check what this machine can run."""
 
 from __future__ import annotations
 

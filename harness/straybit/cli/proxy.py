@@ -1,4 +1,4 @@
-"""`straybit proxy`: the proxy alone."""
+"""`straybit proxy`: run only the proxy."""
 
 from __future__ import annotations
 
@@ -33,9 +33,9 @@ import click
 @click.option("--verbose", is_flag=True, help="Print every connection, flip and event.")
 def command(**options: Any) -> None:  # noqa: ANN401 - click checked them, and passes them on by name
     """Run the proxy, which has Toxiproxy's HTTP API and can flip bits, until Ctrl-C."""
-    from straybit_faults.proxy.serve import ProxyStartError, run_proxy  # noqa: PLC0415 - what this command is for
+    from straybit_faults.proxy.serve import ProxyStartError, run_proxy  # noqa: PLC0415 - not needed for --help
 
-    sys.path.append(str(Path.cwd()))  # where somebody who writes a wire has it
+    sys.path.append(str(Path.cwd()))  # so that --wire finds the user's own modules
     try:
         run_proxy(**options, console=sys.stdout)
     except ProxyStartError as error:

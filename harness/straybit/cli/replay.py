@@ -16,6 +16,7 @@ from straybit.cli import cli
 from straybit.cli._flips import replay_on_cluster, replay_on_target
 from straybit.cli._options import (
     as_settings,
+    bad_parameter,
     defences_option,
     fresh_folder,
     is_given,
@@ -24,7 +25,7 @@ from straybit.cli._options import (
     size_options,
 )
 from straybit.cli._screen import Screen
-from straybit.cli._stepped import is_campaign_trial, replay_stepped
+from straybit.cli._stepped import compare_outcomes, is_campaign_trial, list_folders, replay_stepped
 from straybit.journal.head import run_id
 from straybit.journal.records import Trial
 from straybit.journal.result import RunResult
@@ -37,10 +38,10 @@ from straybit.targets.reference.settings import Settings
 from straybit_nodes.topology import Topology
 
 _FLIP = re.compile(r"[0-9]+/")
-"""How a flip id begins, in this schema and in any other; no trial's id does."""
+"""The beginning of a flip id of any schema. No trial id begins like this."""
 _OF_THE_CLUSTER = ("defences", "servers", "balancers", "gossip_only")
 _OF_THE_RUN = (*_OF_THE_CLUSTER, "seed", "backend", "budgets")
-"""Options that a trial's run brings with it."""
+"""Options that are taken from the trial's run."""
 
 
 @click.command("replay")
@@ -115,20 +116,14 @@ def command(
         sys.exit(replay_stepped(ids, run_, setup, settings.backend if is_given("backend") else "", as_json=as_json))
     if len(ids) == 1 and not _FLIP.match(ids[0]):
         refuse_options(_OF_THE_RUN, "needs a flip id: a trial is repeated with the options of its run")
-        sys.exit(_again(ids[0], run_, out, as_json=as_json))
+        sys.exit(_repeat_trial(ids[0], run_, out, screen))
     if gossip_only is not None:
-        settings = msgspec.structs.replace(settings, topology=_gossip_only(gossip_only))
+        with bad_parameter("--gossip-only"):
+            settings = msgspec.structs.replace(settings, topology=Topology.gossip_only(gossip_only))
     sys.exit(replay_on_cluster(ids, settings, out=out, screen=screen))
 
 
-def _gossip_only(nodes: int) -> Topology:
-    try:
-        return Topology.gossip_only(nodes)
-    except ValueError as error:
-        raise click.BadParameter(str(error), param_hint="--gossip-only") from None
-
-
-def _again(name: str, run: Path | None, out: Path | None, *, as_json: bool) -> int:
+def _repeat_trial(name: str, run: Path | None, out: Path | None, screen: Screen) -> int:
     """Repeat the trial with the command in its record; return 0 if the outcome is the same, 1 if not, 2 if INVALID.
 
     Raises click.UsageError if that is not a command of straybit.
@@ -140,21 +135,18 @@ def _again(name: str, run: Path | None, out: Path | None, *, as_json: bool) -> i
         raise click.UsageError(f"trial {name} belongs to another command: repeat it with `{line}`")
     folder = fresh_folder(out, run_id("replay", before.seed))
     with suppress(SystemExit):
-        cli.main([*words, "--out", str(folder), *(["--json"] if as_json else [])], standalone_mode=False)
+        cli.main([*words, "--out", str(folder), *(["--json"] if screen.as_json else [])], standalone_mode=False)
     trials = load_result(folder).trials
     now = next((trial.outcome for trial in trials if trial.id == name or len(trials) == 1), Outcome.INVALID)
-    same = "the same" if now is then.outcome else "not the same"
-    Screen(as_json=as_json).say(f"trial {name}: {same}: {then.outcome} then, {now} now")
-    return 2 if now is Outcome.INVALID else int(now is not then.outcome)
+    return compare_outcomes(name, then.outcome, now, screen.say)
 
 
 def _find(name: str, folder: Path | None) -> tuple[RunResult, Trial]:
     """Return the trial and the run that has it, the newest one first. Raises click.BadParameter."""
     if folder is not None and not (folder / JOURNAL).is_file():
         raise click.BadParameter(f"{folder} has no {JOURNAL}", param_hint="--run")
-    journals = sorted(Path("straybit-out").glob(f"**/{JOURNAL}"), key=lambda path: path.stat().st_mtime, reverse=True)
     why = f"no run in {folder or 'straybit-out'} has a trial {name!r}; its result.json lists them"
-    for place in [folder] if folder else [path.parent for path in journals]:
+    for place in list_folders(JOURNAL, folder):
         whole = load_result(place)
         for result in (whole, *whole.runs):
             for trial in result.trials:

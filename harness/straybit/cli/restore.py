@@ -13,8 +13,6 @@ from straybit.targets.reference.restore import RestoreError, StageResult, restor
 from straybit.targets.reference.restore_plan import RestoreStep, staged_plan
 from straybit.targets.reference.standing import attach, read_card
 
-BUDGET_S = 60.0
-
 
 @click.command("restore")
 @cluster_option
@@ -26,7 +24,7 @@ BUDGET_S = 60.0
     "--budget",
     "budget_s",
     type=click.FloatRange(min=0),
-    default=BUDGET_S,
+    default=60.0,
     show_default=True,
     help="Time limit for all stages together, in seconds.",
 )
@@ -42,21 +40,17 @@ def command(folder: Path, only_plan: bool, batch: int, budget_s: float, as_json:
     if only_plan:
         _show_plan(plan, as_json=as_json)
         return
-    sys.exit(_restore(folder, plan, batch, budget_s, as_json=as_json))
-
-
-def _restore(folder: Path, plan: tuple[RestoreStep, ...], batch: int, budget_s: float, *, as_json: bool) -> int:
     stages: list[StageResult] = []
     error = ""
     culprits: tuple[str, ...] = ()
 
-    def heard(stage: StageResult) -> None:
+    def on_stage(stage: StageResult) -> None:
         stages.append(stage)
-        click.echo(_line(stage, len(stages), len(plan)), err=as_json)
+        click.echo(_describe_stage(stage, len(stages), len(plan)), err=as_json)
 
     with attach(folder) as cluster:
         try:
-            restore(cluster, "staged", budget_s=budget_s, batch=batch, on_stage=heard)
+            restore(cluster, "staged", budget_s=budget_s, batch=batch, on_stage=on_stage)
         except RestoreError as stopped:
             error, culprits = str(stopped), stopped.culprits
         except KeyboardInterrupt:
@@ -69,10 +63,10 @@ def _restore(folder: Path, plan: tuple[RestoreStep, ...], batch: int, budget_s: 
         click.echo(f"A check failed, and the restore stopped there. Cause: {', '.join(culprits) or error}")
     else:
         click.echo(f"Restored in {stages[-1].ended - stages[0].began:.1f} s.")
-    return 1 if error else 0
+    sys.exit(1 if error else 0)
 
 
-def _line(stage: StageResult, number: int, of: int) -> str:
+def _describe_stage(stage: StageResult, number: int, of: int) -> str:
     took = f"{stage.ended - stage.began:5.2f} s"
     return f"{number:2}/{of} {took}  {'ok    ' if stage.ok else 'FAILED'}  {stage.name}: {stage.note}"
 

@@ -54,7 +54,7 @@ def command(scenario: Scenario, settings: Settings, dry_run: bool, out: Path | N
 
 
 def _plan(scenario: Scenario, topology: Topology, seed: int) -> tuple[str, ...]:
-    """What would be injected. Raises click.ClickException where a user's plan raises."""
+    """Return the faults that would be injected. Raises click.ClickException if a user's plan raises an error."""
     try:
         return tuple(map(str, scenario.plan(topology, seed)))
     except (Exception, SystemExit) as error:

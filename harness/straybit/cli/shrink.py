@@ -1,4 +1,4 @@
-"""`straybit shrink`: the smallest trial that ends the same, as a test to paste."""
+"""`straybit shrink`: find the smallest trial with the same outcome, and print it as a test."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from straybit.campaign.spec import Setup
 from straybit.cli._campaigns import backend_option, one_line, stepped_options
 from straybit.cli._options import emit, json_option
 from straybit.cli._screen import busy
-from straybit.cli._stepped import spec_of
+from straybit.cli._stepped import find_spec
 from straybit.targets.reference.campaigns import Player
 from straybit.targets.reference.shrink import paste, shrink
 
@@ -31,7 +31,7 @@ def command(ids: tuple[str, ...], run_: Path | None, backend: str, setup: Setup,
     Give the id of a trial in a campaign, or one or more flip ids with the options below.
     """
     with one_line(), busy("looking for a smaller trial"), closing(Player()) as player:
-        spec, _, _ = spec_of(ids, run_, setup)
+        spec, _, _ = find_spec(ids, run_, setup)
         found = shrink(spec, lambda candidate: player.attempts(backend, candidate)[-1])
     if as_json:
         emit(found)

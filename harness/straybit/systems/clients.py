@@ -33,7 +33,7 @@ class Client:
             file.close()
 
     def _log_in(self) -> None:
-        """Send what a new connection begins with."""
+        """Send the handshake of a new connection."""
 
     @contextmanager
     def _request(self, data: bytes) -> Iterator[None]:
@@ -50,7 +50,7 @@ class Client:
             raise
 
     def _read(self, size: int | None = None) -> bytes:
-        """Return so many bytes, or a line."""
+        """Read `size` bytes, or a line if `size` is None."""
         assert self._file is not None
         data = self._file.readline() if size is None else self._file.read(size)
         if len(data) != size and not (size is None and data.endswith(b"\n")):

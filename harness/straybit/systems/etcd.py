@@ -61,12 +61,12 @@ class Etcd(Replicated):
         self.follower.ask("/v3/kv/deleterange" if value is None else "/v3/kv/put", body)
 
     def read(self, server: str) -> Contents:
-        """A serializable read asks no other member."""
+        """Use a serializable read, which involves no other member."""
         rows = self.clients[server].ask("/v3/kv/range", {**EVERYTHING, "serializable": True}).get("kvs", ())
         return {_text(r["key"]): StoredValue(_text(r.get("value", "")), f"revision {r['mod_revision']}") for r in rows}
 
     def use(self) -> Iterator[Answer]:
-        """An ordinary read asks the leader how far the log is committed."""
+        """Make an ordinary read, for which the follower asks the leader how far the log is committed."""
         self.follower.ask("/v3/kv/range", EVERYTHING)
         yield Answer(request="a read")
 

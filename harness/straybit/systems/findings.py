@@ -1,4 +1,4 @@
-"""What the trials of a system's check showed, field by field; pure."""
+"""The findings of a system's check, field by field; pure."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from straybit.trial.attribution import receiver_of
 from straybit_faults.flip import Flip
 
 HARMFUL = DANGEROUS | {Outcome.NOTICED}
-"""An error in a log does not undo wrong data."""
+"""NOTICED counts as harmful, because the data is wrong even though an error was logged."""
 
 ATTEMPTS = 3
 """Number of INVALID trials after which a flip is given up."""
@@ -94,7 +94,7 @@ def describe_fields(version: str, table: Table) -> Iterator[str]:
 
 
 def conclude(trials: Sequence[Trial]) -> Iterator[Record]:
-    """Yield the records that decide the verdict. There is none if a control had an effect."""
+    """Yield the records that decide the verdict. There is no verdict if a control had an effect."""
     for trial in trials:
         if trial.kind is TrialKind.CONTROL and trial.outcome is not Outcome.MASKED:
             what = f"a trial without a flip ended {trial.outcome} ({trial.why}); try again on an idle machine"

@@ -1,4 +1,4 @@
-"""The writes that a replicated system got, and what each of its servers may hold because of them; pure.
+"""The writes to a replicated system, and the values that each server may hold as a result; pure.
 
 Theory of operation.
 Servers apply writes in order, and no write repeats an earlier one. So the newest write that a server holds tells

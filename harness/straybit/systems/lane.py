@@ -1,4 +1,7 @@
-"""One process that plays trials on a ready-made system, each on new servers: no flip is blamed for another's damage."""
+"""A process that plays trials on a ready-made system.
+
+Each trial gets new servers, so that no flip is blamed for the damage of another.
+"""
 
 from __future__ import annotations
 
@@ -34,7 +37,7 @@ LOOK_S = 4.0
 WATCH_S = 2.5
 """How long the traffic is recorded; periodic messages must come within that time."""
 READ_S = 0.5
-"""No server tells when it has read a message, so a trial waits this long for that."""
+"""How long a trial waits for a server to read a message, since no server reports that."""
 _FATAL = re.compile(
     r"(?:panic: |PANIC: |FATAL: (?! the database)|terminated by |flag provided|invalid value|[=>]{2}> ).*"
 )
@@ -62,7 +65,7 @@ def _fork_server() -> ForkServer:
 
 
 class _LaneHost(ProcessHost):
-    """Looks at the machine's processes less often: every lane does that, and together they run hundreds."""
+    """Scans the machine's processes less often, because every lane scans them and there are hundreds."""
 
     def watch_host(self) -> HostWatch:
         return HostWatch(STALL_S, look_s=LOOK_S)
@@ -123,7 +126,7 @@ def play_flip(wanted: Wanted, id: str, flip: Flip) -> Record:
 
 
 def _explain(record: Record, system: Replicated) -> str:
-    """Add to the reason for an outcome when it showed, and what a server wrote before it ended."""
+    """Return the reason for an outcome, with the effect of the restart and the last error of a crashed server."""
     why = record.why
     if record.outcome is Outcome.CRASH:
         service = system.backend.exits()[0].service
@@ -134,6 +137,6 @@ def _explain(record: Record, system: Replicated) -> str:
 
 
 def _last_error(log: str) -> str:
-    """Return the line that tells why a server ended: a panic or a usage message has many lines behind it."""
+    """Return the line that says why a server ended. After a panic or a usage error, that is not the last line."""
     found = _FATAL.findall(log)
     return str((found or log.strip().splitlines() or ["it wrote nothing"])[-1])[:200]

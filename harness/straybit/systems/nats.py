@@ -15,7 +15,7 @@ from straybit.target import Answer
 
 STREAM = {"name": "ORDERS", "subjects": ["orders.*"], "num_replicas": 3}
 RECORD = struct.Struct("<IQqH")
-"""Size, sequence number, time and length of the subject, with which a message begins in a stream's file."""
+"""The header of a message in a stream's file: size, sequence number, time, and length of the subject."""
 RAFT = (
     "append=stream+message",
     "append=stream+heartbeat",
@@ -91,9 +91,8 @@ class Nats(Replicated):
                 _, sequence, time, length = RECORD.unpack_from(data)
                 text, data = data[RECORD.size : size - 8].decode("latin-1"), data[size:]
                 if length:  # otherwise it marks a deleted message
-                    found[text[:length].removeprefix("orders.")] = StoredValue(
-                        text[length:], f"number {sequence}, time {time}"
-                    )
+                    key = text[:length].removeprefix("orders.")
+                    found[key] = StoredValue(text[length:], f"number {sequence}, time {time}")
         return found
 
     def rearrange(self) -> None:

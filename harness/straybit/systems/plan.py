@@ -17,7 +17,7 @@ from straybit_faults.identity import matches
 from straybit_faults.wire import Field, FieldClass, Form
 
 LENGTH_BITS = 12
-"""Only these low bits of a length are flipped: a server may allocate as much memory as a length says."""
+"""Only these low bits of a length are flipped: a server may allocate as much memory as a length announces."""
 OPEN_BYTES = 64
 """Only these first bytes are flipped in a field that does not announce its length."""
 _REPEATED = re.compile(r"gossip[2-9]\.|.*\.unused$")

@@ -37,9 +37,9 @@ class Replicated(System, ABC):
     rare: ClassVar[Sequence[str]] = ()
     rejoining: ClassVar[Sequence[str]] = ()
     away_s: ClassVar[float] = 0.0
-    """How long that server stays away."""
+    """How long the server stays stopped in `rejoin`."""
     start_errors: ClassVar[str] = ""
-    """A pattern for the errors that it logs whenever it comes back."""
+    """A pattern for the errors that a server logs whenever it rejoins."""
     holders: ClassVar[Sequence[str]] = ()
     wires: ClassVar[Sequence[str]] = ()
     restarted_first: ClassVar[Sequence[str]] = ()
@@ -94,7 +94,7 @@ class Replicated(System, ABC):
     def rearrange(self) -> None:
         """Cause an ordinary event that needs the `rare` messages, such as a new leader."""
 
-    # -- what follows from that ----------------------------------------------------------------------------
+    # -- common behaviour ----------------------------------------------------------------------------------
 
     def connect(self, client: type[C]) -> dict[str, C]:
         """Return a client with a free port for each server; it is closed with the system."""
@@ -115,7 +115,7 @@ class Replicated(System, ABC):
         return self.steady()
 
     def steady(self) -> Iterable[str]:
-        """Check that every server has all writes. If not, write again: that tells a lost write from a late one."""
+        """Check that every server has all writes. If not, write again, to distinguish a lost write from a late one."""
         try:
             if found := [*self.problems()]:
                 return found
@@ -167,7 +167,7 @@ class Replicated(System, ABC):
         self.has_restarted = True
         if not self.restarted_first or self._restart(self.restarted_first):
             self._restart(self.servers)
-        self.restart_within_s = 0.0  # that time is over
+        self.restart_within_s = 0.0  # `_restart` has already waited
         yield None
 
     def rejoin(self) -> None:
@@ -191,7 +191,7 @@ class Replicated(System, ABC):
         return self._await_steady(self.restart_within_s)
 
     def _await_steady(self, within_s: float) -> bool:
-        """Return whether the system becomes steady in time, without the end of a server."""
+        """Return whether the system becomes steady in time and no server exits."""
         host = self.backend
         is_over = host.clock.wait_until(lambda: bool(host.exits()) or not self.steady(), within_s, every_s=0.15)
         return is_over and not host.exits()

@@ -1,4 +1,4 @@
-"""An S3 endpoint: for each kind of client, what becomes of a flipped bit in an upload and in a download.
+"""An S3 endpoint: test how each kind of client handles a flipped bit in an upload and in a download.
 
 Only the content of objects is flipped. A flip in a request's path or headers could reach somebody else's data.
 """
@@ -95,10 +95,8 @@ def tabulate_clients(trials: Sequence[Record]) -> Table:
     """Return a row for each client, with the worst trial in each direction, and the command that repeats the worst."""
     cells: dict[str, dict[str, str]] = {name: {} for name in CLIENTS}
     for trial in sorted(trials, key=lambda one: (not one.flips[0].endswith("/control"), one.outcome.rank)):
-        flip, by = (
-            Flip.parse(trial.flips[0]),
-            "".join(f" ({name.rpartition(':')[2]})" for name in trial.detected_by[:1]),
-        )
+        flip = Flip.parse(trial.flips[0])
+        by = "".join(f" ({name.rpartition(':')[2]})" for name in trial.detected_by[:1])
         if not (flip.control and trial.outcome is Outcome.MASKED):
             word = "fails without a flip" if flip.control else _WORDS[flip.direction].get(trial.outcome, trial.outcome)
             cells[flip.link.caller] = {flip.direction: f"{word}{by}", "repeat": trial.replay, **cells[flip.link.caller]}

@@ -54,10 +54,8 @@ class BucketClient(S3):
             where: Any = {"Bucket": bucket, "Key": key, "UploadId": begun["UploadId"]}
             try:
                 done: Any = self._client.upload_part(**where, PartNumber=1, Body=body, ChecksumAlgorithm="CRC32")
-                part: Any = {
-                    "PartNumber": 1,
-                    **{name: done[name] for name in ("ETag", "ChecksumCRC32") if name in done},
-                }
+                digests = {name: done[name] for name in ("ETag", "ChecksumCRC32") if name in done}
+                part: Any = {"PartNumber": 1, **digests}
                 return self._client.complete_multipart_upload(**where, MultipartUpload={"Parts": [part]})
             except BaseException:
                 self._call(lambda: self._client.abort_multipart_upload(**where))
@@ -66,7 +64,7 @@ class BucketClient(S3):
         return self._call(upload)
 
     def look_for(self, bucket: str) -> Reply:
-        """List a bucket; unlike HEAD, that tells the code of an error. A web page is no list."""
+        """List a bucket; unlike HEAD, that returns an error code. A reply that is a web page counts as a failure."""
         return self._call(lambda: {"ETag": self._client.list_objects(Bucket=bucket, MaxKeys=1)["Name"]})
 
     @contextmanager

@@ -40,10 +40,8 @@ def open_endpoint(
         direct = stack.enter_context(closing(BucketClient(address, "today-signed")))
         if not is_running:
             words = words or (RCLONE.path, "serve", "s3", "--addr", f"{HOST}:{{port}}", "{folder}")
-            command = [
-                *filled(words, port=address[1], folder=host.folder),
-                *map("--{0[0]}={0[1]}".format, settings.items()),
-            ]
+            options = [f"--{key}={value}" for key, value in settings.items()]
+            command = [*filled(words, port=address[1], folder=host.folder), *options]
             env = {**dict(zip(VARIABLES, find_keys(), strict=True)), "RCLONE_AUTH_KEY": '"{},{}"'.format(*find_keys())}
             host.run("s3", command, env=env, ready=lambda: 0 < direct.look_for("straybit").status < 500, errors="")
         yield name, Endpoint(host, address, direct, *stack.enter_context(direct.new_bucket(bucket)))

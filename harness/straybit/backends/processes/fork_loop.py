@@ -27,6 +27,7 @@ import ctypes
 import gc
 import importlib
 import os
+import pkgutil
 import select
 import shutil
 import signal
@@ -34,7 +35,6 @@ import socket
 import sys
 import time
 import traceback
-from collections.abc import Callable
 from pathlib import Path
 from typing import Any, NoReturn
 
@@ -58,7 +58,7 @@ class ForkLoop:
         self.parent = parent
         self.ports: dict[int, int] = {}
         self.children: dict[int, int] = {}
-        self.folders: list[str] = []
+        self.folders: set[str] = set()
         self.buffer = b""
         self.woken, wake = os.pipe()
         os.set_blocking(self.woken, False)
@@ -128,9 +128,13 @@ class ForkLoop:
             raise ProcessLookupError(f"process {pid} is gone")
         (os.kill if number == signal.SIGTERM else os.killpg)(pid, number)
 
-    def tidy(self, folders: list[str]) -> None:
-        """Set the folders to remove if the harness dies without cleaning up; replaces the previous list."""
-        self.folders = folders
+    def tidy(self, folder: str) -> None:
+        """Remove `folder` if the harness dies without cleaning up."""
+        self.folders.add(folder)
+
+    def untidy(self, folder: str) -> None:
+        """Undo `tidy`."""
+        self.folders.discard(folder)
 
     # -- the loop ----------------------------------------------------------------------------------------------------
 
@@ -147,7 +151,7 @@ class ForkLoop:
                 reply = ForkReply(call.id, getattr(self, call.method)(*call.args))
             except (OSError, ValueError) as error:
                 reply = ForkReply(call.id, error=str(error))
-            self.say(reply)
+            self.send(reply)
         return bool(data)
 
     def _reserve(self) -> int:
@@ -166,9 +170,9 @@ class ForkLoop:
             if gone:
                 with contextlib.suppress(OSError):  # kill processes that the service left behind
                     os.killpg(pid, signal.SIGKILL)
-                self.say(Exited(self.children.pop(pid), os.waitstatus_to_exitcode(status), time.monotonic()))
+                self.send(Exited(self.children.pop(pid), os.waitstatus_to_exitcode(status), time.monotonic()))
 
-    def say(self, message: ForkReply | Exited) -> None:
+    def send(self, message: ForkReply | Exited) -> None:
         """Send a message to the harness."""
         line = memoryview(msgspec.json.encode(message) + b"\n")
         with contextlib.suppress(ConnectionError):  # the harness has ended: `run` sees that as the end of the stream
@@ -181,7 +185,7 @@ def _child(target: str, args: list[Any], errors: int, parent: int) -> NoReturn:
     status = 1
     try:
         _leave_fork_server(errors, parent)
-        _function(target)(*args)
+        pkgutil.resolve_name(target)(*args)
         status = 0
     except SystemExit as end:
         status = end.code if isinstance(end.code, int) else int(end.code is not None)
@@ -219,12 +223,6 @@ def _close_all_but_standard() -> None:
                 os.close(int(name))
 
 
-def _function(target: str) -> Callable[..., Any]:
-    module, _, name = target.partition(":")
-    function: Callable[..., Any] = getattr(importlib.import_module(module), name)
-    return function
-
-
 def main(control: int, parent: int, programs: list[str]) -> None:
     """Import `programs`, then serve the harness at the other end of `control`."""
     loop = ForkLoop(control, parent)
@@ -232,11 +230,11 @@ def main(control: int, parent: int, programs: list[str]) -> None:
         for name in programs:
             importlib.import_module(name)
     except Exception as error:  # report any import error to the harness in one line
-        loop.say(ForkReply(0, error=f"cannot import {name}: {error!r}"))
+        loop.send(ForkReply(0, error=f"cannot import {name}: {error!r}"))
         return
     gc.collect()
     gc.freeze()  # otherwise, a garbage collection in a child copies memory pages that are now shared
-    loop.say(ForkReply(0))
+    loop.send(ForkReply(0))
     try:
         loop.run()
     finally:

@@ -46,7 +46,6 @@ class ForkServer:
         self._calling = threading.Lock()
         self._replies: SimpleQueue[ForkReply] = SimpleQueue()
         self._listeners: dict[int, Callable[[Exited], None]] = {}
-        self._folders: set[str] = set()
         self._socket, theirs = socket.socketpair()
         with theirs:
             arguments = [str(theirs.fileno()), str(os.getpid()), *programs]
@@ -104,13 +103,11 @@ class ForkServer:
 
     def tidy(self, folder: Path) -> None:
         """Remove `folder` if the harness dies without cleaning up."""
-        self._call("tidy", sorted({*self._folders, str(folder)}))
-        self._folders.add(str(folder))
+        self._call("tidy", str(folder))
 
     def untidy(self, folder: Path) -> None:
         """Do not remove `folder` any more, because the harness has removed it or wants to keep it."""
-        self._folders.discard(str(folder))
-        self._call("tidy", sorted(self._folders))
+        self._call("untidy", str(folder))
 
     def close(self) -> None:
         """Stop the fork server and every child; safe to call twice."""
@@ -153,12 +150,12 @@ class ForkServer:
                 if isinstance(message, ForkReply):
                     self._replies.put(message)
                 else:
-                    self._tell(message)
+                    self._report_exit(message)
         self._replies.put(_GONE)
         for id in list(self._listeners):  # children end with the fork server, which cannot report that any more
-            self._tell(Exited(id, -signal.SIGKILL, time.monotonic()))
+            self._report_exit(Exited(id, -signal.SIGKILL, time.monotonic()))
 
-    def _tell(self, exit: Exited) -> None:
+    def _report_exit(self, exit: Exited) -> None:
         try:
             self._listeners.pop(exit.id)(exit)
         except Exception:  # an error in a listener must not end this thread, which receives every reply

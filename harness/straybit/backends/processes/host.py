@@ -155,7 +155,7 @@ class ProcessHost(Processes):
         return own if caller is None else self.proxy.shared_with(caller) | own
 
     def owners(self) -> Sequence[str]:
-        """See Links: messages can be about anybody."""
+        """See Links: messages can be about any service."""
         return ()
 
     def server(self, service: str) -> str:

@@ -8,7 +8,7 @@ import msgspec
 
 
 class Call(msgspec.Struct, frozen=True):
-    """Call a method of the fork server with plain data. `id` tells its reply, and the exit of a fork, from others."""
+    """Call a method of the fork server with plain data. `id` identifies its reply, and the exit of a fork."""
 
     id: int
     method: str

@@ -118,7 +118,7 @@ class Processes(Lives):
                 for folder in self._temporary:
                     shutil.rmtree(folder, ignore_errors=True)
         finally:
-            with contextlib.suppress(ForkServerError):  # if it has ended, it needs neither
+            with contextlib.suppress(ForkServerError):  # a fork server that has ended holds no folders or ports
                 for folder in self._temporary:
                     self._fork_server.untidy(folder)
                 self._fork_server.release(self.ports)
@@ -151,7 +151,7 @@ class Processes(Lives):
         self._signal(name, signal.SIGCONT)
 
     def _signal(self, name: str, number: signal.Signals) -> None:
-        """Send a signal. Do nothing if the process has ended, or the fork server, which ends the process."""
+        """Send a signal. Do nothing if the process has ended; it also ends when the fork server does."""
         if self.ended(name) is None:
             with contextlib.suppress(ForkServerError):
                 self._fork_server.signal(self._pids[name], number)

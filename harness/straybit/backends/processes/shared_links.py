@@ -40,7 +40,7 @@ class SharingProxy(ProxyServer):
         self._members: dict[str, tuple[str, str]] = {}  # link and group of each of these toxics
 
     def shared_with(self, caller: str) -> dict[str, str]:
-        """Return the wire of each link that `caller` has without a proxy of its own."""
+        """Return the wire of each link of `caller` that has no proxy of its own."""
         shared = {name.partition(":")[2]: wire for name, wire in self._wires.items() if name.startswith(f"{ANY}:")}
         if caller == ANY:
             return {ANYWHERE: next(iter(shared.values()))} if shared else {}
@@ -91,6 +91,6 @@ class SharingProxy(ProxyServer):
         return found
 
     def _rename(self, receipt: Receipt, group: str) -> Receipt:
-        """Name the caller. The flip id is left to the trial: that of one toxic would not repeat the flip."""
+        """Put the caller into a receipt. Clear its flip id, which names only one toxic; the trial fills it in."""
         link = f"{self._services.get(receipt.process or 0, ANY)}:{receipt.proxy.partition(':')[2]}"
         return msgspec.structs.replace(receipt, toxic=group, proxy=link, link=link, flip="")

@@ -1,4 +1,4 @@
-"""One direction of a connection in memory whose link has toxics: what they work on, and where their bytes go."""
+"""One direction of an in-memory connection, as the toxics of its link see it."""
 
 from __future__ import annotations
 
@@ -15,16 +15,16 @@ from straybit_faults.wire import Direction
 
 
 class SendingEnd(Protocol):
-    """The end of a connection from which the direction leads."""
+    """The end of a connection that sends in this direction."""
 
     def send(self, data: bytes, receipts: Sequence[Receipt]) -> None:
-        """Put bytes on their way to the other end."""
+        """Send bytes to the other end."""
 
     def send_end(self) -> None:
-        """Tell the other end that nothing more comes."""
+        """Send the end of the stream to the other end."""
 
     def hang_up(self) -> None:
-        """Tell this end as well."""
+        """Send the end of the stream to this end as well."""
 
     def reset(self) -> None:
         """Break the connection at both ends."""
@@ -53,20 +53,20 @@ class VirtualLine:
         self._receipts: list[Receipt] = []
 
     def arm(self, toxics: Iterable[Armed[Any]]) -> None:
-        """Replace the toxics that change no messages."""
+        """Replace the toxics that do not edit messages."""
         self._stages, self.first = renew_chain(self, self._stages, toxics, self.editor)
 
     def drop(self) -> None:
-        """The connection is gone."""
+        """Discard buffered bytes after the connection has ended."""
         if self.editor is not None:
             self.editor.drop()
         for stage in self._stages:
             stage.drop()
 
-    # What the last toxic hands its bytes to
+    # Output of the last toxic
 
     def push(self, data: bytes | bytearray | memoryview) -> None:
-        """Send bytes on, and with them the receipts of what was done to them."""
+        """Forward bytes, together with the receipts of their changes."""
         receipts, self._receipts = self._receipts, []
         for receipt in receipts:
             receipt.sent = self.now()
@@ -74,7 +74,7 @@ class VirtualLine:
         self._sender.send(bytes(data), receipts)
 
     def end(self) -> None:
-        """Send the end on."""
+        """Forward the end of the stream."""
         self._sender.send_end()
         if self.closing:
             self._sender.hang_up()
@@ -83,7 +83,7 @@ class VirtualLine:
         """See EditorStream: the bytes follow at once."""
         self._receipts.append(receipt)
 
-    # What toxics ask for
+    # Methods that toxics call
 
     def now(self) -> float:
         """Return virtual seconds."""

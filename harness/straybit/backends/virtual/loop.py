@@ -1,12 +1,12 @@
-"""An event loop on virtual time, and the processes that live on it.
+"""An event loop on virtual time, and the processes that run on it.
 
 Theory of operation.
 Time passes only when nothing is left to do at the present moment; then it jumps to the next call.
-Calls due at the same time are made in the order in which they were scheduled, and nothing else decides.
+Calls due at the same time are made in the order in which they were scheduled, and nothing else affects the order.
 So two runs of a program on this loop do the same things in the same order.
 
 Each start of a service is a `Process`. Whatever it schedules belongs to it, because tasks and callbacks inherit
-their context: the calls of a process that is paused wait until it goes on, and those of one that has ended are dropped.
+their context: the calls of a paused process wait until it resumes, and those of an ended process are dropped.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ _LOG = logging.getLogger("asyncio")
 
 
 class DeadlockError(RuntimeError):
-    """Everybody waits, and nothing is left that could happen."""
+    """Every task is waiting, and no call is scheduled."""
 
 
 class Process:
@@ -46,11 +46,11 @@ class Process:
 
 
 PROCESS: ContextVar[Process | None] = ContextVar("process", default=None)
-"""On whose behalf something runs; None for the harness."""
+"""The process that the running code belongs to; None for the harness."""
 
 
 class Network(Protocol):
-    """What connects the programs on a loop."""
+    """The network between the programs on a loop."""
 
     async def connect(self, factory: ProtocolFactory, host: str, port: int) -> Connected:
         """Return a new connection. Raises OSError."""
@@ -60,7 +60,7 @@ class Network(Protocol):
 
 
 class ScheduledCall(asyncio.TimerHandle):
-    """A call at a time."""
+    """A callback that is scheduled for a virtual time."""
 
     __slots__ = ("args", "at", "callback", "context")
 
@@ -85,7 +85,7 @@ class ScheduledCall(asyncio.TimerHandle):
 
 
 class VirtualLoop(asyncio.AbstractEventLoop):
-    """What servers and clients need of a loop; `network` is to be set before they connect or listen."""
+    """The part of an event loop that servers and clients need. Set `network` before they connect or listen."""
 
     network: Network
 
@@ -125,7 +125,7 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         return call
 
     def run_forever(self) -> None:
-        """Make every call in its time. Raises DeadlockError when none is left."""
+        """Run all scheduled calls in order. Raises DeadlockError when none is left."""
         asyncio._set_running_loop(self)
         try:
             self.run_until(inf)
@@ -159,7 +159,7 @@ class VirtualLoop(asyncio.AbstractEventLoop):
     # Processes
 
     def unpause(self, process: Process) -> None:
-        """Let a paused process go on, with all that it missed."""
+        """Resume a paused process, and run the calls that it missed."""
         process.paused = False
         held, process.held = process.held, []
         self._soon.extend(held)
@@ -170,7 +170,7 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         process.held.clear()
         self._zombies |= asyncio.all_tasks(self)
 
-    # What asyncio asks of a loop
+    # Methods that asyncio calls
 
     def create_future(self) -> asyncio.Future[Any]:
         """See asyncio."""
@@ -183,7 +183,7 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         return asyncio.Task(coro, loop=self, name=name, context=context)
 
     def run_in_executor(self, executor: object, func: Callable[[Unpack[Ts]], T], *args: *Ts) -> asyncio.Future[T]:
-        """Do what is meant for a thread in a greenlet, which may wait on virtual time."""
+        """Run `func` in a greenlet instead of a thread, so that it can wait on virtual time."""
         future: asyncio.Future[T] = self.create_future()
 
         def work() -> None:
@@ -195,13 +195,13 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         greenlet(work).switch()
         return future
 
-    async def create_connection(  # type: ignore[override]  # without the options that nobody here has a use for
+    async def create_connection(  # type: ignore[override]  # without the options that no program here uses
         self, protocol_factory: ProtocolFactory, host: str, port: int, **_: object
     ) -> Connected:
         """See asyncio."""
         return await self.network.connect(protocol_factory, host, port)
 
-    async def create_server(  # type: ignore[override]  # as above, and of a server only what nodes ask for
+    async def create_server(  # type: ignore[override]  # as above; the server has only what nodes use
         self, protocol_factory: ProtocolFactory, host: str, port: int, **_: object
     ) -> object:
         """See asyncio."""

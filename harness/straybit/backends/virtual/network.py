@@ -1,4 +1,4 @@
-"""Connections in memory between programs on virtual time: late, in order, and through the toxics of their link."""
+"""In-memory connections on virtual time. Bytes arrive delayed and in order, through the toxics of their link."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import asyncio
 from collections import deque
 from collections.abc import Mapping, Sequence
 from contextvars import Context, copy_context
+from dataclasses import dataclass, field
 from random import Random
 
 from straybit.backends.virtual.line import VirtualLine
@@ -21,9 +22,9 @@ Route = tuple[str, str, int]
 
 
 class VirtualNetwork:
-    """Who listens on which port, and who is connected to whom.
+    """The listeners and connections of a simulated network.
 
-    `routes` has the links by the ports that their callers dial; nobody dials another one.
+    `routes` maps each port that a caller can dial to its link.
     """
 
     def __init__(self, loop: VirtualLoop, routes: Mapping[int, Route], noise: Noise, *, seed: int) -> None:
@@ -57,12 +58,12 @@ class VirtualNetwork:
         return self.listeners[port]
 
     def rearm(self, link: str) -> None:
-        """Bring the link's live connections in line with its toxics."""
+        """Apply the link's current toxics to its open connections."""
         for connection in [each for each in self.connections if each.link is self.proxies.links[link]]:
             connection.arm()
 
     def cut_off(self, process: Process) -> None:
-        """Close what a killed process had open: nobody listens, and its peers see a reset."""
+        """Close the listeners of a killed process, and reset its connections."""
         for port, listener in [*self.listeners.items()]:
             if listener.context.get(PROCESS) is process:
                 del self.listeners[port]
@@ -71,17 +72,17 @@ class VirtualNetwork:
                 connection.reset()
 
     def delay_s(self) -> float:
-        """Draw how long something takes on a link."""
+        """Return a random delay for one transmission."""
         noise = self._noise
         return noise.latency_s + (self.random() * noise.jitter_s if noise.jitter_s else 0.0)
 
     def loses(self) -> bool:
-        """Draw whether something is lost on a link."""
+        """Decide at random whether one transmission is lost."""
         return self._noise.loss > 0 and self.random() < self._noise.loss
 
 
 class VirtualListener:
-    """An open port, as asyncio's Server and as the one socket that it has."""
+    """An open port. It acts both as asyncio's Server and as that server's only socket."""
 
     def __init__(self, network: VirtualNetwork, factory: ProtocolFactory, address: tuple[str, int]) -> None:
         self.factory = factory
@@ -140,16 +141,14 @@ class VirtualConnection:
                     end.line.drop()
 
 
+@dataclass(slots=True)
 class Segment:
     """Bytes that were sent at one moment; `ended` if the sender closed then."""
 
-    __slots__ = ("arrived", "data", "ended", "sent")
-
-    def __init__(self, sent: float) -> None:
-        self.sent = sent
-        self.data = bytearray()
-        self.ended = False
-        self.arrived = False
+    sent: float
+    data: bytearray = field(default_factory=bytearray)
+    ended: bool = False
+    arrived: bool = False
 
 
 class VirtualTransport(asyncio.Transport):
@@ -179,11 +178,11 @@ class VirtualTransport(asyncio.Transport):
         protocol.connection_made(self)
 
     def accept(self, factory: ProtocolFactory, context: Context) -> None:
-        """Connect to a listener, whose process notices as soon as it runs."""
+        """Connect to a listener. Its protocol is created as soon as the listener's process runs."""
         self.context = context
         self._loop.call_soon(lambda: self.begin(factory(), context), context=context)
 
-    # What a program does with it
+    # Methods that programs call
 
     def get_protocol(self) -> asyncio.BaseProtocol:
         """See asyncio."""
@@ -212,7 +211,7 @@ class VirtualTransport(asyncio.Transport):
         self._loop.call_soon(self._read, context=self.context)
 
     def get_write_buffer_size(self) -> int:
-        """Return the bytes that the other end has not read."""
+        """Return the number of bytes that the other end has not read."""
         return self.peer._unread
 
     def write(self, data: bytes | bytearray | memoryview) -> None:
@@ -239,7 +238,7 @@ class VirtualTransport(asyncio.Transport):
         """See asyncio."""
         self.close()
 
-    # What is under way
+    # Bytes in flight
 
     def send(self, data: bytes | bytearray | memoryview, receipts: Sequence[Receipt] = ()) -> None:
         """See line.SendingEnd."""
@@ -265,7 +264,7 @@ class VirtualTransport(asyncio.Transport):
         self.connection.reset()
 
     def _segment(self) -> Segment | None:
-        """Return what leaves at this moment, or None if it is lost; then nothing more passes."""
+        """Return the segment that is sent now, or None if it is lost. After a loss, all later ones are lost too."""
         connection, now = self.connection, self._loop.time()
         if self._last is not None and self._last.sent == now and not self._last.arrived:
             return self._last

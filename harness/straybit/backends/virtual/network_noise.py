@@ -10,7 +10,7 @@ class Noise(msgspec.Struct, frozen=True, kw_only=True):
 
     Within one direction of one connection messages keep their order, as TCP keeps it;
     between connections `jitter_s` lets later ones overtake.
-    A message that is lost takes its connection with it: nothing more arrives on it, and timeouts find that out.
+    After a message is lost, nothing more arrives on its connection; only timeouts detect that.
     """
 
     latency_s: float = 0.001
@@ -27,5 +27,7 @@ class Noise(msgspec.Struct, frozen=True, kw_only=True):
 
 
 FAIR = Noise(jitter_s=0.002)
-"""What one machine is like. Without any jitter, two that ask a third at the same moment do so for ever,
-and neither ever has news for the other."""
+"""The noise of loopback on one machine.
+
+Without jitter, two nodes that ask a third at the same moment stay in step for ever, and never have news for each other.
+"""

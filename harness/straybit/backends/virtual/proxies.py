@@ -1,4 +1,4 @@
-"""Toxics on links in memory, and the proxy's own editor that carries them out."""
+"""Toxics on in-memory links, applied by the real proxy's editor."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""Synchronous code on virtual time: many tasks, one of which runs, and the event loop while all of them wait.
+"""Synchronous code on virtual time: one task runs at a time, and the event loop runs while all of them wait.
 
-A scenario is plain synchronous code. On threads it would run in whatever order a machine's scheduler likes;
-as a greenlet it runs until it waits, and what runs next is decided by the loop's one heap alone.
+A scenario is plain synchronous code. On threads it would run in an order that the operating system chooses;
+as a greenlet it runs until it waits, and only the loop's queue decides what runs next.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ U = TypeVar("U")
 
 
 class Tasks:
-    """The tasks beside `loop`. All of them run in the thread that waits first."""
+    """The synchronous tasks of `loop`. All of them run in the first thread that waits."""
 
     def __init__(self, loop: VirtualLoop) -> None:
         self.loop = loop
@@ -32,14 +32,14 @@ class Tasks:
         self._hub: greenlet | None = None
 
     def pause(self, seconds: float) -> None:
-        """Let time pass for the running task."""
-        self._own_thread()
+        """Suspend the running task for this many virtual seconds."""
+        self._check_thread()
         self.loop.call_later(max(0.0, seconds), self._resume, getcurrent())
         self._wait()
 
     def wait_for(self, begin: Callable[[Callable[[T], None]], None]) -> T:
-        """Call `begin` with a callback, and wait until it was called; its first argument is the answer."""
-        self._own_thread()
+        """Call `begin` with a callback, wait until that is called, and return the argument of its first call."""
+        self._check_thread()
         me = getcurrent()
         answers: list[T] = []
 
@@ -71,33 +71,33 @@ class Tasks:
         return task.result()
 
     def spawn(self, work: Callable[[], None]) -> None:
-        """Run `work` as a task of its own, from now on."""
-        self.loop.call_soon(self._resume, greenlet(work, self._running()))
+        """Start `work` as a new task."""
+        self.loop.call_soon(self._resume, greenlet(work, self._get_hub()))
 
-    def _own_thread(self) -> None:
+    def _check_thread(self) -> None:
         self._thread = self._thread or get_native_id()  # gevent gives each greenlet an ident of its own
         if get_native_id() != self._thread:
             raise RuntimeError("virtual time has one thread; say run.together(...) where this one was started")
 
     def _resume(self, task: greenlet) -> None:
-        """Let a task go on. No loop is running for a new one: it may run one of its own."""
+        """Resume a task. It sees no running loop, so it can run one of its own."""
         asyncio._set_running_loop(None)
         try:
             task.switch()
         finally:
             asyncio._set_running_loop(self.loop)
 
-    def _running(self) -> greenlet:
-        """Return the greenlet that runs the loop; whatever was raised there has ended the last one."""
+    def _get_hub(self) -> greenlet:
+        """Return the greenlet that runs the loop. Create a new one if an exception has ended the last."""
         if self._hub is None or self._hub.dead:
             self._hub = greenlet(self.loop.run_forever)
         return self._hub
 
     def _wait(self) -> None:
-        """Let the loop go on. The loop that the running task belongs to, such as that of an async test, is restored."""
+        """Switch to the loop. Afterwards, restore the task's own running loop, such as that of an async test."""
         outside = asyncio._get_running_loop()
         try:
-            self._running().switch()
+            self._get_hub().switch()
         finally:
             asyncio._set_running_loop(outside)
 

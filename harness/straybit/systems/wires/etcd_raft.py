@@ -33,7 +33,7 @@ _END = b"\r\n"
 
 
 def _fields(data: bytes, at: int, stop: int, path: str = "") -> Iterator[Field]:
-    """Yield the known fields of a message of Protocol Buffers. Raises ValueError if it is none."""
+    """Yield the known fields of a message of Protocol Buffers. Raises ValueError if it is invalid."""
     while at < stop:
         tag, start = _varint(data, at)
         value, at = _varint(data, start)
@@ -57,7 +57,7 @@ def _varint(data: bytes, at: int) -> tuple[int, int]:
 
 
 def _sized(data: bytes, at: int, name: str, path: str = "") -> tuple[list[Field], int]:
-    """Return a length of eight bytes and the fields behind it, and where they end."""
+    """Return an eight-byte length field and the fields after it, and the offset of their end."""
     stop = at + 8 + int.from_bytes(data[at : at + 8])
     if stop > len(data):
         raise ValueError("a message that is spread over several chunks")

@@ -1,4 +1,4 @@
-"""A cluster that outlives the command that started it: kept by a process of its own, found again by its folder."""
+"""A cluster that outlives the command that started it. A keeper process runs it, and its folder identifies it."""
 
 from straybit.targets.reference.standing.cluster_file import Card, NoClusterError, read_card
 from straybit.targets.reference.standing.remote import attach, end

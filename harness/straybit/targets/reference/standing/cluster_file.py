@@ -1,4 +1,4 @@
-"""`cluster.json`: where a standing cluster is reached, and what it was started with."""
+"""`cluster.json`: the addresses and the settings of a standing cluster."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ FOLDER = Path("straybit-out/cluster")
 NAME = "cluster.json"
 SCHEMA = 2
 KEYS = ("straybit", "straybit-secret")
-"""What clients of a standing cluster sign with: access and secret key."""
+"""The access key and the secret key for clients of a standing cluster."""
 
 
 class NoClusterError(BackendError):
@@ -23,10 +23,11 @@ class NoClusterError(BackendError):
 
 
 class Card(msgspec.Struct, frozen=True, kw_only=True):
-    """`keeper` is the address of the process that keeps the cluster, and `token` opens it and every control port.
+    """The contents of `cluster.json`.
 
+    `keeper` is the address of the keeper process; `token` gives access to it and to every control port.
     Ask the keeper for the control ports, since they change when a container restarts.
-    `network` is real Toxiproxy where it stands before `proxy`, and `run` the label of containers where there are any.
+    `network` is the real Toxiproxy in front of `proxy`, if there is one. `run` is the label of the containers, if any.
     """
 
     schema: int = SCHEMA
@@ -43,16 +44,16 @@ class Card(msgspec.Struct, frozen=True, kw_only=True):
     secret_key: str = KEYS[1]
 
 
-class _Dated(msgspec.Struct, frozen=True):
+class _Versioned(msgspec.Struct, frozen=True):
     schema: int
 
 
-_DATED = msgspec.json.Decoder(_Dated)
+_VERSIONED = msgspec.json.Decoder(_Versioned)
 _CARD = msgspec.json.Decoder(Card)
 
 
-def card_of(cluster: Cluster, wanted: Settings, keeper: tuple[str, int], token: str) -> Card:
-    """The card of a running cluster."""
+def make_card(cluster: Cluster, wanted: Settings, keeper: tuple[str, int], token: str) -> Card:
+    """Return the card of a running cluster."""
     return Card(
         wanted=wanted,
         pid=os.getpid(),
@@ -75,14 +76,17 @@ def write_card(folder: Path, card: Card) -> None:
 
 
 def read_card(folder: Path) -> Card:
-    """The card in `folder`. Raises NoClusterError, and BackendError for one of another schema: its cluster may run."""
+    """Return the card in `folder`. Raises NoClusterError.
+
+    Raises BackendError for a card of another schema, because its cluster may still be running.
+    """
     try:
         written = (folder / NAME).read_bytes()
     except OSError:
         why = f"there is no cluster in {folder}; `straybit cluster up` starts one, --cluster names another folder"
         raise NoClusterError(why) from None
     try:
-        schema = _DATED.decode(written).schema
+        schema = _VERSIONED.decode(written).schema
         if schema == SCHEMA:
             return _CARD.decode(written)
     except msgspec.MsgspecError as error:

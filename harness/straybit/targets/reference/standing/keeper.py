@@ -1,7 +1,7 @@
 """The process that keeps a standing cluster: it starts the cluster, controls it for other processes, and stops it.
 
-`python -m straybit.targets.reference.standing.keeper FOLDER`, with what to start as JSON on standard input.
-It says `ready`, or in one line why not, on standard output, and is silent from then on.
+`python -m straybit.targets.reference.standing.keeper FOLDER`, with the settings as JSON on standard input.
+It prints one line, `ready` or the reason for a failure, and nothing after that.
 
 Tolerates: the end of the terminal that started it, and callers that hang or send invalid requests.
 When it dies itself, even by SIGKILL, processes die with it; containers stay until `straybit sweep` removes them.
@@ -27,18 +27,18 @@ from straybit.backends import BackendError
 from straybit.targets.reference.backends import open_backend
 from straybit.targets.reference.cluster import Cluster
 from straybit.targets.reference.settings import Settings
-from straybit.targets.reference.standing.cluster_file import KEYS, card_of, remove_card, write_card
+from straybit.targets.reference.standing.cluster_file import KEYS, make_card, remove_card, write_card
 
 CALLS = ("kill", "pause", "unpause", "terminate", "restart", "pid", "exits", "in_service", "controls", "end")
-"""What a caller may ask of the cluster, and `end` of its keeper.
+"""The methods of the cluster that a caller may use, and `end`, which stops the keeper.
 
-`controls` and `restart` answer with where control ports are: a container's moves whenever it is started.
+`controls` and `restart` return the addresses of control ports, which change whenever a container starts.
 """
 ASK_WITHIN_S = 5.0
 ASK_BYTES = 4096
 
 
-class Asked(msgspec.Struct, frozen=True):
+class KeeperCall(msgspec.Struct, frozen=True):
     """One call: a line of JSON."""
 
     token: str
@@ -46,7 +46,7 @@ class Asked(msgspec.Struct, frozen=True):
     names: tuple[str, ...] = ()
 
 
-_ASKED = msgspec.json.Decoder(Asked)
+_CALL = msgspec.json.Decoder(KeeperCall)
 
 
 class KeeperReply(msgspec.Struct, frozen=True):
@@ -63,20 +63,20 @@ class Door(socketserver.ThreadingTCPServer):
     """
 
     def __init__(self) -> None:
-        super().__init__(("127.0.0.1", 0), _Caller)
+        super().__init__(("127.0.0.1", 0), _Handler)
         self.token = ""
-        self.answer: Callable[[Asked], Any] = lambda _: None
+        self.answer: Callable[[KeeperCall], Any] = lambda _: None
         self.told = threading.Event()
         self.gone = threading.Event()
         self.left = ""
 
-    def open(self, token: str, answer: Callable[[Asked], Any]) -> None:
+    def open(self, token: str, answer: Callable[[KeeperCall], Any]) -> None:
         """Answer calls on other threads, until `shutdown`."""
         self.token, self.answer = token, answer
         threading.Thread(target=self.serve_forever, name="straybit-door", daemon=True).start()
 
 
-class _Caller(socketserver.StreamRequestHandler):
+class _Handler(socketserver.StreamRequestHandler):
     timeout = ASK_WITHIN_S
     server: Door
 
@@ -86,7 +86,7 @@ class _Caller(socketserver.StreamRequestHandler):
 
     def _answer(self, line: bytes) -> KeeperReply:
         try:
-            asked = _ASKED.decode(line)
+            asked = _CALL.decode(line)
         except msgspec.MsgspecError as error:
             return KeeperReply(error=f"not understood: {error}")
         if not hmac.compare_digest(asked.token.encode(), self.server.token.encode()):
@@ -104,8 +104,8 @@ class _Caller(socketserver.StreamRequestHandler):
 
 
 def keep(wanted: Settings, folder: Path, say: Callable[[str], None]) -> None:
-    """Start the cluster, and return when it was told to end and everything is gone. Raises BackendError, OSError."""
-    shutil.rmtree(folder / "logs", ignore_errors=True)  # those of the cluster before
+    """Run the cluster until a caller or a signal stops it, then clean up. Raises BackendError, OSError."""
+    shutil.rmtree(folder / "logs", ignore_errors=True)  # logs of the previous cluster
     with Door() as door:
         for number in (signal.SIGTERM, signal.SIGINT):
             signal.signal(number, lambda *_: door.told.set())
@@ -116,7 +116,7 @@ def keep(wanted: Settings, folder: Path, say: Callable[[str], None]) -> None:
                 )
                 token = next(cluster.control(service.name).token for service in cluster.topology.services())
                 door.open(token, lambda asked: _carry_out(cluster, asked))
-                write_card(folder, card_of(cluster, wanted, ("127.0.0.1", door.server_address[1]), token))
+                write_card(folder, make_card(cluster, wanted, ("127.0.0.1", door.server_address[1]), token))
                 try:
                     say("ready")
                     door.told.wait()
@@ -130,7 +130,7 @@ def keep(wanted: Settings, folder: Path, say: Callable[[str], None]) -> None:
             door.gone.set()
 
 
-def _carry_out(cluster: Cluster, asked: Asked) -> object:
+def _carry_out(cluster: Cluster, asked: KeeperCall) -> object:
     match asked.call:
         case "controls":
             return {service.name: cluster.control(service.name).address for service in cluster.topology.services()}
@@ -141,7 +141,7 @@ def _carry_out(cluster: Cluster, asked: Asked) -> object:
 
 
 def main(arguments: list[str]) -> int:
-    """Keep what standard input describes in the folder that the one argument names."""
+    """Run the cluster that standard input describes, in the folder that the only argument names."""
     wanted = msgspec.json.Decoder(Settings).decode(sys.stdin.buffer.read())
     try:
         keep(wanted, Path(arguments[0]), _say)

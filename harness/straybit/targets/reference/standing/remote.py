@@ -1,4 +1,4 @@
-"""A standing cluster from another process: the same `Cluster`, whose services are steered through its keeper."""
+"""Use a standing cluster from another process, as a `Cluster` whose services are controlled through the keeper."""
 
 from __future__ import annotations
 
@@ -21,9 +21,10 @@ from straybit.targets.reference.system import ClusterSystem
 from straybit_faults.client import ProxyServer
 
 ANSWER_S = 60.0
-"""For the slowest calls. A restart ends a container, at worst after 13 s, and waits up to 20 s for the next.
+"""Time limit for the slowest calls.
 
-The end of 21 containers takes 5 s, and much longer on a busy machine.
+A restart stops a container, at worst after 13 s, and waits up to 20 s for the next.
+Stopping 21 containers takes 5 s, and much longer on a busy machine.
 """
 
 
@@ -101,12 +102,12 @@ def attach(folder: Path) -> Cluster:
     )
     cluster.system = ClusterSystem(cluster)
     cluster.restart_s = card.restart_s
-    cluster.serials = itertools.count(time.monotonic_ns())  # receipts of whoever was attached before are still there
+    cluster.serials = itertools.count(time.monotonic_ns())  # earlier callers have left their receipts
     return cluster
 
 
 class Remote:
-    """The services of a standing cluster, as Services; every call is the keeper's.
+    """Implements Services for a standing cluster by forwarding every call to its keeper.
 
     `controls` get the new address of a service that is restarted from here. Other processes have to attach again.
     """
@@ -116,36 +117,36 @@ class Remote:
         self._controls = controls
 
     def kill(self, name: str) -> None:
-        """As Services.kill."""
+        """See Services.kill."""
         ask(self._card, "kill", name)
 
     def pause(self, name: str) -> None:
-        """As Services.pause."""
+        """See Services.pause."""
         ask(self._card, "pause", name)
 
     def unpause(self, name: str) -> None:
-        """As Services.unpause."""
+        """See Services.unpause."""
         ask(self._card, "unpause", name)
 
     def terminate(self, name: str) -> None:
-        """As Services.terminate."""
+        """See Services.terminate."""
         ask(self._card, "terminate", name)
 
     def start(self, name: str) -> None:
-        """As Services.start."""
+        """See Services.start."""
         address = _ADDRESS.decode(ask(self._card, "restart", name))
         self._controls[name].move(address)
 
     def pid(self, name: str) -> int:
-        """As Services.pid."""
+        """See Services.pid."""
         return _NUMBER.decode(ask(self._card, "pid", name))
 
     def exits(self) -> tuple[Exit, ...]:
-        """As Services.exits."""
+        """See Services.exits."""
         return _EXITS.decode(ask(self._card, "exits"))
 
     def running(self, name: str) -> bool:
-        """As Services.running."""
+        """See Services.running."""
         return _YES.decode(ask(self._card, "in_service", name))
 
     def end(self) -> None:

@@ -1,4 +1,4 @@
-"""Starts a standing cluster: its keeper, in a session of its own."""
+"""Start a standing cluster by running its keeper in a new session."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ from straybit.targets.reference.standing.remote import ask
 
 
 def start(wanted: Settings, folder: Path) -> Card:
-    """Start it and return when it runs. Raises BackendError, also when there is one in `folder` already."""
+    """Start a cluster and wait until it runs. Raises BackendError, also if `folder` already has one."""
     folder = folder.resolve()
-    _make_room(folder)
+    _prepare_folder(folder)
     with (folder / "keeper.err").open("ab") as errors:
         keeper = subprocess.Popen(
             [sys.executable, "-P", "-m", "straybit.targets.reference.standing.keeper", str(folder)],
@@ -42,7 +42,7 @@ def start(wanted: Settings, folder: Path) -> Card:
     return read_card(folder)
 
 
-def _make_room(folder: Path) -> None:
+def _prepare_folder(folder: Path) -> None:
     try:
         folder.mkdir(parents=True, exist_ok=True)
     except OSError as error:

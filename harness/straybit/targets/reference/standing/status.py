@@ -5,6 +5,8 @@ from __future__ import annotations
 import time
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -22,7 +24,7 @@ RECENT_S = 60.0
 
 
 class NodeStatus(msgspec.Struct, frozen=True, kw_only=True):
-    """`state` is running, held or stopped by its own word; else `out of service` or `silent`.
+    """`state` is running, held or stopped, as the node reports it; otherwise `out of service` or `silent`.
 
     `knows` is the number of members that it has an entry for, `wrong` the number of values that no owner announced.
     """
@@ -38,7 +40,7 @@ class NodeStatus(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class RaisedAlarm(msgspec.Struct, frozen=True, kw_only=True):
-    """`name` names `culprit`; raised by these nodes, last so many seconds ago."""
+    """The alarm `name` about `culprit`, raised by the nodes `by`, most recently `ago_s` seconds ago."""
 
     name: str
     culprit: str
@@ -47,7 +49,7 @@ class RaisedAlarm(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Status(msgspec.Struct, frozen=True, kw_only=True):
-    """`ok`: every node runs, every view is true, and no alarm was raised in the last minute."""
+    """`ok`: every node runs, every view is correct, and no alarm was raised in the last minute."""
 
     ok: bool
     backend: str
@@ -57,8 +59,8 @@ class Status(msgspec.Struct, frozen=True, kw_only=True):
     alarms: tuple[RaisedAlarm, ...]
 
 
-def status_of(cluster: Cluster) -> Status:
-    """Look once at every node, at what all of them hold, and at the ends of their logs."""
+def read_status(cluster: Cluster) -> Status:
+    """Return the current status, from every node's view and the end of its log."""
     services = cluster.topology.services()
     views = cluster.views()
     wrong = Counter(each.holder for each in cluster.wrong())
@@ -77,7 +79,7 @@ def status_of(cluster: Cluster) -> Status:
 
 
 def raised(logs: Path, services: Iterable[str], now: float) -> tuple[RaisedAlarm, ...]:
-    """The alarms in the logs' ends, each name and culprit once; `now` is on the machine's monotonic clock."""
+    """Return the alarms at the end of the logs, one per name and culprit. `now` is on the monotonic clock."""
     found: dict[tuple[str, str], dict[str, float]] = {}
     for service in services:
         for line in _tail(logs / f"{service}.ndjson"):
@@ -97,22 +99,10 @@ def _balancers(cluster: Cluster) -> tuple[RaisedAlarm, ...]:
 
 
 def _node(service: Service, view: View | ControlError | None, wrong: int) -> NodeStatus:
-    where = NodeStatus(
-        name=service.name,
-        kind=str(service.kind),
-        region=service.region,
-        state="out of service" if view is None else "silent",
-    )
+    status = partial(NodeStatus, name=service.name, kind=str(service.kind), region=service.region)
     if not isinstance(view, View):
-        return where
-    return msgspec.structs.replace(
-        where,
-        state=view.state,
-        knows=len(view.entries),
-        marked=tuple(view.marked),
-        queued=view.queued,
-        wrong=wrong,
-    )
+        return status(state="out of service" if view is None else "silent")
+    return status(state=view.state, knows=len(view.entries), marked=tuple(view.marked), queued=view.queued, wrong=wrong)
 
 
 _FIELDS = msgspec.json.Decoder(dict[str, Any])
@@ -126,7 +116,5 @@ def _tail(path: Path) -> Iterator[Mapping[str, Any]]:
     except OSError:
         return
     for line in lines:
-        try:
+        with suppress(msgspec.DecodeError):
             yield _FIELDS.decode(line)
-        except msgspec.DecodeError:
-            continue

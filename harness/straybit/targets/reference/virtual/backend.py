@@ -42,7 +42,7 @@ class SimBackend(ClusterBackend):
     def _launch(self, spec: Spec, folder: Path | None) -> Cluster:
         if any(not cluster.closed for cluster in self._clusters):
             raise BackendError("a simulated cluster is already running; close it first")
-        gc.freeze()  # collections would look at all that is imported again and again, for a tenth of the time
+        gc.freeze()  # otherwise, scanning imported modules for garbage takes a tenth of the time
         cluster, services = self._build(spec, folder)
         try:
             for service in spec.topology.services():
@@ -63,7 +63,7 @@ class SimBackend(ClusterBackend):
         tasks = self.clock.tasks
         tasks.loop.network = network = VirtualNetwork(tasks.loop, _routes(wiring), self._noise, seed=spec.seed)
         logs = {name: home / "logs" / f"{name}.ndjson" for name in wiring.services}
-        unsigned = msgspec.structs.replace(spec, keys=("", ""))  # boto3 signs with the real date, which nobody here has
+        unsigned = msgspec.structs.replace(spec, keys=("", ""))  # boto3 signs with the real date, unknown to the nodes
         services = SimServices(
             network,
             tasks,

@@ -1,4 +1,4 @@
-"""How a run waits, does several things at a time and talks to its cluster, on virtual time."""
+"""How a run waits, works concurrently and connects to its cluster on virtual time."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ class SimClock(Clock):
     """Virtual time, which goes on from one cluster of a backend to the next."""
 
     def __init__(self) -> None:
-        self.tasks = Tasks(VirtualLoop())  # type: ignore[abstract]  # it lacks what no program here asks for
+        self.tasks = Tasks(VirtualLoop())  # type: ignore[abstract]  # it omits methods that no program here calls
 
     def now(self) -> float:
         """See Clock."""
@@ -43,11 +43,11 @@ class SimClock(Clock):
         return VirtualWorkers(self.tasks, size)
 
     def watch_host(self, stall_s: float) -> HostWatch:
-        """Return a watch that never looks, because virtual time stands still together with the machine."""
+        """Return an inactive watch: if the machine stalls, virtual time stops too."""
         return HostWatch(stall_s, sleep=lambda _: True)
 
     def transport(self, deadline_s: float) -> Callable[[AWSPreparedRequest], AWSResponse]:
         """Return the network in memory. No node verifies signatures there."""
-        from straybit.targets.reference.virtual.s3_transport import Transport  # noqa: PLC0415 - imports botocore, which only a workload should pay
+        from straybit.targets.reference.virtual.s3_transport import Transport  # noqa: PLC0415 - imports botocore, which is slow
 
         return Transport(self.tasks, deadline_s)

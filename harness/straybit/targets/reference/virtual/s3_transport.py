@@ -1,7 +1,7 @@
-"""Unmodified boto3 clients on virtual time: what one would send goes over a connection in memory instead.
+"""Unmodified boto3 clients on virtual time: their requests go over in-memory connections.
 
-Everything before the network and behind it is boto3's own: each mode's headers and digests, what it checks, its errors.
-Only headers that tell when, by whom and on which machine a request was made are replaced by constants,
+Only the network is replaced. The headers and digests of each mode, the checks and the errors are boto3's own.
+Headers that tell when, by whom and on which machine a request was made are replaced by constants,
 so that two runs of a seed send the same bytes.
 """
 
@@ -23,29 +23,29 @@ from straybit_nodes.http1 import Framing, HttpError, HttpReply, Request, talk
 if TYPE_CHECKING:
     from botocore.awsrequest import AWSPreparedRequest
 
-SETTLED = {
+CONSTANT_HEADERS = {
     "x-amz-date": "20080720T000000Z",
     "authorization": "AWS4-HMAC-SHA256 Credential=straybit/20080720/us-east-1/s3/aws4_request, "
     "SignedHeaders=host;x-amz-content-sha256;x-amz-date, Signature=" + "0" * 64,
     "amz-sdk-invocation-id": "00000000-0000-4000-8000-000000000000",
 }
-"""What replaces a header that differs from run to run, by its name in lower case; no node verifies them here."""
+"""Constant values for headers that differ between runs, by lower-case name. No simulated node verifies them."""
 FRAMING: dict[str, Framing] = {"content-length": "length", "transfer-encoding": "chunked"}
 LIMIT = 64 * 1024 * 1024
-"""Bytes of one reply."""
+"""Maximum size of a reply, in bytes."""
 OWN = {*FRAMING, "expect", "connection"}
-"""Headers that the connection adds itself, or has no use for."""
+"""Headers that the connection adds itself, or does not need."""
 
 
 class Transport:
-    """What `S3` takes as its `answer`: the network between it and the balancer that it calls."""
+    """The network between an `S3` client and its balancer; pass it as `answer`."""
 
     def __init__(self, tasks: Tasks, deadline_s: float) -> None:
         self._tasks = tasks
         self._deadline_s = deadline_s
 
     def __call__(self, prepared: AWSPreparedRequest) -> AWSResponse:
-        """Return the balancer's reply. Raises botocore's errors where there is none."""
+        """Return the balancer's reply. Raises botocore's errors if there is no reply."""
         url = urlsplit(prepared.url)
         target = f"{url.path}?{url.query}" if url.query else url.path
         names = {name.lower() for name in prepared.headers}
@@ -84,4 +84,4 @@ def _headers(prepared: AWSPreparedRequest) -> Iterator[tuple[str, str]]:
     for name, value in prepared.headers.items():
         if name.lower() not in OWN:
             text = value.decode() if isinstance(value, bytes) else str(value)
-            yield name, SETTLED.get(name.lower(), text)
+            yield name, CONSTANT_HEADERS.get(name.lower(), text)

@@ -5,9 +5,11 @@ from __future__ import annotations
 import asyncio
 import shutil
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from contextvars import Context
 from pathlib import Path
 from random import Random
+from typing import NamedTuple
 
 import msgspec
 
@@ -23,13 +25,13 @@ from straybit_nodes.serve import RunningNode, start_node
 from straybit_nodes.topology import GENERATION
 
 START_S = 0.2
-"""From starting a service until it runs; what a forked process takes."""
+"""Time that a service takes to start, about as long as a forked process."""
 GRACE_S = 2.0
-"""From asking a service to end until it is killed."""
+"""Time from asking a service to stop until it is killed."""
 
 
 class SimMachine(Machine):
-    """A machine on virtual time, which began when the first generation of gossip did; its random numbers are drawn."""
+    """A machine on virtual time, which starts at the first generation of gossip. Its random numbers are seeded."""
 
     def __init__(self, tasks: Tasks, seed: str) -> None:
         self._tasks = tasks
@@ -52,17 +54,16 @@ class SimMachine(Machine):
         self._tasks.pause(seconds)
 
 
-class _Service:
+class _Service(NamedTuple):
     """One start of a service."""
 
-    def __init__(self, process: Process, context: Context, node: RunningNode) -> None:
-        self.process = process
-        self.context = context
-        self.node = node
+    process: Process
+    context: Context
+    node: RunningNode
 
 
 class SimServices:
-    """Implements `services.ComposeServices`. `temporary` are the folders to remove when the cluster is closed."""
+    """Implements `services.Services`. `temporary` are the folders to remove when the cluster is closed."""
 
     def __init__(
         self, network: VirtualNetwork, tasks: Tasks, *, configs: Mapping[str, NodeConfig], temporary: Sequence[Path]
@@ -115,7 +116,7 @@ class SimServices:
         service = self._services[name]
         if not service.process.ended:
             self.unpause(name)
-            self._tasks.run(_within_grace(service.node), context=service.context)
+            self._tasks.run(_close_in_time(service.node), context=service.context)
             self.kill(name)
 
     def pause(self, name: str) -> None:
@@ -127,11 +128,11 @@ class SimServices:
         self._tasks.loop.unpause(self._services[name].process)
 
     def pid(self, name: str) -> int:
-        """See Services. Raises BackendError: there is none."""
+        """See Services. Always raises BackendError, since a simulated service has no process."""
         raise BackendError(f"{name} is simulated and has no process; use --backend process")
 
     def exits(self) -> tuple[Exit, ...]:
-        """See Services: what a node's code raises ends a task of it, and never the node."""
+        """See Services. An exception in a node's code ends only one of its tasks, never the node."""
         return ()
 
     def running(self, name: str) -> bool:
@@ -150,9 +151,7 @@ class SimServices:
                 shutil.rmtree(folder, ignore_errors=True)
 
 
-async def _within_grace(node: RunningNode) -> None:
-    try:
+async def _close_in_time(node: RunningNode) -> None:
+    with suppress(TimeoutError):
         async with asyncio.timeout(GRACE_S):
             await node.close()
-    except TimeoutError:
-        return
