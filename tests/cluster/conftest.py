@@ -1,4 +1,4 @@
-"""Clusters for tests, on every backend: one default cluster and one of gossip alone, reused while proved clean."""
+"""Clusters on every backend: a default one and a gossip-only one, reused as long as they are clean."""
 
 import sys
 from contextlib import closing
@@ -21,7 +21,7 @@ BACKENDS = {"process": ProcessBackend, "docker": DockerBackend}
 
 @pytest.fixture(scope="session", params=["process", pytest.param("docker", marks=pytest.mark.docker)])
 def backend(request):
-    """One suite over all backends."""
+    """Run the same suite on every backend."""
     if request.param == "docker":
         request.getfixturevalue("docker_engine")
     with BACKENDS[request.param]() as backend:
@@ -30,7 +30,7 @@ def backend(request):
 
 @pytest.fixture(scope="session")
 def pool(backend):
-    """Keeps both clusters running while tests leave them clean."""
+    """Keep both clusters running as long as tests leave them clean."""
     with closing(Pool(2)) as pool:
         yield pool
 
@@ -56,7 +56,7 @@ def gossip(pool, backend, rules):
 
 @pytest.fixture
 def until():
-    """Waits until a check answers with something true, and hands it back; fails after 10 s."""
+    """Wait until a check returns a true value, and return it; fail after 10 s."""
 
     def wait(check, timeout_s=SOON_S):
         retrying = retry(

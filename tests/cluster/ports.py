@@ -7,7 +7,7 @@ import psutil
 
 
 def listening(pids):
-    """Ports that these processes listen on."""
+    """Return the ports that these processes listen on."""
     ports = set()
     for pid in pids:
         with contextlib.suppress(psutil.NoSuchProcess):
@@ -16,7 +16,7 @@ def listening(pids):
 
 
 def open_ports(ports):
-    """Those of the ports that something still listens on."""
+    """Return those of the ports that are still open."""
     found = set()
     for port in ports:
         with socket.socket() as probe:

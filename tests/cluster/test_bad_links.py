@@ -1,4 +1,4 @@
-"""A flip beside an ordinary fault of the network is noticed there too; the toxics were on by their server's word."""
+"""A flip is also detected during an ordinary network fault. The proxy server confirms that the toxics were on."""
 
 import msgspec
 import pytest
@@ -27,7 +27,7 @@ TOXICS = {
 
 @pytest.fixture
 def play(backend, tmp_path):
-    """Plays one scenario under named defences."""
+    """Play one scenario with the named defences."""
 
     def perform_it(name, defences):
         settings = Settings(defences=parse_defences(defences), backend=backend.name, seed=3, budgets=budgets_with())
@@ -51,7 +51,7 @@ def test_what_notices_a_flip_does_so_on_a_bad_link(play, backend, name):
     ("name", "outcome"), [("flip-under-latency", Outcome.SPREAD), ("flip-during-reset", Outcome.MASKED)]
 )
 def test_a_bad_link_alone_notices_no_flip(play, name, outcome):
-    """Undefended nobody does: a wrong version spreads, a wrong question is answered like any other."""
+    """Without defences, a wrong version spreads and a wrong request is answered like any other."""
     result = play(name, "none")
     assert result.verdict is Verdict.NOT_MET
     (trial,) = [t for t in result.trials if t.id == "t1"]
@@ -59,7 +59,7 @@ def test_a_bad_link_alone_notices_no_flip(play, name, outcome):
 
 
 def test_a_toxic_that_its_server_does_not_list_is_missed(play, monkeypatch):
-    """A server that keeps silent about a toxic fails the scenario, whatever became of the flip."""
+    """If the server does not list a toxic, the scenario fails, whatever the outcome of the flip."""
     listed = ProxyServer.proxies
 
     def silent(server):

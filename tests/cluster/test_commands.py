@@ -1,4 +1,4 @@
-"""Commands that need a cluster: one trial again, a scenario of one's own, Ctrl-C, a damaged journal."""
+"""Commands that need a cluster: replay, a user's own scenario, Ctrl-C, a damaged journal."""
 
 import json
 import os
@@ -44,7 +44,7 @@ def straybit(tmp_path):
     ],
 )
 def test_a_flip_is_replayed_by_its_id(straybit, backend, flip, defences, outcome, code):
-    """The flip id and the defences decide how a trial ends, and the exit code says it."""
+    """The flip id and the defences determine the outcome, and the exit code reports it."""
     done = straybit("replay", flip, "--backend", backend, "--defences", defences, "--json")
     assert done.returncode == code, done.stderr
     result = json.loads(done.stdout)
@@ -53,7 +53,7 @@ def test_a_flip_is_replayed_by_its_id(straybit, backend, flip, defences, outcome
 
 
 def test_a_trial_is_replayed_by_its_id(straybit):
-    """A trial id is found in the newest run that has it, plays that run again, and ends the same."""
+    """A trial id is looked up in the newest run that has it; that run is repeated with the same outcome."""
     first = straybit("replay", FLIP, "--backend", "sim", "--defences", "gossip-crc", "--out", "straybit-out/first")
     assert first.returncode == 0, first.stderr
     again = straybit("replay", "t1")
@@ -81,7 +81,7 @@ def test_a_printed_line_plays_the_same_again(straybit):
 
 @pytest.mark.proof
 def test_several_flips_make_one_trial(straybit):
-    """Flips of several links are armed at once, and the line of the trial names them all."""
+    """Flips on several links are armed at once, and the trial's replay line names them all."""
     flips = [FLIP, "1/gossip-2:gossip-3/up/state/0/version/62"]
     done = straybit("replay", *flips, "--defences", "gossip-crc", "--gossip-only", "3", "--json")
     (trial,) = json.loads(done.stdout)["trials"]
@@ -115,7 +115,7 @@ def test_a_damaged_journal_is_no_verdict(straybit, tmp_path):
 
 
 def processes():
-    """Process ids of ours: whatever runs the fork server's code, which every service is a child of."""
+    """Return the ids of the processes that run the fork server's code, which includes every service."""
     found = {}
     for process in psutil.process_iter(["cmdline"]):
         if "straybit.backends.processes.fork_loop" in (process.info["cmdline"] or []):
@@ -171,7 +171,7 @@ def test_a_failed_run_leaves_nothing_but_its_folder(tmp_path, until):
 @pytest.mark.alone
 @pytest.mark.parametrize("phase", ["steady state", pytest.param("flips", marks=pytest.mark.proof)])
 def test_control_c_leaves_nothing_but_a_report(tmp_path, phase):
-    """Interrupted in the middle, a run takes everything down, says so in one line, and has no verdict."""
+    """An interrupted run stops everything, prints one line, and has no verdict."""
     temporary = tmp_path / "tmp"
     temporary.mkdir()
     command = [*COMMAND, "run", "july-2008", "--out", "run"]

@@ -1,6 +1,6 @@
-"""Trials that do everything but change the bit: nobody may notice anything, whatever happens to other nodes meanwhile.
+"""Control trials change no bit, so nothing may be detected, whatever happens to other nodes meanwhile.
 
-A few of them in every run of the tests, 10,000 simulated ones and 500 on processes with `make controls`.
+The test suite runs a few; `make controls` runs 10,000 simulated ones and 500 on processes.
 """
 
 import itertools
@@ -28,13 +28,13 @@ LATER_S = 2.5
 
 
 def control(link, rng):
-    """A control flip in a message that passes there."""
+    """Return a control flip in a message that is sent on that link."""
     message, field, bits = rng.choice(GOSSIP)
     return BitFlip(link, message=message, field=field, bit=rng.randrange(min(bits, 32)), control=True)
 
 
 def controls(topology, seed):
-    """Control flips over all links, each as often as any: gossip between members, and what clients write."""
+    """Control flips, spread evenly over all links: gossip between members, and client writes."""
     rng = random.Random(seed)
     links = [s.name for s in topology.links() if s.wire == "gossip" and not s.caller.startswith("storage-")]
     rng.shuffle(links)
@@ -69,7 +69,7 @@ def test_controls_raise_nothing(backend):
 
 
 def strike(cluster, rng, others):
-    """Kill, pause or restart one of the others, or none, at any moment; back it comes at any later one."""
+    """Kill, pause or restart another node, or none, at a random moment, and bring it back at a later one."""
     name, what = rng.choice(others), rng.choice(["nothing", "kill", "pause", "restart"])
     cluster.clock.pause(rng.random() * LATER_S)
     if what != "nothing":
@@ -83,7 +83,7 @@ def strike(cluster, rng, others):
 
 
 def beside_faults(cluster, rng):
-    """One control while another node is struck: what was done, and the trial's record."""
+    """Play one control while another node fails. Return what was done, and the trial's record."""
     names = [member.name for member in cluster.topology.members()]
     caller, callee, *others = rng.sample(names, len(names))
     trial = Trial(cluster.system, control(f"{caller}:{callee}", rng))
@@ -101,7 +101,7 @@ def beside_faults(cluster, rng):
 
 
 def raised(cluster, trials, seed=1):
-    """Every control of so many that did not end MASKED, with what was done beside it."""
+    """Return the controls that did not end MASKED, each with the fault that accompanied it."""
     rng = random.Random(seed)
     found = (beside_faults(cluster, rng) for _ in range(trials))
     return [(done, record.outcome, record.why) for done, record in found if record.outcome is not Outcome.MASKED]
@@ -109,7 +109,7 @@ def raised(cluster, trials, seed=1):
 
 @pytest.mark.slow
 def test_simulated_controls_raise_nothing_beside_faults():
-    """Whoever dies, freezes or returns meanwhile, a flip that changes nothing is blamed for nothing."""
+    """A flip that changes nothing is not blamed for nodes that die, freeze or return meanwhile."""
     with SimBackend() as backend, backend.start(Topology.gossip_only(4), defences=parse_defences("all")) as cluster:
         assert raised(cluster, SIMULATED) == []
 

@@ -1,4 +1,4 @@
-"""Each defence that refuses gossip: off, its attack does damage; on, it is DETECTED by that name, and counted once."""
+"""Each defence that refuses gossip: when off, its attack does damage; when on, it is DETECTED and counted once."""
 
 import pytest
 
@@ -19,14 +19,14 @@ ATTACKS = {
 
 
 def counted(cluster, defence):
-    """What the nodes' metrics say that it refused."""
+    """Return the number of refusals in the nodes' metrics."""
     found = cluster.each(lambda control: control.metric("straybit_detections_total", defence=defence))
     return sum(found.values())
 
 
 @pytest.mark.parametrize("defence", ATTACKS)
 def test_off_its_attack_does_damage(backend, defence):
-    """Without it nobody notices, and every member believes what its owner never announced."""
+    """Without the defence, nothing is detected, and every member accepts a value that the owner never announced."""
     beside, flip = ATTACKS[defence]
     with backend.start(Topology.gossip_only(3), defences=beside) as cluster:
         with Trial(cluster.system, BitFlip(LINKS[0], message="state", **flip)) as trial:
@@ -36,7 +36,7 @@ def test_off_its_attack_does_damage(backend, defence):
 
 @pytest.mark.parametrize("defence", ATTACKS)
 def test_on_it_is_detected_by_name_and_counted_once_a_fault(backend, defence):
-    """With it each fault is refused by this name and no other, nothing is believed, and the metric is their number."""
+    """With the defence, it alone refuses each fault, no wrong value is accepted, and the metric counts the faults."""
     beside, flip = ATTACKS[defence]
     with backend.start(Topology.gossip_only(3), defences=(*beside, defence)) as cluster:
         for number in range(FAULTS):

@@ -40,14 +40,14 @@ def demo(tmp_path_factory):
 
 
 def comparison(result):
-    """The rows of a run's story that did not come true."""
+    """Return the rows of a run's story that differ from the published incident."""
     return [
         row for table in result.tables if table.name == "compared with 2008" for row in table.rows if row[-1] != "yes"
     ]
 
 
 def requests(folder):
-    """Every request of a run, by the balancers' own logs."""
+    """Return every request of a run, according to the balancers' logs."""
     logs = (folder / "logs").glob("lb-*.ndjson")
     lines = (json.loads(line) for log in logs for line in log.read_text().splitlines())
     return [line for line in lines if line["event"] == "request"]
@@ -83,7 +83,7 @@ def test_june_undefended_goes_as_published(demo):
 
 
 def test_june_defended_refuses_what_carries_a_checksum(demo):
-    """DETECTED by name with a checksum, an expected SILENT without, two at least in each mode; the alarm is right."""
+    """Writes with a checksum are DETECTED and the others SILENT, at least two per mode; the alarm is correct."""
     june = demo["runs"]["june-2008-2008"]
     assert june.verdict == "met", june.expectations
     for mode in MODES.values():
@@ -97,7 +97,7 @@ def test_june_defended_refuses_what_carries_a_checksum(demo):
 
 @pytest.mark.parametrize("defences", ["none", "2008"])
 def test_june_is_as_large_as_it_must_be(demo, defences):
-    """By the balancers' own logs 300 requests; of the writes 24 damaged, 12 under a checksum, and 2 controls."""
+    """The balancers' logs have 300 requests: 24 damaged writes, 12 of them with a checksum, and 2 controls."""
     june = demo["runs"][f"june-2008-{defences}"]
     lines = requests(demo["folder"] / f"june-2008-{defences}")
     under_fault = [line for line in lines if line["target"].split("/")[1:3] in [[BUCKET, mode] for mode in MODES]]
@@ -115,7 +115,7 @@ def test_june_is_as_large_as_it_must_be(demo, defences):
 
 @pytest.mark.parametrize("defences", ["none", "2008"])
 def test_junes_damage_is_the_plans(demo, defences):
-    """Under live load the same flip means the same key, byte and value: each receipt is as the seed drew it."""
+    """Under live load, a flip hits the same key, byte and value: each receipt matches what the seed chose."""
     plan = june_plan(Topology(), SEED)
     trials = {t.id: t for t in demo["runs"][f"june-2008-{defences}"].trials}
     assert trials.keys() == {write.key for write in (*plan.damaged, *plan.controls)}
@@ -148,7 +148,7 @@ def down(series, since_s, until_s):
 
 
 def test_julys_outage_is_in_the_measurements(demo):
-    """Below 5% in each region for 5 s after the last flip, for 5 s again after the restarts, and back to all."""
+    """Each region is below 5% for 5 s after the last flip and again after the restarts, and then recovers fully."""
     july = demo["runs"]["july-2008-none"]
     phases = {phase.name: phase for phase in july.timeline}
     (trial,) = [t for t in july.trials if t.kind == "fault"]
@@ -168,7 +168,7 @@ def test_julys_outage_is_in_the_measurements(demo):
 
 
 def test_july_defended_does_not_feel_it(demo):
-    """Every flipped message is refused by gossip-crc within budget, nothing is believed, every request succeeds."""
+    """gossip-crc refuses every flipped message within budget, no wrong value is accepted, and all requests succeed."""
     july = demo["runs"]["july-2008-2008"]
     assert july.verdict == "met", july.expectations
     (trial,) = [t for t in july.trials if t.kind == "fault"]
@@ -178,7 +178,7 @@ def test_july_defended_does_not_feel_it(demo):
 
 
 def test_receipts_have_their_three_times(demo):
-    """Every receipt was sent before it was acknowledged and before it was felt; a retry excuses a first try unfelt."""
+    """Every flip was sent before it was acknowledged and felt. A first try may go unfelt if it was retried."""
     for name, run in demo["runs"].items():
         again = {f"{line['method']} {line['target']}" for line in requests(demo["folder"] / name) if line["tries"] > 1}
         for trial in run.trials:
@@ -191,6 +191,6 @@ def test_receipts_have_their_three_times(demo):
 
 
 def test_nothing_is_left_behind(demo):
-    """No process of the demo lives on."""
+    """No process of the demo is left running."""
     left = [p for p in psutil.process_iter(["pid", "cmdline"]) if p.pid not in demo["before"]]
     assert [p.info["cmdline"] for p in left if any("straybit" in part for part in p.info["cmdline"] or [])] == []

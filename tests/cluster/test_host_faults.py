@@ -1,4 +1,4 @@
-"""Kill, pause, restart: what was asked for is done and is no crash; what was not is one."""
+"""Kill, pause, restart: a requested exit is not a crash, and any other exit is."""
 
 import os
 import signal
@@ -11,7 +11,7 @@ from straybit.targets.reference.probe import wait_steady
 
 
 def test_killed_node_refuses_and_comes_back_at_its_port(gossip):
-    """After a kill the port refuses; after the restart another process answers, at the same port where it is ours."""
+    """After a kill, the port refuses. After a restart, a new process answers, at the same port if we own it."""
     control = gossip.control("gossip-2")
     pid, address = gossip.pid("gossip-2"), control.address
     gossip.kill("gossip-2")
@@ -37,7 +37,7 @@ def test_restarted_node_keeps_generation_and_heartbeats(gossip):
 
 
 def test_paused_node_is_out_of_service_until_it_goes_on(gossip):
-    """A paused node keeps its connections and answers nobody; unpaused it answers again."""
+    """A paused node keeps its connections and does not answer until it is unpaused."""
     control = gossip.control("gossip-3")
     control.healthz()
     gossip.pause("gossip-3")
@@ -57,7 +57,7 @@ def test_paused_node_can_be_restarted(gossip):
 
 
 def test_terminated_node_says_that_it_stopped(gossip):
-    """A node that is asked to end does so in order, and its log says so."""
+    """A node that is asked to stop shuts down cleanly and logs that."""
     mark = gossip.observers.mark()
     gossip.terminate("gossip-1")
     assert gossip.observers.wait_for(lambda o: (o.source, o.kind) == ("gossip-1", "stopped"), 5, since=mark)
@@ -65,7 +65,7 @@ def test_terminated_node_says_that_it_stopped(gossip):
 
 
 def test_unasked_exit_is_an_event(gossip):
-    """A process that ends unasked is listed with its signal, observed, and makes the cluster doubtful."""
+    """A process that exits unexpectedly is listed with its signal and observed, and the cluster reports a doubt."""
     mark = gossip.observers.mark()
     os.kill(gossip.pid("gossip-2"), signal.SIGKILL)
     seen = gossip.observers.wait_for(lambda o: o.kind == "exit", 5, since=mark)

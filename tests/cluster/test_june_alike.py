@@ -1,4 +1,4 @@
-"""June 2008 in the simulator and on real services: the same writes, the same damage, the same ends."""
+"""June 2008 has the same writes, damage and outcomes in the simulator and on real services."""
 
 import pytest
 
@@ -15,7 +15,7 @@ SEED = 4
 
 
 def ends(backend, defences, folder):
-    """Of every trial of one June: how it ended, who noticed, and which byte of the body became what."""
+    """Return the outcome, the detectors and the changed byte of every trial of one June."""
     settings = Settings(
         defences=parse_defences(defences),
         backend=backend.name,
@@ -27,13 +27,13 @@ def ends(backend, defences, folder):
 
 
 def changed(trial):
-    """The bits that its receipts name, and what the byte became."""
+    """Return the bits that the trial's receipts name, and the new value of the byte."""
     return [(receipt.field_bits, receipt.after) for receipt in trial.receipts]
 
 
 @pytest.mark.parametrize("defences", ["none", "2008"])
 def test_june_ends_alike_in_the_simulator(backend, tmp_path, defences):
-    """Trial for trial: the changed byte, what the client was answered, the outcome and who noticed."""
+    """Each trial has the same changed byte, reply to the client, outcome and detectors."""
     with SimBackend() as sim:
         simulated = ends(sim, defences, tmp_path / "sim")
     assert len(simulated) > 30

@@ -33,7 +33,7 @@ with ProcessBackend() as backend, backend.start(Topology.sized((3, 1), (3, 1))) 
 
 
 def run(tmp_path, ending, act=lambda harness: None):
-    """Run a harness with a cluster, let it end as told, and answer with its processes and ports."""
+    """Run a harness with a cluster, end it in the given way, and return its processes and ports."""
     folders = {"TMPDIR": tmp_path / "tmp", DATA_VARIABLE: tmp_path / "data"}
     for folder in folders.values():
         folder.mkdir()

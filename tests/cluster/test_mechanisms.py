@@ -1,4 +1,4 @@
-"""July 2008 on real sockets: take away any one mechanism, and the same six flips bring nothing down."""
+"""July 2008 on real sockets: without any one of the mechanisms, the same six flips cause no outage."""
 
 import pytest
 
@@ -36,7 +36,7 @@ REMOVED = {
 
 @pytest.fixture
 def july(backend, tmp_path):
-    """Starts a cluster under given rules and hands out one July on it."""
+    """Start a cluster with the given rules, and return a July on it."""
     opened = []
 
     def start(rules=Rules(), seed=0):  # noqa: B008 - frozen
@@ -53,7 +53,7 @@ def july(backend, tmp_path):
 
 
 def flipped(july, load):
-    """Six flips, delivered; then the window in which a cluster that collapses would be down."""
+    """Deliver six flips, then wait for as long as a collapse would take."""
     trial = july.run.trial("july", *july.plan.flips)
     trial.begin()
     assert july.bring_about(trial)
@@ -66,7 +66,7 @@ def flipped(july, load):
 
 @pytest.mark.parametrize("removed", REMOVED)
 def test_without_one_mechanism_nothing_collapses(july, removed):
-    """Poison stays in the views, except where its owner refutes it, and both regions serve on."""
+    """Wrong values stay in the views, unless their owner refutes them, and both regions keep serving."""
     one = july(REMOVED[removed])
     with one.run.load(one.request, per_storage=PER_STORAGE) as load:
         since_s, wrong = flipped(one, load)

@@ -1,4 +1,4 @@
-"""Every recovery on a live cluster, and the gate that catches who kept its state."""
+"""Every kind of recovery on a live cluster, and the gate that finds a node that kept its state."""
 
 import itertools
 
@@ -48,7 +48,7 @@ def test_rolling_restart_restarts_everyone(cluster):
 
 @pytest.mark.slow
 def test_rolling_restart_keeps_its_bound(gossip):
-    """A rolling restart whose time is over stops and says how far it came."""
+    """A rolling restart that runs out of time stops and reports its progress."""
     with pytest.raises(RestoreError, match="ran out of time before gossip-1"):
         restore(gossip, "rolling", budget_s=0)
 
@@ -79,7 +79,7 @@ def test_node_that_keeps_its_state_is_caught_at_the_gate(cluster):
 @pytest.mark.slow
 @pytest.mark.long_in_containers
 def test_killed_node_comes_back_with_a_staged_restore(backend):
-    """A node that is dead when the restore begins is started first, so that nobody stays behind."""
+    """A node that is dead when the restore begins is started first, so that it is restored too."""
     with backend.start(Topology.gossip_only(3)) as cluster:
         cluster.kill("gossip-2")
         first = restore(cluster, "staged", budget_s=40).stages[0]

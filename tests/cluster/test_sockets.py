@@ -1,4 +1,4 @@
-"""Nothing reaches a node but through a proxy, nor leaves it: read from the sockets of its process."""
+"""All traffic of a node goes through a proxy, as the sockets of its process show."""
 
 import psutil
 import pytest
@@ -15,7 +15,7 @@ def sockets(pid):
 
 @pytest.fixture
 def frozen(cluster):
-    """A busy cluster whose proxy stands still, so that no connection through it comes or goes while one looks."""
+    """A busy cluster whose proxy is paused, so that its connections do not change during the test."""
     wait_steady(cluster, budget_s=20)
     proxy = psutil.Process(cluster.pid("proxy"))
     proxy.suspend()

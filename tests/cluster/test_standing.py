@@ -1,4 +1,4 @@
-"""A cluster that stays: up, status, a poisoned view, restore in stages, interrupted and run again, down."""
+"""A standing cluster: up, status, a poisoned view, a staged restore that is interrupted and repeated, down."""
 
 import contextlib
 import json
@@ -46,7 +46,7 @@ COMMAND = [sys.executable, "-c", "from straybit.cli import main; main()"]
 
 @contextlib.contextmanager
 def commands_in(home):
-    """What runs a command in this folder; whatever cluster is left in it is ended."""
+    """Return a function that runs commands in this folder. Any cluster left there is stopped at the end."""
 
     def run(*args, code=0):
         done = subprocess.run([*COMMAND, *args], capture_output=True, text=True, timeout=120, check=False, cwd=home)
@@ -64,7 +64,7 @@ def commands_in(home):
 
 @pytest.fixture(scope="module")
 def straybit(tmp_path_factory):
-    """Commands in a folder of the module's own, where a cluster may run already."""
+    """Run commands in a folder that the module shares, where a cluster may already be running."""
     home = tmp_path_factory.mktemp("home")
 
     with commands_in(home) as run:
@@ -73,7 +73,7 @@ def straybit(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def up(straybit):
-    """What `straybit cluster up --json` says of the cluster that it left running."""
+    """The output of `straybit cluster up --json` for the running cluster."""
     return json.loads(straybit("cluster", "up", "--defences", "gossip-crc", "--json"))
 
 
@@ -84,7 +84,7 @@ def folder(straybit):
 
 @pytest.fixture
 def alone(tmp_path):
-    """Commands in a folder of the test's own, for what ends its cluster."""
+    """Run commands in a separate folder, for tests that stop their cluster."""
     with commands_in(tmp_path) as run:
         run("cluster", "up", "--json")
         yield run
@@ -100,7 +100,7 @@ def small(backend, tmp_path_factory):
 
 @contextlib.contextmanager
 def left_of(run):
-    """Asks for names of a run's containers, networks and volumes; none of processes, which have no run."""
+    """List the names of a run's containers, networks and volumes. There are none on the process backend."""
     if not run:
         yield list
         return
@@ -118,7 +118,7 @@ def left_of(run):
 
 
 def test_a_trial_from_another_process(small, until):
-    """Who attaches flips and sees who noticed; a second one on the same link has receipts of its own."""
+    """An attached process can flip bits and see detections; a second one on the same link gets its own receipts."""
     for _ in range(2):
         with attach(small.folder) as cluster:
             until(cluster.prove_clean)
@@ -132,7 +132,7 @@ def test_a_trial_from_another_process(small, until):
 
 
 def test_toxics_of_the_network_are_where_the_backend_has_them(small):
-    """On real Toxiproxy where it stands in front, and there they are a doubt as well."""
+    """Network toxics go to the real Toxiproxy if it is in front, and count as a doubt there too."""
     with attach(small.folder) as cluster:
         assert cluster.fronted == bool(cluster.run) == (cluster.backend == "docker")
         with cluster.toxic("latency", LINK, latency=1):
@@ -140,7 +140,7 @@ def test_toxics_of_the_network_are_where_the_backend_has_them(small):
 
 
 def test_a_node_that_was_started_again_is_reached(small):
-    """Wherever its control port is then: by who started it, by who attaches later, and by a restore."""
+    """A restarted node is reached at its new control port by the caller, by later callers, and by a restore."""
     with attach(small.folder) as cluster:
         before = cluster.pid("gossip-1")
         cluster.restart("gossip-1")
@@ -169,7 +169,7 @@ def test_a_small_one_ends_when_it_is_told_to(small):
 
 @pytest.mark.docker
 def test_containers_outlive_a_keeper_that_was_killed(docker_engine, tmp_path):
-    """Then status and down do not say that they are gone, but what removes them."""
+    """Status and down do not claim that the containers are gone; they say how to remove them."""
     with commands_in(tmp_path) as straybit:
         words = [sys.executable, "-c", START + STAY, "docker", straybit.folder]
         with subprocess.Popen(words, stdout=subprocess.PIPE) as parent:
@@ -186,7 +186,7 @@ def test_containers_outlive_a_keeper_that_was_killed(docker_engine, tmp_path):
 
 
 def test_a_client_can_use_what_up_says(up):
-    """Endpoint and credentials are those of a working S3, long after the command has ended."""
+    """The endpoint and the credentials still work as an S3 after the command has exited."""
     config = Config(s3={"addressing_style": "path"})
     s3 = boto3.client(
         "s3",
@@ -211,7 +211,7 @@ def test_a_client_can_use_what_up_says(up):
 
 
 def test_a_second_one_is_not_started_over_it(straybit, up):
-    """Up in the same folder says what runs there, and how to end it."""
+    """A second `up` in the same folder says that a cluster is running, and how to stop it."""
     assert "`straybit cluster down` stops it" in straybit("cluster", "up", code=2)
 
 
@@ -225,7 +225,7 @@ def test_status_of_a_sound_cluster(straybit, up, until):
 
 
 def test_the_plan_is_printed_and_nothing_is_touched(straybit, up, folder):
-    """The stages and their gates, in the order in which they would be gone through."""
+    """The plan lists the stages and their gates in order."""
     with attach(folder) as cluster:
         before = {name: view.exchanges for name, view in cluster.views().items()}
         text = straybit("restore", "--plan")
@@ -237,7 +237,7 @@ def test_the_plan_is_printed_and_nothing_is_touched(straybit, up, folder):
 
 
 def test_poison_and_absence_are_shown_and_restored(straybit, up, folder, until):
-    """A value that nobody originated and a dead node are named with exit 1; a restore, interrupted once, ends both."""
+    """Status reports a wrong value and a dead node with exit 1; a restore, interrupted once, repairs both."""
     with attach(folder) as cluster:
         flip = {"wire": "gossip", "message": "state", "every": 1, "field": "gossip-3.generation", "bits": [0]}
         for link in (name for name in cluster.proxy.proxies() if name.endswith(":gossip-2")):
@@ -267,7 +267,7 @@ def test_poison_and_absence_are_shown_and_restored(straybit, up, folder, until):
 
 
 def test_a_gate_that_does_not_open_is_exit_1(straybit, up):
-    """Without time for its gates a restore stops at the first and says so; with it, it brings all back."""
+    """A restore with too little time stops at the first gate and says so; with enough time, it succeeds."""
     stopped = json.loads(straybit("restore", "--budget", "0", "--json", code=1))
     assert not stopped["restored"]
     assert not stopped["stages"][-1]["ok"]
@@ -275,7 +275,7 @@ def test_a_gate_that_does_not_open_is_exit_1(straybit, up):
 
 
 def test_down_ends_everything(alone):
-    """Keeper, services and data are gone; the logs stay; what is not there any more is said with exit 2."""
+    """The keeper, the services and the data are gone, and the logs stay. Later commands exit with 2."""
     straybit, folder = alone, alone.folder
     keeper = psutil.Process(read_card(folder).pid)
     family = [keeper, *keeper.children(recursive=True)]

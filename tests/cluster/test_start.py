@@ -1,4 +1,4 @@
-"""Starting and closing clusters, well and badly."""
+"""Starting and closing clusters, with and without errors."""
 
 import socket
 from pathlib import Path
@@ -18,7 +18,7 @@ ONLY_PROCESSES = pytest.mark.parametrize("backend", ["process"], indirect=True, 
 
 
 def test_default_cluster_starts_whole(cluster):
-    """Every control port of the default cluster answers, every view lists all members as they originated."""
+    """Every control port of the default cluster answers, and every view has the correct entry for every member."""
     health = cluster.each(Control.healthz)
     assert {name: h.state for name, h in health.items()} == dict.fromkeys(health, "running")
     assert len(health) == 19
@@ -68,7 +68,7 @@ def test_temporary_folder_is_removed(backend):
 @pytest.mark.parametrize("keep", [False, True])
 @ONLY_PROCESSES
 def test_given_folder_keeps_its_logs(backend, tmp_path, monkeypatch, keep):
-    """In a folder of the user's the logs stay, and the data only when asked; else it is elsewhere, and goes."""
+    """A user's folder keeps the logs, and the data only on request; otherwise the data is elsewhere and removed."""
     elsewhere = tmp_path / "elsewhere"
     elsewhere.mkdir()
     monkeypatch.setenv(DATA_VARIABLE, str(elsewhere))
@@ -105,7 +105,7 @@ def test_folder_that_cannot_be_made_is_an_error(backend, tmp_path):
 
 @ONLY_PROCESSES
 def test_node_that_dies_is_an_error_with_its_last_words(backend, tmp_path):
-    """A service that cannot start is named with its last words, and everything is taken down again."""
+    """If a service cannot start, the error has its name and its last output, and everything is stopped."""
     (tmp_path / "logs" / "gossip-2.ndjson").mkdir(parents=True)
     with pytest.raises(BackendError, match=r"(?s)gossip-2 ended with 1 before it was ready.*IsADirectoryError"):
         backend.start(GOSSIP, folder=tmp_path)
@@ -140,7 +140,7 @@ def test_start_that_takes_too_long_is_an_error(backend, monkeypatch):
 
 
 def test_unknown_names_are_refused(gossip):
-    """A name that the topology lacks is refused with the names there are."""
+    """An unknown name is refused with a list of the valid names."""
     for call in (gossip.control, gossip.kill, gossip.pid, gossip.restart):
         with pytest.raises(ValueError, match="this cluster has gossip-1, gossip-2, gossip-3"):
             call("gossip-9")

@@ -1,4 +1,4 @@
-"""Steady and clean: proved when all is well, and otherwise with what is missing."""
+"""A healthy cluster is steady and clean; otherwise the checks say what is wrong."""
 
 import pytest
 
@@ -40,7 +40,7 @@ def test_unasked_silence_is_named(gossip):
 
 
 def test_new_status_is_steady_once_all_views_have_it(gossip):
-    """What an owner newly originates is what steady means from then on: all views come to hold it."""
+    """After an owner announces a new value, the cluster is steady once all views hold it."""
     gossip.control("gossip-2").originate(2)
     wait_steady(gossip, budget_s=20)
     assert {view.entries["gossip-2"].status for view in gossip.views().values()} == {2}

@@ -1,4 +1,4 @@
-"""A campaign's trials on real nodes: stepped ones end as the simulator says, those in requests as clients see them."""
+"""Campaign trials on real nodes: stepped ones end as in the simulator, and those in requests as clients see them."""
 
 import pytest
 
@@ -26,7 +26,7 @@ def player():
 
 
 def test_the_message_is_the_one_that_was_recorded(player):
-    """Byte for byte what the simulator sends: the proxy's receipt has the same crc, also after a poisoned trial."""
+    """Nodes send the same bytes as the simulator: the receipt has the same crc, also after a poisoned trial."""
     message = record_message(Aimed.parse("gossip-1:gossip-2/state"), Setup())
     control = TrialSpec(id="t1", flips=(STATE + "gossip-3.version/62/control",))
     poison = TrialSpec(id="t2", flips=(STATE + "gossip-3.generation/40",))
@@ -68,7 +68,7 @@ def test_members_are_cleared_between_trials(members):
 
 
 def test_the_script_brings_everybody_to_the_same_view(members):
-    """What the trial rests on: after the introductions every member knows every other at its count of heartbeats."""
+    """Trials rely on this: after the introductions, every member knows the heartbeat count of every other."""
     system = SteppedSystem(members)
     assert [*system.prepare([BitFlip("gossip-1:gossip-2", message="state", field="version", bit=3)])] == []
     assert {owner: entry.version for owner, entry in members.views()["gossip-1"].items()} == {
@@ -90,7 +90,7 @@ def test_the_script_brings_everybody_to_the_same_view(members):
     ],
 )
 def test_a_flip_in_a_request_ends_as_it_must(player, flip, defences, outcome, why):
-    """A write, or the read of it, with one bit another: what the client gets, and who noticed."""
+    """With one bit flipped in a write or a read, check what the client gets and who detects it."""
     (trial,) = player.attempts("process", TrialSpec(id="a-1", flips=(flip,), setup=Setup(defences=defences)))
     assert str(trial.outcome) == outcome, trial.why
     assert why in trial.why

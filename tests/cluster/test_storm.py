@@ -74,7 +74,7 @@ class Client(threading.Thread):
 
 
 def read(client, key, history):
-    """Read a key into the history; an error says nothing about it. Return whether there was an answer."""
+    """Read a key into the history, unless the request fails. Return whether there was an answer."""
     operation = history.begin(key, reads=True)
     reply = client.get(BUCKET, key)
     if reply.ok or reply.code == "NoSuchKey":
@@ -137,7 +137,7 @@ class Storm(threading.Thread):
 
 
 def mended(cluster, names):
-    """Every node says that nothing is damaged and nothing waits."""
+    """Return whether every node reports no damage and no pending work."""
     for name in names:
         cluster.control(name).scrub()
     states = [cluster.control(name).mend() for name in names]
@@ -146,7 +146,7 @@ def mended(cluster, names):
 
 
 def copies(cluster, names):
-    """For each key, what each node has of it."""
+    """Return each node's copy of each key."""
     found = {}
     for name in names:
         for item in cluster.control(name).objects():
@@ -156,7 +156,7 @@ def copies(cluster, names):
 
 
 def test_nothing_is_lost_in_a_storm(backend, until, capsys):
-    """One order of all operations explains what every client saw, and three holders have the same of every key."""
+    """One order of all operations explains what every client saw, and all three copies of every key are equal."""
     with backend.start(TOPOLOGY, defences=GROUPS["all"], seed=7) as cluster:
         history, left = History(), Left(OPERATIONS)
         first = S3(cluster.endpoint("lb-1"))

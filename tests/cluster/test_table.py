@@ -58,12 +58,12 @@ class Cell:
         self.before = {name: self.count(name) for name in ("content-checksum", "read-verify", "replica-compare")}
 
     def count(self, defence):
-        """What this defence has noticed, on all storage nodes together."""
+        """Return the number of detections of this defence on all storage nodes."""
         controls = [self.cluster.control(name) for name in STORAGE]
         return sum(control.metric("straybit_detections_total", defence=defence) for control in controls)
 
     def noticed(self):
-        """What each defence noticed in this cell, those that noticed nothing left out."""
+        """Return the detections of each defence in this cell, leaving out defences with none."""
         now = {name: self.count(name) - before for name, before in self.before.items()}
         return {name: count for name, count in now.items() if count}
 
@@ -101,7 +101,7 @@ PLACES = {"client-balancer": NEAR, "balancer-storage": FAR}
 @pytest.mark.parametrize("place", PLACES)
 @pytest.mark.parametrize("mode", MODES)
 def test_a_put_damaged_on_its_way(clusters, mode, place, defended):
-    """Refused, and nothing stored, where the client sent a digest and it is looked at; else wrong for ever."""
+    """If the client sent a digest and the node verifies it, the write is refused; otherwise the damage is stored."""
     cell = Cell(clusters[defended], mode, f"put-{mode}-{place}")
     reply = cell.damaged(PLACES[place], "request", "up", cell.put)
     if defended and mode in REFUSED:
@@ -117,7 +117,7 @@ def test_a_put_damaged_on_its_way(clusters, mode, place, defended):
 @pytest.mark.parametrize("defended", [True, False], ids=["on", "off"])
 @pytest.mark.parametrize("mode", MODES)
 def test_an_object_damaged_at_rest(clusters, mode, defended):
-    """The node that reads it finds it and another copy is served; or it is served as it is, and nobody knows."""
+    """With the defence, the node detects the damage and another copy is served; without it, the damage is served."""
     cell = Cell(clusters[defended], mode, f"rest-{mode}")
     assert cell.put().ok
     first = holders(STORAGE, BUCKET, cell.key)[0]
@@ -132,7 +132,7 @@ def test_an_object_damaged_at_rest(clusters, mode, defended):
 @pytest.mark.parametrize("place", PLACES)
 @pytest.mark.parametrize("mode", MODES)
 def test_a_get_damaged_on_its_way(clusters, mode, place, defended):
-    """Caught by the client that compares, where the node kept what it compares with; else it gets another body."""
+    """A client that verifies detects the damage if the node kept a checksum; otherwise it gets a wrong body."""
     cell = Cell(clusters[defended], mode, f"get-{mode}-{place}")
     assert cell.put().ok
     reply = cell.damaged(PLACES[place], "reply", "down", cell.get)

@@ -1,4 +1,4 @@
-"""Trials on real services: whom a refusal belongs to, and what proves nothing."""
+"""Trials on real services: which flip a refusal belongs to, and when a trial proves nothing."""
 
 import os
 import signal
@@ -58,7 +58,7 @@ def test_a_reply_that_the_client_itself_refuses_is_detected(defended):
 
 @pytest.mark.slow
 def test_a_frame_that_is_refused_in_part_is_detected(defended):
-    """It arrives in pieces, and its guard is wrong before the rest is there."""
+    """The body arrives in pieces, and its checksum is wrong before the rest has arrived."""
     with Trial(defended.system, BitFlip("gossip-1:gossip-2", message="state", field="length", bit=3)) as trial:
         cut = {"average_size": 20, "size_variation": 0, "delay": 2000}
         defended.network.add_toxic("gossip-1:gossip-2", "slicer", cut, stream="upstream", name="cut")
@@ -72,7 +72,7 @@ def test_a_frame_that_is_refused_in_part_is_detected(defended):
 @pytest.mark.slow
 @ON_PROCESSES
 def test_a_message_that_was_never_read_proves_nothing(defended):
-    """The receiver's kernel acknowledges it, and the process is gone before it looks."""
+    """The receiver's kernel acknowledges the message, but the process dies before reading it."""
     with pytest.raises(InvalidTrial, match="gossip-2 acknowledged the flipped message and never read it"):  # noqa: PT012 - it raises when the block is left
         with Trial(defended.system, BitFlip("gossip-1:gossip-2", message="digest", field="since", bit=3)) as trial:
             defended.pause("gossip-2")
@@ -84,7 +84,7 @@ def test_a_message_that_was_never_read_proves_nothing(defended):
 @pytest.mark.slow
 @ON_PROCESSES
 def test_a_process_that_somebody_else_kills_proves_nothing(gossip):
-    """The flip did not do that, whether it met the process or not."""
+    """The exit is not attributed to the flip, whether or not the flip reached the process."""
     with (
         pytest.raises(InvalidTrial, match="gossip-3: somebody else ended it with SIGKILL"),
         Trial(gossip.system, STATE),
@@ -94,7 +94,7 @@ def test_a_process_that_somebody_else_kills_proves_nothing(gossip):
 
 @pytest.mark.parametrize("turn", ["first", pytest.param("second", marks=pytest.mark.slow)])
 def test_a_write_that_lands_under_another_key_is_lost(bare, turn):
-    """Each time: no earlier trial has written what this one misses."""
+    """This holds every time, because no earlier trial has written the key that this one misses."""
     last = len("/straybit-trial/t00000/0") - 1
     lost = BitFlip("lb-1:storage-1", message="request", field="target", bit=8 * last + 3)  # makes an 8 of a 0
     with Trial(bare.system, lost) as trial:

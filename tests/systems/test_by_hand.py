@@ -15,7 +15,7 @@ ISOLATED = "import os, sys, straybit.systems.isolation as it; it.isolate(); os.e
 
 
 def run(command):
-    """Run it in a network of its own, where its ports are free, and as somebody who is not root."""
+    """Run the script in its own network namespace, where its ports are free, and not as root."""
     words = [sys.executable, "-c", ISOLATED, "unshare", "--map-user=65534", "--map-group=65534", "sh", "-c", command]
     ended = subprocess.run(words, cwd=ROOT / "examples/by_hand", capture_output=True, text=True, check=False)
     assert ended.returncode == 0, ended.stderr

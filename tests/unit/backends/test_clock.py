@@ -12,7 +12,7 @@ def clock(request):
 
 
 def test_a_wait_ends_with_its_condition_or_its_time(clock):
-    """The condition is looked at once at least, also if there is no time."""
+    """The condition is checked at least once, even with a time limit of zero."""
     looks = []
     assert clock.wait_until(lambda: looks.append(1) or len(looks) == 3, 10, every_s=0.001)
     assert len(looks) == 3
@@ -38,7 +38,7 @@ def test_calls_run_together_and_answer_in_order(clock):
 
 
 def test_a_watch_that_fails_is_an_error_when_its_block_ends(clock):
-    """It does not look again, and the error is not lost."""
+    """The function is not called again, and its error is raised."""
     looked = clock.event()
 
     def look():

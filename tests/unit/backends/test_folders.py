@@ -1,4 +1,4 @@
-"""Temporary folders: whoever is to remove them knows of each before it exists."""
+"""Each temporary folder is registered for removal before it is created."""
 
 import shutil
 
@@ -8,11 +8,11 @@ from straybit.backends.folders import DATA_VARIABLE, cluster_folder, data_folder
 
 
 class Killed(BaseException):
-    """Ends the harness between two steps, as SIGKILL does."""
+    """Simulates SIGKILL of the harness between two steps."""
 
 
 def test_a_kill_leaves_no_folder(tmp_path, monkeypatch):
-    """One right before the folder is made finds nothing made; any later one finds it known."""
+    """A kill right before the folder is created leaves nothing; after that, the folder is already registered."""
     monkeypatch.setenv(DATA_VARIABLE, str(tmp_path))
     monkeypatch.setattr("tempfile.gettempdir", lambda: str(tmp_path))
 

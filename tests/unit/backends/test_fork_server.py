@@ -70,7 +70,7 @@ def listener(tmp_path, monkeypatch):
 
 
 def until(check, wanted=True):
-    """Wait until `check` answers as wanted."""
+    """Wait until `check` returns the wanted value."""
     retry(retry=retry_if_result(lambda seen: seen != wanted), stop=stop_after_delay(SOON_S), wait=wait_fixed(0.005))(
         check
     )()
@@ -111,12 +111,12 @@ def test_a_program_that_cannot_be_imported_is_named():
 
 
 def test_reserved_port_refuses_connections(fork_server):
-    """A reserved port on which nothing listens refuses, as a dead machine does."""
+    """A reserved port without a listener refuses connections, as a dead machine does."""
     assert not answers(fork_server.reserve(1)[0])
 
 
 def test_reserved_port_is_given_to_nobody_else(fork_server):
-    """Neither by name nor by drawing does another socket get a reserved port."""
+    """No other socket gets a reserved port, whether it asks for that port or for any free one."""
     ports = fork_server.reserve(50)
     with socket.socket() as other, pytest.raises(OSError) as caught:
         other.bind(("127.0.0.1", ports[0]))

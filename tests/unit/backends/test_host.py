@@ -102,7 +102,7 @@ def test_a_toxic_for_one_caller_is_not_applied_to_all(host, ask):
 
 
 def test_errors_count_again_when_a_stopped_service_comes_back(tmp_path):
-    """Not those that its absence caused, those of every start, or a usual one whose numbers have become longer."""
+    """Errors caused by its absence, those of every start, and usual ones with longer numbers are ignored."""
     path, log = tmp_path / "db.err", ErrorLog()
     path.write_text(f"7 error: {'memory is overcommitted; ' * 20}\n")
     log.follow("db", path, "error")

@@ -1,4 +1,4 @@
-"""Which containers run and how they ended: events late, twice, out of order, and of a start that is over."""
+"""Tracking containers, with events that are late, repeated, out of order, or about an earlier start."""
 
 import signal
 import threading
@@ -14,7 +14,7 @@ KILLED = -signal.SIGKILL
 
 @pytest.fixture
 def told():
-    """Ends that were handed on."""
+    """The exits that were reported."""
     return []
 
 
@@ -31,7 +31,7 @@ def now():
 
 
 def test_an_end_that_nobody_asked_for_is_told_once(ends, told):
-    """The event and a look of our own may both tell of it."""
+    """Both the engine's event and our own query may report the same exit."""
     ends.died("gossip-1", KILLED, now())
     ends.died("gossip-1", KILLED, now())
     assert [(exit.service, exit.status, exit.host) for exit in told] == [
@@ -43,7 +43,7 @@ def test_an_end_that_nobody_asked_for_is_told_once(ends, told):
 
 
 def test_an_end_that_was_asked_for_is_no_news(ends, told):
-    """It is known all the same."""
+    """The exit is still recorded."""
     ends.ending("gossip-1")
     ends.died("gossip-1", -15, now())
     assert ends.ended("gossip-1").status == -15
@@ -51,7 +51,7 @@ def test_an_end_that_was_asked_for_is_no_news(ends, told):
 
 
 def test_the_end_of_a_start_that_is_over_is_not_heard(ends, told):
-    """An engine at work tells of an end after the container was started again: that is no crash of the new start."""
+    """A busy engine may report an exit after the container has restarted; that is not a crash of the new start."""
     before = now()
     ends.ending("gossip-1")
     ends.died("gossip-1", KILLED, before)
@@ -101,7 +101,7 @@ def test_a_pause_ends_with_the_start_it_was_in(ends):
 
 
 def test_news_are_ends_of_the_last_start_that_nobody_asked_for(ends):
-    """Only those are worth another question to the engine."""
+    """Only such exits justify another query to the engine."""
     assert ends.is_news("gossip-1", now())
     assert not ends.is_news("somebody-else", now())
     ends.ending("gossip-1")
@@ -111,7 +111,7 @@ def test_news_are_ends_of_the_last_start_that_nobody_asked_for(ends):
 
 
 def test_an_engine_that_goes_away_is_told_once_and_ends_all_waiting(ends, told):
-    """Nothing counts as running any more, as nobody can know."""
+    """No service counts as running any more, because their state is unknown."""
     waited = []
     waiter = threading.Thread(target=lambda: waited.append(ends.wait(["gossip-1"], 30)))
     waiter.start()
@@ -134,7 +134,7 @@ def test_an_engine_that_goes_away_while_all_is_ended_is_no_news(ends, told):
 
 
 def test_waiting_gives_up_when_its_time_is_over(ends):
-    """And comes true when all have ended, not some."""
+    """The wait succeeds only when all services have ended."""
     ends.died("gossip-1", 0, now())
     assert not ends.wait(["gossip-1", "gossip-2"], 0.01)
     ends.died("gossip-2", 0, now())
@@ -143,7 +143,7 @@ def test_waiting_gives_up_when_its_time_is_over(ends):
 
 @pytest.mark.parametrize("over", ["ended", "started again", "all ends"])
 def test_a_start_is_past_when_it_ended_or_nobody_minds(ends, over):
-    """What a log's end is held against."""
+    """This decides whether the end of a log was expected."""
     start = ends.starts("gossip-1")
     assert not ends.wait_past("gossip-1", start, 0.01)
     if over == "all ends":

@@ -27,7 +27,7 @@ def append(path, text):
 
 
 def test_missing_file_is_followed_once_it_is_there(follower, log):
-    """A log may come into being after its follower."""
+    """A log may be created after its follower."""
     assert list(follower.look()) == []
     append(log, line(event="started"))
     assert [seen.event for seen in follower.look()] == ["started"]
@@ -46,7 +46,7 @@ def test_line_keeps_its_time_and_fields(follower, log):
 
 
 def test_each_line_comes_once_and_half_a_line_waits(follower, log):
-    """A line that is half written comes whole, with a later look, and none comes twice."""
+    """A half-written line is returned whole by a later call, and no line is returned twice."""
     whole = line(event="two")
     append(log, line(event="one") + whole[:9])
     assert [seen.event for seen in follower.look()] == ["one"]
@@ -56,7 +56,7 @@ def test_each_line_comes_once_and_half_a_line_waits(follower, log):
 
 
 def test_what_is_there_already_is_no_news(log):
-    """Who asks for news hears nothing of lines before; a log that is not there yet is all news."""
+    """With `news`, existing lines are skipped; a log that is created later is read from its start."""
     append(log, line(event="one"))
     follower = Follower({"gossip-1": log, "gossip-2": log.with_name("gossip-2.ndjson")}, news=True)
     append(log, line(event="two"))
@@ -75,7 +75,7 @@ def test_a_log_that_was_cut_has_a_gap(follower, log):
 
 
 def test_a_log_that_cannot_be_read_has_a_gap_each_time(follower, log):
-    """Silence proves nothing then. A log that does not exist yet has no gap."""
+    """A missing line proves nothing then. A log that does not exist yet has no gap."""
     assert list(follower.look()) == []
     assert not follower.gaps["gossip-1"]
     log.symlink_to(log)
@@ -91,7 +91,7 @@ def test_a_log_that_cannot_be_read_has_a_gap_each_time(follower, log):
 
 @pytest.mark.parametrize("rubbish", ["not json\n", "[1]\n", '{"event": "x"}\n', '{"t": "x", "event": "y"}\n', "\n"])
 def test_unreadable_line_is_said_and_the_next_one_read(follower, log, rubbish):
-    """A line that is no log line becomes an `unreadable` one and spoils no other."""
+    """An invalid line is returned as `unreadable` and does not affect other lines."""
     append(log, rubbish + line(event="next"))
     assert [seen.event for seen in follower.look()] == ["unreadable", "next"]
 

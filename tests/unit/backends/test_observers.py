@@ -1,4 +1,4 @@
-"""Observers: what happens is found by waiting for it, from any moment on."""
+"""Observers: waiting for an observation, starting from any mark."""
 
 import json
 import threading
@@ -25,7 +25,7 @@ def seen(kind, source="lb-1", t=1.0) -> Observation:
 
 
 def test_line_written_while_waiting_ends_the_wait(observers, log):
-    """A wait ends with the line it waits for, long before its time is over."""
+    """A wait returns as soon as its line arrives."""
     text = json.dumps({"t": 2.5, "service": "lb-1", "event": "alarm", "culprit": "lb-3"}) + "\n"
     threading.Timer(0.05, lambda: log.write_text(text)).start()
     began = time.monotonic()
@@ -35,7 +35,7 @@ def test_line_written_while_waiting_ends_the_wait(observers, log):
 
 
 def test_wait_that_is_in_vain_ends(observers):
-    """A wait for what does not come ends with None after its time."""
+    """A wait returns None when it times out."""
     assert observers.wait_for(lambda _: True, 0.01) is None
 
 
@@ -59,7 +59,7 @@ def test_kind_and_source_select(observers):
 
 
 def test_oldest_go_first_at_the_limit(observers, monkeypatch):
-    """Past the limit the oldest tenth goes, is counted, and marks stay true."""
+    """Past the limit, the oldest tenth is dropped and counted, and marks stay valid."""
     monkeypatch.setattr("straybit.backends.observers.LIMIT", 10)
     for number in range(11):
         observers.add([seen(str(number))])

@@ -1,4 +1,4 @@
-"""Who ended a service: itself, or somebody else."""
+"""Whether a service crashed or was stopped from outside."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""A host that stands still, or is busy with other programs, is noticed."""
+"""Detecting a host that stalls or is busy with other programs."""
 
 import os
 
@@ -11,14 +11,14 @@ STALL_S = STALL * 0.5
 
 
 class Time:
-    """A clock that moves only while somebody sleeps, and then by what the next of `naps` says."""
+    """A clock that advances only during a sleep, by the next value of `naps`."""
 
     def __init__(self, *naps):
         self.now = 100.0
         self.naps = list(naps)
 
     def sleep(self, seconds):
-        """Whether to stop: when no nap is left."""
+        """Return True, to stop the watch, when no nap is left."""
         if not self.naps:
             return True
         self.now += max(seconds, self.naps.pop(0))
@@ -26,7 +26,7 @@ class Time:
 
 
 def watch(*naps, looks=()):
-    """A watch that has seen those naps, and that processor time."""
+    """Return a watch that has observed these naps and this processor time."""
     time, looks = Time(*naps), iter(looks)
     look = lambda: next(looks, Spent())  # noqa: E731
     with HostWatch(STALL_S, sleep=time.sleep, clock=lambda: time.now, look=look) as host:
@@ -35,25 +35,25 @@ def watch(*naps, looks=()):
 
 
 def test_who_wakes_on_time_saw_nothing():
-    """A tick that lasts a tick is no stall."""
+    """A tick of normal length is not a stall."""
     host = watch(TICK_S, TICK_S)
     assert (round(host.late_s, 9), host.excuse) == (0.0, "")
 
 
 def test_a_stall_is_as_long_as_the_longest_oversleeping():
-    """One tick of a second among good ones: late by a second less the tick."""
+    """One tick that takes a second is late by a second minus the normal tick."""
     host = watch(TICK_S, 1.0, TICK_S)
     assert abs(host.late_s - (1.0 - TICK_S)) < 1e-9
     assert host.excuse == "the machine stalled for 0.98 s, as long as a timeout"
 
 
 def test_what_no_time_out_can_mind_is_no_stall():
-    """Up to the limit a verdict stands."""
+    """A delay up to the limit does not invalidate a verdict."""
     assert watch(TICK_S + STALL_S * 0.9).excuse == ""
 
 
 def test_on_the_real_clock_it_ends_when_told():
-    """It watches until it is left, and was never a minute late."""
+    """The watch runs until its block ends, and is never a minute late."""
     with HostWatch(STALL_S) as host:
         pass
     assert host.late_s < 60
@@ -89,7 +89,7 @@ def test_a_machine_without_idle_processors_is_too_small(idle, overload):
 
 @pytest.mark.parametrize(("processes", "late_s"), [(1, 2.98), (1000, 0.0)], ids=["stalled", "many processes"])
 def test_a_stall_during_a_look_counts_and_its_usual_cost_does_not(tmp_path, monkeypatch, processes, late_s):
-    """A look takes three seconds: either one process does, or each of a thousand takes its share."""
+    """A scan takes three seconds, spent either on one process or evenly on a thousand."""
     time = Time(*[TICK_S] * 51)
 
     def look(*, on_process):
@@ -110,7 +110,7 @@ def stat(pid, name, parent, group, ticks):
 
 
 def test_our_processes_are_our_descendants_the_kernel_and_containers(tmp_path, monkeypatch):
-    """Whoever works for a trial is not blamed for it, whatever session it is in."""
+    """Processes that work for a trial do not count as other programs, whatever session they are in."""
     (tmp_path / "stat").write_text("cpu  100 10 20 500 5 1 2 3 0 0\ncpu0 1 1 1 1 1 1 1 1 0 0\n")
     monkeypatch.setattr(os, "getpid", lambda: 20)
     monkeypatch.setattr(os, "getpgrp", lambda: 10)

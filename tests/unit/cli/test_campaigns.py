@@ -1,4 +1,4 @@
-"""The commands about campaigns as a stranger meets them: what they print, and one line for every wrong word."""
+"""The campaign commands: their output, and a one-line error for each kind of wrong input."""
 
 import json
 import sqlite3
@@ -16,7 +16,7 @@ FLIP = "1/gossip-1:gossip-2/up/state/0/gossip-3.version/62"
 
 @pytest.fixture
 def straybit(tmp_path, monkeypatch, capsys):
-    """Run the command line in an empty folder; answers with exit code, standard output and standard error."""
+    """Run the command line in an empty folder; return the exit code, standard output and standard error."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("COLUMNS", "200")
 
@@ -98,7 +98,7 @@ def test_a_defended_census_exits_0(straybit):
 
 
 def test_a_baseline_forgives_what_it_has(straybit):
-    """The same bits again are no news; others are."""
+    """Bits that are dangerous in the baseline do not fail the campaign; new ones do."""
     census(straybit, "old")
     assert census(straybit, "same", "--baseline", "old").returncode == 0
     assert census(straybit, "new", "--baseline", "old", field="version").returncode == 1
@@ -114,14 +114,14 @@ def test_a_baseline_that_ended_early_gives_no_verdict(straybit):
 
 
 def test_json_is_the_map_and_nothing_else(straybit):
-    """People's output goes to standard error."""
+    """Text for people goes to standard error."""
     done = census(straybit, "c", "--json")
     assert json.loads(done.stdout)["dangerous"]["count"] == 16
     assert "map: c/map.html" in done.stderr
 
 
 def test_a_campaign_stops_at_the_first_of_a_kind_and_goes_on(straybit):
-    """What was done is kept; going on ends as if it had never stopped."""
+    """Finished trials are kept, and a resumed campaign has the same result as an uninterrupted one."""
     done = census(straybit, "c", "--stop-at", "SPREAD")
     assert "stopped: 1 SPREAD, as asked for; " in done.stdout
     again = straybit("campaign", "--resume", "c")
@@ -130,7 +130,7 @@ def test_a_campaign_stops_at_the_first_of_a_kind_and_goes_on(straybit):
 
 
 def test_a_campaign_that_ended_early_cannot_tell(straybit):
-    """It found nothing dangerous yet: no verdict. What is compared with it says that it is partial."""
+    """A partial campaign without dangerous bits has no verdict, and a comparison says that it is partial."""
     done = census(straybit, "part", "--stop-at", "MASKED", field="load")
     assert done.returncode == 2
     assert done.stdout.splitlines()[-1].startswith("no verdict: ")
@@ -142,7 +142,7 @@ def test_a_campaign_that_ended_early_cannot_tell(straybit):
 
 
 def test_a_folder_with_a_campaign_is_not_written_over(straybit):
-    """It says how to go on."""
+    """The message says how to continue."""
     census(straybit, "c")
     done = census(straybit, "c")
     assert done.returncode == 2
@@ -156,7 +156,7 @@ def test_a_sample_larger_than_the_space_is_a_census(straybit):
 
 
 def test_a_damaged_database_is_written_again(straybit, tmp_path):
-    """What was done is in the journals, and only they are read."""
+    """Finished trials are read from the journals alone."""
     before = census(straybit, "c").stdout
     (tmp_path / "c" / DATABASE).write_bytes(b"half")
     assert straybit("campaign", "--resume", "c").stdout.splitlines()[0] in before
@@ -166,7 +166,7 @@ def test_a_damaged_database_is_written_again(straybit, tmp_path):
 
 
 def test_a_trial_is_played_again_by_its_id(straybit, tmp_path):
-    """The id brings its setup along, and the end is the same."""
+    """A trial id is replayed with its own setup, and has the same outcome."""
     census(straybit, "straybit-out/c")
     cell = json.loads((tmp_path / "straybit-out" / "c" / "map.json").read_bytes())["fields"][0]["cells"][3]
     done = straybit("replay", cell["trial"])
@@ -176,7 +176,7 @@ def test_a_trial_is_played_again_by_its_id(straybit, tmp_path):
 
 
 def test_a_replay_line_of_a_trial_plays_it(straybit, tmp_path):
-    """What a record says of itself is a whole command."""
+    """The replay line of a record is a complete command."""
     done = straybit("replay", "--stepped", FLIP, "--defences", "none", "--json")
     assert done.returncode == 1
     trial = json.loads(done.stdout)
@@ -198,7 +198,7 @@ def test_two_maps_are_compared(straybit):
 
 
 def test_a_backend_agrees_with_itself(straybit, tmp_path):
-    """Every flip alike, a journal for each, and the agreement as JSON."""
+    """All flips agree, each backend gets a journal, and the agreement is written as JSON."""
     done = straybit("agree", "--backends", "sim,sim", "--sample", "20", "--out", "a", "--json")
     assert done.returncode in {0, 2}
     found = json.loads(done.stdout)

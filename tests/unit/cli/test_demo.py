@@ -1,4 +1,4 @@
-"""The demo's verdict: green only over four whole runs that ended as published."""
+"""The demo passes only if all four runs finish and end as published."""
 
 import json
 import sys
@@ -17,7 +17,7 @@ from straybit.scenarios import COMPARISON
 
 
 def told(folder, settings, *records, name="run"):
-    """A run's journal with these records, and its reports."""
+    """Write a run's journal with these records, and its reports."""
     folder.mkdir(parents=True, exist_ok=True)
     with Journal(folder / "journal.ndjson") as journal:
         journal.write(
@@ -37,7 +37,7 @@ def told(folder, settings, *records, name="run"):
 
 
 def as_published(settings):
-    """What a run that goes well leaves: the story where nothing defends, a held expectation where something does."""
+    """Return the records of a successful run: the story without defences, a met expectation with them."""
     if settings.defences:
         return (Expectation(text="it holds", met=True),)
     return (
@@ -70,7 +70,7 @@ def play(tmp_path, monkeypatch, capsys):
 
 
 def test_four_good_runs_are_green(play, tmp_path):
-    """Two that failed as published and two that held: met, exit 0, and a replay line of its own."""
+    """If two runs fail as published and two pass, the demo exits with 0 and has its own replay line."""
     code, result, _ = play({})
     assert (code, result["verdict"]) == (0, "met"), result
     assert len(result["runs"]) == 4
@@ -79,7 +79,7 @@ def test_four_good_runs_are_green(play, tmp_path):
 
 
 def test_a_run_in_which_the_host_stood_still_is_played_again(play, tmp_path):
-    """Its try is kept in a folder of its own, said in a line, and the demo is green over the try that counts."""
+    """The repeated attempt is kept in its own folder and reported in one line; the last attempt decides."""
     tries = iter([(Trial(id="t9", outcome=Outcome.INVALID, why=stalled_for(0.41), host=True),)])
     code, result, said = play({"july-2008-none": lambda: next(tries, ())})
     assert (code, result["verdict"]) == (0, "met"), result
@@ -92,7 +92,7 @@ def test_a_run_in_which_the_host_stood_still_is_played_again(play, tmp_path):
 
 
 def test_two_good_runs_and_a_crash_are_no_verdict(play, tmp_path):
-    """What was not played proves nothing: the error is on record, and so is what is missing."""
+    """There is no verdict, and the journal records both the error and the missing runs."""
     code, result, said = play({"july-2008-none": RuntimeError("the disk is full")})
     assert (code, result["verdict"]) == (2, "no-verdict")
     assert "only 2 of 4 runs finished; missing: july-2008-none, july-2008-2008" in result["reasons"]
@@ -125,14 +125,14 @@ def test_control_c_is_no_verdict(play):
 )
 @pytest.mark.parametrize("folder", ["june-2008-none", "july-2008-none"])
 def test_an_undefended_run_with_something_in_its_way_does_not_pass(play, folder, more):
-    """It failed, as it should, but who knows why: no verdict."""
+    """The run failed as expected, but for an unknown reason, so there is no verdict."""
     code, result, _ = play({folder: more})
     assert (code, result["verdict"]) == (2, "no-verdict")
     assert any(reason.startswith(f"{folder}: ") for reason in result["reasons"])
 
 
 def test_an_undefended_run_that_fails_otherwise_is_not_met(play):
-    """A row of the story that did not come true is a failure of the demo."""
+    """The demo fails if a row of the story differs from the published incident."""
     row = Table(name=COMPARISON, columns=("what", "so"), rows=(("it spreads", "no"),))
     code, result, _ = play({"july-2008-none": (row,)})
     assert (code, result["verdict"]) == (1, "not-met")

@@ -1,4 +1,4 @@
-"""A command line that is told to end: an orderly end, the exit code that says so, and what is left of it."""
+"""Stopping the command line with a signal: cleanup, the exit code, and the report of leftovers."""
 
 import signal
 import subprocess
@@ -16,7 +16,7 @@ GONE = "everything it started has been stopped"
 
 @pytest.fixture
 def play(monkeypatch, capsys):
-    """Has the command line carry out a function; answers with exit code and standard error.
+    """Run a function as a command; return the exit code and standard error.
 
     Signals have their usual effect, also under nohup.
     """
@@ -57,7 +57,7 @@ def test_whoever_is_told_to_end_cleans_up_and_says_so(play, number, code, how):
 
 
 def test_being_told_twice_at_once_is_one_wish(play):
-    """`timeout` tells its command and then the group that it is in; the second does not break into the cleaning."""
+    """`timeout` signals its command and then the whole group; the second signal does not interrupt the cleanup."""
     cleaned = []
 
     def work():
@@ -72,7 +72,7 @@ def test_being_told_twice_at_once_is_one_wish(play):
 
 
 def test_the_usual_handlers_are_back_and_an_ignored_signal_stays_so(play):
-    """Whoever was started by `nohup` outlives its terminal."""
+    """A command started by `nohup` survives the end of its terminal."""
     usual = signal.signal(signal.SIGHUP, signal.SIG_IGN)
     try:
         assert play(lambda: signal.raise_signal(signal.SIGHUP)) == (0, "")
@@ -82,7 +82,7 @@ def test_the_usual_handlers_are_back_and_an_ignored_signal_stays_so(play):
 
 
 def fails_to_clean_up(text, left="", *, number=signal.SIGINT, again=False):
-    """A command that is told to end, whose cleaning up fails; and that is told again then."""
+    """Return a command that gets a signal, fails to clean up, and with `again` gets another signal."""
 
     def work():
         try:
@@ -101,7 +101,7 @@ def fails_to_clean_up(text, left="", *, number=signal.SIGINT, again=False):
 
 @pytest.mark.parametrize("again", [False, True])
 def test_what_could_not_be_taken_down_is_told_with_what_removes_it(play, again):
-    """Whichever of error and interrupt came last."""
+    """It does not matter whether the error or the interrupt came last."""
     code, said = play(fails_to_clean_up("the engine is gone", "containers of the run straybit-1", again=again))
     assert code == 2
     assert said == (
@@ -111,14 +111,14 @@ def test_what_could_not_be_taken_down_is_told_with_what_removes_it(play, again):
 
 
 def test_an_error_that_says_itself_what_to_do_is_enough(play):
-    """Nobody is told twice; the exit code is the signal's."""
+    """The advice is not printed twice, and the exit code is the signal's."""
     text = "down failed; what is left carries the label straybit.run=x: `straybit sweep` removes it"
     code, said = play(fails_to_clean_up(text, number=signal.SIGTERM))
     assert (code, said) == (143, f"straybit: ended by SIGTERM, and cleaning up failed: {text}")
 
 
 def test_an_error_before_the_interrupt_does_not_count(play):
-    """Somebody was waiting for what did not answer yet; all of it was taken down."""
+    """The interrupt came during a wait for a service, and everything was stopped."""
 
     def work():
         try:
@@ -133,7 +133,7 @@ def test_an_error_before_the_interrupt_does_not_count(play):
 
 
 def test_a_command_that_has_its_own_words_ends_with_the_signals_code(play):
-    """As `straybit restore`, which says how far it came."""
+    """For example, `straybit restore` reports its progress."""
 
     def work():
         try:
@@ -145,7 +145,7 @@ def test_a_command_that_has_its_own_words_ends_with_the_signals_code(play):
 
 
 def test_a_signal_is_not_forgotten_where_an_error_has_nothing_behind_it(play):
-    """As one that has come through an ExitStack."""
+    """This happens to an error that passes through an ExitStack."""
 
     def work():
         try:
@@ -179,7 +179,7 @@ main()
 
 
 def test_a_process_that_is_told_to_end_ends_so():
-    """As others see it."""
+    """The exit code is checked from another process."""
     with subprocess.Popen(
         [sys.executable, "-c", WAITS], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
     ) as process:
@@ -199,7 +199,7 @@ cli.main()
 
 
 def test_a_library_that_takes_the_process_down_is_named_by_where_it_did():
-    """A segmentation fault leaves a trace of the line that it came from, and its own exit code."""
+    """A segmentation fault prints a traceback and keeps its own exit code."""
     done = subprocess.run([sys.executable, "-c", FALLS], capture_output=True, text=True, timeout=60, check=False)
     assert done.returncode == -signal.SIGSEGV
     assert "Segmentation fault" in done.stderr

@@ -8,7 +8,7 @@ from straybit.cli._screen import Screen, busy
 
 
 def test_a_phase_is_shown_with_its_budget_where_it_has_one(capsys):
-    """One plain line a phase where there is no terminal; the budget is the run's of that name or first word."""
+    """Without a terminal, each phase is one plain line, with the budget that matches its name or first word."""
     with Screen(as_json=False).live("july-2008", {"staged": 15.0, "recovered": 5.0}) as line:
         for phase in ("flips", "staged restore", "recovered"):
             line(phase)
@@ -17,7 +17,7 @@ def test_a_phase_is_shown_with_its_budget_where_it_has_one(capsys):
 
 
 def test_standard_output_is_left_to_programs(capsys):
-    """With --json people's lines go to standard error."""
+    """With --json, text for people goes to standard error."""
     with Screen(as_json=True).live("run", {}) as line:
         line("flips")
     said = capsys.readouterr()
@@ -33,7 +33,7 @@ def test_a_terminal_has_one_live_line(monkeypatch, capsys):
 
 
 def test_a_terminal_shows_that_something_is_under_way(monkeypatch, capsys):
-    """And a log does not fill with it."""
+    """Nothing is printed without a terminal, so logs stay short."""
     for variable in ("FORCE_COLOR", "TTY_COMPATIBLE", "TTY_INTERACTIVE"):
         monkeypatch.delenv(variable, raising=False)
     with busy("starting the cluster"):

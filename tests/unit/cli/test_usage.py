@@ -1,4 +1,4 @@
-"""The command line as a stranger meets it: help, lists, dry runs, and one clear line for every wrong word."""
+"""The command line for a new user: help, lists, dry runs, and a one-line error for each kind of wrong input."""
 
 import json
 import socket
@@ -19,7 +19,7 @@ from straybit_faults.proxy.serve import ProxyStartError
 
 @pytest.fixture
 def straybit(tmp_path, monkeypatch, capsys):
-    """Run the command line in an empty folder; answers with exit code, standard output and standard error."""
+    """Run the command line in an empty folder; return the exit code, standard output and standard error."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("COLUMNS", "200")
 
@@ -132,7 +132,7 @@ def test_a_dry_run_prints_the_plan_and_starts_nothing(straybit, tmp_path):
 
 
 def test_a_dry_run_for_programs_is_an_array_and_nothing_else(straybit):
-    """`--dry-run --json` prints the lines of the plan as JSON, also for a plan of one's own that has none."""
+    """`--dry-run --json` prints the lines of the plan as JSON, also for a user's scenario with an empty plan."""
     done = straybit("run", "july-2008", "--seed", "3", "--dry-run", "--json")
     lines = straybit("run", "july-2008", "--seed", "3", "--dry-run").stdout.splitlines()
     assert (done.returncode, json.loads(done.stdout), done.stderr) == (0, lines, "")
@@ -151,7 +151,7 @@ def mine(run):
 
 
 def test_a_plan_that_raises_is_one_clear_line(straybit, tmp_path):
-    """A mistake in a user's plan is told as theirs, and is no verdict."""
+    """An error in a user's plan is attributed to the plan, and there is no verdict."""
     (tmp_path / "mine.py").write_text(MINE.format(plan="1 / 0", play="pass"))
     done = straybit("run", "mine.py", "--dry-run")
     assert (done.returncode, done.stdout) == (2, "")
@@ -195,7 +195,7 @@ def test_a_defect_of_ours_is_one_line_and_no_verdict(straybit, monkeypatch):
 
 
 def test_what_a_backend_says_is_no_defect(straybit, monkeypatch):
-    """An error that is written for people is told in its own words, in one line."""
+    """The message of an expected error is printed unchanged, in one line."""
 
     def broken(*_):
         raise BackendError("gossip-1 did not end\n  its last words")
@@ -218,7 +218,7 @@ def test_a_trial_of_a_run_inside_a_run_is_found(tmp_path):
 
 @pytest.mark.parametrize("options", [("--run", "straybit-out/run"), ()], ids=["named", "searched"])
 def test_a_trial_in_a_damaged_journal_is_not_called_missing(straybit, tmp_path, options):
-    """Where a line cannot be read, the trial may have been on it: the damage and its line are said."""
+    """The trial may have been on an unreadable line, so the error names the damage and its line."""
     folder = tmp_path / "straybit-out" / "run"
     folder.mkdir(parents=True)
     with Journal(folder / "journal.ndjson") as journal:
@@ -238,7 +238,7 @@ def test_a_trial_in_a_damaged_journal_is_not_called_missing(straybit, tmp_path, 
 
 
 def test_a_search_for_a_trial_passes_folders_without_a_journal(straybit, tmp_path):
-    """A stray result.json beside the runs is no reason not to find the trial, or to fall over it."""
+    """A stray result.json next to the runs does not disturb the search for a trial."""
     (tmp_path / "straybit-out" / "stray").mkdir(parents=True)
     (tmp_path / "straybit-out" / "stray" / "result.json").write_text("{}")
     done = straybit("replay", "t1")
@@ -308,7 +308,7 @@ def test_the_proxy_refuses_a_wire_that_is_not_there(straybit, monkeypatch):
 
 
 def test_a_proxy_that_cannot_start_is_one_clear_line(straybit, monkeypatch):
-    """What the proxy says of a configuration that cannot be read is said as it is, and exits 2."""
+    """The proxy's error about an unreadable configuration is printed unchanged, with exit code 2."""
 
     def run_proxy(*_, config, **__):
         raise ProxyStartError(f"the configuration {config} cannot be read: No such file or directory")

@@ -33,7 +33,7 @@ def cluster(backend):
 
 @pytest.fixture
 def play(tmp_path):
-    """Plays a scenario on virtual time and answers with its result; its folder is `tmp_path / name`."""
+    """Play a scenario on virtual time and return its result; its folder is `tmp_path / name`."""
 
     def run(scenario, *, defences="none", seed=1, folder="run", **how):
         settings = Settings(

@@ -41,7 +41,7 @@ def scenario(play):
 
 @pytest.mark.parametrize("seed", SEEDS)
 def test_july_fails_undefended_as_published(play, seed):
-    """The scenario's own file collapses on virtual time, and every row of the published incident comes true."""
+    """The unchanged scenario collapses on virtual time, and matches every row of the published incident."""
     result = play("july-2008", seed=seed)
     assert result.verdict is Verdict.NOT_MET
     (story,) = [table for table in result.tables if table.name == COMPARISON]
@@ -74,7 +74,7 @@ def test_scenarios_on_bad_links_are_met_here_too(play, name):
 @pytest.mark.proof
 @pytest.mark.parametrize("pace", [2.0, 4.0])
 def test_july_is_the_same_story_in_slow_motion(play, pace):
-    """Down for as many times as long, and back; with checksums nothing is felt, and budgets are longer too."""
+    """In slow motion, the outage and the budgets are longer by the same factor; checksums still prevent it."""
     usual = play("july-2008", folder="usual")
     slow = play("july-2008", pace=pace, folder="slow")
     (story,) = [table for table in slow.tables if table.name == COMPARISON]
@@ -121,7 +121,7 @@ def test_two_runs_of_a_seed_are_identical_to_the_byte(tmp_path, scenario, defenc
 
 
 def test_waiting_takes_virtual_time_only(play):
-    """A wait lasts as long as it was told to on the run's clock, whatever the machine's says."""
+    """A wait takes the requested time on the run's clock, regardless of real time."""
     seen = []
 
     def wait(run):
@@ -136,7 +136,7 @@ def test_waiting_takes_virtual_time_only(play):
 
 
 def test_a_scenario_that_raises_in_one_of_several_tasks_is_on_record(play):
-    """An error in one of the calls that are made together is the scenario's, and ends in no verdict."""
+    """An error in one of several concurrent calls reaches the scenario, and there is no verdict."""
 
     def explode(run):
         run.together(lambda: run.wait_until(lambda: False, 1), lambda: 1 / 0)
@@ -147,7 +147,7 @@ def test_a_scenario_that_raises_in_one_of_several_tasks_is_on_record(play):
 
 
 def test_threads_are_refused_in_one_line(play):
-    """Virtual time has one thread: a scenario that waits in another is told what to say instead."""
+    """Virtual time has one thread: waiting in another raises an error that says what to use instead."""
 
     def thread(run):
         with ThreadPoolExecutor(1) as pool:
@@ -200,7 +200,7 @@ def test_a_user_s_own_test_runs_on_it(cluster):
 
 
 def test_the_same_flip_spreads_undefended(cluster):
-    """Without defences the same flip is believed by everybody and sticks."""
+    """Without defences, every node accepts the same flip, and it sticks."""
     here = cluster(SIX)
     with here.trial(BitFlip("gossip-1:gossip-2", message="state", field="version", bit=62)) as trial:
         trial.expect_outcome("SPREAD")
@@ -263,7 +263,7 @@ def test_stopped_nodes_serve_nobody_and_running_ones_are_not_cleared(cluster):
 
 
 def test_signatures_are_not_verified(cluster):
-    """A cluster that wants keys serves its own clients, whose signatures are of another day."""
+    """A cluster that requires keys serves its own clients, although their signatures have another date."""
     assert cluster(keys=("access", "secret")).s3("lb-1").create_bucket("box").ok
 
 
@@ -280,7 +280,7 @@ def test_there_is_one_virtual_time(backend):
 
 
 def test_toxics_of_the_network_act_on_virtual_time(cluster):
-    """Latency on a link makes a request late by just that, and its removal lets open connections go on."""
+    """Latency delays a request by exactly that much, and open connections continue after it is removed."""
     here = cluster()
     client = here.s3("lb-1")
     assert client.create_bucket("box").ok
@@ -316,7 +316,7 @@ def test_a_full_disk_and_a_wrong_clock_are_faults_here_too(cluster):
 
 
 def test_a_watch_looks_on_virtual_time_and_ends_with_its_block(cluster):
-    """Beside a wait of two seconds it looks every half second, also with a look that waits, and then no more."""
+    """During a wait of two seconds, `often` calls its function every half second, even one that waits, then stops."""
     clock, looks = cluster(SIX).clock, []
 
     def look():

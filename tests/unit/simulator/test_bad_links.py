@@ -1,4 +1,4 @@
-"""The scenarios on bad links, on virtual time: which toxics were on is told by a stand-in for their server."""
+"""The scenarios on bad links, on virtual time. A fake proxy server reports which toxics were on."""
 
 from contextlib import contextmanager
 from types import SimpleNamespace
@@ -83,7 +83,7 @@ def test_defended_they_hold(play, toxics, name, flip, toxic):
     ],
 )
 def test_undefended_nobody_notices(play, toxics, name, missed):
-    """The wrong version spreads, the wrong question is answered like any other."""
+    """The wrong version spreads, and the wrong request is answered like any other."""
     assert unmet(play(name, topology=SMALL)) == missed
 
 
@@ -97,7 +97,7 @@ def test_a_flip_that_never_came_is_neither_dangerous_nor_detected(play, toxics, 
 
 @pytest.mark.slow
 def test_a_toxic_that_its_server_does_not_list_is_missed(play, toxics):
-    """A link that was not bad after all fails the scenario, whatever became of the flip."""
+    """The scenario fails if a link did not have its toxic, whatever the outcome of the flip."""
     toxics.hidden.add(bad_links.LINK)
     for name in ("flip-under-latency", "restore-over-slow-links"):
         assert unmet(play(name, defences="2008", topology=SMALL, folder=name)) == [LISTED]

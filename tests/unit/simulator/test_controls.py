@@ -1,4 +1,4 @@
-"""A thousand trials on virtual time that do everything but change the bit: nothing is noticed, nothing differs."""
+"""A thousand control trials on virtual time: nothing is detected, and no state differs."""
 
 import random
 from collections import Counter

@@ -1,4 +1,4 @@
-"""What counts as evidence of a trial: everything its flip did, and nothing that anybody else did."""
+"""The evidence of a trial includes every effect of its flip, and nothing else."""
 
 import pytest
 
@@ -25,7 +25,7 @@ def leave_and_return(cluster):
 
 
 def leave_for_good(how):
-    """Leave, and end before anybody has asked: others know what it said last."""
+    """Make a node leave and stop before it is queried, so that only other nodes know its last state."""
 
     def life(cluster):
         leave(cluster)
@@ -65,7 +65,7 @@ def test_what_happens_to_a_bystander_is_not_the_flips_doing(cluster, what, defen
 
 @pytest.mark.parametrize("what", ["killed", "paused", "left"])
 def test_a_service_that_is_away_is_not_recovered_and_named(cluster, what):
-    """Nobody can say that a cluster is steady again while one of its services cannot be looked at."""
+    """A cluster is not steady while one of its services cannot be inspected."""
     here = cluster(SIX, defences=DEFENDED)
     with here.trial(VERSION) as trial:
         trial.settle()
@@ -76,7 +76,7 @@ def test_a_service_that_is_away_is_not_recovered_and_named(cluster, what):
 
 
 def test_a_cluster_that_believes_a_poisoned_version_has_not_recovered(cluster):
-    """Versions count as much as addresses: while every view holds one from the far future, nothing is steady."""
+    """Versions count as much as addresses: a cluster whose views hold a far too high version is not steady."""
     here = cluster(SIX)
     with here.trial(VERSION) as trial:
         trial.expect_outcome("SPREAD")
@@ -86,7 +86,7 @@ def test_a_cluster_that_believes_a_poisoned_version_has_not_recovered(cluster):
 
 
 def test_a_version_that_is_one_too_high_is_wrong(cluster):
-    """An owner that answers says how far it has counted; only of one that fell silent nobody knows exactly."""
+    """An owner that answers reports its exact count; the count is uncertain only for a silent one."""
     here = cluster(SIX)
     for member in SIX.members():
         here.control(member.name).ticks(False)
@@ -100,7 +100,7 @@ def test_a_version_that_is_one_too_high_is_wrong(cluster):
 
 
 def test_what_a_frozen_server_holds_still_counts(cluster):
-    """Damage does not vanish when the server that holds it is paused; it would spread as soon as it goes on."""
+    """Damage still counts while the server that holds it is paused, because it would spread on resuming."""
     here = cluster(SIX)
     for member in SIX.members():
         here.control(member.name).ticks(False)
@@ -116,7 +116,7 @@ def test_what_a_frozen_server_holds_still_counts(cluster):
 
 
 def test_what_a_server_held_while_frozen_is_forgotten_when_it_goes_on(cluster, monkeypatch):
-    """A server that forgot the damage and then fell silent is not accused of what it held before."""
+    """A server that dropped the damage and then fell silent is not blamed for what it held before."""
 
     def silent():
         raise NodeSilentError("no answer from gossip-2")
@@ -138,7 +138,7 @@ def test_what_a_server_held_while_frozen_is_forgotten_when_it_goes_on(cluster, m
 
 
 def test_a_flip_by_offset_that_was_refused_is_detected(cluster):
-    """Its receipt knows no message, and yet the refusal belongs to it."""
+    """The receipt names no message, but the refusal is still attributed to the flip."""
     here = cluster(SIX, defences=DEFENDED)
     with here.trial(Flip.parse("1/gossip-1:gossip-2/up/at/0/60/6")) as trial:
         trial.expect_detected(by="gossip-crc", within_s=2)
@@ -146,7 +146,7 @@ def test_a_flip_by_offset_that_was_refused_is_detected(cluster):
 
 
 def test_flips_that_undo_each_other_prove_nothing(cluster):
-    """The same bit under two names is flipped twice, and so not at all; the same flip twice is refused at once."""
+    """Flipping one bit under two names cancels out; giving the same flip twice is refused at once."""
     here = cluster(SIX)
     owned = BitFlip("gossip-1:gossip-2", message="state", field="gossip-1.version", bit=62)
     with pytest.raises(InvalidTrial, match="the flips cancel each other"), here.trial(VERSION, owned):
@@ -182,7 +182,7 @@ def test_a_damaged_object_reaches_whoever_reads_it(cluster):
 
 @pytest.mark.slow
 def test_trials_on_one_cluster_do_not_disturb_each_other(cluster):
-    """Each writes keys of its own: a damaged write is refused by its coordinator, whoever wrote before."""
+    """Each trial writes its own keys, so a damaged write is refused by its coordinator regardless of earlier trials."""
     here = cluster(defences=DEFENDED)
     for number in (3, 2, 1, 1):
         with here.trial(BitFlip(f"lb-1:storage-{number}", message="request", field="body", bit=9)) as trial:
@@ -201,7 +201,7 @@ LEFTOVERS = {
 
 @pytest.mark.parametrize("left", LEFTOVERS)
 def test_what_a_test_leaves_behind_is_a_doubt(cluster, left):
-    """A cluster counts as clean only without anything that a test can leave on it."""
+    """A cluster is clean only if it has none of the things that a test can leave behind."""
     here = cluster()
     assert here.prove_clean()
     LEFTOVERS[left](here)
@@ -211,7 +211,7 @@ def test_what_a_test_leaves_behind_is_a_doubt(cluster, left):
 
 
 def test_a_store_that_does_not_list_its_objects_is_a_doubt(cluster):
-    """Nobody knows what an earlier test left there."""
+    """An earlier test may have left anything there."""
     here = cluster()
 
     def fail():
@@ -223,7 +223,7 @@ def test_a_store_that_does_not_list_its_objects_is_a_doubt(cluster):
 
 
 def test_a_log_that_was_cut_makes_a_trial_invalid(cluster):
-    """The line that says who noticed may have been in it."""
+    """The lost part may have contained the line that reports the detection."""
     here = cluster(SIX, defences=DEFENDED)
     log = here.logs / "gossip-2.ndjson"
     with pytest.raises(InvalidTrial, match="gossip-2: 1 log lines"), here.trial(VERSION):

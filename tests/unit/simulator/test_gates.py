@@ -1,4 +1,4 @@
-"""Every gate of a restore stays shut while what it guards against is so: a cluster on virtual time, one thing amiss."""
+"""Each gate of a restore stays shut while its condition fails. Each test breaks one thing in a simulated cluster."""
 
 import itertools
 from types import SimpleNamespace
@@ -25,7 +25,7 @@ def here(cluster):
 
 
 def amiss(here, method, change, of=NAMED):
-    """That node's control port answers otherwise: `change` gets the true answer."""
+    """Replace the answers of a node's control port; `change` gets the real answer."""
     control = here.control(of)
     true = getattr(control, method)
     setattr(control, method, lambda *args, **named: change(lambda: true(*args, **named)))
@@ -36,7 +36,7 @@ def refuses(_):
 
 
 def shut(here, recovery="staged", *, budget_s=BUDGET_S, **how):
-    """The stage that failed, those after it (there must be none), its message, and who is to blame."""
+    """Return the stage that failed, which must be the last one, its message, and the culprits."""
     heard = []
     with pytest.raises(RestoreError) as caught:
         restore(here, recovery, budget_s=budget_s, on_stage=heard.append, **how)
@@ -48,7 +48,7 @@ def shut(here, recovery="staged", *, budget_s=BUDGET_S, **how):
 
 
 def test_a_restore_goes_through_every_gate(here):
-    """Nothing is amiss: all stages are ok and say what they found, and the cluster is as good as new."""
+    """On a healthy cluster, all stages succeed and report what they found, and the cluster is clean afterwards."""
     found = restore(here, "staged", budget_s=BUDGET_S)
     notes = {stage.name: stage.note for stage in found.stages}
     assert all(stage.ok for stage in found.stages)
@@ -83,7 +83,7 @@ def test_no_silence_while_one_is_not_silent(here, change, says):
 
 @pytest.mark.slow
 def test_no_silence_while_one_still_gossips(here):
-    """Stopped and idle by its own word, but its count of frames goes up from look to look."""
+    """The node reports that it is stopped and idle, but its count of frames keeps rising."""
     frames = itertools.count()
     amiss(here, "metric", lambda _: float(next(frames)))
     assert shut(here, budget_s=SOON_S) == ("drain", "traffic did not stop: gossip-2 still gossips", (NAMED,))
@@ -91,20 +91,20 @@ def test_no_silence_while_one_still_gossips(here):
 
 @pytest.mark.parametrize(("method", "stage"), [("stop", "stop all"), ("clear", "clear all")])
 def test_nobody_may_disobey(here, method, stage):
-    """A node that does not stop or does not forget ends the restore at once."""
+    """A node that fails to stop or to clear its state ends the restore at once."""
     amiss(here, method, refuses)
     assert shut(here) == (stage, "gossip-2: no", (NAMED,))
 
 
 def test_not_cleared_while_one_remembers(here):
-    """A node that skipped the clearing is named, with whom it remembers; so is one that cannot be looked at."""
+    """A node that was not cleared is named with the members that it still knows; so is one that does not answer."""
     stage, says, culprits = shut(here, keep_state=[NAMED])
     assert (stage, culprits) == ("cleared", (NAMED,))
     assert "gossip-2 still remembers gossip-1, gossip-3" in says
 
 
 def test_not_cleared_while_one_is_wrong_about_itself(here):
-    """It knows nobody else, but not what it said of itself either."""
+    """The node knows no other member, but has also lost its own entry."""
 
     def older(true):
         view = true()
@@ -120,7 +120,7 @@ def test_not_cleared_while_one_is_wrong_about_itself(here):
 
 
 def test_not_cleared_while_one_cannot_be_looked_at(here):
-    """A node that fell silent after it was told to forget may remember anything."""
+    """A node that stops answering after it was cleared may still hold any state."""
     cleared = []
     amiss(here, "clear", lambda true: cleared.append(true()))
     amiss(here, "view", lambda true: refuses(true) if cleared else true())
@@ -128,7 +128,7 @@ def test_not_cleared_while_one_cannot_be_looked_at(here):
 
 
 def test_a_batch_waits_until_its_views_agree(here, monkeypatch):
-    """While one line of disagreement is left, nobody else is resumed."""
+    """No further node is resumed while any disagreement remains."""
     monkeypatch.setattr(here, "disagreements", lambda names=None, **_: ("gossip-1 lacks gossip-2",))
     stage, says, culprits = shut(here)
     assert culprits == ("gossip-1",)
@@ -138,7 +138,7 @@ def test_a_batch_waits_until_its_views_agree(here, monkeypatch):
 
 
 def test_a_region_waits_until_requests_succeed(here, monkeypatch):
-    """A balancer through which nothing can be written keeps the next region out."""
+    """If writes through a balancer fail, the next region is not resumed."""
     broken = SimpleNamespace(probe=lambda: "put through lb-1 failed: 503 SlowDown", close=lambda: None)
     here.keep("steady:lb-1", lambda: broken)
     stage, says, _ = shut(here)
@@ -148,7 +148,7 @@ def test_a_region_waits_until_requests_succeed(here, monkeypatch):
 
 
 def test_a_cluster_in_which_one_was_given_up_is_not_clean(here):
-    """A healthy node that another holds for failed gets no messages, so no trial begins there."""
+    """A healthy node that another has marked as failed gets no messages, so no trial begins there."""
     assert here.prove_clean()
     amiss(here, "view", lambda true: msgspec.structs.replace(true(), marked=("gossip-3",)))
     assert here.doubts() == ("gossip-2 has marked gossip-3 as failed",)
@@ -156,7 +156,7 @@ def test_a_cluster_in_which_one_was_given_up_is_not_clean(here):
 
 
 def test_a_rolling_restart_names_who_does_not_come_back(here, monkeypatch):
-    """One server that cannot be started again ends it there."""
+    """The restart stops at the first server that cannot be started again."""
     restarted = []
 
     def restart(name):
@@ -170,7 +170,7 @@ def test_a_rolling_restart_names_who_does_not_come_back(here, monkeypatch):
 
 
 def test_a_rolling_restart_takes_one_server_after_another(here):
-    """Every process is replaced and keeps its data; out of time, the restart says how far it came."""
+    """Every process is replaced and keeps its data. If time runs out, the restart reports its progress."""
     order = [f"storage-{n} and gossip-{n}" for n in range(1, 7)] + ["lb-1", "lb-2"]
     assert [stage.name for stage in restore(here, "rolling").stages] == [f"restart {names}" for names in order]
     with pytest.raises(RestoreError, match="ran out of time before storage-1") as caught:
@@ -180,7 +180,7 @@ def test_a_rolling_restart_takes_one_server_after_another(here):
 
 @pytest.mark.parametrize("stage", ["drain", "cleared"])
 def test_a_gate_names_everybody_who_keeps_it_shut(here, stage):
-    """One that does not answer does not hide the next."""
+    """A node that does not answer does not hide problems of the next one."""
     due = []
     amiss(here, "stop" if stage == "drain" else "clear", lambda true: due.append(true()))
     for name in (NAMED, "gossip-3"):

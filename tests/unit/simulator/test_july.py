@@ -1,4 +1,4 @@
-"""Why July collapses: the mechanisms make the storm, each of them is needed, and what ends it."""
+"""Why July collapses: the mechanisms that cause the storm, that each is needed, and what ends it."""
 
 import pytest
 
@@ -65,7 +65,7 @@ def shares(load):
 @pytest.mark.slow
 @pytest.mark.parametrize("removed", REMOVED)
 def test_without_any_one_mechanism_nothing_collapses(july, removed):
-    """Each region serves on, though the poison stays, except where its owner refutes it."""
+    """Each region keeps serving, although wrong values stay unless their owner refutes them."""
     _, load, wrong = july(rules=REMOVED[removed])
     assert min(shares(load)) >= ALIVE
     assert bool(wrong) is (removed != "belief about oneself")
@@ -80,7 +80,7 @@ def test_rumours_or_retries_alone_do_not_save_it(july, rules):
 
 @pytest.mark.slow
 def test_the_storm_feeds_on_gossip_and_not_on_load(july):
-    """Nearly all of the slots' time goes into talk about failed members, and a tenth of the load changes nothing."""
+    """Messages about failed members occupy the slots nearly all the time, even at a tenth of the load."""
     one, load, _ = july()
     assert max(shares(load)) < DOWN
     spent = {"gossip": 0.0, "tell": 0.0, "verify": 0.0, "request": 0.0}
@@ -112,7 +112,7 @@ def test_what_each_defence_prevents(july, defence, alive, poisoned):
 
 @pytest.mark.slow
 def test_gossip_alarm_fires_in_the_storm_and_names_a_poisoned_server(july):
-    """Nearly all gossip nodes raise it, the first within three seconds of the flips, and none names a sound server."""
+    """Nearly all gossip nodes raise the alarm, the first within three seconds, and none names a healthy server."""
     one, _, _ = july(defences=["gossip-alarm"])
     alarms = one.run.cluster.observers.seen("alarm")
     assert {alarm.fields["culprit"] for alarm in alarms} <= set(one.plan.owners)
@@ -129,7 +129,7 @@ def test_july_is_the_same_story_with_24_storage_nodes(july):
 
 @pytest.mark.slow
 def test_defences_are_silent_in_a_clean_run(backend):
-    """Start, heartbeats and requests raise nothing and refuse nothing, with every defence of gossip on."""
+    """With every gossip defence on, startup, heartbeats and requests cause no alarm and no refusal."""
     defences = [d.name for d in DEFENCES.values() if d.of == "gossip"]
     with backend.start(Topology(), defences=defences) as here:
         assert here.s3("lb-1").create_bucket("box").ok
@@ -157,7 +157,7 @@ def test_entry_digest_refuses_what_was_damaged_before_the_checksum(cluster, flip
 
 
 def test_one_that_keeps_its_state_poisons_everyone_again(cluster):
-    """All members are stopped and cleared but one: what it still believes is back everywhere."""
+    """If all members but one are stopped and cleared, the wrong values of that one spread everywhere again."""
     here = cluster(Topology.gossip_only(5))
     with here.trial(BitFlip("gossip-1:gossip-2", message="state", field="gossip-1.address", bit=30)) as trial:
         trial.expect_outcome("SPREAD")

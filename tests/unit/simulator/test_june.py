@@ -1,4 +1,4 @@
-"""June 2008 on virtual time: the scenario's own file, and what of requests, digests and clients it rests on."""
+"""June 2008 on virtual time: the scenario, and the behaviour of requests, digests and clients that it relies on."""
 
 import hashlib
 
@@ -64,7 +64,7 @@ def counted(here, name, *wanted):
 
 
 def test_june_fails_undefended_as_published(play):
-    """Every damaged object is stored and acknowledged, nobody notices, and every row of the story comes true."""
+    """Every damaged object is stored and acknowledged, nothing is detected, and every row of the story matches."""
     result = play("june-2008", seed=1)
     assert result.verdict is Verdict.NOT_MET
     (story,) = [table for table in result.tables if table.name == COMPARISON]
@@ -110,7 +110,7 @@ def test_every_receipt_of_june_was_delivered_and_felt(defended):
 
 @pytest.mark.parametrize("mode", MODES)
 def test_each_mode_sends_its_own_digest(s3, mode):
-    """What a balancer logs as covering the body is the header that the mode is known for, or none."""
+    """A balancer logs the checksum header that the client's mode is known to send, or none."""
     here, clients = s3()
     clients[mode].put(BUCKET, mode, BODY)
     (line,) = [fields for _, fields in events(here, "request") if fields["target"] == f"/{BUCKET}/{mode}"]
@@ -120,7 +120,7 @@ def test_each_mode_sends_its_own_digest(s3, mode):
 
 @pytest.mark.parametrize("mode", COVERED)
 def test_a_damaged_body_with_a_digest_is_refused_and_not_stored(s3, mode):
-    """S3's own code comes back, the coordinator logs and counts it, the balancer counts it, nothing is there."""
+    """The client gets S3's error code, the coordinator and the balancer count the refusal, and nothing is stored."""
     here, clients = s3(GROUPS["2008"])
     damage(here)
     reply = clients[mode].put(BUCKET, "k", BODY)
@@ -137,7 +137,7 @@ def test_a_damaged_body_with_a_digest_is_refused_and_not_stored(s3, mode):
 
 @pytest.mark.parametrize("mode", BARE)
 def test_a_damaged_body_without_a_digest_is_stored_under_a_matching_etag(s3, mode):
-    """One bit is another, the ETag is that of the damaged bytes, and no read notices."""
+    """One bit differs, the ETag is that of the damaged bytes, and no read detects it."""
     here, clients = s3(GROUPS["2008"])
     damage(here)
     reply = clients[mode].put(BUCKET, "k", BODY)
@@ -171,7 +171,7 @@ def test_stored_checksums_come_back_and_clients_check_them(s3, mode):
 
 
 def test_clients_send_the_same_bytes_on_every_run(s3):
-    """Dates, invocation ids and signatures are not those of the moment: what surrounds a flip in them is the same."""
+    """Dates, invocation ids and signatures are constants, so the bytes around a flip are the same in every run."""
     contexts = []
     for _ in range(2):
         here, clients = s3()
@@ -186,7 +186,7 @@ def test_clients_send_the_same_bytes_on_every_run(s3):
 
 
 def test_a_balancer_that_does_not_answer_is_a_read_that_timed_out(s3):
-    """No answer within the deadline is what boto3 makes of one, after just that time."""
+    """Without an answer, boto3 raises its usual error exactly at the deadline."""
     here, clients = s3()
     here.pause("lb-1")
     began = here.clock.now()
@@ -197,7 +197,7 @@ def test_a_balancer_that_does_not_answer_is_a_read_that_timed_out(s3):
 
 @pytest.mark.parametrize(("key", "code"), [("k" * 1025, "KeyTooLongError"), ("none", "NoSuchKey")])
 def test_what_cannot_be_had_is_told_in_the_words_of_s3(s3, key, code):
-    """A key that S3 has not, or nobody wrote, is an answer with a code and no exception."""
+    """A missing key gives a reply with an error code, not an exception."""
     _, clients = s3()
     assert clients["today-default"].get(BUCKET, key).code == code
 
@@ -218,7 +218,7 @@ def test_the_rest_of_s3_is_there_as_well(s3):
 
 
 def test_a_balancer_that_was_killed_counts_anew(s3):
-    """Counts are in memory, so those of a restarted balancer begin at nothing."""
+    """Counts are kept in memory, so a restarted balancer starts from zero."""
     here, clients = s3()
     clients["2008-md5"].put(BUCKET, "k", BODY)
     assert counted(here, "lb-1", *COUNTS) == (1, 0)

@@ -25,7 +25,7 @@ def views(net, owner):
 
 
 def test_silence_is_counted_in_beats():
-    """Whoever was heard is due so many beats later, once, and again as many beats after that; the forgotten never."""
+    """A member is due a fixed number of beats after it was last heard, and at that interval again, until forgotten."""
     silence = Silence()
     for owner in ("a", "b", "c"):
         silence.heard(owner)
@@ -41,7 +41,7 @@ def test_silence_is_counted_in_beats():
 
 @pytest.mark.parametrize("on", [True, False])
 def test_a_silent_member_is_found_though_nobody_talks_to_it(on):
-    """On: a crashed member that no round happens to meet is asked after ten heartbeats and marked. Off: never."""
+    """When on, a crashed member that no round meets is probed after ten heartbeats and marked; when off, never."""
     rules = Rules(silent_after=10 if on else 1 << 30, gossip_interval_s=1000.0, tell_count=0)
     net = running(rules=rules, nodes=3)
     for name in net.hosts:
@@ -65,7 +65,7 @@ def test_nobody_is_silent_in_a_clean_run():
 
 
 def test_a_paused_member_suspects_nobody_for_its_own_pause(cluster):
-    """One that stalled for as long as it takes to be silent has had no heartbeats either."""
+    """A node that was itself stalled for that long has received no heartbeats either."""
     here = cluster(Topology.gossip_only(5))
     here.pause("gossip-1")
     here.clock.pause(10.0)
@@ -89,7 +89,7 @@ def leave(net, name):
 
 
 def test_one_that_leaves_is_nobodys_failure():
-    """Its tombstone reaches all; nobody talks to it, marks it, or misses it, however long it stays away."""
+    """Its tombstone reaches every member; none contacts it or marks it as failed, however long it stays away."""
     net = running()
     leave(net, "gossip-2")
     assert {entry.status for entry in views(net, "gossip-2").values()} == {m.LEFT}
@@ -101,7 +101,7 @@ def test_one_that_leaves_is_nobodys_failure():
 
 
 def test_one_that_did_not_say_so_is_a_failure():
-    """The same absence without a word: everybody marks it."""
+    """If it disappears without announcing that, every member marks it as failed."""
     net = running()
     net.kill("gossip-2")
     net.loop.run_until(net.loop.time() + 10.0)
@@ -109,7 +109,7 @@ def test_one_that_did_not_say_so_is_a_failure():
 
 
 def test_an_old_word_does_not_bring_back_who_left():
-    """A member that was cut off and still believes it is up learns of the tombstone, and teaches nobody else."""
+    """A member that was cut off and still sees it as up learns of the tombstone, and does not spread the old entry."""
     net = running()
     net.kill("gossip-5")
     leave(net, "gossip-2")
@@ -122,7 +122,7 @@ def test_an_old_word_does_not_bring_back_who_left():
 
 @pytest.mark.parametrize("how", ["resume", "restart"])
 def test_one_that_returns_is_taken_back(how):
-    """Resumed or started anew, it has the next generation, is up in every view, and is talked to; twice over."""
+    """After a resume or a restart, it has the next generation, is up in every view, and gets messages; done twice."""
     net = running()
     for time in (1, 2):
         leave(net, "gossip-2")
@@ -152,7 +152,7 @@ def test_tombstones_do_not_last_for_ever(monkeypatch):
 
 
 def test_only_who_runs_can_leave():
-    """A stopped member has nobody to tell."""
+    """A stopped member cannot announce that it leaves."""
     net = running()
     net.call(net.hosts["gossip-1"], Core.stop)
     with pytest.raises(ValueError, match="resume it"):

@@ -1,4 +1,4 @@
-"""What a network does by itself, and that nothing else depends on it."""
+"""Latency, jitter and loss of the simulated network, and that no verdict depends on them."""
 
 import pytest
 
@@ -14,7 +14,7 @@ STORMY = Noise(latency_s=0.002, jitter_s=0.05, loss=0.02)
 
 @pytest.fixture
 def storm(tmp_path):
-    """Lets six members gossip in a storm for some seconds; answers with exchanges, wrong values and all log lines."""
+    """Let six members gossip on a noisy network; return the exchanges, the wrong values and all log lines."""
 
     def play(*, seed=1, defences=()):
         with (
@@ -30,7 +30,7 @@ def storm(tmp_path):
 
 
 def test_lost_messages_fail_exchanges_and_harm_nothing(storm):
-    """With one message in fifty lost some exchanges fail, and nothing untrue is believed."""
+    """With one message in fifty lost, some exchanges fail, but no wrong value is accepted."""
     exchanges, wrong, _ = storm()
     assert exchanges["failed"] > 5
     assert exchanges["ok"] > 5 * exchanges["failed"]
@@ -38,14 +38,14 @@ def test_lost_messages_fail_exchanges_and_harm_nothing(storm):
 
 
 def test_weather_is_drawn_from_the_seed_alone(storm):
-    """Two storms of a seed are the same to the last log line; another seed's is another."""
+    """Two noisy runs with the same seed have identical logs; another seed gives different ones."""
     one = storm()
     assert one == storm()
     assert one[2] != storm(seed=2)[2]
 
 
 def test_jitter_lets_messages_of_different_connections_overtake():
-    """Two that dial at the same moment are answered in the order of their calling in calm, and in both with jitter."""
+    """Two simultaneous connections are answered in order without jitter, and in either order with it."""
 
     def first(noise, seed):
         over = []
@@ -63,21 +63,21 @@ def test_jitter_lets_messages_of_different_connections_overtake():
 
 
 def test_checksums_see_no_damage_in_any_weather(storm):
-    """A storm is no damage: with every defence on nobody refuses a message."""
+    """Noise is not corruption: with every defence on, no message is refused."""
     _, _, lines = storm(defences=GROUPS["all"])
     assert "started" in {line.kind for line in lines}
     assert [line for line in lines if line.kind == "refused"] == []
 
 
 def test_a_cluster_is_steady_in_bad_weather():
-    """The backend takes its noise as an argument, and a rainy cluster comes to agree."""
+    """The backend takes its noise as an argument, and a noisy cluster still converges."""
     with SimBackend(Noise(jitter_s=0.01)) as backend, backend.start(Topology.gossip_only(6)) as cluster:
         wait_steady(cluster, budget_s=5)
 
 
 @pytest.mark.parametrize("wrong", [{"latency_s": -1.0}, {"jitter_s": -0.1}, {"loss": 1.5}])
 def test_weather_that_cannot_be_is_refused(wrong):
-    """Negative times and shares beyond 1 are a mistake, said in one line."""
+    """Negative times and shares above 1 are refused with a one-line error."""
     with pytest.raises(ValueError, match="is invalid"):
         Noise(**wrong)
 

@@ -1,4 +1,4 @@
-"""Trials of a campaign over a storage link, on virtual time: what is played again, and what that comes to."""
+"""Campaign trials on a storage link, on virtual time: which are retried, and with what result."""
 
 import pytest
 
@@ -35,14 +35,14 @@ def test_a_dangerous_end_is_a_record_and_no_error(player, defences, outcome):
 
 @pytest.mark.parametrize("link", ["client:lb-1", "lb-1:storage-1", "storage-1:storage-2"])
 def test_a_request_that_cannot_be_read_is_detected_by_luck(player, link):
-    """A method that does not exist never reaches the node's own code, and yet the node says so."""
+    """The node reports an unknown method, although the request never reaches its own code."""
     (trial,) = player.attempts("sim", spec(f"1/{link}/up/request/0/method/0"))
     assert (trial.outcome, trial.detected_by, trial.by_luck) == ("DETECTED", ("parse",), True)
 
 
 @pytest.mark.slow
 def test_what_proved_nothing_is_played_again(player):
-    """A message that never comes leaves as many INVALID tries as there may be."""
+    """If the message never comes, the trial is tried the maximum number of times, each INVALID."""
     found = player.attempts("sim", spec("1/lb-1:storage-1/up/request/0/header.x-none/1"))
     assert [trial.outcome for trial in found] == ["INVALID"] * ATTEMPTS
 
@@ -57,7 +57,7 @@ def started(player, monkeypatch):
 
 @pytest.mark.slow
 def test_a_cluster_that_is_not_clean_is_replaced(player, started):
-    """What an earlier trial left behind is nobody else's evidence: the old cluster is closed and a new one started."""
+    """Leftovers of an earlier trial must not become evidence, so the old cluster is closed and a new one started."""
     player.attempts("sim", spec(BODY, "2008"))
     (old,) = started
     old.kill("gossip-2")
@@ -68,7 +68,7 @@ def test_a_cluster_that_is_not_clean_is_replaced(player, started):
 
 @pytest.mark.slow
 def test_a_trial_that_is_repeated_gets_a_new_cluster(player, started):
-    """It writes the same keys, and would read the objects of the first time."""
+    """A repeated trial writes the same keys, and would otherwise read the objects of its first run."""
     for _ in range(2):
         (trial,) = player.attempts("sim", spec(BODY, "2008"))
         assert trial.outcome == "DETECTED"

@@ -48,7 +48,7 @@ def flipped(defences=(), field="gossip-3.version", bit=62, **how):
 
 
 def test_an_undefended_receiver_believes_a_flipped_version_and_spreads_it():
-    """The receiver holds the poison after the flip, and everybody after talking to it."""
+    """The receiver holds the wrong value after the flip, and every node does after talking to it."""
     stage, _ = flipped()
     assert {(w.holder, w.field) for w in wrong(stage)} == {("gossip-2", "version")}
     stage.exchange("gossip-1", "gossip-2")
@@ -58,7 +58,7 @@ def test_an_undefended_receiver_believes_a_flipped_version_and_spreads_it():
 
 
 def test_a_checksum_notices_by_the_crc_that_the_receipt_names():
-    """With `gossip-crc` nothing is believed, and the refusal names the very frame."""
+    """With `gossip-crc`, no wrong value is accepted, and the refusal names the flipped frame."""
     stage, _ = flipped(["gossip-crc"])
     (receipt,) = stage.proxy.receipts()
     (noticed,) = stage.notices()
@@ -70,7 +70,7 @@ def test_a_checksum_notices_by_the_crc_that_the_receipt_names():
 
 
 def test_a_repaired_flip_passes_the_checksum():
-    """Damage from before the checksum was made is believed in spite of `gossip-crc`."""
+    """Damage that precedes the checksum is accepted in spite of `gossip-crc`."""
     stage, _ = flipped(["gossip-crc"], repair=True)
     assert stage.notices() == []
     assert {w.holder for w in wrong(stage)} == {"gossip-2"}
@@ -110,7 +110,7 @@ def test_an_address_that_nobody_has_costs_the_time_out():
 
 
 def test_a_message_that_never_comes_leaves_no_receipt_and_says_what_came():
-    """Of an ordinal that is not reached there is no receipt; what did come is counted by kind."""
+    """An ordinal that is never reached has no receipt; the messages that did come are counted by kind."""
     stage, _ = flipped(ordinal=7)
     assert stage.proxy.receipts() == []
     assert stage.came() == {"digest": 1, "state": 1}
@@ -129,7 +129,7 @@ def test_a_restart_keeps_the_generation_and_forgets_the_rest():
 
 
 def test_two_runs_of_a_seed_are_identical_to_the_byte():
-    """Everything that can be seen of two stages of a seed encodes to the same bytes."""
+    """Two stages with the same seed have byte-identical observable state."""
 
     def seen():
         stage, _ = flipped(["gossip-crc", "value-bounds"], field="gossip-3.generation", bit=50, repair=True)
@@ -139,7 +139,7 @@ def test_two_runs_of_a_seed_are_identical_to_the_byte():
 
 
 class Touchy(Core):
-    """A node that ends when it is told of a load of more than a thousand."""
+    """A node that crashes when it receives a load above 1,000."""
 
     def received(self, conn, sender, message, now, crc=0):
         if any(entry.load > 1000 for entry in getattr(message, "entries", ())):

@@ -1,4 +1,4 @@
-"""Tasks on virtual time: one runs, the others wait, and the loop decides who is next."""
+"""Tasks on virtual time: one runs at a time, and the loop decides which is next."""
 
 import asyncio
 
@@ -10,12 +10,12 @@ from straybit.backends.virtual.tasks import Tasks, VirtualEvent, VirtualWorkers
 
 @pytest.fixture
 def tasks():
-    """Tasks beside a loop on which nothing happens by itself."""
+    """Tasks on an otherwise empty loop."""
     return Tasks(VirtualLoop())
 
 
 def test_tasks_take_turns_in_the_order_of_their_times(tasks):
-    """Each task runs when its pause is over, whoever was begun first."""
+    """Each task runs when its pause is over, regardless of the order in which they started."""
     seen = []
 
     def wait(name, seconds):
@@ -27,7 +27,7 @@ def test_tasks_take_turns_in_the_order_of_their_times(tasks):
 
 
 def test_the_size_of_a_crew_bounds_how_many_run(tasks):
-    """Of five calls two at a time never more than two are under way, and answers keep their order."""
+    """With two workers, at most two of five calls run at once, and the results keep their order."""
     running, most = [], []
 
     def work(number):
@@ -43,7 +43,7 @@ def test_the_size_of_a_crew_bounds_how_many_run(tasks):
 
 
 def test_the_first_error_is_raised_when_all_have_ended(tasks):
-    """Errors do not end the others; the first call's is the one that is raised."""
+    """An error does not stop the other calls; the error of the first call is raised."""
     ended = []
 
     def fail(kind, seconds):
@@ -57,7 +57,7 @@ def test_the_first_error_is_raised_when_all_have_ended(tasks):
 
 
 def test_a_wait_that_nothing_can_end_is_an_error_and_no_hang(tasks):
-    """Where nothing is left to happen the wait is a deadlock, said at once; the next wait works again."""
+    """If nothing is scheduled, a wait raises a deadlock error at once; the next wait works again."""
     with pytest.raises(DeadlockError, match="nothing is left to happen"):
         tasks.wait_for(lambda _: None)
     tasks.pause(1.0)
@@ -65,7 +65,7 @@ def test_a_wait_that_nothing_can_end_is_an_error_and_no_hang(tasks):
 
 
 def test_an_answer_given_at_once_needs_no_event(tasks):
-    """A callback that is called while it is handed over answers, and only its first answer counts."""
+    """A callback may be called before the wait begins, and only its first call counts."""
 
     def begin(answered):
         answered("first")
@@ -75,7 +75,7 @@ def test_an_answer_given_at_once_needs_no_event(tasks):
 
 
 def test_no_calls_take_no_time(tasks):
-    """Nothing to do is done."""
+    """An empty list of calls returns at once."""
     assert VirtualWorkers(tasks, 1).each(str, []) == []
     assert tasks.loop.time() == 0.0
 
@@ -111,7 +111,7 @@ def test_synchronous_code_may_run_a_loop_of_its_own(tasks):
 
 
 def test_work_for_a_thread_may_wait_on_virtual_time(tasks):
-    """What a node hands to a thread holds up nobody else while it sleeps."""
+    """Work that a node sends to a thread does not block others while it sleeps."""
     seen = []
 
     async def both():
@@ -127,7 +127,7 @@ def test_work_for_a_thread_may_wait_on_virtual_time(tasks):
 
 
 def test_an_event_wakes_everyone_who_waits_for_it(tasks):
-    """Two tasks wait until it happens, and a third, which has less time, until its time is over."""
+    """Two tasks wait until the event is set, and a third with a shorter timeout gives up."""
     event, seen = VirtualEvent(tasks), []
 
     def wait(timeout):

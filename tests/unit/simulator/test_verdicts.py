@@ -28,7 +28,7 @@ def verdict(play):
 
 @pytest.mark.slow
 def test_a_trial_that_was_never_recorded_leaves_no_verdict(verdict):
-    """A scenario that forgets to write its trial down proves nothing, whatever it expects of clients."""
+    """A scenario that does not record its trial has no verdict, whatever it expects of clients."""
 
     def forgets(run):
         with run.trial("t1", FLIP, drive=True):
@@ -42,7 +42,7 @@ def test_a_trial_that_was_never_recorded_leaves_no_verdict(verdict):
 
 @pytest.mark.slow
 def test_a_trial_that_spreads_fails_a_run_that_says_nothing_of_it(verdict):
-    """Every server believes the damage: the run holds only if its scenario named that outcome."""
+    """If every server accepts the damage, the run passes only if its scenario expected that outcome."""
 
     def silent(run):
         with run.trial("t1", FLIP, drive=True) as trial:
@@ -61,7 +61,7 @@ def test_a_trial_that_spreads_fails_a_run_that_says_nothing_of_it(verdict):
 
 
 def test_an_invalid_trial_leaves_no_verdict_whatever_was_missed(verdict):
-    """A flip that never came refutes nothing, even where the scenario says that an expectation was not met."""
+    """A flip that was never delivered gives no verdict, even if the scenario reports an unmet expectation."""
 
     def never(run):
         with run.trial("t1", BitFlip("gossip-1:gossip-2", message="failed", field="owner", bit=0)) as trial:
@@ -109,7 +109,7 @@ def test_a_july_that_a_busy_host_spoiled_has_no_verdict(play, monkeypatch, busy,
 
 @pytest.mark.slow
 def test_a_july_that_loses_requests_before_the_flips_has_no_verdict(play, monkeypatch):
-    """What is lost later need not be the flips' doing."""
+    """Later losses are not necessarily caused by the flips."""
     steady_state = July.steady_state
     monkeypatch.setattr(July, "steady_state", lambda july, load: (steady_state(july, load)[0], 0.9))
     result = play("july-2008", defences="2008")
