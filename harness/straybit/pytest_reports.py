@@ -1,6 +1,6 @@
-"""What pytest reports of tests with a cluster: failures in a few lines, commands to repeat them, and the run's report.
+"""pytest's output for tests with a cluster: short failures, commands to repeat them, and the run's report.
 
-`pytest_plugin` registers this module. It is imported in every pytest run, and imports as little as that one.
+`pytest_plugin` registers this module. Both are imported in every pytest run, so they import as little as possible.
 """
 
 from __future__ import annotations
@@ -44,9 +44,9 @@ PLAYED: pytest.StashKey[Played] = pytest.StashKey()
 FLIPPED: pytest.StashKey[list[str]] = pytest.StashKey()
 """What a test flipped with `straybit_link`."""
 SHOWN = 5
-"""Number of these flips that a failure shows, the last ones."""
+"""Number of most recent flips that a failure shows."""
 RUN: pytest.StashKey[str] = pytest.StashKey()
-"""The name of the run, also in xdist's workers. It tells the run's logs from those of earlier runs."""
+"""The name of the run, also in xdist's workers. It distinguishes the run's logs from those of earlier runs."""
 UNREAD = "straybit: may not have been read"
 """Name of a test's property for each trial whose receiver acknowledged the flip but may not have read it."""
 UNPROVEN, REPEAT, TOLD = "straybit_unproven", "straybit_repeat", "straybit_told"
@@ -64,7 +64,7 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
         return result
     finally:
         if trials is not None:
-            trials.unnamed = None  # nobody would look at those of a teardown
+            trials.unnamed = None  # trials in a teardown run after this check
 
 
 @pytest.hookimpl(wrapper=True, tryfirst=True)  # after pytest has handled expected failures
@@ -75,8 +75,8 @@ def pytest_runtest_makereport(
     report = yield
     if report.skipped and not hasattr(report, "wasxfail") and _must_run(item):
         report.outcome = "failed"
-        report.longrepr = f"--straybit-forbid-skip: {item.name} was skipped: {_reason(report)}"
-    if why := _unproven(item, call):
+        report.longrepr = f"--straybit-forbid-skip: {item.name} was skipped: {_skip_reason(report)}"
+    if why := _why_unproven(item, call):
         report.outcome = "failed"
         report.longrepr = report.longrepr or why
         vars(report).pop("wasxfail", None)
@@ -98,7 +98,7 @@ def _explain(item: pytest.Item, call: pytest.CallInfo[None], report: pytest.Test
     if report.failed:
         error = call.excinfo.value if call.excinfo is not None else None
         can_run = not isinstance(error, FlipIdError | UnknownCheckError)
-        replay = (_of_error(error) or played.replay or _again(item)) if can_run else ""
+        replay = (_replay_from_error(error) or played.replay or _pytest_command(item)) if can_run else ""
         vars(report)[REPEAT] = replay
         if call.excinfo is not None and isinstance(error, TrialFailed | InvalidTrial | FlipIdError | UnknownCheckError):
             if item.config.getoption("tbstyle") == "auto" and not item.config.getoption("fulltrace"):
@@ -123,7 +123,7 @@ def pytest_make_collect_report(
     report = yield
     if report.skipped and _forbids_skips(collector.config) and _uses_straybit(collector):
         report.outcome = "failed"
-        report.longrepr = f"--straybit-forbid-skip: {collector.name} was skipped: {_reason(report)}"
+        report.longrepr = f"--straybit-forbid-skip: {collector.name} was skipped: {_skip_reason(report)}"
     return report
 
 
@@ -146,13 +146,13 @@ def _uses_straybit(module: pytest.Collector) -> bool:
     return any(name == "cluster" or name.startswith("straybit_") for name in asked)
 
 
-def _reason(report: pytest.TestReport | pytest.CollectReport) -> str:
+def _skip_reason(report: pytest.TestReport | pytest.CollectReport) -> str:
     """Return the reason why a test was skipped."""
     text = report.longrepr[2] if isinstance(report.longrepr, tuple) else str(report.longrepr)
     return text.removeprefix("Skipped: ")
 
 
-def _unproven(item: pytest.Item, call: pytest.CallInfo[None]) -> str:
+def _why_unproven(item: pytest.Item, call: pytest.CallInfo[None]) -> str:
     """Return why a test with a cluster has no verdict; empty if it has one."""
     played = item.stash.get(PLAYED, None)
     if call.when != "call" or played is None or played.trials is None:
@@ -175,14 +175,14 @@ def pytest_report_teststatus(report: pytest.TestReport) -> tuple[str, str, str] 
     return ("error", "E", "ERROR") if report.failed and hasattr(report, UNPROVEN) else None
 
 
-def _of_error(error: BaseException | None) -> str:
+def _replay_from_error(error: BaseException | None) -> str:
     """Return the replay line of the trial whose expectation failed, which is an attribute of the exception."""
     lines = str(error).splitlines() if isinstance(error, AssertionError) else []
-    said = [line.removeprefix("replay: ") for line in lines if line.startswith("replay: straybit ")]
-    return str(getattr(error, "replay", "") or next(iter(said), ""))
+    commands = [line.removeprefix("replay: ") for line in lines if line.startswith("replay: straybit ")]
+    return str(getattr(error, "replay", "") or next(iter(commands), ""))
 
 
-def _again(item: pytest.Item) -> str:
+def _pytest_command(item: pytest.Item) -> str:
     """Return the command that repeats the test with the values that its fixtures had."""
     played = item.stash.get(PLAYED, Played({})).options
     usual = {name: setting(item.config, name) for name in ("target", "defences", "backend", "seed", "budgets")}

@@ -12,7 +12,7 @@ CONFIDENCE = 0.95
 
 
 def wilson(events: int, trials: int) -> tuple[float, float]:
-    """Return Wilson's score interval of a proportion, two-sided, at 95%; (0, 1) without any trial.
+    """Return Wilson's score interval of a proportion, two-sided, at 95%; (0, 1) if there are no trials.
 
     Raises ValueError unless 0 <= events <= trials.
     """
@@ -49,7 +49,7 @@ class Durations(msgspec.Struct, frozen=True):
 
 
 def spread(values: Sequence[float]) -> Durations | None:
-    """Return the median, the 95th percentile and the worst of these; None without any."""
+    """Return the median, the 95th percentile and the maximum of `values`, or None if there are none."""
     if not values:
         return None
     p95 = quantiles(values, n=20, method="inclusive")[-1] if len(values) > 1 else values[0]

@@ -36,8 +36,8 @@ def conduct(
     Finished trials are saved even if an exception is raised, and a later call continues after them.
     Raises ExecutorError, OSError, KeyboardInterrupt, and what playing a trial raises (BackendError).
     """
-    if store.done() and not journal_paths(folder):  # its trials are known from the database that `save` replaces
-        with _journal(store, folder, command) as journal:
+    if store.done() and not journal_paths(folder):  # the trials are only in the database, which `save` replaces
+        with _open_journal(store, folder, command) as journal:
             for trial in store.trials():
                 journal.write(trial)
     store.save(folder)
@@ -48,7 +48,7 @@ def conduct(
     tally.stopped = stop.reason(tally.counts, 0.0)
     if pending and not tally.stopped:
         with (
-            _journal(store, folder, command) as journal,
+            _open_journal(store, folder, command) as journal,
             closing(lanes.run(store.backend, pending)) as ended,
         ):
             for one in ended:
@@ -64,7 +64,7 @@ def conduct(
 
 
 @contextmanager
-def _journal(store: Store, folder: Path, command: str) -> Iterator[Journal]:
+def _open_journal(store: Store, folder: Path, command: str) -> Iterator[Journal]:
     """Start this session's journal with the plan in it. Exceptions of the block are recorded and raised again."""
     with Journal(_next_journal(folder)) as journal:
         journal.write(_head(folder.name, store.plan, store.backend, command))

@@ -25,7 +25,7 @@ from straybit.outcome import Outcome
 AHEAD = 4
 """Trials submitted ahead per lane, so that no worker has to wait for the next one."""
 DEATHS_MAX = 3
-"""Workers that a trial may kill before it is given up. Dask's own `allowed-failures` has the same value."""
+"""Number of workers that a trial may kill before it is INVALID. Dask's `allowed-failures` has the same value."""
 CONNECT_S = 10.0
 
 
@@ -70,35 +70,35 @@ class _Pooled(ABC):
     def run(self, backend: str, specs: Iterable[TrialSpec]) -> Generator[Attempts, None, None]:
         """See Lanes."""
         left = iter(specs)
-        flying: dict[Future[Attempts], TrialSpec] = {}
+        running: dict[Future[Attempts], TrialSpec] = {}
         try:
             while True:
-                for spec in islice(left, AHEAD * self.lanes - len(flying)):
-                    flying[self._executor().submit(play, self._new_player, backend, spec)] = spec
-                if not flying:
+                for spec in islice(left, AHEAD * self.lanes - len(running)):
+                    running[self._executor().submit(play, self._new_player, backend, spec)] = spec
+                if not running:
                     return
-                ended, _ = wait(flying, return_when=FIRST_COMPLETED)
-                if any(map(_broken, ended)):
-                    ended, _ = wait(flying)  # the pool is broken, so all of them end now
-                lost = [flying.pop(future) for future in ended if _broken(future)]
-                for future in ended & flying.keys():
-                    yield _done(future, flying.pop(future))
+                ended, _ = wait(running, return_when=FIRST_COMPLETED)
+                if any(map(_is_broken, ended)):
+                    ended, _ = wait(running)  # the pool is broken, so all of them end now
+                lost = [running.pop(future) for future in ended if _is_broken(future)]
+                for future in ended & running.keys():
+                    yield _result(future, running.pop(future))
                 if lost:
                     self.close()  # only a pool of processes breaks; it starts again with the next trial
                 for spec in lost:
-                    yield self._alone(backend, spec)
+                    yield self._play_alone(backend, spec)
         finally:
-            for future in flying:
+            for future in running:
                 future.cancel()
 
-    def _alone(self, backend: str, spec: TrialSpec) -> Attempts:
-        """Play a trial whose worker died while no other trial runs, to find out if it kills its workers."""
+    def _play_alone(self, backend: str, spec: TrialSpec) -> Attempts:
+        """Replay a trial whose worker died. No other trial runs meanwhile, which shows whether it kills workers."""
         for _ in range(DEATHS_MAX):
             future = self._executor().submit(play, self._new_player, backend, spec)
-            if not _broken(future):
-                return _done(future, spec)
+            if not _is_broken(future):
+                return _result(future, spec)
             self.close()
-        return _killer(spec)
+        return _give_up(spec)
 
     @abstractmethod
     def _executor(self) -> Executor:
@@ -109,19 +109,19 @@ class _Pooled(ABC):
         """See Lanes."""
 
 
-def _broken(future: Future[Attempts]) -> bool:
+def _is_broken(future: Future[Attempts]) -> bool:
     return isinstance(future.exception(), BrokenProcessPool)
 
 
-def _killer(spec: TrialSpec) -> Attempts:
+def _give_up(spec: TrialSpec) -> Attempts:
     why = f"the host failed: {DEATHS_MAX} workers died at this trial"
     return Attempts((Trial(id=spec.id, outcome=Outcome.INVALID, flips=spec.flips, why=why),), 0)
 
 
-def _done(future: Future[Attempts], spec: TrialSpec) -> Attempts:
+def _result(future: Future[Attempts], spec: TrialSpec) -> Attempts:
     error = future.exception()
     if error is not None and type(error).__name__ == "KilledWorker":  # Dask's exception; Dask may not be installed
-        return _killer(spec)
+        return _give_up(spec)
     return future.result()
 
 
@@ -165,7 +165,7 @@ class Dask(_Pooled):
                 f"no Dask scheduler answers at {address} ({why}); `dask scheduler` starts one"
             ) from None
         try:
-            self.lanes = self._workers(address)
+            self.lanes = self._check_workers(address)
         except BaseException:
             self._client.close()
             raise
@@ -180,8 +180,8 @@ class Dask(_Pooled):
     def _executor(self) -> Executor:
         return self._pool
 
-    def _workers(self, address: str) -> int:
-        """Return how many trials can run at a time."""
+    def _check_workers(self, address: str) -> int:
+        """Check that all workers have this version of straybit, and return their number."""
         found = self._client.run(this_version, on_error="return")
         if not found:
             raise ExecutorError(f"the Dask scheduler at {address} has no worker; `dask worker {address}` starts one")

@@ -25,7 +25,7 @@ def golden(plan: Plan, lanes: Lanes, backend: str) -> None:
         runs = [done.trial for done in played]
     for run in runs:
         _check(run, "" if plan.setup.target else plan.message.crc)  # a target's messages may vary
-    if backend == "sim" and _bare(runs[0]) != _bare(runs[1]):
+    if backend == "sim" and runs[0] != msgspec.structs.replace(runs[1], id=runs[0].id):
         raise BackendError("two golden runs of one seed differ in the simulator: this is a bug in straybit")
 
 
@@ -37,7 +37,3 @@ def _check(run: Trial, crc: str) -> None:
     carried = run.receipts[0].crc
     if crc and carried and carried != crc:
         raise BackendError(f"the golden run carried another message ({carried}) than was recorded ({crc})")
-
-
-def _bare(run: Trial) -> Trial:
-    return msgspec.structs.replace(run, id="")

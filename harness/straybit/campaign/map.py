@@ -141,11 +141,11 @@ def draw_map(plan: Plan, trials: Iterable[Trial], *, backend: str, defended: str
 
     `defended` describes the plan's defences in words.
     """
-    told = list(trials)
-    faults = [trial for trial in told if trial.kind is TrialKind.FAULT]
+    every = list(trials)
+    faults = [trial for trial in every if trial.kind is TrialKind.FAULT]
     valid = [trial for trial in faults if trial.outcome is not Outcome.INVALID]
-    controls = [trial for trial in told if trial.kind is TrialKind.CONTROL]
-    sound = [trial for trial in controls if trial.outcome is not Outcome.INVALID]
+    controls = [trial for trial in every if trial.kind is TrialKind.CONTROL]
+    valid_controls = [trial for trial in controls if trial.outcome is not Outcome.INVALID]
     counts = Counter(trial.outcome for trial in valid)
     cells = [_cell(trial) for trial in valid]
     fields = tuple(_row(field, cells) for field in plan.message.fields if field.name in plan.sizes)
@@ -161,17 +161,17 @@ def draw_map(plan: Plan, trials: Iterable[Trial], *, backend: str, defended: str
         defended=defended,
         seed=plan.setup.seed,
         repair=plan.repair,
-        dangerous=_dangerous(plan, cells, ended=len(told) >= len(plan.flips)),
+        dangerous=_dangerous(plan, cells, ended=len(every) >= len(plan.flips)),
         outcomes={str(outcome): counts[outcome] for outcome in Outcome if outcome is not Outcome.INVALID},
         intervals={str(o): interval(counts[o], len(valid)) for o in Outcome if o is not Outcome.INVALID},
         invalid=len(faults) - len(valid),
-        controls=len(sound),
-        controls_invalid=len(controls) - len(sound),
+        controls=len(valid_controls),
+        controls_invalid=len(controls) - len(valid_controls),
         detected=TwoByTwo(
             fault_detected=sum(bool(trial.detected_by) for trial in valid),
             fault_missed=sum(not trial.detected_by for trial in valid),
-            control_detected=sum(bool(trial.detected_by) for trial in sound),
-            control_quiet=sum(not trial.detected_by for trial in sound),
+            control_detected=sum(bool(trial.detected_by) for trial in valid_controls),
+            control_quiet=sum(not trial.detected_by for trial in valid_controls),
         ),
         fields=fields,
     )

@@ -16,7 +16,7 @@ from straybit_faults.wire import GUARD_CLASSES, FieldClass
 CONTROL_EVERY = 10
 """Number of flips for each control trial."""
 FLIPS_LIMIT = 50_000
-"""Largest number of flips without a limit to end early. Their records and their map fit into 300 MB of memory."""
+"""Maximum number of flips of a campaign that cannot end early. Their records and map fit into 300 MB of memory."""
 
 
 class RecordedField(msgspec.Struct, frozen=True, kw_only=True):
@@ -125,7 +125,7 @@ def census(
     Raises ValueError if the message does not have one of the fields, or has too many bits for a campaign
     that does not end early.
     """
-    chosen = _chosen(message, fields)
+    chosen = _select_fields(message, fields)
     _check_size(sum(field.bits for field in chosen), ends_early=ends_early)
     return _plan(message, setup, tuple(bits_of(chosen)), whole=True, repair=repair, fields=chosen)
 
@@ -145,14 +145,14 @@ def sample(
     A sample that would be as large as the message becomes a census.
     Raises ValueError as `census` does, and for an invalid margin.
     """
-    chosen = _chosen(message, fields)
+    chosen = _select_fields(message, fields)
     population = sum(field.bits for field in chosen)
     wanted = size or sample_size(margin.error, margin.confidence, population=population)
     if wanted >= population:
         return census(message, setup, repair=repair, fields=fields, ends_early=ends_early)
     _check_size(wanted, ends_early=ends_early)
-    drawn = _stratified(chosen, wanted, setup.seed) if wanted >= len(chosen) else _anywhere(chosen, wanted, setup.seed)
-    return _plan(message, setup, drawn, whole=False, repair=repair, fields=chosen)
+    draw = _draw_stratified if wanted >= len(chosen) else _draw_uniformly
+    return _plan(message, setup, draw(chosen, wanted, setup.seed), whole=False, repair=repair, fields=chosen)
 
 
 def _check_size(bits: int, *, ends_early: bool) -> None:
@@ -161,7 +161,7 @@ def _check_size(bits: int, *, ends_early: bool) -> None:
         raise ValueError(f"{why}; use --time, --stop-at, --sample or --field")
 
 
-def _stratified(fields: Sequence[RecordedField], wanted: int, seed: int) -> tuple[Bit, ...]:
+def _draw_stratified(fields: Sequence[RecordedField], wanted: int, seed: int) -> tuple[Bit, ...]:
     shares = allocate({field.name: field.bits for field in fields}, wanted)
     drawn: list[Bit] = []
     for field in fields:
@@ -170,7 +170,7 @@ def _stratified(fields: Sequence[RecordedField], wanted: int, seed: int) -> tupl
     return tuple(drawn)
 
 
-def _anywhere(fields: Sequence[RecordedField], wanted: int, seed: int) -> tuple[Bit, ...]:
+def _draw_uniformly(fields: Sequence[RecordedField], wanted: int, seed: int) -> tuple[Bit, ...]:
     """Draw from all bits with equal probability, for samples too small to have a bit of each field."""
     return tuple(Random(f"{seed}/sample").sample(list(bits_of(fields)), wanted))
 
@@ -193,7 +193,7 @@ def allocate(sizes: dict[str, int], wanted: int) -> dict[str, int]:
     return shares
 
 
-def _chosen(message: Recorded, names: Sequence[str]) -> tuple[RecordedField, ...]:
+def _select_fields(message: Recorded, names: Sequence[str]) -> tuple[RecordedField, ...]:
     known = {field.name for field in message.fields} | {field.name.rpartition(".")[2] for field in message.fields}
     unknown = sorted(set(names) - known)
     if unknown:
@@ -207,24 +207,23 @@ def _plan(
     message: Recorded, setup: Setup, bits: Sequence[Bit], *, whole: bool, repair: bool, fields: Sequence[RecordedField]
 ) -> Plan:
     """Shuffle the bits with the seed, and put a control before every tenth."""
+    aimed = message.aimed
     order = Random(f"{setup.seed}/order").sample(bits, len(bits))
     # repairing the checksum would undo a flip in it, so those flips are not repaired
     checksums = {field.name for field in message.fields if field.cls is FieldClass.CHECKSUM and "." not in field.name}
-    flips = [_flip(message.aimed, bit, repair=repair and bit.field not in checksums) for bit in order]
-    every = [*flips]
-    for number, at in enumerate(range(0, len(flips), CONTROL_EVERY)):
-        every.insert(at + number, msgspec.structs.replace(flips[at], control=True))
+    flips: list[Flip] = []
+    for number, bit in enumerate(order):
+        aim = FieldAim(aimed.kind, aimed.ordinal, bit.field, (bit.bit,), repair and bit.field not in checksums)
+        flip = Flip(Link.parse(aimed.link), aimed.direction, aim)
+        if number % CONTROL_EVERY == 0:
+            flips.append(msgspec.structs.replace(flip, control=True))
+        flips.append(flip)
     return Plan(
         message=message,
         setup=setup,
         whole=whole,
-        flips=tuple(map(str, every)),
+        flips=tuple(map(str, flips)),
         sizes={field.name: field.bits for field in fields},
         drawn={field.name: sum(bit.field == field.name for bit in bits) for field in fields},
         repair=repair,
     )
-
-
-def _flip(aimed: Aimed, bit: Bit, *, repair: bool) -> Flip:
-    aim = FieldAim(aimed.kind, aimed.ordinal, bit.field, (bit.bit,), repair)
-    return Flip(Link.parse(aimed.link), aimed.direction, aim)

@@ -66,8 +66,8 @@ class Aimed(msgspec.Struct, frozen=True):
 
 def setup_word(setup: Setup, flips: Iterable[str]) -> str:
     """Return six hex digits that identify a setup and a plan: the first half of every trial id of a campaign."""
-    told = msgspec.to_builtins(setup)
+    members = msgspec.to_builtins(setup)
     if not setup.target:
-        del told["target"]  # ids from before there were targets stay valid
-    text = "\n".join([msgspec.json.encode(told).decode(), *flips])
+        del members["target"]  # ids from before there were targets stay valid
+    text = "\n".join([msgspec.json.encode(members).decode(), *flips])
     return hashlib.blake2b(text.encode(), digest_size=3).hexdigest()

@@ -37,7 +37,7 @@ class Store:
         self._trials: dict[int, Trial] = {}
 
     def put(self, trial: Trial) -> None:
-        """Keep the last verdict of each trial. An INVALID try does not replace one."""
+        """Keep the last verdict of each trial. An INVALID attempt does not replace an earlier result."""
         number = int(trial.id.rpartition("-")[2])
         if number not in self._trials or trial.outcome is not Outcome.INVALID:
             self._trials[number] = trial

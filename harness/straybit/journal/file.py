@@ -16,7 +16,6 @@ import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from types import TracebackType
 from typing import Self
 
 import google_crc32c
@@ -33,7 +32,7 @@ class JournalError(ValueError):
 
 
 class JournalDamaged(JournalError):
-    """A journal is not as it was written."""
+    """A journal was changed after it was written, or is incomplete."""
 
 
 class JournalRefused(JournalError):
@@ -92,9 +91,7 @@ class Journal:
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
-    ) -> None:
+    def __exit__(self, *_: object) -> None:
         self.close()
 
 

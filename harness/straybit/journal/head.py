@@ -1,4 +1,4 @@
-"""The first record of a journal: what was played, how, where and when."""
+"""The first record of a journal: what was run, how, where and when."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def machine() -> dict[str, str]:
 
 
 def run_id(name: str, seed: int, *more: str) -> str:
-    """Return the id of a new run, by default also its folder's name: what was played, how, and when."""
+    """Return the id of a new run, by default also its folder's name: what was run, how, and when."""
     when = f"{datetime.now(UTC):%Y%m%dT%H%M%S%f}"[:-3]
     words = (name, *(word.replace(",", "+") for word in more), str(seed), when)
     return "-".join(words)

@@ -19,7 +19,7 @@ SCHEMA = 1
 
 
 class Verdict(StrEnum):
-    """What a run says in one word."""
+    """The overall result of a run."""
 
     MET = "met"
     NOT_MET = "not-met"
@@ -27,14 +27,14 @@ class Verdict(StrEnum):
 
 
 class TrialKind(StrEnum):
-    """A control does everything but change the bit, and is in no rate of outcomes."""
+    """The kind of a trial. A control does everything except change the bit, and does not count towards any rate."""
 
     FAULT = "fault"
     CONTROL = "control"
 
 
 class Local(StrEnum):
-    """What the node that was hit did with the flipped message, whatever others saw."""
+    """What the receiver did with the flipped message, regardless of what other nodes saw."""
 
     REFUSED = "refused"
     ADOPTED = "adopted"

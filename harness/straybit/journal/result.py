@@ -112,40 +112,40 @@ def fold(records: Iterable[Record], *, damage: str = "", runs: Sequence[tuple[Su
     `damage` says what is wrong with the journal that they came from; if there is any, there is no verdict.
     `runs` are the results of the runs inside this one, in the order of its `SubRun` records.
     """
-    told = list(records)
-    started = next((r for r in told if isinstance(r, RunStarted)), None)
-    trials = _of(told, Trial)
-    false_alarms = _of(told, FalseAlarm)
+    events = list(records)
+    started = next((r for r in events if isinstance(r, RunStarted)), None)
+    trials = _of(events, Trial)
+    false_alarms = _of(events, FalseAlarm)
     controls = _controls(trials, false_alarms)
     expectations = (
-        *_of(told, Expectation),
+        *_of(events, Expectation),
         *(_expected_run(sub, result) for sub, result in runs),
         *_no_false_alarm(controls, false_alarms),
     )
     if all(expectation.met for expectation in expectations):
         expectations = (*expectations, *_nothing_dangerous(trials, expectations))
-    reasons = (*_reasons(told, controls, damage), *_inherited(runs))
+    reasons = (*_reasons(events, controls, damage), *_inner_reasons(runs))
     if not (reasons or expectations or trials):
         reasons = ("nothing was tested: there is no trial and no expectation",)
     faults = [trial for trial in trials if trial.kind is TrialKind.FAULT]
     counts = Counter(trial.outcome for trial in faults)
-    at_fault = any(error.host for error in _of(told, Error))
+    at_fault = any(error.host for error in _of(events, Error))
     proven = not (damage or at_fault or counts[Outcome.INVALID] or controls.none_valid)
     result = RunResult(
         verdict=decide(expectations, reasons, proven=proven),
         reasons=reasons,
-        host=next(_host(told), ""),
+        host=next(_host_reasons(events), ""),
         expectations=expectations,
         outcomes={outcome.value: counts[outcome] for outcome in Outcome},
-        alarms=_of(told, Alarm),
+        alarms=_of(events, Alarm),
         false_alarms=false_alarms,
         controls=controls,
-        measurements=_measurements(_of(told, Sample), started),
-        timeline=_of(told, Phase),
-        restore=_of(told, RestoreStage),
+        measurements=_measurements(_of(events, Sample), started),
+        timeline=_of(events, Phase),
+        restore=_of(events, RestoreStage),
         trials=trials,
-        tables=_of(told, Table),
-        log=_of(told, LogLine),
+        tables=_of(events, Table),
+        log=_of(events, LogLine),
         runs=tuple(result for _, result in runs),
     )
     return as_judged(_with_head(result, started), started, damage) if started else result
@@ -187,13 +187,13 @@ def _reasons(records: Sequence[Record], controls: Controls, damage: str) -> tupl
     )
 
 
-def _host(records: Iterable[Record]) -> Iterator[str]:
-    """Yield the reasons for having no verdict that a faster machine may not have."""
+def _host_reasons(records: Iterable[Record]) -> Iterator[str]:
+    """Yield the reasons for having no verdict that are the machine's fault."""
     yield from (record.what for record in records if isinstance(record, Error) and record.host)
     yield from (record.why for record in records if isinstance(record, Trial) and record.host)
 
 
-def _inherited(runs: Sequence[tuple[SubRun, RunResult]]) -> tuple[str, ...]:
+def _inner_reasons(runs: Sequence[tuple[SubRun, RunResult]]) -> tuple[str, ...]:
     """Return the inner runs' reasons for having no verdict. They count even if a run failed as expected."""
     return tuple(f"{sub.folder}: {reason}" for sub, result in runs for reason in result.reasons)
 
@@ -202,7 +202,7 @@ _ENDS = {Verdict.MET: "passes", Verdict.NOT_MET: "fails", Verdict.NO_VERDICT: "h
 
 
 def _expected_run(sub: SubRun, result: RunResult) -> Expectation:
-    """Return the expectation about an inner run's verdict. It is met if there is no verdict: the reasons count then."""
+    """Return the expectation about an inner run's verdict. Without a verdict it is met, and the reasons apply."""
     ends = result.verdict is sub.expect
     return Expectation(
         text=f"{sub.folder} {_ENDS[sub.expect]}",
@@ -236,7 +236,7 @@ def _no_false_alarm(controls: Controls, false_alarms: Sequence[FalseAlarm]) -> t
 
 
 def _nothing_dangerous(trials: Sequence[Trial], expectations: Sequence[Expectation]) -> tuple[Expectation, ...]:
-    """Return an expectation that was not met if a trial ended dangerously and the scenario did not expect that."""
+    """Return a failed expectation if a trial had a dangerous outcome that the scenario did not expect."""
     named = {id_ for expectation in expectations for id_ in expectation.about}
     surprises = [t for t in trials if t.outcome in DANGEROUS and t.outcome is not t.expected and t.id not in named]
     if not surprises:

@@ -19,30 +19,24 @@ def counted(result: RunResult) -> tuple[Trial, ...]:
 
 
 class Share(msgspec.Struct, frozen=True):
-    """The share of trials in which something happened, with its 95% interval."""
+    """The share of trials in which something happened."""
 
     events: int
     trials: int
-    low: float
-    high: float
 
     @property
     def text(self) -> str:
         """`95% interval 61% to 100%`, or `at most 14% (95%)` for zero events. A single trial has no interval."""
         if self.trials < 2:
             return "a single trial" if self.trials else "no trial counted"
+        low, high = interval(self.events, self.trials)
         if self.events == 0:
-            return f"at most {_percent(self.high)} (95%)"
-        return f"95% interval {_percent(self.low)} to {_percent(self.high)}"
+            return f"at most {_percent(high)} (95%)"
+        return f"95% interval {_percent(low)} to {_percent(high)}"
 
 
 def _percent(value: float) -> str:
     return f"{value * 100:.2g}%" if value < 0.0995 else f"{value * 100:.0f}%"
-
-
-def share(events: int, trials: int) -> Share:
-    """Return a share with its 95% interval."""
-    return Share(events, trials, *interval(events, trials))
 
 
 class Timing(msgspec.Struct, frozen=True):
@@ -53,7 +47,6 @@ class Timing(msgspec.Struct, frozen=True):
     """
 
     name: str
-    values: tuple[float, ...]
     spread: Durations | None
     budget: float | None
     never: int
@@ -71,7 +64,7 @@ def _timing(result: RunResult, name: str) -> Timing:
     values = tuple(value for value, _ in found if value is not None)
     budget = min((limit for _, limit in found if limit is not None), default=None)
     over = sum(value > limit for value, limit in found if value is not None and limit is not None)
-    return Timing(name, values, spread(values), budget, len(found) - len(values), over)
+    return Timing(name, spread(values), budget, len(found) - len(values), over)
 
 
 def recovered(trial: Trial) -> float | None:

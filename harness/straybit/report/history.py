@@ -1,4 +1,4 @@
-"""What happened in a run, and what happened in 2008, which history.toml lists with its sources."""
+"""The timeline of a run, and the timelines of 2008, which history.toml lists with their sources."""
 
 from __future__ import annotations
 
@@ -7,7 +7,6 @@ from pathlib import Path
 
 import msgspec
 
-from straybit.journal.records import Phase
 from straybit.journal.result import RunResult, Series
 from straybit.report import figures
 
@@ -36,7 +35,7 @@ def happened_here(result: RunResult) -> tuple[Moment, ...]:
     sent = figures.flips_sent(result)
     zero = min(sent, default=0.0)
     moments = [Moment(alarm.at_s, f"{alarm.name} names {alarm.culprit}") for alarm in result.alarms]
-    moments += [Moment(p.at_s, _phase(p)) for p in result.timeline if p.at_s > zero]
+    moments += [Moment(p.at_s, f"{p.name}: {p.note}" if p.note else p.name) for p in result.timeline if p.at_s > zero]
     moments += [m for name, series in result.measurements.requests.items() for m in _success(name, series, zero)]
     moments += _detections(result)
     moments += _beliefs(result)
@@ -45,10 +44,6 @@ def happened_here(result: RunResult) -> tuple[Moment, ...]:
     if len(sent) > 1:
         moments.append(Moment(max(sent), "the last message is corrupted"))
     return tuple(Moment(moment.at_s - zero, moment.what) for moment in sorted(moments) if moment.at_s >= zero)
-
-
-def _phase(phase: Phase) -> str:
-    return f"{phase.name}: {phase.note}" if phase.note else phase.name
 
 
 def _detections(result: RunResult) -> list[Moment]:
@@ -68,7 +63,8 @@ def _beliefs(result: RunResult) -> Iterator[Moment]:
     if found:
         yield Moment(found[0][0], f"{found[0][1]} accepts a wrong value")
         count = len({name for _, name in found})
-        yield from [Moment(found[-1][0], f"{count} servers have accepted wrong values")] * (count > 1)
+        if count > 1:
+            yield Moment(found[-1][0], f"{count} servers have accepted wrong values")
 
 
 def _success(region: str, series: Series, zero: float) -> list[Moment]:

@@ -1,4 +1,4 @@
-"""Where the fields and bits of a map are drawn, in pixels; templates/charts.html.j2 draws them."""
+"""The positions of a map's fields and bits, in pixels; templates/charts.html.j2 draws them."""
 
 from __future__ import annotations
 

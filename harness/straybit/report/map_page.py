@@ -7,7 +7,7 @@ from pathlib import Path
 import msgspec
 
 from straybit.campaign.map import Map
-from straybit.outcome import DANGEROUS, Outcome
+from straybit.outcome import Outcome
 from straybit.report import map_draw, map_words
 from straybit.report.template import template
 
@@ -26,7 +26,6 @@ def map_html(found: Map, *, replay: str = "") -> str:
         words=map_words,
         draw=map_draw,
         outcomes=[outcome for outcome in Outcome if outcome is not Outcome.INVALID],
-        dangerous=DANGEROUS,
         not_tested=_NOT_TESTED,
         replay=replay,
     )

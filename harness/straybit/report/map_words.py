@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
-
-import msgspec
+from collections.abc import Iterator, Sequence
 
 from straybit.campaign.map import BitCell, FieldRow, Map
 from straybit.outcome import DANGEROUS, Outcome
@@ -23,19 +21,6 @@ LETTERS = {
     Outcome.INVALID: "?",
 }
 """The letter for a bit with this outcome; a bit that was not tried is blank."""
-
-
-class Stretch(msgspec.Struct, frozen=True):
-    """Neighbouring bits that ended alike."""
-
-    high: int
-    low: int
-    cell: BitCell
-
-    @property
-    def bits(self) -> str:
-        """The numbers of the bits, such as `63..24`, or `7` for a single one."""
-        return f"{self.high}" if self.high == self.low else f"{self.high}..{self.low}"
 
 
 def headline(found: Map) -> str:
@@ -70,21 +55,20 @@ def share_of(found: Map, outcome: Outcome) -> str:
     return f"{count}, {100 * count / tried:.1f}% ({100 * low:.1f} to {100 * high:.1f})"
 
 
-def stretches(cells: Sequence[BitCell]) -> Iterator[Stretch]:
-    """Yield stretches of bits that ended alike, from the highest bit down."""
-    left = sorted(cells, key=lambda cell: -cell.bit)
-    while left:
-        first = left[0]
-        count = 1
-        while count < len(left) and left[count].bit == first.bit - count and _kind(left[count]) == _kind(first):
-            count += 1
-        yield Stretch(first.bit, left[count - 1].bit, first)
-        left = left[count:]
-
-
 def ranges(cells: Sequence[BitCell]) -> str:
-    """Return all stretches in words, such as `63..2 SPREAD sticky; 1..0 MASKED`."""
-    return "; ".join(f"{each.bits} {said(each.cell)}" for each in stretches(cells))
+    """Describe each run of neighbouring bits with the same result, such as `63..2 SPREAD, sticky; 1..0 MASKED`."""
+    runs: list[list[BitCell]] = []
+    for cell in sorted(cells, key=lambda cell: -cell.bit):
+        if runs and runs[-1][-1].bit == cell.bit + 1 and _kind(runs[-1][-1]) == _kind(cell):
+            runs[-1].append(cell)
+        else:
+            runs.append([cell])
+    return "; ".join(_describe_run(run[0], run[-1]) for run in runs)
+
+
+def _describe_run(high: BitCell, low: BitCell) -> str:
+    bits = high.bit if high is low else f"{high.bit}..{low.bit}"
+    return f"{bits} {describe_bit(high)}"
 
 
 def map_text(found: Map) -> str:
@@ -96,7 +80,7 @@ def _kind(cell: BitCell) -> tuple[object, ...]:
     return cell.outcome, cell.by, cell.sticky, cell.survives_restart, cell.lost > 0
 
 
-def said(cell: BitCell) -> str:
+def describe_bit(cell: BitCell) -> str:
     """Return the outcome of a bit in words."""
     words = [str(cell.outcome)]
     words += [f"by {', '.join(cell.by)}" + (" (luck)" if cell.by_luck else "")] if cell.by else []
@@ -110,16 +94,12 @@ def _facts(found: Map) -> Iterator[str]:
     for outcome in shown:
         yield f"  {outcome:<9} {share_of(found, outcome)}"
     two = found.detected
-    yield f"  injected: {two.fault_detected} detected, {two.fault_missed} not; " + _controls(found)
+    controls = f"controls: {two.control_detected} false alarms in {two.control_detected + two.control_quiet}"
+    yield f"  injected: {two.fault_detected} detected, {two.fault_missed} not; {controls}"
     if found.invalid:
         yield f"  {found.invalid} INVALID, not counted"
     nodes = f", {found.nodes} nodes" if found.nodes else ""
     yield f"  {_tried(found)}; {found.length} bytes, {found.backend}{nodes}, seed {found.seed}"
-
-
-def _controls(found: Map) -> str:
-    two = found.detected
-    return f"controls: {two.control_detected} false alarms in {two.control_detected + two.control_quiet}"
 
 
 def _tried(found: Map) -> str:
@@ -129,7 +109,7 @@ def _tried(found: Map) -> str:
 
 def _table(found: Map) -> Iterator[str]:
     rows = danger_first(found)
-    width = max(len(row.name) for row in rows) if rows else 5
+    width = max((len(row.name) for row in rows), default=5)
     yield f"{'field':<{width}} class    dangerous sticky requests  bits, highest first"
     for row in rows:
         guard = "*" if row.guard else " "
@@ -149,11 +129,6 @@ def _strips(row: FieldRow) -> Iterator[str]:
 
 
 def _legend(found: Map) -> str:
-    used = _used(found)
+    used = {cell.outcome for row in found.fields for cell in row.cells}
     words = "  ".join(f"{letter} {outcome}" for outcome, letter in LETTERS.items() if outcome in used)
     return f"{words}  * guard bits: they decide whether a check runs"
-
-
-def _used(found: Map) -> frozenset[Outcome]:
-    cells: Iterable[BitCell] = (cell for row in found.fields for cell in row.cells)
-    return frozenset(cell.outcome for cell in cells)

@@ -16,7 +16,7 @@ class Code(str):
 
 
 def table(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> Iterator[str]:
-    """Yield an empty line and the lines of a table; nothing without rows. Cells are text, or made by `code`."""
+    """Yield an empty line and the lines of a table; nothing if it has no rows. Cells are text or `Code`."""
     if rows:
         yield ""
         yield f"| {' | '.join(map(_cell, columns))} |"

@@ -7,7 +7,7 @@ from typing import Any
 
 import msgspec
 
-from straybit.journal.records import Trial, TrialKind
+from straybit.journal.records import Trial
 from straybit.journal.result import RunResult
 from straybit.report import draw, facts, figures, picture, values
 from straybit.report.history import HISTORY, happened_here
@@ -22,8 +22,8 @@ CHANGES_LIMIT = 12
 """Number of changed values of one trial that are shown."""
 
 
-class Shown(msgspec.Struct, frozen=True):
-    """Trials that ended alike: the first in full, the others by their flips.
+class ShownGroup(msgspec.Struct, frozen=True):
+    """A group of similar trials. The page shows the first in full, and only the flips of the others.
 
     `replay` is the command that repeats the first. It is empty if it is the run's command, which the page already has.
     `alike` means that the same command repeats the others, with their own flips in it.
@@ -41,7 +41,7 @@ def report_html(result: RunResult) -> str:
     """Return the page. The same result gives the same bytes."""
     return template("run.html.j2").render(
         result=result,
-        runs=[_run(run) for run in facts.runs_of(result)],
+        runs=[_run_context(run) for run in facts.runs_of(result)],
         not_tested=facts.not_tested(result),
         facts=facts,
         recovered=figures.recovered,
@@ -49,7 +49,7 @@ def report_html(result: RunResult) -> str:
     )
 
 
-def _run(run: RunResult) -> dict[str, Any]:
+def _run_context(run: RunResult) -> dict[str, Any]:
     trials = figures.counted(run)
     groups = facts.groups(run)
     worst = [trial for group in groups if group.outcome is groups[0].outcome for trial in group.trials]
@@ -66,26 +66,25 @@ def _run(run: RunResult) -> dict[str, Any]:
         "clients": clients,
         "tables": [table for table in run.tables if table is not clients],
         "trials": len(trials),
-        "noticed": _noticed(run, trials),
+        "noticed": _detection_shares(run, trials),
         "quiet": [name for name in run.defences if not any(name in trial.detected_by for trial in trials)],
         "timings": figures.timings(run),
-        "success": _success(run),
+        "success": _success_charts(run),
         "phases": [(phase, figures.budget_of(phase, run.budgets)) for phase in run.timeline],
         "history": HISTORY.get(run.scenario),
-        "groups": [_shown(run, group, number) for number, group in enumerate(groups)],
-        "controls": [trial for trial in run.trials if trial.kind is TrialKind.CONTROL],
+        "groups": [_show_group(run, group, number) for number, group in enumerate(groups)],
     }
 
 
-def _noticed(run: RunResult, trials: Sequence[Trial]) -> list[tuple[str, figures.Share]]:
-    """Return everything that noticed a trial, with its share of the trials; last, the share that nothing noticed."""
+def _detection_shares(run: RunResult, trials: Sequence[Trial]) -> list[tuple[str, figures.Share]]:
+    """Return the share of trials that each check detected, and finally the share that no check detected."""
     found = [(name, sum(name in trial.detected_by for trial in trials)) for name in facts.noticers([run])]
-    return [(name, figures.share(count, len(trials))) for name, count in found if count] + [
-        ("nobody", figures.share(sum(not trial.detected_by for trial in trials), len(trials)))
+    return [(name, figures.Share(count, len(trials))) for name, count in found if count] + [
+        ("nobody", figures.Share(sum(not trial.detected_by for trial in trials), len(trials)))
     ]
 
 
-def _success(run: RunResult) -> dict[str, Any] | None:
+def _success_charts(run: RunResult) -> dict[str, Any] | None:
     """Return what the charts of request success need: a curve per region, the time axis, and the places of flips."""
     series = run.measurements.requests
     if not series:
@@ -111,21 +110,20 @@ def _success(run: RunResult) -> dict[str, Any] | None:
     }
 
 
-def _shown(run: RunResult, group: facts.Group, number: int) -> Shown:
+def _show_group(run: RunResult, group: facts.Group, number: int) -> ShownGroup:
     full = number < FULL_LIMIT
     first = group.trials[0]
     receipts = first.receipts[:CHANGES_LIMIT] if full else ()
     command = facts.replay_command(run, first)
-    return Shown(
+    return ShownGroup(
         group=group,
         first=first if full else None,
         changes=tuple((receipt, values.change_of(receipt), values.rows_of(receipt)) for receipt in receipts),
         others=group.trials[1:] if full else group.trials,
         replay="" if command == (run.replay or run.command) else command,
-        alike=len({_pattern(run, trial) for trial in group.trials}) == 1,
+        alike=len({_command_without_flips(run, trial) for trial in group.trials}) == 1,
     )
 
 
-def _pattern(run: RunResult, trial: Trial) -> str:
-    """Return the trial's command without its flips."""
+def _command_without_flips(run: RunResult, trial: Trial) -> str:
     return facts.replay_command(run, trial).replace(" ".join(trial.flips), "FLIP")

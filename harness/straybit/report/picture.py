@@ -1,4 +1,4 @@
-"""Draw a run: services in a ring, links that carried corrupted messages, and who believed them when."""
+"""Draw a run: a ring of services, links that carried corrupted messages, and when wrong values were accepted."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ import msgspec
 from straybit.journal.records import Local, Trial
 from straybit.journal.result import RunResult
 from straybit.report.facts import seconds
+from straybit_faults.receipt import Receipt
 
 SERVICES = 16
 """Number of labels that fit around the ring on a phone."""
@@ -26,11 +27,11 @@ _DID = {
 
 
 class DrawnService(msgspec.Struct, frozen=True):
-    """A service. `css` is `wrong`, `right`, or empty if nothing happened to it; `said` describes what happened."""
+    """A service. `css` is `wrong`, `right`, or empty if nothing happened to it; `label` describes what happened."""
 
     name: str
     css: str = ""
-    said: str = ""
+    label: str = ""
 
 
 class Arrow(msgspec.Struct, frozen=True):
@@ -50,34 +51,31 @@ class Picture(msgspec.Struct, frozen=True):
 
     @property
     def timed(self) -> bool:
-        """Whether the picture says when a service believed a wrong value."""
-        return any(node.said.startswith("after") for node in self.nodes)
+        """Whether the picture says when a service accepted a wrong value."""
+        return any(node.label.startswith("after") for node in self.nodes)
 
     @property
     def words(self) -> str:
         """The picture in words, for people who cannot see it."""
         links = "; ".join(f"{a.sender} to {a.receiver}" + f", {a.count} times" * (a.count > 1) for a in self.arrows)
-        told = "; ".join(f"{node.name} {node.said}" for node in self.nodes if node.said)
-        return f"Corrupted messages: {links}. {told or 'Nothing else happened'}."
+        labels = "; ".join(f"{node.name} {node.label}" for node in self.nodes if node.label)
+        return f"Corrupted messages: {links}. {labels or 'Nothing else happened'}."
 
 
 def picture_of(run: RunResult, trials: Sequence[Trial]) -> Picture | None:
-    """Return the picture of trials that ended alike; None where no flip was sent."""
-    links: Counter[tuple[str, str]] = Counter()
-    for receipt in (receipt for trial in trials for receipt in trial.receipts if not receipt.control):
-        caller, _, callee = receipt.link.partition(":")
-        links[(caller, callee) if receipt.direction != "down" else (callee, caller)] += 1
+    """Return the picture of trials with the same outcome, or None if no flip was sent."""
+    links = Counter(_ends(receipt) for trial in trials for receipt in trial.receipts if not receipt.control)
     if not links:
         return None
-    told = dict(_label_services(trials))
-    involved = dict.fromkeys([*(name for link in links for name in link), *told])
+    labels = dict(_label_services(trials))
+    involved = dict.fromkeys([*(name for link in links for name in link), *labels])
     around = max(run.services, key=lambda group: len(involved.keys() & {*group}), default=())
     names = [*dict.fromkeys([*(name for name in around if name in involved), *involved])]
     calm = [name for name in around if name not in involved]
     shown = {*names[:SERVICES], *calm[: max(0, SERVICES - len(names))]}
     ring = [name for name in dict.fromkeys([*around, *names]) if name in shown]
     return Picture(
-        nodes=tuple(DrawnService(name, *told.get(name, ("", ""))) for name in ring),
+        nodes=tuple(DrawnService(name, *labels.get(name, ("", ""))) for name in ring),
         arrows=tuple(Arrow(*link, count) for link, count in links.items() if shown.issuperset(link)),
         hidden=len(names) + len(calm) - len(ring),
     )
@@ -88,7 +86,7 @@ def _label_services(trials: Sequence[Trial]) -> Iterator[tuple[str, tuple[str, s
     hit: Counter[tuple[str, Local]] = Counter()
     first: dict[str, float] = {}
     for trial in trials:
-        hit.update((name, trial.local) for name in {_receiver(r.link, r.direction) for r in trial.receipts})
+        hit.update((name, trial.local) for name in {_ends(receipt)[1] for receipt in trial.receipts})
         for name in trial.reached:
             first.setdefault(name.partition(":")[0], math.inf)
         for name, at in trial.believed_s.items():
@@ -101,14 +99,17 @@ def _label_services(trials: Sequence[Trial]) -> Iterator[tuple[str, tuple[str, s
         yield name, ("wrong", "was affected" if after == math.inf else f"after {seconds(max(after, 0.0))}")
 
 
-def _receiver(link: str, direction: str) -> str:
-    return link.partition(":")[0 if direction == "down" else 2]
+def _ends(receipt: Receipt) -> tuple[str, str]:
+    """Return the sender and the receiver of a message."""
+    caller, _, callee = receipt.link.partition(":")
+    return (callee, caller) if receipt.direction == "down" else (caller, callee)
 
 
 class Drawing(msgspec.Struct, frozen=True):
-    """Where everything is in a picture that is legible at the width of a phone, as templates/charts.html.j2 needs it.
+    """The layout of a picture for templates/charts.html.j2. It is legible at the width of a phone.
 
-    An arrow has its curve, its tip, its count and the place of that; a node its place, and its text's anchor and place.
+    An arrow is (curve, tip, x of the count, y of the count, count).
+    A node is (service, x, y, anchor of the text, x of the text, y of the text).
     """
 
     width: int
@@ -136,7 +137,7 @@ def draw(picture: Picture) -> Drawing:
 
 
 def _arrow(start: tuple[float, float], end: tuple[float, float], middle: float) -> tuple[str, str, float, float]:
-    """Return a curve that bends towards the middle of the ring, so that it crosses no service; its tip; its middle."""
+    """Return an arrow's curve, tip and midpoint. The curve bends inwards, so that it crosses no service."""
     (x1, y1), (x2, y2) = start, end
     bend_x = (x1 + x2) / 2 * 0.55 + WIDTH / 2 * 0.45
     bend_y = (y1 + y2) / 2 * 0.55 + middle * 0.45

@@ -30,7 +30,7 @@ FRAMES = 4
 _TRIAL = msgspec.json.Decoder(records.Trial)
 
 
-class Told(msgspec.Struct, frozen=True, kw_only=True):
+class ReportedTest(msgspec.Struct, frozen=True, kw_only=True):
     """What a test with a cluster reports about itself. xdist's workers send it to the controller.
 
     `about` has the members of `RunStarted` that describe the cluster.
@@ -44,24 +44,24 @@ class Told(msgspec.Struct, frozen=True, kw_only=True):
     about: dict[str, Any] = {}
 
 
-def summarise_test(test: str, trials: Iterable[Any], **more: Any) -> dict[str, Any]:  # noqa: ANN401 - trials, and members of Told
+def summarise_test(test: str, trials: Iterable[Any], **more: Any) -> dict[str, Any]:  # noqa: ANN401 - trials, and its members
     """Return a test's report about itself as built-in types, with the trials that were judged as JSON."""
     found = tuple(msgspec.json.encode(trial.record).decode() for trial in trials if trial.record is not None)
-    return dict(msgspec.to_builtins(Told(test=test, trials=found, **more)))
+    return dict(msgspec.to_builtins(ReportedTest(test=test, trials=found, **more)))
 
 
 def shorten_failure(excinfo: pytest.ExceptionInfo[BaseException], item: pytest.Item, replay: str) -> Any:  # noqa: ANN401 - pytest's own, private type
     """Return a short form of a trial's failure: what happened, the user's own lines, and the command to repeat it."""
     extra = ("replay: ", "flip: ") if replay else ("replay: ",)
-    said = [line for line in str(excinfo.value).splitlines() if not line.startswith(extra)]
+    message = [line for line in str(excinfo.value).splitlines() if not line.startswith(extra)]
     frames = [frame for frame in excinfo.traceback.cut(path=item.path) if not _is_ours(Path(frame.path))]
     shown = excinfo.getrepr(style="value", chain=False)
     if shown.reprcrash is not None:
-        shown.reprcrash.message = said[0]
+        shown.reprcrash.message = message[0]
         if frames:
             shown.reprcrash.path, shown.reprcrash.lineno = str(frames[-1].path), frames[-1].lineno + 1
     lines = [
-        *said,
+        *message,
         "",
         *(_where(frame, item) for frame in frames[-FRAMES:]),
         *([f"repeat: {replay}"] if replay else []),
@@ -108,9 +108,12 @@ def _folder_name(test: str) -> str:
     return f"{name[:MAX_NAME]}-{zlib.crc32(test.encode()):08x}"
 
 
-def write_run(folder: Path, head: records.RunStarted, said: Sequence[dict[str, Any]]) -> Path:
-    """Write the reports of a run over older ones and return the page's path; `said` is from `told`. Raises OSError."""
-    tests = [msgspec.convert(each, Told) for each in said]
+def write_run(folder: Path, head: records.RunStarted, summaries: Sequence[dict[str, Any]]) -> Path:
+    """Replace the reports in `folder` and return the page's path. Raises OSError.
+
+    `summaries` are results of `summarise_test`.
+    """
+    tests = [msgspec.convert(each, ReportedTest) for each in summaries]
     folder.mkdir(parents=True, exist_ok=True)
     (folder / JOURNAL).unlink(missing_ok=True)
     about = next((test.about for test in tests if test.about), {})
@@ -124,12 +127,12 @@ def write_run(folder: Path, head: records.RunStarted, said: Sequence[dict[str, A
     return folder / "report.html"
 
 
-def _records(test: Told) -> Iterator[records.Record]:
+def _records(test: ReportedTest) -> Iterator[records.Record]:
     """Yield the trials of a test, then whether it passed. A dangerous outcome that the test accepts is expected."""
     for number, text in enumerate(test.trials, 1):
         trial = _TRIAL.decode(text)
         name = test.test if len(test.trials) == 1 else f"{test.test} #{number}"
-        if trial.outcome is not Outcome.INVALID:  # why it proves nothing is said below
+        if trial.outcome is not Outcome.INVALID:  # the Error below gives the reason for an INVALID trial
             expected = trial.expected if test.failure else trial.outcome
             title = "" if trial.title == test.test else trial.title
             yield msgspec.structs.replace(trial, id=name, title=title, expected=expected)

@@ -45,7 +45,7 @@ def print_verdict(result: RunResult, console: Console) -> None:
 
 
 def _print_lines(lines: Iterable[Text], console: Console) -> None:
-    """Print indented lines. They are wrapped only on a terminal, because logs are searched, and their viewers wrap."""
+    """Print indented lines. Wrap them only on a terminal: people search logs, and log viewers wrap lines."""
     for line in lines:
         if console.is_terminal:
             console.print(Padding(line, (0, 0, 0, 2)))
@@ -76,23 +76,18 @@ def phases_table(result: RunResult) -> Table:
     table = Table(title=_text(facts.title(result)), title_justify="left", title_style="bold", box=None, pad_edge=False)
     for name in ("phase", "from", "took", "budget"):
         table.add_column(name, justify="left" if name == "phase" else "right", no_wrap=True)
-    for row in _rows(result):
-        table.add_row(*row)
-    return table
-
-
-def _rows(result: RunResult) -> Iterator[tuple[str | Text, ...]]:
     for phase in result.timeline:
         budget, took = figures.budget_of(phase, result.budgets), phase.until_s - phase.at_s
         over = budget is not None and took > budget
-        yield (_text(phase.name), f"{phase.at_s:.1f} s", *_against(took, budget, over=over))
+        table.add_row(_text(phase.name), f"{phase.at_s:.1f} s", *_time_cells(took, budget, over=over))
     for timing in figures.timings(result):
         if timing.spread:
             name = f"trials {timing.name}" if timing.spread.count > 1 else f"trial {timing.name}"
-            yield (name, "", *_against(timing.spread.worst, timing.budget, over=timing.over > 0))
+            table.add_row(name, "", *_time_cells(timing.spread.worst, timing.budget, over=timing.over > 0))
+    return table
 
 
-def _against(took: float, budget: float | None, *, over: bool) -> tuple[Text, str]:
+def _time_cells(took: float, budget: float | None, *, over: bool) -> tuple[Text, str]:
     return Text(facts.seconds(took), "red" if over else ""), "" if budget is None else facts.seconds(budget)
 
 

@@ -15,7 +15,7 @@ from straybit.report.summary import summary_md
 
 JOURNAL = "journal.ndjson"
 EVENTS_LIMIT = 30_000
-"""Number of events, apart from log lines, of which a report can be made within 300 MB of memory."""
+"""Maximum number of events, apart from log lines. A report of that many needs up to 300 MB of memory."""
 
 
 def load_result(folder: Path) -> RunResult:

@@ -1,4 +1,4 @@
-"""A flip during an ordinary network fault: what detects flips must detect them on a bad link too.
+"""A flip during an ordinary network fault: a defence must detect flips on a bad link too.
 
 If a real Toxiproxy runs in front of straybit's proxy, it applies the network's toxics; ours only flips bits.
 """
@@ -6,6 +6,7 @@ If a real Toxiproxy runs in front of straybit's proxy, it applies the network's 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
+from functools import partial
 
 from straybit.journal import records
 from straybit.outcome import DANGEROUS, Outcome
@@ -27,16 +28,12 @@ SHOWN = 3
 SLOW_BUDGET = 2.0
 """How many times as long a restore may take over slow links as over fast ones."""
 
-
-def _state_flip() -> Flip:
-    return BitFlip(LINK, message="state", field="version", bit=62)
-
-
-def _digest_flip() -> Flip:
-    return BitFlip(LINK, message="digest", field="gossip-1.version", bit=62)
+_STATE_FLIP = BitFlip(LINK, message="state", field="version", bit=62)
+_DIGEST_FLIP = BitFlip(LINK, message="digest", field="gossip-1.version", bit=62)
+_GENERATION_FLIP = BitFlip(LINK, message="state", field="generation", bit=40)
 
 
-def _show(run: Run, shown: Sequence[Shown], links: Iterable[str]) -> None:
+def _record_toxics(run: Run, shown: Sequence[Shown], links: Iterable[str]) -> None:
     """Record which toxics were active, as reported by the server that applied them. It must list every link."""
     server = f"Toxiproxy {run.cluster.network.version()}" if run.cluster.fronted else "straybit's own proxy"
     run.record(
@@ -49,29 +46,25 @@ def _show(run: Run, shown: Sequence[Shown], links: Iterable[str]) -> None:
     run.expect(f"{server} itself lists a toxic on each bad link", met, f"{len(shown)} of {len(wanted)}")
 
 
-def _one_flip(flip: Callable[[], Flip], kind: str, attributes: dict[str, int], stream: str) -> Callable[[Run], None]:
-    def play(run: Run) -> None:
-        trial = run.trial("t1", flip(), title=f"a flip beside {kind}", drive=True)
-        with run.phase("trial"):
-            trial.begin()  # on a healthy cluster; in rare cases a message meets the flip before the toxic is active
-            with run.cluster.toxic(kind, LINK, stream=stream, **attributes) as shown:  # type: ignore[arg-type]
-                _show(run, shown, [LINK])
-                trial.settle()
-                trial.revert()
-            trial.recover()
-        record = trial.finish()
-        run.record(record)
-        if record.outcome is not Outcome.INVALID:
-            run.expect("the flip is not dangerous", record.outcome not in DANGEROUS, f"{record.outcome}: {record.why}")
-            by = ", ".join(record.detected_by) or "nobody"
-            run.expect("a defence detects it", record.outcome is Outcome.DETECTED and not record.by_luck, by)
-
-    return play
+def _play_flip(flip: Flip, kind: str, attributes: dict[str, int], stream: str, run: Run) -> None:
+    trial = run.trial("t1", flip, title=f"a flip beside {kind}", drive=True)
+    with run.phase("trial"):
+        trial.begin()  # on a healthy cluster; in rare cases a message meets the flip before the toxic is active
+        with run.cluster.toxic(kind, LINK, stream=stream, **attributes) as shown:  # type: ignore[arg-type]
+            _record_toxics(run, shown, [LINK])
+            trial.settle()
+            trial.revert()
+        trial.recover()
+    record = trial.finish()
+    run.record(record)
+    if record.outcome is not Outcome.INVALID:
+        run.expect("the flip is not dangerous", record.outcome not in DANGEROUS, f"{record.outcome}: {record.why}")
+        by = ", ".join(record.detected_by) or "nobody"
+        run.expect("a defence detects it", record.outcome is Outcome.DETECTED and not record.by_luck, by)
 
 
-def _restore(run: Run) -> None:
-    flip = BitFlip(LINK, message="state", field="generation", bit=40)
-    trial = run.trial("t1", flip, title="before the restore", drive=True)
+def _play_restore(run: Run) -> None:
+    trial = run.trial("t1", _GENERATION_FLIP, title="before the restore", drive=True)
     with run.phase("flip"):
         trial.begin()
         trial.settle()
@@ -81,7 +74,7 @@ def _restore(run: Run) -> None:
         run.phase("restore over slow links"),
         run.cluster.toxic("latency", *links, latency=SLOW_MS, jitter=JITTER_MS) as shown,
     ):
-        _show(run, shown, links)
+        _record_toxics(run, shown, links)
         restored, began_s = run.restore("staged", budget_s=SLOW_BUDGET * run.budgets["staged"])
         took_s = run.now() - began_s
         run.expect("the staged restore finishes while every link is slow", restored, f"{took_s:.1f} s")
@@ -100,9 +93,9 @@ def _steady(run: Run) -> tuple[bool, str]:
     return True, ""
 
 
-def _scenario(name: str, title: str, flip: Callable[[], Flip], play: Callable[[Run], None], gap: str) -> Scenario:
+def _scenario(name: str, title: str, flip: Flip, play: Callable[[Run], None], gap: str) -> Scenario:
     def plan(_topology: Topology, _seed: int) -> tuple[str, ...]:
-        return (str(flip()),)
+        return (str(flip),)
 
     return Scenario(name=name, title=title, incident="", plan=plan, play=play, not_tested=(gap,))
 
@@ -110,21 +103,21 @@ def _scenario(name: str, title: str, flip: Callable[[], Flip], play: Callable[[R
 FLIP_UNDER_LATENCY = _scenario(
     "flip-under-latency",
     f"a bit flips in a state message on a link with {LATENCY_MS} ms of latency",
-    _state_flip,
-    _one_flip(_state_flip, "latency", {"latency": LATENCY_MS, "jitter": 0}, "upstream"),
+    _STATE_FLIP,
+    partial(_play_flip, _STATE_FLIP, "latency", {"latency": LATENCY_MS, "jitter": 0}, "upstream"),
     "links so slow that gossip gives up",
 )
 FLIP_DURING_RESET = _scenario(
     "flip-during-reset",
     "a bit flips in a request, and a connection reset cuts off the reply",
-    _digest_flip,
-    _one_flip(_digest_flip, "reset_peer", {"timeout": 0}, "downstream"),
+    _DIGEST_FLIP,
+    partial(_play_flip, _DIGEST_FLIP, "reset_peer", {"timeout": 0}, "downstream"),
     "a reset in the middle of the flipped message",
 )
 RESTORE_OVER_SLOW_LINKS = _scenario(
     "restore-over-slow-links",
     f"a staged restore with {SLOW_MS} ms of latency on every link",
-    lambda: BitFlip(LINK, message="state", field="generation", bit=40),
-    _restore,
+    _GENERATION_FLIP,
+    _play_restore,
     "links that lose data",
 )

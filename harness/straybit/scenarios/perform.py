@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import contextlib
 import os
 import traceback
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
 from straybit.backends import BackendError
@@ -27,7 +26,7 @@ from straybit_nodes.gossip.rules import Rules
 DEBUG = "STRAYBIT_DEBUG"
 """Environment variable that adds a traceback to the one-line message of an error."""
 
-_OUR_WORDS = (BackendError, ControlError, ProxyError, OSError)
+_EXPECTED_ERRORS = (BackendError, ControlError, ProxyError, OSError)
 """Errors whose messages are written for users."""
 
 
@@ -62,7 +61,7 @@ def perform(
                     seed=settings.seed,
                     date=backend.clock.date(),
                     recovery=settings.recovery,
-                    budgets=_slowed(settings),
+                    budgets=_slowed_budgets(settings),
                     bin_s=BIN_S,
                     replay=replay,
                     not_tested=scenario.not_tested,
@@ -74,7 +73,7 @@ def perform(
             with on_record(journal, scenario.name):
                 _play(scenario, settings, backend, folder, journal, replay, progress)
     except BaseException:
-        with contextlib.suppress(OSError):  # the first error is the one to report
+        with suppress(OSError):  # the first error is the one to report
             write_reports(folder)
         raise
     return write_reports(folder)
@@ -91,34 +90,29 @@ def on_record(journal: Journal, what: str) -> Iterator[None]:
     except KeyboardInterrupt:
         journal.write(records.Interrupted())
         raise
-    except _OUR_WORDS as error:
-        slow = isinstance(error, BackendError) and error.slow
-        journal.write(records.Error(what=f"{type(error).__name__}: {error}", host=slow))
-        _pass_on_if_interrupted(error, journal)
     except (Exception, SystemExit) as error:  # scenarios are user code: they may raise anything, and that is no verdict
-        if os.environ.get(DEBUG):
-            traceback.print_exc()
-        said = " ".join(f"{type(error).__name__}: {error}".split("\n"))
-        journal.write(records.Error(what=f"{what} raised {said}{_where(error)}"))
-        _pass_on_if_interrupted(error, journal)
+        journal.write(_error_record(error, what))
+        if interruption(error):
+            journal.write(records.Interrupted())
+            raise
     finally:
         journal.write(records.RunEnded())
 
 
-def _pass_on_if_interrupted(error: BaseException, journal: Journal) -> None:
-    if interruption(error):
-        journal.write(records.Interrupted())
-        raise error
-
-
-def _slowed(settings: Settings) -> dict[str, float]:
-    return {name: budget_s * settings.pace for name, budget_s in settings.budgets.items()}
-
-
-def _where(error: BaseException) -> str:
-    """Return the file and line that raised the error."""
+def _error_record(error: BaseException, what: str) -> records.Error:
+    """Return the record of an error. If the error is unexpected, it names the file and line that raised it."""
+    text = f"{type(error).__name__}: {error}"
+    if isinstance(error, _EXPECTED_ERRORS):
+        return records.Error(what=text, host=isinstance(error, BackendError) and error.slow)
+    if os.environ.get(DEBUG):
+        traceback.print_exception(error)
     frame = traceback.extract_tb(error.__traceback__)[-1]
-    return f" ({Path(frame.filename).name}, line {frame.lineno})"
+    line = text.replace("\n", " ")
+    return records.Error(what=f"{what} raised {line} ({Path(frame.filename).name}, line {frame.lineno})")
+
+
+def _slowed_budgets(settings: Settings) -> dict[str, float]:
+    return {name: budget_s * settings.pace for name, budget_s in settings.budgets.items()}
 
 
 def _play(
@@ -147,7 +141,7 @@ def _play(
             journal,
             seed=settings.seed,
             recovery=settings.recovery,
-            budgets=_slowed(settings),
+            budgets=_slowed_budgets(settings),
             pace=settings.pace,
             replay=replay,
             progress=progress,

@@ -117,7 +117,8 @@ class Run(RunAttributes):
         """Write a record, such as that of a trial, to the journal."""
         if isinstance(record, records.Trial):
             self._recorded[record.id] += 1
-            self._dangerous += [record] if record.outcome in DANGEROUS else []
+            if record.outcome in DANGEROUS:
+                self._dangerous.append(record)
         self._journal.write(record)
 
     def unrecorded(self) -> tuple[str, ...]:
@@ -129,7 +130,7 @@ class Run(RunAttributes):
 
         A dangerous outcome of a recorded trial counts as expected if `text` or `detail` names it, as in "it spreads".
         """
-        about = tuple(trial.id for trial in self._dangerous if _names(f"{text}: {detail}", trial))
+        about = tuple(trial.id for trial in self._dangerous if _mentions(f"{text}: {detail}", trial))
         self.record(records.Expectation(text=text, met=met, detail=detail, about=about))
         return met
 
@@ -248,6 +249,6 @@ class Run(RunAttributes):
             client.close()
 
 
-def _names(text: str, trial: records.Trial) -> bool:
+def _mentions(text: str, trial: records.Trial) -> bool:
     """Return whether a text names a trial's outcome ("spreads" for SPREAD), or quotes the reason for it."""
     return re.search(rf"\b{trial.outcome}", text, re.IGNORECASE) is not None or (bool(trial.why) and trial.why in text)

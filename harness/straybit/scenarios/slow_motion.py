@@ -39,22 +39,22 @@ def perform_attempts(
     earlier: list[LogLine] = []
     paces = [*PACES]
     for number, pace in enumerate(paces, 1):
-        there = set(folder.iterdir()) if folder.is_dir() else set()
+        existing = set(folder.iterdir()) if folder.is_dir() else set()
         slowed = msgspec.structs.replace(settings, pace=settings.pace * pace)
         result = perform(scenario, slowed, backend, folder, command=command, progress=progress, before=earlier)
         why = result.host
         if not why or number == len(paces):
             break
         name, repeated = f"try-{number}", f"repeated {PACES[paces[number]]}"
-        _set_aside(folder, there, name)
+        _set_aside(folder, existing, name)
         earlier.append(LogLine(at_s=0.0, service="host", what=f"{name} proved nothing, and was {repeated}: {why}"))
         say(f"{scenario.name}: no verdict, {why}; {repeated}; that attempt is kept in {folder / name}")
     return result
 
 
-def _set_aside(folder: Path, there: set[Path], name: str) -> None:
-    """Move the files of a try into a folder of their own."""
-    left = [path for path in folder.iterdir() if path not in there]
+def _set_aside(folder: Path, existing: set[Path], name: str) -> None:
+    """Move the files of an attempt, all but the `existing` ones, into the subfolder `name`."""
+    left = [path for path in folder.iterdir() if path not in existing]
     (folder / name).mkdir()
     for path in left:
         path.rename(folder / name / path.name)

@@ -1,4 +1,4 @@
-"""The ledger of writes, which knows by digest what values each key may have. Pure except for a lock.
+"""The ledger of writes: the digests of the values that each key may have. Pure except for a lock.
 
 Theory of operation.
 Every write has a start and, once it is acknowledged, an end; both are numbers from one counter.
@@ -129,5 +129,5 @@ class Ledger:
             return tuple(sorted(self._open))
 
     def acknowledged(self) -> tuple[str, ...]:
-        """Return the keys that must exist: no object is not a valid result for them."""
+        """Return the keys that must exist: a read that finds no object has lost a write."""
         return tuple(key for key in self.keys() if None not in self.expected(key))

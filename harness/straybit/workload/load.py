@@ -42,7 +42,7 @@ class Signal(Protocol):
     """An event that happens once, such as `threading.Event`."""
 
     def set(self) -> None:
-        """Let the event happen."""
+        """Set the event."""
 
     def wait(self, timeout: float) -> bool:
         """Wait for the event for at most `timeout` seconds, and return whether it has happened."""
@@ -62,7 +62,7 @@ class WorkerPool(Protocol):
 
 
 class Scheduler(Protocol):
-    """What a load needs of the clock of its cluster."""
+    """The part of a cluster's clock that a load uses."""
 
     def now(self) -> float:
         """Return seconds of a monotonic clock."""

@@ -197,6 +197,6 @@ _SESSION_LOCK = threading.Lock()
 
 @functools.cache
 def _session(keys: tuple[str, str]) -> Session:
-    import boto3  # noqa: PLC0415 - half a second that only a workload should pay
+    import boto3  # noqa: PLC0415 - takes half a second, and only a workload needs it
 
     return boto3.session.Session(*keys, region_name="us-east-1")

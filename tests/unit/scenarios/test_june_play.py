@@ -1,4 +1,4 @@
-"""How June is played: who writes, what is read at once, and what the scan afterwards goes by."""
+"""Playing June: the writes, the immediate reads, and the scan afterwards."""
 
 from itertools import count
 from types import SimpleNamespace
@@ -10,7 +10,7 @@ from straybit.backends.clock import LIVE
 from straybit.journal.records import Alarm, Error, FalseAlarm
 from straybit.scenarios.june_2008 import play as june_2008
 from straybit.scenarios.june_2008.plan import june_plan
-from straybit.scenarios.june_2008.play import GOLDEN, June, put_on_record
+from straybit.scenarios.june_2008.play import GOLDEN, June, judge_and_record
 from straybit.trial.budgets import budgets_with
 from straybit.trial.steady import NotSteadyError
 from straybit.workload.checked_client import Stored
@@ -22,7 +22,7 @@ REGIONS = {"lb-1": "eu", "lb-2": "us", "lb-3": "us"}
 
 
 class FakeRun:
-    """A run in which every write is acknowledged, but for those whose key `refuses` names."""
+    """A run in which every write is acknowledged, except those whose key `refuses` names."""
 
     topology = Topology()
     budgets = budgets_with()
@@ -87,7 +87,7 @@ def plan():
 
 
 def test_every_third_acknowledged_key_is_read_at_once(plan):
-    """Refused writes are not read back, and of the others one in three is, whatever balancer it went through."""
+    """One in three acknowledged writes is read back, whichever balancer it used; refused writes are not."""
     refused = {write.key for write in plan.damaged}
     run = FakeRun(refused.__contains__)
     june = June(run, plan)
@@ -99,7 +99,7 @@ def test_every_third_acknowledged_key_is_read_at_once(plan):
 
 
 def test_scan_reads_what_the_ledger_knows(plan):
-    """Every key tried under the fault, refused ones too, and golden ones not; the plan has no say in it."""
+    """The scan reads every key tried during the fault, even if refused, but no golden keys; it ignores the plan."""
     run = FakeRun(lambda key: key.startswith("2008-md5"))
     june = June(run, plan)
     june.golden()
@@ -112,7 +112,7 @@ def test_scan_reads_what_the_ledger_knows(plan):
 
 
 def test_scan_uses_every_balancer_in_turn_but_those_that_were_named(plan):
-    """What the alarm named is left out where its region has another; without an alarm nobody is left out."""
+    """A balancer that the alarm named is skipped if its region has another; without an alarm, none is skipped."""
     run = FakeRun()
     june = June(run, plan)
     june.load(plan.writes)
@@ -125,7 +125,7 @@ def test_scan_uses_every_balancer_in_turn_but_those_that_were_named(plan):
 
 
 def test_golden_failure_is_a_reason_for_no_verdict(plan, monkeypatch):
-    """One golden write that fails is put on record as an error; none, and nothing is said."""
+    """A failed golden write is recorded as an error; if none fails, nothing is recorded."""
     monkeypatch.setattr(june_2008, "GOLDEN_S", 0.05)
     run = FakeRun()
     good = June(run, plan)
@@ -144,7 +144,7 @@ def test_golden_failure_is_a_reason_for_no_verdict(plan, monkeypatch):
 
 
 def test_the_golden_stretch_lasts_as_long_as_it_must(plan):
-    """Rounds of the same writes under keys of their own, until two seconds have passed."""
+    """The same writes are repeated with new keys until two seconds have passed."""
     run = FakeRun()
     run._seconds = count(0.0, 0.02)  # of a clock that is asked once for each write
     june = June(run, plan)
@@ -154,7 +154,7 @@ def test_the_golden_stretch_lasts_as_long_as_it_must(plan):
 
 @pytest.mark.parametrize(("unit", "kind"), [("byte", "setbyte"), ("bit", "bitflip")])
 def test_the_fault_is_on_every_request_that_the_balancer_relays(unit, kind):
-    """Until it is taken out of service; only what this fault changed counts as its doing."""
+    """The balancer is faulty until it is removed; only this fault's receipts count."""
     plan = june_plan(Topology(), 2, unit=unit)
     run, armed = FakeRun(), {}
     run.cluster = SimpleNamespace(
@@ -173,7 +173,7 @@ def test_the_fault_is_on_every_request_that_the_balancer_relays(unit, kind):
 
 @pytest.mark.parametrize(("late_s", "recovered_s"), [(1.5, 1.5), (-0.5, 0.0), (None, None)])
 def test_recovery_counts_from_when_the_balancer_was_taken_out(plan, monkeypatch, late_s, recovered_s):
-    """Within twice the budget; a cluster that never is steady again is on record with what is wrong."""
+    """June waits for twice the budget; if the cluster is still not steady, the log says what is wrong."""
     run = FakeRun()
     run.started = 100.0
     run.cluster = SimpleNamespace(proxy=SimpleNamespace(remove_toxic=lambda *_: None))
@@ -193,7 +193,7 @@ def test_recovery_counts_from_when_the_balancer_was_taken_out(plan, monkeypatch,
 
 
 def test_lines_that_were_just_written_are_judged_too(plan):
-    """The services' logs are read to their ends, and the machine's excuse is kept."""
+    """The services' logs are read to the end, and the host's excuse is kept."""
     run, lines = FakeRun(), {}
     observers = SimpleNamespace(
         catch_up=lambda: lines.update(refused=["a refusal"]), seen=lambda kind: lines.get(kind, [])
@@ -210,7 +210,7 @@ def test_lines_that_were_just_written_are_judged_too(plan):
 
 
 def test_what_the_monitor_tripped_over_is_on_record(plan):
-    """Errors of its thread are reasons for no verdict, and an alarm about a good balancer is told as a false one."""
+    """Errors in the monitor's thread are reasons for no verdict; an alarm about a good balancer is a false alarm."""
     run = FakeRun()
     june = June(run, plan)
     june.armed_s = june.reverted_s = 0.0
@@ -218,7 +218,7 @@ def test_what_the_monitor_tripped_over_is_on_record(plan):
     innocent = next(name for name in REGIONS if name != plan.balancer)
     alarm = Alarm(name="bad-digest-alarm", culprit=innocent, at_s=0.5)
     monitor = SimpleNamespace(alarms=[alarm], errors=["ValueError: torn"])
-    put_on_record(run, june.seen((), monitor, SimpleNamespace(excuse="")))
+    judge_and_record(run, june.seen((), monitor, SimpleNamespace(excuse="")))
     (error,) = [record for record in run.told if isinstance(record, Error)]
     assert "ValueError: torn" in error.what
     assert alarm in run.told

@@ -23,6 +23,8 @@ def expectations(
     steady_s = trial.phases.recovered_s
     limit_s = trial.budgets["staged" if trial.sticky else "recovered"]
     by = f" by {', '.join(trial.detected_by)}" if trial.detected_by else ""
+    lost = sum(stored.verdict in {"wrong", "lost"} for stored in found)
+    unread = sum(stored.verdict == "error" for stored in found)
     return (
         Expectation(
             text="a defence detects every flip in time",
@@ -51,8 +53,8 @@ def expectations(
         ),
         Expectation(
             text="no acknowledged object is lost",
-            met=_kept(found),
-            detail=f"{len(_lost(found))} of {len(found)} lost, {len(_unread(found))} could not be read",
+            met=_all_intact(found),
+            detail=f"{lost} of {len(found)} lost, {unread} could not be read",
         ),
     )
 
@@ -65,19 +67,11 @@ def comparison(trial: Trial, found: Sequence[Stored], *, down: bool, down_again:
         ("almost no request succeeds, in any region, for at least 5 s", down),
         ("restarting every server, one by one, does not help", down_again),
         ("stopping all servers, clearing their state and restoring in stages helps", restored),
-        ("no object is lost", _kept(found)),
+        ("no object is lost", _all_intact(found)),
     )
     cells = tuple((text, "yes" if came else "no") for text, came in rows)
     return Table(name=COMPARISON, columns=("in July 2008", "in this run"), rows=cells)
 
 
-def _lost(found: Sequence[Stored]) -> list[str]:
-    return [stored.key for stored in found if stored.verdict in {"wrong", "lost"}]
-
-
-def _unread(found: Sequence[Stored]) -> list[str]:
-    return [stored.key for stored in found if stored.verdict == "error"]
-
-
-def _kept(found: Sequence[Stored]) -> bool:
-    return bool(found) and not _lost(found) and not _unread(found)
+def _all_intact(found: Sequence[Stored]) -> bool:
+    return bool(found) and all(stored.verdict == "right" for stored in found)

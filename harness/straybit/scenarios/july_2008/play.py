@@ -29,7 +29,7 @@ GOLDEN_S = 2.0
 """Duration of the golden stretch: the load before arming, with which everything later is compared."""
 CHASE_EVERY_S = 0.1
 LOOK_EVERY_S = 0.2
-"""Interval between searches for wrong values while flips are sent, so that a report can say who believed them."""
+"""Interval between searches for wrong values while flips are sent, so the report can say who accepted them."""
 FLIPS_S = 12.0
 """Time limit for sending all six flips: messages about certain members have to pass certain links."""
 DOWN = 0.05
@@ -204,7 +204,7 @@ class July:
         """Whether a slow host may have caused the result.
 
         Which wrong values servers hold does not depend on time.
-        It is harmless if every request was answered and every restart and restore finished.
+        A slow host is harmless if every request was answered and every restart and restore finished.
         """
         if not self.sticky:
             return self.through < 1

@@ -20,7 +20,7 @@ from straybit.workload.s3_clients import MODES, Reply
 from straybit_faults.receipt import Receipt
 
 THE_RUN = "the run"
-"""Stands for the trial in a false alarm that names a balancer, since that belongs to no trial."""
+"""Used in place of a trial id if a false alarm names a balancer, since such an alarm belongs to no trial."""
 PUBLISHED = 20
 """Minimum number of damaged objects for a run that repeats June 2008."""
 BAD = frozenset({"wrong", "lost"})
@@ -104,7 +104,7 @@ def comparison(seen: Seen, judged: Sequence[records.Trial]) -> records.Table:
 
 
 def _all_refused(covered: Sequence[records.Trial]) -> records.Expectation:
-    """Expect that every damaged write with a checksum was refused by name.
+    """Expect that `content-checksum` refused every damaged write with a checksum.
 
     Such a trial is DETECTED only if a later read shows that nothing of it was stored.
     """

@@ -6,7 +6,7 @@ Sources: Amazon's posts in its developer forum of June 2008, and Data Center Kno
 from __future__ import annotations
 
 import itertools
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Collection, Iterable
 from functools import partial
 
 import msgspec
@@ -111,13 +111,13 @@ class June:
         Reads go through the balancers of the region in which the key was written, in turn.
         Balancers that an alarm `named` are skipped if the region has others.
         """
-        out = frozenset(named)
+        suspects = frozenset(named)
         tried = self.run.ledger.keys()
         keys = [key for key in tried if not key.startswith(GOLDEN_PREFIX)]
-        doors = {region: itertools.cycle(self.doors(region, out)) for region in self.run.regions()}
-        return self.run.scan([(key, next(doors[self.run.home(key)])) for key in keys])
+        balancers = {region: itertools.cycle(self.usable_balancers(region, suspects)) for region in self.run.regions()}
+        return self.run.scan([(key, next(balancers[self.run.home(key)])) for key in keys])
 
-    def doors(self, region: str, named: Collection[str]) -> list[str]:
+    def usable_balancers(self, region: str, named: Collection[str]) -> list[str]:
         """Return the region's balancers that no alarm `named`, or all of them if there are no others."""
         there = self.run.balancers(region)
         return [name for name in there if name not in named] or there
@@ -150,11 +150,11 @@ class June:
         )
 
 
-def put_on_record(run: Run, seen: Seen) -> None:
+def judge_and_record(run: Run, seen: Seen) -> None:
     """Judge what was seen, and record trials, alarms, tables and expectations."""
     judged = trials(seen)
     blind = (records.Error(what=f"bad-digest-alarm may have missed something: {error}") for error in seen.blind)
-    told: Iterable[records.Record] = (
+    results: Iterable[records.Record] = (
         *judged,
         *seen.alarms,
         *false_alarms(seen),
@@ -163,29 +163,26 @@ def put_on_record(run: Run, seen: Seen) -> None:
         *expectations(seen, judged),
         comparison(seen, judged),
     )
-    for record in told:
+    for record in results:
         run.record(record)
     run.record_samples(seen.samples({name: run.topology.service(name).region for name in run.balancers()}))
 
 
-def _player(unit: str) -> Callable[[Run], None]:
-    def play(run: Run) -> None:
-        june = June(run, june_plan(run.topology, run.seed, unit=unit))
-        run.create_buckets()
-        with run.watch_host() as host, BadDigestMonitor(run.cluster, clock=run.now) as monitor:
-            with run.phase("steady state"):
-                if not june.golden():
-                    return
-            with run.phase("faulty balancer"):
-                june.arm()
-                june.load(june.plan.writes)
-            with run.phase("balancer taken out"):
-                june.take_out()
-        with run.phase("read everything again"):
-            found = june.scan(alarm.culprit for alarm in monitor.alarms)
-        put_on_record(run, june.seen(found, monitor, host))
-
-    return play
+def _play(run: Run, *, unit: str) -> None:
+    june = June(run, june_plan(run.topology, run.seed, unit=unit))
+    run.create_buckets()
+    with run.watch_host() as host, BadDigestMonitor(run.cluster, clock=run.now) as monitor:
+        with run.phase("steady state"):
+            if not june.golden():
+                return
+        with run.phase("faulty balancer"):
+            june.arm()
+            june.load(june.plan.writes)
+        with run.phase("balancer taken out"):
+            june.take_out()
+    with run.phase("read everything again"):
+        found = june.scan(alarm.culprit for alarm in monitor.alarms)
+    judge_and_record(run, june.seen(found, monitor, host))
 
 
 def _scenario(name: str, unit: str) -> Scenario:
@@ -194,7 +191,7 @@ def _scenario(name: str, unit: str) -> Scenario:
         title=f"one load balancer changes single {unit}s of the data it forwards",
         incident="Amazon S3 data corruption, June 20-22, 2008",
         plan=lambda topology, seed: june_plan(topology, seed, unit=unit).lines(),
-        play=_player(unit),
+        play=partial(_play, unit=unit),
         patience=PATIENCE,
         not_tested=(
             "damage on the way from client to balancer, at rest, and on the way back",

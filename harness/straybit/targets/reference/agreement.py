@@ -8,7 +8,7 @@ from random import Random
 
 import msgspec
 
-from straybit.campaign.space import Margin, Plan, allocate, sample
+from straybit.campaign.space import Margin, allocate, sample
 from straybit.campaign.spec import Aimed, Setup, TrialSpec
 from straybit.journal.records import Trial
 from straybit.outcome import Outcome
@@ -38,7 +38,7 @@ MIX = (
     FlipGroup(aimed="gossip-1:gossip-2/state", defences=GROUPS["2008"], share=0.40, repair=True),
     FlipGroup(aimed="gossip-2:gossip-3/state", defences=GROUPS["all"], share=0.05, repair=True),
 )
-"""Half of the flips meet no defences, the rest those of 2008 or all. Repaired flips pass checksums, for variety."""
+"""Half of the flips face no defences, the rest those of 2008 or all. Repaired flips pass checksums, for variety."""
 
 
 _WRITE = {"method": 24, "target": 200, "header.x-amz-checksum-crc32": 64, "body": 4096}
@@ -82,11 +82,8 @@ def _gossip(size: int, nodes: int, seed: int) -> Iterator[tuple[str, Setup]]:
         setup = Setup(nodes=nodes, defences=tuple(sorted(group.defences)), seed=seed)
         message = record_message(Aimed.parse(group.aimed), setup)
         plan = sample(message, setup, Margin(), repair=group.repair, size=sizes[str(number)])
-        yield from ((flip, setup) for flip in _without_controls(plan)[: sizes[str(number)]])
-
-
-def _without_controls(plan: Plan) -> list[str]:
-    return [flip for flip in plan.flips if not Flip.parse(flip).control]
+        faults = [flip for flip in plan.flips if not Flip.parse(flip).control]
+        yield from ((flip, setup) for flip in faults[: sizes[str(number)]])
 
 
 class GroupAgreement(msgspec.Struct, frozen=True, kw_only=True):
@@ -108,7 +105,7 @@ class Differing(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Agreement(msgspec.Struct, frozen=True, kw_only=True):
-    """The result of the comparison. Flips that were INVALID on any backend are only counted in `invalid`."""
+    """The result of the comparison. A flip that was INVALID on any backend is in `invalid` and `differing` only."""
 
     backends: tuple[str, ...]
     nodes: int

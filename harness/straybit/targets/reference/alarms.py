@@ -26,7 +26,7 @@ ERRORS = 10
 class BadDigestMonitor:
     """Compares the balancers' counts, and raises `bad-digest-alarm` once for each culprit.
 
-    It looks several times a second, and once more at the end.
+    It checks several times a second, and once more at the end.
     Does nothing if that defence is off. `clock` returns the time of the run in seconds.
     Never raises an exception: `errors` collects each different error once, for the caller to record.
     """
@@ -54,27 +54,27 @@ class BadDigestMonitor:
         if not self._on:
             return
         try:
-            self._name(culprits(self._counts()))
+            self._raise_alarms(culprits(self._read_all_counts()))
         except Exception as error:  # an exception would end the watch silently
             text = f"{type(error).__name__}: {error}"
             with self._lock:
                 if text not in self.errors and len(self.errors) < ERRORS:
                     self.errors.append(text)
 
-    def _name(self, found: Iterable[str]) -> None:
+    def _raise_alarms(self, found: Iterable[str]) -> None:
         """Raise an alarm for each culprit that has none yet. Several threads may call this at the same time."""
         with self._lock:
             named = {alarm.culprit for alarm in self.alarms}
             at_s = round(self._clock(), 3)
             self.alarms += [Alarm(name=NAME, culprit=name, at_s=at_s) for name in found if name not in named]
 
-    def _counts(self) -> dict[str, tuple[int, int]]:
+    def _read_all_counts(self) -> dict[str, tuple[int, int]]:
         """Return both counts of each balancer that answers. They come from one scrape, so that they match."""
-        found = self._cluster.each(_pair, self._balancers)
+        found = self._cluster.each(_read_counts, self._balancers)
         return {name: pair for name, pair in found.items() if not isinstance(pair, ControlError)}
 
 
-def _pair(control: Control) -> tuple[int, int]:
+def _read_counts(control: Control) -> tuple[int, int]:
     """Return requests and rejections, without the rejections of the worst client: that client may be broken."""
     counts: Counter[str] = Counter()
     for sample in control.metrics():

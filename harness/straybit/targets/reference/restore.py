@@ -83,7 +83,7 @@ def restore(
             case "rolling":
                 _rolling(cluster, log)
             case "staged":
-                _staged(cluster, log, batch, frozenset(keep_state))
+                _staged(cluster, log, batch, keep_state)
     except RestoreError as error:
         error.stages = tuple(log.stages)
         raise
@@ -116,13 +116,13 @@ class _Stages:
         if failure is not None:
             raise failure
 
-    def gate(self, what: str, amiss: Callable[[], dict[str, str]]) -> None:
-        """Wait until `amiss` reports no service. Raises RestoreError if the budget runs out first."""
+    def gate(self, what: str, find_problems: Callable[[], dict[str, str]]) -> None:
+        """Wait until `find_problems` reports no service. Raises RestoreError if the budget runs out first."""
         found: dict[str, str] = {}
 
         def is_open() -> bool:
             found.clear()
-            found.update(amiss())
+            found.update(find_problems())
             return not found
 
         if not self._clock.wait_until(is_open, self.left_s, every_s=LOOK_EVERY_S):
@@ -156,58 +156,50 @@ def _restart(cluster: Cluster, names: list[str]) -> str:
     return ""
 
 
-def _staged(cluster: Cluster, log: _Stages, batch: int, keep_state: frozenset[str]) -> None:
+def _staged(cluster: Cluster, log: _Stages, batch: int, keep_state: Collection[str]) -> None:
     resumed: list[str] = []
-    for step in staged_plan(cluster.topology, batch):
+
+    def perform(step: RestoreStep) -> str:
         names = list(step.services)
-        if step.what == "batch":
-            resumed += names
-        log.stage(step.name, partial(_do, cluster, log, step, names, tuple(resumed), keep_state))
+        match step.what:
+            case "stop":
+                return _stop(cluster, names)
+            case "silence":
+                return _wait_silent(cluster, log, names)
+            case "clear":
+                return _call_all(cluster, lambda control: control.clear(), [n for n in names if n not in keep_state])
+            case "cleared":
+                return _check_cleared(cluster, names)
+            case "batch":
+                resumed.extend(names)
+                return _resume(cluster, log, names, tuple(resumed))
+            case "region":
+                return _wait_healthy(cluster, log, tuple(resumed))
 
-
-def _do(
-    cluster: Cluster,
-    log: _Stages,
-    step: RestoreStep,
-    names: list[str],
-    resumed: tuple[str, ...],
-    keep_state: frozenset[str],
-) -> str:
-    match step.what:
-        case "stop":
-            return _stop(cluster, names)
-        case "silence":
-            return _silence(cluster, log, names)
-        case "clear":
-            return _everywhere(cluster, lambda control: control.clear(), [n for n in names if n not in keep_state])
-        case "cleared":
-            return _cleared(cluster, names)
-        case "batch":
-            return _resume(cluster, log, names, resumed)
-        case "region":
-            return _healthy(cluster, log, resumed)
+    for step in staged_plan(cluster.topology, batch):
+        log.stage(step.name, partial(perform, step))
 
 
 def _stop(cluster: Cluster, names: list[str]) -> str:
     """Stop all services. Restart those that are out of service first, because they may have state on disk."""
     absent = [name for name in names if not cluster.in_service(name)]
     _restart(cluster, absent)
-    _everywhere(cluster, lambda control: control.stop(), names)
+    _call_all(cluster, lambda control: control.stop(), names)
     return f"restarted first: {', '.join(absent)}" if absent else ""
 
 
-def _everywhere(cluster: Cluster, call: Callable[[Control], None], names: list[str]) -> str:
+def _call_all(cluster: Cluster, call: Callable[[Control], None], names: list[str]) -> str:
     failed = {n: str(error) for n, error in cluster.each(call, names).items() if isinstance(error, ControlError)}
     if failed:
         raise RestoreError("; ".join(failed.values()), tuple(failed))
     return f"{len(names)} services"
 
 
-def _silence(cluster: Cluster, log: _Stages, names: list[str]) -> str:
+def _wait_silent(cluster: Cluster, log: _Stages, names: list[str]) -> str:
     """Wait until nothing runs, nothing is in flight, and two checks in a row count the same frames."""
     before: dict[str, float] = {}
 
-    def amiss() -> dict[str, str]:
+    def find_problems() -> dict[str, str]:
         found: dict[str, str] = {}
         for name, look in cluster.each(_traffic, names).items():
             if isinstance(look, ControlError):
@@ -221,7 +213,7 @@ def _silence(cluster: Cluster, log: _Stages, names: list[str]) -> str:
             before[name] = frames
         return found
 
-    log.gate("traffic did not stop", amiss)
+    log.gate("traffic did not stop", find_problems)
     return f"no new messages after {sum(before.values()):.0f}"
 
 
@@ -229,7 +221,7 @@ def _traffic(control: Control) -> tuple[View, float]:
     return control.view(), control.metric("straybit_frames_total")
 
 
-def _cleared(cluster: Cluster, names: list[str]) -> str:
+def _check_cleared(cluster: Cluster, names: list[str]) -> str:
     """Check once that no service remembers other members, or wrong values of its own."""
     owners = {s.name: s.member for s in cluster.topology.services()}
     views = cluster.views(names)
@@ -241,7 +233,8 @@ def _cleared(cluster: Cluster, names: list[str]) -> str:
         others = sorted(view.entries.keys() - {owners[name]})
         own = {n: said for n, said in cluster.said.items() if n == owners[name] and n in view.entries}
         lines = [f"{name} still remembers {', '.join(others)}"] if others else disagreements(view, own)
-        kept |= {name: lines[0]} if lines else {}
+        if lines:
+            kept[name] = lines[0]
     if kept:
         raise RestoreError(f"not cleared: {'; '.join(kept.values())}", tuple(kept))
     return f"{len(names)} services know only themselves"
@@ -251,17 +244,17 @@ def _resume(cluster: Cluster, log: _Stages, group: list[str], so_far: tuple[str,
     """Let `group` talk to the services resumed `so_far`, which include the group, until their views agree."""
     members = {s.name for s in cluster.topology.members()}
     contacts = [name for name in so_far if name in members]
-    _everywhere(cluster, lambda control: control.resume(contacts), group)
+    _call_all(cluster, lambda control: control.resume(contacts), group)
 
-    def amiss() -> dict[str, str]:
+    def find_problems() -> dict[str, str]:
         # each line begins with the name of a service
         return {re.split(r"[ :']", line)[0]: line for line in cluster.disagreements(so_far)}
 
-    log.gate("the batch does not agree", amiss)
+    log.gate("the batch does not agree", find_problems)
     return f"{len(contacts)} members agree"
 
 
-def _healthy(cluster: Cluster, log: _Stages, so_far: tuple[str, ...]) -> str:
+def _wait_healthy(cluster: Cluster, log: _Stages, so_far: tuple[str, ...]) -> str:
     """Wait until requests succeed through every resumed balancer, five probes in a row."""
     try:
         wait_steady(cluster, budget_s=log.left_s, names=so_far)

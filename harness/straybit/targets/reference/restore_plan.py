@@ -46,10 +46,7 @@ def batches(topology: Topology, size: int) -> Iterator[tuple[Region, tuple[Servi
 
 def staged_plan(topology: Topology, batch: int) -> tuple[RestoreStep, ...]:
     """Return the stages of a staged restore, in order; `batch` is the number of servers that resume at a time."""
-    return (*_quiet(tuple(s.name for s in topology.services())), *_return(topology, batch))
-
-
-def _quiet(everybody: tuple[str, ...]) -> tuple[RestoreStep, ...]:
+    everybody = tuple(s.name for s in topology.services())
     return (
         RestoreStep(
             name="stop all",
@@ -79,10 +76,11 @@ def _quiet(everybody: tuple[str, ...]) -> tuple[RestoreStep, ...]:
             does="check what every service knows",
             gate="every service knows only itself",
         ),
+        *_resume_steps(topology, batch),
     )
 
 
-def _return(topology: Topology, batch: int) -> Iterator[RestoreStep]:
+def _resume_steps(topology: Topology, batch: int) -> Iterator[RestoreStep]:
     groups = list(batches(topology, batch))
     for at, (region, group) in enumerate(groups):
         yield RestoreStep(

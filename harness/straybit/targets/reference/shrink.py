@@ -34,49 +34,42 @@ class Shrunk(msgspec.Struct, frozen=True):
 
 
 def shrink(spec: TrialSpec, play: Play) -> Shrunk:
-    """Return the smallest trial that ends like `spec`. Raises ValueError if `spec` is INVALID."""
+    """Return the smallest trial with the same outcome as `spec`. Raises ValueError if `spec` is INVALID."""
     first = play(spec)
     if first.outcome is Outcome.INVALID:
         raise ValueError(f"the trial is INVALID, and shrinking it proves nothing: {first.why}")
     best, record, played = spec, first, 1
-    smaller = True
-    while smaller and played < TRIALS_MAX:
-        smaller = False
-        for candidate in _candidates(best):
-            played += 1
-            now = play(candidate)
-            if _alike(first, now):
-                best, record, smaller = candidate, now, True
-                break
-            if played >= TRIALS_MAX:
-                break
+    candidates = _candidates(best)
+    while played < TRIALS_MAX and (candidate := next(candidates, None)) is not None:
+        played += 1
+        trial = play(candidate)
+        if (trial.outcome, trial.detected_by) == (first.outcome, first.detected_by):
+            best, record = candidate, trial
+            candidates = _candidates(best)
     return Shrunk(best, record, played)
-
-
-def _alike(before: Trial, now: Trial) -> bool:
-    return (before.outcome, before.detected_by) == (now.outcome, now.detected_by)
 
 
 def _candidates(spec: TrialSpec) -> Iterator[TrialSpec]:
     """Yield smaller trials, the largest reduction first."""
     setup = spec.setup
     for nodes in range(2, setup.nodes):
-        renamed = _renamed(spec, nodes)
+        renamed = _rename_members(spec, nodes)
         if renamed is not None:
             yield renamed
-    for flips in (*_fewer_flips(spec), *_earlier(spec), *_fewer_bits(spec)):
+    single = [(flip,) for flip in spec.flips] if len(spec.flips) > 1 else []
+    for flips in (*single, *_earlier(spec), *_fewer_bits(spec)):
         yield msgspec.structs.replace(spec, flips=flips)
     if setup.aftershock:
-        yield _with(spec, aftershock=False)
+        yield _replace_setup(spec, aftershock=False)
     for rounds in range(setup.rounds):
-        yield _with(spec, rounds=rounds)
+        yield _replace_setup(spec, rounds=rounds)
 
 
-def _with(spec: TrialSpec, **changes: object) -> TrialSpec:
+def _replace_setup(spec: TrialSpec, **changes: object) -> TrialSpec:
     return msgspec.structs.replace(spec, setup=msgspec.structs.replace(spec.setup, **changes))
 
 
-def _renamed(spec: TrialSpec, nodes: int) -> TrialSpec | None:
+def _rename_members(spec: TrialSpec, nodes: int) -> TrialSpec | None:
     """Return the same flips on `nodes` members, with the members renamed; None if the flips name more members."""
     flips = spec.parsed()
     names: dict[str, str] = {}
@@ -87,10 +80,11 @@ def _renamed(spec: TrialSpec, nodes: int) -> TrialSpec | None:
                 names[name] = f"{_MEMBER}{len(names) + 1}"
     if len(names) > nodes:
         return None
-    return _with(msgspec.structs.replace(spec, flips=tuple(str(_moved(f, names)) for f in flips)), nodes=nodes)
+    renamed = tuple(str(_rename_flip(flip, names)) for flip in flips)
+    return _replace_setup(msgspec.structs.replace(spec, flips=renamed), nodes=nodes)
 
 
-def _moved(flip: Flip, names: dict[str, str]) -> Flip:
+def _rename_flip(flip: Flip, names: dict[str, str]) -> Flip:
     link = Link(names[flip.link.caller], names[flip.link.callee])
     aim = flip.aim
     if isinstance(aim, FieldAim):
@@ -99,17 +93,12 @@ def _moved(flip: Flip, names: dict[str, str]) -> Flip:
     return msgspec.structs.replace(flip, link=link, aim=aim)
 
 
-def _fewer_flips(spec: TrialSpec) -> Iterator[tuple[str, ...]]:
-    if len(spec.flips) > 1:
-        yield from ((flip,) for flip in spec.flips)
-
-
 def _earlier(spec: TrialSpec) -> Iterator[tuple[str, ...]]:
     """Yield flips of earlier messages of the same kind."""
     for place, flip in enumerate(spec.parsed()):
         if isinstance(flip.aim, FieldAim):
             for ordinal in range(flip.aim.ordinal):
-                yield _put(spec, place, flip, ordinal=ordinal)
+                yield _replace_aim(spec, place, flip, ordinal=ordinal)
 
 
 def _fewer_bits(spec: TrialSpec) -> Iterator[tuple[str, ...]]:
@@ -117,10 +106,10 @@ def _fewer_bits(spec: TrialSpec) -> Iterator[tuple[str, ...]]:
         if isinstance(flip.aim, FieldAim):
             for count in range(1, min(len(flip.aim.bits), BITS_MAX + 1)):
                 for bits in itertools.combinations(flip.aim.bits, count):
-                    yield _put(spec, place, flip, bits=bits)
+                    yield _replace_aim(spec, place, flip, bits=bits)
 
 
-def _put(spec: TrialSpec, place: int, flip: Flip, **changes: object) -> tuple[str, ...]:
+def _replace_aim(spec: TrialSpec, place: int, flip: Flip, **changes: object) -> tuple[str, ...]:
     changed = msgspec.structs.replace(flip, aim=msgspec.structs.replace(flip.aim, **changes))
     return (*spec.flips[:place], str(changed), *spec.flips[place + 1 :])
 
@@ -130,7 +119,7 @@ def paste(shrunk: Shrunk) -> str:
     spec, trial = shrunk.spec, shrunk.trial
     setup = spec.setup
     if setup.target:
-        return _on_target(spec, trial)
+        return _paste_for_target(spec, trial)
     options = [f"nodes={setup.nodes}", f'defences="{defences_word(setup.defences)}"']
     options += [f"seed={setup.seed}", f"rounds={setup.rounds}"] + ([] if setup.aftershock else ["aftershock=False"])
     flips = "".join(f'        "{flip}",\n' for flip in spec.flips)
@@ -139,29 +128,29 @@ def paste(shrunk: Shrunk) -> str:
     names = "DANGEROUS, stepped" if dangerous else "stepped"
     return (
         f"from straybit import {names}\n\n\n"
-        f"def test_{_name(spec)}():\n"
-        f'    """It ended {trial.outcome}: {_short(trial.why)}"""\n'
+        f"def test_{_test_name(spec)}():\n"
+        f'    """It ended {trial.outcome}: {_shorten(trial.why)}"""\n'
         f"    trial = stepped(\n{flips}        {', '.join(options)},\n    )\n"
         f"    assert {check}, trial.why\n"
     )
 
 
-def _on_target(spec: TrialSpec, trial: Trial) -> str:
+def _paste_for_target(spec: TrialSpec, trial: Trial) -> str:
     flips = "".join(f'        Flip.parse("{flip}"),\n' for flip in spec.flips)
     return (
         f"from straybit import Flip\n\n\n"
-        f"def test_{_name(spec)}(cluster):  # pytest --straybit-target={spec.setup.target}\n"
-        f'    """It ended {trial.outcome}: {_short(trial.why)}"""\n'
+        f"def test_{_test_name(spec)}(cluster):  # pytest --straybit-target={spec.setup.target}\n"
+        f'    """It ended {trial.outcome}: {_shorten(trial.why)}"""\n'
         f"    with cluster.trial(\n{flips}    ):\n"
         f"        pass\n"
     )
 
 
-def _name(spec: TrialSpec) -> str:
+def _test_name(spec: TrialSpec) -> str:
     aim = spec.parsed()[0].aim
     words = (aim.kind, aim.field.rpartition(".")[2], *map(str, aim.bits)) if isinstance(aim, FieldAim) else ("flip",)
     return "_".join(word.replace("-", "_").replace(".", "_") for word in words)
 
 
-def _short(why: str) -> str:
+def _shorten(why: str) -> str:
     return f"{why}." if len(why) <= 70 else f"{why[:67]}..."
