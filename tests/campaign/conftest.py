@@ -1,4 +1,4 @@
-"""Lets the tests here, and their workers, import `lanes_samples`, which the importlib import mode would not find."""
+"""Make `lanes_samples` importable for tests and workers; pytest's importlib mode would not find it."""
 
 import sys
 from pathlib import Path

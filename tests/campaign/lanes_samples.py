@@ -1,4 +1,4 @@
-"""What a worker's process must be able to import: a trial that kills whoever plays it."""
+"""A trial that kills the worker that plays it, in a module that workers can import."""
 
 import os
 import signal

@@ -1,4 +1,4 @@
-"""Where trials are played: all of them once, whoever dies on the way."""
+"""Executors play every trial once, even if workers die."""
 
 import json
 import os
@@ -37,7 +37,7 @@ def alone():
 
 
 def test_lanes_change_nothing(alone):
-    """Two processes end every trial as one does, to the last key, each exactly once."""
+    """Two processes give exactly the same records as one, and play each trial once."""
     lanes = ProcessLanes(Player, 2)
     try:
         played = list(lanes.run("sim", SPECS))
@@ -50,7 +50,7 @@ def test_lanes_change_nothing(alone):
 
 @pytest.mark.slow
 def test_a_worker_that_dies_takes_no_trial_with_it(alone):
-    """A SIGKILL in the middle: what it was at is played again, and nothing counts twice."""
+    """After a SIGKILL, the worker's trials are played again, and none counts twice."""
     lanes = ProcessLanes(Player, 2)
     played = []
     try:
@@ -67,7 +67,7 @@ def test_a_worker_that_dies_takes_no_trial_with_it(alone):
 
 @pytest.mark.slow
 def test_a_trial_that_kills_its_workers_is_invalid_and_the_others_are_not(alone):
-    """It is found out by playing suspects one at a time, and given up after three deaths."""
+    """The trial is identified by playing the suspects one at a time, and is given up after three deaths."""
     lanes = ProcessLanes(Deadly, 2)
     try:
         found = outcomes(lanes.run("sim", SPECS[:8]))
@@ -79,7 +79,7 @@ def test_a_trial_that_kills_its_workers_is_invalid_and_the_others_are_not(alone)
 
 
 def test_what_a_trial_raises_reaches_the_caller():
-    """A flip that cannot be is the caller's to tell."""
+    """The error for an impossible flip reaches the caller."""
     wrong = TrialSpec(id="abcdef-0", flips=("1/gossip-1:gossip-2/up/state/0",))
     lanes = Here(Player)
     with closing(lanes.run("sim", [wrong])) as played, pytest.raises(ValueError, match="needs KIND"):
@@ -96,7 +96,7 @@ def _dask(*words):
 
 @pytest.fixture
 def cluster(tmp_path):
-    """(address, workers): gone when the test is over."""
+    """Yield (address, workers), and stop them when the test is over."""
     place = tmp_path / "scheduler.json"
     plain = ["--host", "127.0.0.1", "--no-dashboard"]
     processes = [_dask("scheduler", *plain, "--port", "0", "--scheduler-file", str(place))]
@@ -140,9 +140,9 @@ def _with_two_workers(address):
 
 
 @pytest.mark.slow
-@pytest.mark.filterwarnings("ignore")  # of libraries that Dask stands on; none of them is ours
+@pytest.mark.filterwarnings("ignore")  # from Dask's dependencies
 def test_a_dask_cluster_that_loses_a_worker_plays_every_trial_once(cluster, alone):
-    """Two workers, one of them killed in the middle: every trial ends as in one process, and none counts twice."""
+    """If one of two workers is killed, every trial ends as in one process, and none counts twice."""
     address, workers = cluster
     lanes = _with_two_workers(address)
     played = []
@@ -172,7 +172,7 @@ def test_a_worker_with_another_straybit_is_refused(cluster, monkeypatch):
 @pytest.mark.slow
 @pytest.mark.filterwarnings("ignore")
 def test_a_scheduler_that_is_not_there_is_one_line(monkeypatch):
-    """Nobody listens: said with the address, and how to start one."""
+    """If nothing listens, the error has the address and says how to start a scheduler."""
     monkeypatch.setattr(executors, "CONNECT_S", 0.5)
     with socket.socket() as taken:
         taken.bind(("127.0.0.1", 0))  # and does not listen

@@ -1,4 +1,4 @@
-"""A campaign that is killed again and again ends as one that is left alone."""
+"""A campaign that is killed repeatedly has the same result as one that is not."""
 
 import random
 import signal
@@ -26,7 +26,7 @@ def lines(folder):
 
 
 def test_ten_kills_change_no_row(tmp_path):
-    """SIGKILL after a few trials each: nothing is lost, nothing is played twice, and the journals tell it all."""
+    """With a SIGKILL every few trials, nothing is lost or played twice, and the journals have every trial."""
     alone, killed = tmp_path / "alone", tmp_path / "killed"
     first = straybit("campaign", *PLAN, "--out", str(alone))
     assert b"dangerous" in first.communicate(timeout=120)[0]
@@ -49,7 +49,7 @@ def test_ten_kills_change_no_row(tmp_path):
 
 
 def test_a_campaign_killed_before_its_first_trial_says_what_to_do(tmp_path):
-    """A folder with nothing in it is no campaign yet."""
+    """An empty folder is not a campaign yet."""
     process = straybit("campaign", "--resume", str(tmp_path))
     said = process.communicate(timeout=60)[0].decode()
     assert process.returncode == 2

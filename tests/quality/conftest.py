@@ -1,4 +1,4 @@
-"""Lets the tests here import `weak_nodes` and the benchmarks, which the importlib import mode would not find."""
+"""Make `weak_nodes` and the benchmarks importable; pytest's importlib mode would not find them."""
 
 import sys
 from pathlib import Path

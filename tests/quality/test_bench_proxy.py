@@ -16,7 +16,7 @@ GOOD = {
 
 
 def test_every_goal_has_its_row(capsys):
-    """With goal, spread where there are samples, and met."""
+    """Each row has its goal, the spread if there are samples, and whether the goal was met."""
     rows = {row["work"]: row for row in bench.report_small(GOOD)}
     assert list(rows) == list(bench.SMALL)
     assert {row["met"] for row in rows.values()} == {True}
@@ -36,7 +36,7 @@ def test_every_goal_has_its_row(capsys):
     ],
 )
 def test_a_goal_that_is_missed_is_said(capsys, key, bad):
-    """In its row, and in no other."""
+    """A missed goal is shown only in its own row."""
     rows = bench.report_small({**GOOD, key: bad})
     assert [row["work"] for row in rows if not row["met"]] == [key]
     assert capsys.readouterr().out.count("MISSED") == 1

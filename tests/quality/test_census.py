@@ -1,4 +1,4 @@
-"""Does a census find what is there to be found? Planted holes, each in an otherwise sound node."""
+"""A census must find planted holes, each in an otherwise sound node."""
 
 import pytest
 import weak_nodes as weak
@@ -17,9 +17,9 @@ pytestmark = pytest.mark.proof
 
 AIMED = Aimed.parse("gossip-1:gossip-2/state")
 EVERY = 4
-"""Of wide payload fields every fourth bit is tried; of guard fields every bit."""
+"""Every fourth bit of wide payload fields is tried, and every bit of guard fields."""
 VALUES = frozenset({"owner", "address", "status", "generation", "version"})
-"""Of an entry; its load is nobody's business, and its digest is no value."""
+"""Fields of an entry, without its load, which does not matter, and its digest, which is not a value."""
 
 
 def surveyed(parts, *defences, repair=False, fields=()):
@@ -40,12 +40,12 @@ def _worth(spec, guards):
 
 
 def holes(found):
-    """Bare names of the fields in which some bit ended otherwise than caught by a check."""
+    """Return the bare names of the fields in which a check did not catch some bit."""
     return {row.bare for row in found.fields if row.uncaught}
 
 
 def hurt(found):
-    """Bare names of the fields in which some bit was believed or kept, noticed or not."""
+    """Return the bare names of the fields in which some bit was accepted or stored, noticed or not."""
     return {row.bare for row in found.fields if row.dangerous or "NOTICED" in row.outcomes}
 
 
@@ -64,14 +64,14 @@ FRAMES = [
 
 @pytest.mark.parametrize(("parts", "named"), FRAMES)
 def test_a_hole_in_the_checksum_is_found_and_its_field_named(parts, named):
-    """With `gossip-crc` every bit is caught by it, but for those of the field with the hole."""
+    """`gossip-crc` catches every bit, except those of the field with the hole."""
     found, _ = surveyed(parts, "gossip-crc")
     assert holes(found) == named
     assert quiet_controls(found)
 
 
 def test_a_flag_that_switches_the_check_off_is_one_bit():
-    """Not the whole field: bit 0, and the map says which."""
+    """The hole is only bit 0, not the whole field, and the map shows that."""
     found, _ = surveyed({"framer": weak.FlagBelieved}, "gossip-crc", fields=("flags",))
     (row,) = found.fields
     assert [cell.bit for cell in row.cells if not cell.caught] == [0]
@@ -90,7 +90,7 @@ CORES = [
 
 @pytest.mark.parametrize(("parts", "named"), CORES)
 def test_a_hole_behind_the_checksum_is_found_and_its_field_named(parts, named):
-    """Repaired flips pass the checksum; no bit of an entry is believed past `entry-digest`, but for the hole's."""
+    """Repaired flips pass the checksum; `entry-digest` stops every bit of an entry except those of the hole."""
     found, _ = surveyed(parts, "entry-digest", "gossip-crc", repair=True, fields=ENTRIES)
     assert hurt(found) == named
     assert quiet_controls(found)
@@ -104,7 +104,7 @@ def test_a_version_without_bound_spreads_by_its_high_bits():
 
 
 def test_damage_that_waits_on_a_disk_is_latent():
-    """Nothing shows until a node is restarted; the aftershock brings it out, and only there."""
+    """The damage appears only when a node restarts; the aftershock reveals it, and only in that field."""
     found, trials = surveyed({"core": weak.WrittenUnread}, "entry-digest", "gossip-crc", repair=True, fields=ENTRIES)
     latent = {row.bare for row in found.fields if "LATENT" in row.outcomes}
     assert latent == VALUES

@@ -1,4 +1,4 @@
-"""Does what the table "Where a thing goes" in CONTRIBUTING.md says, on a copy of the code, and uses what was added."""
+"""Follow the table "Where things go" in CONTRIBUTING.md on a copy of the code, and use what was added."""
 
 import os
 import re
@@ -15,7 +15,7 @@ FOLDERS = ("faults", "nodes", "harness")
 
 
 class Row(NamedTuple):
-    """A file, a line behind the one that begins with `behind`, and Python code that prints `works`."""
+    """A file, a line to insert after the one that begins with `behind`, and Python code that prints `works`."""
 
     file: str
     code: str
@@ -173,7 +173,7 @@ main()
 
 @pytest.fixture(scope="module")
 def code(tmp_path_factory):
-    """A copy of the code in which every row of the table was done."""
+    """A copy of the code with the additions of every row of the table."""
     top = tmp_path_factory.mktemp("code")
     for folder in FOLDERS:
         shutil.copytree(ROOT / folder, top / folder, ignore=shutil.ignore_patterns("__pycache__"))

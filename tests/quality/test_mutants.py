@@ -33,7 +33,7 @@ def planted(source):
 
 
 def test_each_defect_changes_one_thing_that_decides():
-    """Comparisons, conditions, limits, calls; not words, annotations, or how long something waits."""
+    """Comparisons, conditions, limits and calls are changed, but not strings, annotations or waiting times."""
     found = planted(SOURCE)
     judged = "return any(n >= LIMIT and n in (4, 5) for n in seen if n)"
     for before, after in [
@@ -54,7 +54,7 @@ def test_each_defect_changes_one_thing_that_decides():
 
 
 def test_every_defect_in_our_own_modules_compiles():
-    """One that does not is noticed by everybody, and flatters the tests."""
+    """Every test would notice one that does not, which would inflate the score."""
     defects = STRAYBIT.defects()
     for defect in draw(defects, 1, 300):
         compile(defect.source, defect.path, "exec")
@@ -70,7 +70,7 @@ def test_a_defect_is_listed_as_it_is_printed():
 
 
 def test_every_listed_defect_can_still_be_planted():
-    """An entry whose line has changed is taken out, or written anew."""
+    """An entry whose line has changed must be removed or rewritten."""
     listed = equivalent(EQUIVALENT.read_text())
     assert listed
     assert listed - {str(defect) for defect in STRAYBIT.defects()} == set()
@@ -92,7 +92,7 @@ assert runner.is_sound
 
 
 def test_what_no_test_notices_is_found(tmp_path):
-    """Defects on the side of a limit that no test looks at, and on lines that none reaches."""
+    """It finds defects at a boundary that no test checks, and on lines that no test reaches."""
     (tmp_path / "harness").mkdir()
     (tmp_path / "harness" / "toy.py").write_text(
         "LIMIT = 3\n\n\ndef high(n: int) -> bool:\n    return n > LIMIT\n\n\n"

@@ -1,4 +1,4 @@
-"""What a census of the state message finds unaided: the bits that brought July about, and what stops them."""
+"""What a census of the state message finds by itself: the bits that caused July, and what stops them."""
 
 import pytest
 
@@ -17,7 +17,7 @@ FIELDS = ("version", "generation", "address")
 
 
 def surveyed(defences, *, repair=False, every=1):
-    """The map of those fields, every bit of them or every so manieth."""
+    """Return the map of those fields, with every bit or every nth bit."""
     setup = Setup(defences=tuple(sorted(parse_defences(defences))))
     plan = census(record_message(AIMED, setup), setup, repair=repair, fields=FIELDS)
     trials = [play_steps(CoreMembers(defences=setup.defences), spec) for spec in plan.trials()[::every]]
@@ -37,7 +37,7 @@ def cells(found, name, *bits):
 
 @pytest.mark.parametrize("field", ["version", "generation"])
 def test_high_bits_of_version_and_generation_spread_and_stick(undefended, field):
-    """Every bit of the upper half, of every entry: nobody notices, and a rolling restart does not help."""
+    """For every bit in the upper half of every entry, no check notices, and a rolling restart does not help."""
     high = cells(undefended, field, *range(32, 64))
     assert len(high) == 64
     assert {(cell.outcome, cell.sticky, cell.by) for cell in high} == {(Outcome.SPREAD, True, ())}
@@ -45,7 +45,7 @@ def test_high_bits_of_version_and_generation_spread_and_stick(undefended, field)
 
 
 def test_the_address_bits_that_take_requests_down_are_those_that_stick(undefended):
-    """Most bits of an address leave request legs with nobody at the other end, for as long as they are believed."""
+    """Most flips in an address send request legs to an unused address for as long as the value is held."""
     address = cells(undefended, "address")
     taking = {cell.bit for cell in address if cell.lost}
     assert len(taking) >= 24
@@ -54,7 +54,7 @@ def test_the_address_bits_that_take_requests_down_are_those_that_stick(undefende
 
 
 def test_every_dangerous_bit_is_refused_by_the_checksum_of_2008():
-    """Detected by name, with nothing adopted."""
+    """A named check detects every flip, and no wrong value is adopted."""
     found = surveyed("2008", every=3)
     assert set(found.outcomes) >= {"DETECTED"}
     assert found.outcomes["DETECTED"] == found.tried
@@ -62,7 +62,7 @@ def test_every_dangerous_bit_is_refused_by_the_checksum_of_2008():
 
 
 def test_damage_from_before_the_checksum_gets_through_and_the_owners_digest_stops_it(undefended):
-    """With `gossip-crc` alone the repaired flips do what they did undefended; with `entry-digest` none of them does."""
+    """With only `gossip-crc`, repaired flips act as without defences; with `entry-digest`, none of them does."""
     through = surveyed("gossip-crc", repair=True, every=3)
     assert through.dangerous.count > 0.9 * through.tried * len(FIELDS) / len(FIELDS) * 0.8
     kinds = {cell.outcome for cell in cells(through, "version", *range(32, 64))}
@@ -75,7 +75,7 @@ def test_damage_from_before_the_checksum_gets_through_and_the_owners_digest_stop
 
 
 def test_the_map_shows_it_at_a_glance(undefended):
-    """The fields that hurt come first, the highest bits the worst."""
+    """The dangerous fields come first, and the highest bits are the worst."""
     from straybit.report.map_words import danger_first, ranges
 
     first = danger_first(undefended)[0]

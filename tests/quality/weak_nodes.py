@@ -1,6 +1,6 @@
 """Deliberately weak gossip nodes: each has one planted hole, and a census must find it.
 
-Their checks are whole but for that hole, and apart from the sound node's own code, so that neither hides in the other.
+Their checks have no other hole, and are separate from the sound node's code, so that neither hides the other's bugs.
 """
 
 from contextlib import contextmanager
@@ -36,7 +36,7 @@ def crc(data):
 
 
 def blank(frame, *places):
-    """The frame with those bytes as 0."""
+    """Return the frame with those bytes set to 0."""
     copy = bytearray(frame)
     for at, length in places:
         copy[at : at + length] = bytes(length)
@@ -44,7 +44,7 @@ def blank(frame, *places):
 
 
 class OwnFramer:
-    """A framer with a check of its own in front of the sound one's parser; whole in this form."""
+    """A framer that runs its own check before the sound framer's parser. This base class has no hole."""
 
     def __init__(self, checked):
         self.checked = checked
@@ -107,7 +107,7 @@ def encode_without_type(message, sender, *, sealed):
     return bytes(frame)
 
 
-# A length trusted before the check: no guard, and what never became whole is forgotten.
+# A length trusted before the check: there is no guard, and incomplete frames are dropped.
 
 
 class LengthTrusted(OwnFramer):
@@ -130,7 +130,7 @@ class FlagBelieved(OwnFramer):
 
 
 class OwnCore(Core):
-    """A core that knows a damaged entry when it sees one, whatever its defences are; whole in this form."""
+    """A core that detects a damaged entry, whatever its defences are. This base class has no hole."""
 
     def __init__(self, origin, members, rules, defences, rng, now):
         self.seals_of_mine = Seals(origin.key)
@@ -191,7 +191,7 @@ class SecondTry(OwnCore):
         self.refused_once = {entry.owner: entry for entry in damaged}
 
 
-# A value that is not believed, but written to disk, and read from there after a restart.
+# A value that is rejected, but written to disk, and read from there after a restart.
 
 
 class WrittenUnread(OwnCore):

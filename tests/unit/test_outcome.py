@@ -1,4 +1,4 @@
-"""One table judges every trial."""
+"""The table that decides the outcome of every trial."""
 
 import msgspec
 import pytest
@@ -75,14 +75,14 @@ def test_every_outcome_has_a_row():
 
 
 def test_the_order_is_the_documented_one():
-    """Worst first, as the reference has it."""
+    """The order is worst first, as in the reference."""
     order = "INVALID SPREAD LATENT SILENT NOTICED CRASH HANG DEGRADED DETECTED MASKED"
     assert " ".join(Outcome) == order
 
 
 @given(evidence, st.data())
 def test_worse_evidence_never_gives_a_better_outcome(facts, data):
-    """Whatever bad fact is added, the outcome stays or gets worse."""
+    """Adding a bad fact never improves the outcome."""
     name = data.draw(st.sampled_from(sorted(WORSE)))
     worse = msgspec.structs.replace(facts, **{name: data.draw(WORSE[name])})
     assert judge(worse).rank <= judge(facts).rank
@@ -90,7 +90,7 @@ def test_worse_evidence_never_gives_a_better_outcome(facts, data):
 
 @given(evidence)
 def test_only_clean_evidence_is_green(facts):
-    """DETECTED and MASKED mean that nothing wrong was held or served anywhere, and that the cluster came back."""
+    """DETECTED and MASKED mean that nothing wrong was held or served anywhere, and that the cluster recovered."""
     if judge(facts) in (Outcome.DETECTED, Outcome.MASKED):
         assert not any([facts.wrong, facts.spread, facts.latent, facts.crashed, facts.hung, facts.degraded])
         assert facts.delivered
@@ -105,12 +105,12 @@ def test_silent_means_nobody_noticed(facts):
 
 
 def test_dangerous_ones():
-    """The set that a campaign counts."""
+    """These are the outcomes that a campaign counts."""
     assert {"SPREAD", "LATENT", "SILENT", "CRASH", "HANG"} == DANGEROUS
 
 
 def test_luck_is_no_catch():
-    """Parse errors alone, a node's or a client's, are luck; beside a real check, or without any, they are not."""
+    """A detection is luck only if it consists of parse errors, of a node or a client, without a real check."""
     assert by_luck(["parse"])
     assert by_luck(["client:parse", "parse"])
     assert not by_luck(["client:parse", "client:checksum"])
@@ -124,7 +124,7 @@ def test_one_message_and_several_have_words_of_their_own():
 
 
 def test_the_table_has_a_row_for_each_outcome():
-    """As docs/outcomes.md shows it, dangerous ones marked."""
+    """The table is the one in docs/outcomes.md, with the dangerous outcomes marked."""
     rows = [[cell.strip() for cell in line.split("|")[1:-1]] for line in outcomes_table().splitlines()[2:]]
     assert [name for name, *_ in rows] == [str(row.outcome) for row in TABLE]
     assert {name for name, _, dangerous in rows if dangerous == "yes"} == set(map(str, DANGEROUS))

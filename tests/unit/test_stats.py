@@ -13,12 +13,12 @@ ENDLESS = 10**12
     ("confidence", "error", "trials"), [(0.95, 0.05, 385), (0.95, 0.01, 9604), (0.99, 0.01, 16587)]
 )
 def test_sample_sizes_of_the_paper(confidence, error, trials):
-    """Leveugle et al., DATE 2009, for a population without bound."""
+    """The numbers are those of Leveugle et al., DATE 2009, for an infinite population."""
     assert sample_size(error, confidence, population=ENDLESS) == trials
 
 
 def test_a_small_population_needs_fewer():
-    """By the usual correction of a finite population: 278 of 1,000 for 95%/5%, and never more than there are."""
+    """With the finite population correction, 95%/5% needs 278 of 1,000, and never more than the population."""
     assert sample_size(0.05, 0.95, population=1000) == 278
     unbounded = 1.96**2 / 4 / 0.1**2
     for population in range(1, 200):
@@ -27,7 +27,7 @@ def test_a_small_population_needs_fewer():
 
 
 def test_zero_of_a_thousand():
-    """Zero events are a bound: Clopper-Pearson's two-sided 0.37%; Wilson's is 0.38%."""
+    """Zero events give an upper bound: Clopper-Pearson's two-sided 0.37%; Wilson's is 0.38%."""
     assert round(interval(0, 1000)[1] * 100, 2) == 0.37
     assert round(wilson(0, 1000)[1] * 100, 2) == 0.38
 
@@ -35,7 +35,7 @@ def test_zero_of_a_thousand():
 @pytest.mark.slow  # SciPy is large
 @pytest.mark.parametrize("trials", [1, 2, 7, 1000])
 def test_intervals_agree_with_scipy(trials):
-    """At both ends, where they are exact, and in between."""
+    """The intervals agree at both ends, where they are exact, and in between."""
     from scipy.stats import binomtest
 
     for events in {0, 1, trials // 3, trials - 1, trials}:
@@ -49,7 +49,7 @@ def test_intervals_agree_with_scipy(trials):
 
 
 def test_no_trial_says_nothing():
-    """Without trials the interval is everything."""
+    """Without trials, the interval is 0 to 1."""
     assert wilson(0, 0) == interval(0, 0) == (0.0, 1.0)
 
 
@@ -63,7 +63,7 @@ def test_no_trial_says_nothing():
     ],
 )
 def test_nonsense_is_refused(call):
-    """Counts and shares that cannot be."""
+    """Impossible counts and shares are rejected."""
     with pytest.raises(ValueError, match="between 0 and"):
         call()
 
@@ -71,7 +71,7 @@ def test_nonsense_is_refused(call):
 @pytest.mark.slow  # SciPy is large
 @pytest.mark.parametrize("values", [[7.0], [4.0, 1.0], [0.3, 0.1, 0.2], [float(n * n) for n in range(30)]])
 def test_durations(values):
-    """Median, 95th percentile (linear between neighbours) and worst, as SciPy has them."""
+    """The median, the 95th percentile (interpolated linearly) and the maximum agree with SciPy's."""
     from scipy.stats import scoreatpercentile
 
     found = spread(values)

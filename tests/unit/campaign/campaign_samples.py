@@ -1,4 +1,4 @@
-"""Messages, plans and trials made by hand, for tests that play nothing."""
+"""Sample messages, plans and trials for tests that play nothing."""
 
 import msgspec
 

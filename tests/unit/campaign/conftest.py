@@ -1,4 +1,4 @@
-"""Lets the tests here import `campaign_samples`, which the importlib import mode would not find."""
+"""Make `campaign_samples` importable; pytest's importlib mode would not find it."""
 
 import sys
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""Two maps compared: what got worse leads, and only what both have tried counts."""
+"""Comparing two maps: regressions come first, and only bits that both maps tried count."""
 
 import msgspec
 import pytest
@@ -16,7 +16,7 @@ def drawn(ends, plan=PLAN):
 
 
 def test_what_got_worse_is_told_by_field():
-    """+64 dangerous bits in `version`, whoever's it is."""
+    """The result is +64 dangerous bits in `version`, regardless of the field's owner."""
     found = compare(drawn({}), drawn({"gossip-1.version": "SPREAD"}))
     assert [str(change) for change in found.changes] == ["+64 dangerous bits in `version`"]
     assert found.worse
@@ -24,14 +24,14 @@ def test_what_got_worse_is_told_by_field():
 
 
 def test_what_got_better_is_no_reason_to_fail():
-    """The other way round nothing is worse."""
+    """In the other direction, nothing gets worse."""
     found = compare(drawn({"gossip-1.version": "SPREAD"}), drawn({("gossip-1.version", 3): "SPREAD"}))
     assert [str(change) for change in found.changes] == ["-63 dangerous bits in `version`"]
     assert not found.worse
 
 
 def test_worse_and_better_in_one_field_are_both_told():
-    """A bit that healed does not hide one that broke."""
+    """A bit that became safe does not hide one that became dangerous."""
     found = compare(drawn({("type", 1): "CRASH"}), drawn({("type", 2): "HANG"}))
     assert str(found.changes[0]) == "+1 and -1 dangerous bits in `type`"
     assert str(FieldChange("type", 2, 1, ())) == "+2 and -1 dangerous bits in `type`"
@@ -40,7 +40,7 @@ def test_worse_and_better_in_one_field_are_both_told():
 
 
 def test_each_field_has_its_own_bits():
-    """One that got worse is reason enough to fail."""
+    """One bit that got worse is enough to fail."""
     old, new = {("type", 1): "CRASH", ("length", 0): "HANG"}, {("type", 2): "HANG", ("gossip-1.load", 5): "SILENT"}
     found = compare(drawn(old), drawn(new))
     assert {change.field: (change.more, change.less, change.bits) for change in found.changes} == {
@@ -52,12 +52,12 @@ def test_each_field_has_its_own_bits():
 
 
 def test_another_kind_of_danger_is_no_change():
-    """SILENT to SPREAD: the bit was dangerous and is."""
+    """A bit that went from SILENT to SPREAD was already dangerous."""
     assert compare(drawn({"type": "SILENT"}), drawn({"type": "SPREAD"})).changes == ()
 
 
 def test_bits_that_one_map_did_not_try_prove_nothing():
-    """Against a sample only its own bits count."""
+    """In a comparison with a sample, only the sample's bits count."""
     plan = sample(MESSAGE, SETUP, Margin(), size=20)
     found = compare(drawn({}, plan), drawn({"gossip-1.version": "SPREAD"}))
     assert found.changes[0].more == plan.drawn["gossip-1.version"]
@@ -66,14 +66,14 @@ def test_bits_that_one_map_did_not_try_prove_nothing():
 
 
 def test_a_field_that_is_new_counts_in_full():
-    """A layout that grew has no excuse."""
+    """All dangerous bits of a new field count."""
     grown = replace(MESSAGE, length=17, fields=(*MESSAGE.fields, field("gossip-1.mood", 16, 1)))
     found = compare(drawn({}), drawn({"gossip-1.mood": "SPREAD"}, census(grown, SETUP)))
     assert str(found.changes[0]) == "+8 dangerous bits in `mood`"
 
 
 def test_maps_of_different_kinds_are_not_compared():
-    """A digest is no state."""
+    """The map of a digest message cannot be compared with that of a state message."""
     other = replace(MESSAGE, aimed=Aimed.parse("gossip-1:gossip-2/digest"))
     with pytest.raises(MapError, match="different kinds of message"):
         compare(drawn({}), drawn({}, census(other, SETUP)))
@@ -81,20 +81,20 @@ def test_maps_of_different_kinds_are_not_compared():
 
 
 def test_without_a_baseline_every_dangerous_bit_is_new():
-    """And with one, those that it lacks."""
+    """With a baseline, only the bits that are not dangerous in it are new."""
     new = drawn({"type": "SILENT"})
     assert len(newly_dangerous(None, new)) == 8
     assert newly_dangerous(drawn({("type", 0): "HANG"}), new) == {("type", bit) for bit in range(1, 8)}
 
 
 def test_a_baseline_says_nothing_of_bits_that_it_did_not_try():
-    """They may have been dangerous before, so they are no news."""
+    """They may have been dangerous before, so they do not count as new."""
     early = draw_map(PLAN, played(PLAN, {"type": "SILENT"})[:40], backend="sim")
     assert newly_dangerous(early, drawn({"type": "SILENT"})) == frozenset()
 
 
 def test_a_map_is_read_from_its_folder_or_refused_in_a_line(tmp_path):
-    """What is missing, torn or of another schema is said in a line."""
+    """A map that is missing, truncated or of another schema is reported in one line."""
     with pytest.raises(MapError, match="cannot be read"):
         read_map(tmp_path)
     write_map(drawn({}), tmp_path)

@@ -16,7 +16,7 @@ RECEIPT = Receipt(flip=PLAN.flips[0], link="gossip-1:gossip-2", direction="up", 
 
 
 class Lanes:
-    """Plays controls that end MASKED, but for what `changes` says of the first and the second."""
+    """Plays controls that end MASKED, with `changes` applied to the first and the second."""
 
     def __init__(self, *changes):
         self.changes = changes or ({}, {})
@@ -30,7 +30,7 @@ class Lanes:
 
 
 def test_it_is_the_plans_first_flip_as_a_control_twice():
-    """The same message, the same setup, no changed bit."""
+    """The golden run has the same message and setup, and changes no bit."""
     lanes = Lanes()
     golden(PLAN, lanes, "sim")
     assert [spec.id for spec in lanes.specs] == ["golden-1", "golden-2"]
@@ -40,7 +40,7 @@ def test_it_is_the_plans_first_flip_as_a_control_twice():
 
 
 def test_the_messages_of_a_target_may_vary():
-    """It may write the time into them, for example."""
+    """For example, a target's messages may contain the time."""
     other = (msgspec.structs.replace(RECEIPT, crc="deadbeef"),)
     plan = census(MESSAGE, Setup(target="shop:Shop"))
     golden(plan, Lanes({"receipts": other}, {}), "process")
@@ -56,7 +56,7 @@ def test_the_messages_of_a_target_may_vary():
     ],
 )
 def test_what_is_not_steady_ends_the_campaign(change, says):
-    """Either run can say so, on any backend."""
+    """Either of the two runs can fail this check, on any backend."""
     change = {name: type(getattr(one(PLAN.trials()[0], {}), name))(value) for name, value in change.items()}
     for changes in ((change, {}), ({}, change)):
         with pytest.raises(BackendError, match=says):
@@ -64,7 +64,7 @@ def test_what_is_not_steady_ends_the_campaign(change, says):
 
 
 def test_two_runs_of_one_seed_are_the_same_in_the_simulator_alone():
-    """Virtual time has no excuse; processes have."""
+    """Two runs must be identical in virtual time, but not with real processes."""
     changes = ({}, {"reached": ("gossip-3",)})
     golden(PLAN, Lanes(*changes), "process")
     with pytest.raises(BackendError, match="two golden runs of one seed differ"):

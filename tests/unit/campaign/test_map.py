@@ -1,4 +1,4 @@
-"""The map: what trials add up to, and how it is told as text, drawing and JSON."""
+"""The map: the summary of a campaign's trials, as text, drawing and JSON."""
 
 import re
 import xml.etree.ElementTree as ET
@@ -30,7 +30,7 @@ def drawn(found):
 
 
 def test_the_count_of_dangerous_bits_leads(found):
-    """A census counts them; there is no interval to give."""
+    """A census has an exact count and no interval."""
     assert (found.dangerous.count, found.dangerous.exact) == (63, True)
     assert headline(found).startswith("gossip-1:gossip-2/up/state/0: 63 of 128 bits are dangerous")
     assert found.complete
@@ -61,7 +61,7 @@ def test_a_cell_says_what_its_trial_saw():
 
 
 def test_controls_and_invalid_trials_are_in_no_rate():
-    """An INVALID flip leaves the rates; a control that raised something is a false alarm."""
+    """An INVALID flip is left out of the rates; a control with a detection is a false alarm."""
     trials = played(PLAN, {**ENDS, "gossip-1.load": "INVALID"})
     loud = next(n for n, trial in enumerate(trials) if trial.kind is TrialKind.CONTROL)
     trials[loud] = msgspec.structs.replace(trials[loud], outcome="DETECTED", detected_by=("gossip-crc",))
@@ -87,7 +87,7 @@ def test_fields_stand_danger_first_with_every_bit(found):
 
 
 def test_bits_that_ended_alike_are_one_stretch(found):
-    """63..1 SPREAD; 0 MASKED: not 64 lines."""
+    """The text says `63..1 SPREAD; 0 MASKED` instead of 64 lines."""
     row = next(row for row in found.fields if row.name == "gossip-1.version")
     assert ranges(row.cells) == "63..1 SPREAD; 0 MASKED"
 
@@ -111,7 +111,7 @@ def test_a_field_with_more_than_its_share_does_not_count_double():
 
 @pytest.mark.parametrize("dangerous", [2, 12, 44])
 def test_the_interval_of_a_campaign_that_ended_early_holds_the_truth(dangerous):
-    """However it ended, by time or at the first SPREAD: 95 of 100 such campaigns are right about the whole message."""
+    """Whether time or the first SPREAD ends it, the interval covers the true count in 95 of 100 campaigns."""
     ends = {("gossip-1.version", bit): "SPREAD" for bit in range(dangerous)}
     rng = Random(dangerous)
     held = {"time": 0, "first": 0, "third": 0}
@@ -127,7 +127,7 @@ def test_the_interval_of_a_campaign_that_ended_early_holds_the_truth(dangerous):
 
 
 def test_what_was_seen_bounds_the_interval():
-    """Nine of ten bits tried, half of them dangerous: the tenth cannot undo that, nor add more than itself."""
+    """If nine of ten bits were tried, the tenth cannot lower the count or raise it by more than one."""
     trials = [t for t in played(PLAN, {"gossip-1.version": "SPREAD"}) if t.kind is TrialKind.FAULT][:-13]
     seen = sum(trial.outcome == "SPREAD" for trial in trials)
     found = draw_map(PLAN, trials, backend="sim").dangerous
@@ -136,7 +136,7 @@ def test_what_was_seen_bounds_the_interval():
 
 
 def test_the_drawing_has_a_cell_for_every_bit_to_scale(found):
-    """128 cells, none on top of another, each in its field's frame; guard fields stand out."""
+    """There are 128 cells, each in its field's frame and without overlaps; guard fields are highlighted."""
     tree = ET.fromstring(drawn(found).replace('class="map"', 'class="map" xmlns="http://www.w3.org/2000/svg"'))
     cells = [e for e in tree.iter() if "cell" in e.get("class", "").split()]
     places = {(e.get("x"), e.get("y")) for e in cells}
@@ -156,7 +156,7 @@ def test_a_numbers_bit_0_is_in_its_last_byte():
 
 
 def test_the_page_is_one_file_that_says_the_count_first(found):
-    """No script, no address to fetch from, the count as its heading, and what was not tested."""
+    """The page has no script or URL, has the count as its heading, and says what was not tested."""
     page = map_html(found)
     assert "<h1>63 of 128 bits are dangerous</h1>" in page
     assert "What was not tested" in page
@@ -165,7 +165,7 @@ def test_the_page_is_one_file_that_says_the_count_first(found):
 
 
 def test_a_map_written_is_a_map_read(found, tmp_path):
-    """map.json holds all of it."""
+    """map.json contains the whole map."""
     write_map(found, tmp_path)
     written = (tmp_path / "map.json").read_bytes()
     assert msgspec.json.decode(written, type=Map) == found
@@ -187,21 +187,21 @@ def test_a_flip_by_offset_has_no_place_on_the_map():
 
 
 def test_without_a_valid_trial_every_bit_may_be_dangerous():
-    """No trial, or only INVALID ones: nothing is known."""
+    """With no trials, or only INVALID ones, nothing is known."""
     for trials in ([], played(PLAN, dict.fromkeys(FIELDS, "INVALID"))):
         dangerous = draw_map(PLAN, trials, backend="sim").dangerous
         assert (dangerous.count, dangerous.low, dangerous.high, dangerous.exact) == (0, 0, 128, False)
 
 
 def test_only_the_last_trial_may_have_ended_a_campaign():
-    """It is not in the estimate; the dangerous bit before it is."""
+    """The last trial is not in the estimate; the dangerous bit before it is."""
     trials = [one(spec, {}) for spec in PLAN.trials()[:20]]
     trials[-2:] = [replace(trial, outcome=Outcome.SPREAD) for trial in trials[-2:]]
     assert draw_map(PLAN, trials, backend="sim").dangerous.count == round(128 / 17, 1)
 
 
 def test_what_a_check_refuses_is_caught():
-    """Unless it was by luck; a bit without any effect was caught by nobody."""
+    """A detection by luck does not count as caught, and neither does a bit without any effect."""
     found = draw_map(PLAN, played(PLAN, {"type": "DETECTED"}, requests_lost=1), backend="sim", defended="all defences")
     rows = {row.name: row for row in found.fields}
     assert (rows["type"].uncaught, rows["length"].uncaught, rows["type"].takes_requests) == (0, 32, 8)
@@ -211,7 +211,7 @@ def test_what_a_check_refuses_is_caught():
 
 
 def test_the_map_of_some_fields_has_only_these():
-    """Every trial counts towards a complete map, also those that proved nothing."""
+    """Every trial counts towards a complete map, including INVALID ones."""
     plan = census(MESSAGE, SETUP, fields=("length", "type"))
     trials = played(plan, {("type", 1): "INVALID"})
     control = next(number for number, trial in enumerate(trials) if trial.kind is TrialKind.CONTROL)
@@ -222,13 +222,13 @@ def test_the_map_of_some_fields_has_only_these():
 
 
 def test_the_text_of_a_map_is_written(found, tmp_path):
-    """As `straybit campaign` prints it."""
+    """This is the text that `straybit campaign` prints."""
     write_map(found, tmp_path)
     assert (tmp_path / "map.txt").read_text() == map_text(found)
 
 
 def test_a_map_of_half_a_campaign_says_so():
-    """What is not there yet is blank, and the headline does not speak of the whole."""
+    """Bits that were not tried yet are blank, and the headline says that the map is incomplete."""
     trials = [one(spec, ENDS) for spec in PLAN.trials()[:20]]
     found = draw_map(PLAN, trials, backend="sim")
     assert not found.complete

@@ -1,4 +1,4 @@
-"""The space of a message: which bits there are, which a sample takes, and where the controls stand."""
+"""The space of a message: its bits, those that a sample draws, and the positions of the controls."""
 
 import pytest
 from campaign_samples import AIMED, MESSAGE, PLAN, SETUP, field, replace
@@ -20,7 +20,7 @@ def faults(plan):
 
 
 def test_a_census_holds_every_bit_once_in_an_order_that_the_seed_decides():
-    """128 bits of 16 bytes, none twice, none left out, and no field before another."""
+    """A census has each of the 128 bits of 16 bytes once, and does not order them by field."""
     bits = [(flip.aim.field, flip.aim.bits) for flip in faults(PLAN)]
     assert len(bits) == len(set(bits)) == 128 == MESSAGE.bits
     assert {field for field, _ in bits[:32]} == {field.name for field in MESSAGE.fields}
@@ -30,7 +30,7 @@ def test_a_census_holds_every_bit_once_in_an_order_that_the_seed_decides():
 
 
 def test_about_one_trial_in_ten_is_a_control():
-    """A control stands beside every tenth flip, at the same place, and changes nothing."""
+    """Every tenth flip has a control, which targets the same bit and changes nothing."""
     flips = list(map(Flip.parse, PLAN.flips))
     controls = [place for place, flip in enumerate(flips) if flip.control]
     assert len(controls) == 13
@@ -53,7 +53,7 @@ def test_a_campaign_of_some_fields_takes_them_by_bare_name_too():
 
 @pytest.mark.slow
 def test_the_largest_census_has_50000_bits():
-    """And not one more."""
+    """One more flip is refused."""
     large = replace(MESSAGE, length=6250, fields=(field("body", 0, 6250),))
     assert len(faults(census(large, SETUP))) == 50_000
 
@@ -69,7 +69,7 @@ def test_a_census_that_no_memory_could_hold_is_refused_at_once():
 
 
 def test_repair_is_in_every_flip_of_the_plan():
-    """Damage from before the checksum was made, in all of them."""
+    """All flips simulate damage that happened before the checksum was computed."""
     assert all(flip.aim.repair for flip in faults(census(MESSAGE, SETUP, repair=True)))
 
 
@@ -83,7 +83,7 @@ def test_every_flip_of_a_repaired_census_can_be_armed():
 
 
 def test_a_sample_has_leveugles_size_and_every_field():
-    """10% at 95% of 128 bits are 56; each field has its share by bits, and one at least."""
+    """10% at 95% needs 56 of 128 bits; each field gets a share by size, and at least one bit."""
     plan = sample(MESSAGE, SETUP, Margin(0.10, 0.95))
     assert len(faults(plan)) == sample_size(0.10, 0.95, population=128) == 56
     assert plan.drawn["gossip-1.version"] in {27, 28}
@@ -92,20 +92,20 @@ def test_a_sample_has_leveugles_size_and_every_field():
 
 
 def test_a_sample_is_decided_by_its_seed():
-    """The same seed draws the same bits in the same order, another one others."""
+    """The same seed draws the same bits in the same order; another seed draws different bits."""
     plans = [sample(MESSAGE, replace(SETUP, seed=seed), Margin(0.10, 0.95)) for seed in (1, 1, 2)]
     assert plans[0].flips == plans[1].flips
     assert plans[0].flips != plans[2].flips
 
 
 def test_a_sample_larger_than_the_space_becomes_a_census():
-    """Nothing is drawn twice: where all bits are wanted, all are taken."""
+    """No bit is drawn twice: a sample of all bits is a census."""
     assert sample(MESSAGE, SETUP, Margin(), size=129).flips == PLAN.flips
     assert sample(MESSAGE, SETUP, Margin(0.001, 0.99)).whole
 
 
 def test_fewer_draws_than_fields_come_from_anywhere():
-    """Three of five fields: not always the first ones."""
+    """A sample of three of five fields does not always take the first three."""
     drawn = {
         flip.aim.field
         for seed in range(20)
@@ -119,7 +119,7 @@ def test_fewer_draws_than_fields_come_from_anywhere():
 
 @given(st.dictionaries(st.text("abc", min_size=1), st.integers(1, 200), min_size=1, max_size=8), st.data())
 def test_draws_are_shared_out_by_size(sizes, data):
-    """As many as wanted, one at least and all at most of each, and no stratum is one draw off its share or more."""
+    """The total is as requested; each stratum gets from one draw to all, and is less than one draw off its share."""
     wanted = data.draw(st.integers(len(sizes), sum(sizes.values())))
     shares = allocate(sizes, wanted)
     total = sum(sizes.values())
@@ -129,7 +129,7 @@ def test_draws_are_shared_out_by_size(sizes, data):
 
 
 def test_what_is_left_goes_to_the_largest_remainder():
-    """As in an election; a field with less than one draw has got its own already."""
+    """Remainders work as in an election, except for a field that already got its minimum of one draw."""
     assert allocate({"a": 12, "b": 28}, 4) == {"a": 1, "b": 3}
     assert allocate({"a": 18, "b": 12}, 3) == {"a": 2, "b": 1}
     assert allocate({"a": 1, "b": 15, "c": 14}, 10) == {"a": 1, "b": 5, "c": 4}
@@ -147,14 +147,14 @@ def test_a_recorded_message_has_its_fields_as_they_were():
 
 
 def test_too_few_draws_for_every_field_are_refused():
-    """A field without any would look harmless."""
+    """A field without any draws would look harmless."""
     assert allocate({"a": 1, "b": 9}, 2) == {"a": 1, "b": 1}
     with pytest.raises(ValueError, match="1 draws cannot cover 2 strata"):
         allocate({"a": 1, "b": 9}, 1)
 
 
 def test_trial_ids_tell_campaigns_apart():
-    """Another seed or another defence is another word; the number is the place in the plan."""
+    """Another seed or defence gives another prefix; the number is the position in the plan."""
     words = {
         census(MESSAGE, replace(SETUP, **change)).word for change in ({}, {"seed": 9}, {"defences": ("gossip-crc",)})
     }
@@ -170,7 +170,7 @@ def test_a_trials_id_is_the_same_in_every_version():
 
 
 def test_a_message_is_said_by_link_direction_kind_and_ordinal():
-    """Direction and ordinal may be left out; what cannot be read says what would be right."""
+    """Direction and ordinal are optional; the error for invalid text shows the right form."""
     assert Aimed.parse("gossip-1:gossip-2/state") == AIMED
     assert str(Aimed.parse("gossip-1:gossip-2/down/state/2")) == "gossip-1:gossip-2/down/state/2"
     for wrong in ("gossip-1:gossip-2", "gossip-1/state", "gossip-1:gossip-2/state/x", "gossip-1:gossip-2/up/state/1/2"):

@@ -1,4 +1,4 @@
-"""When a campaign stops early, and what its count says on the way."""
+"""When a campaign stops early, and how it counts its progress."""
 
 import itertools
 from collections import Counter
@@ -13,7 +13,7 @@ from straybit.outcome import Outcome
 
 
 def test_the_first_of_a_kind_or_so_many_end_it():
-    """`SPREAD` is the first one; `SILENT=3` the third."""
+    """`SPREAD` stops at the first such outcome, and `SILENT=3` at the third."""
     assert read_stop(["SPREAD=1"], None) == read_stop(["SPREAD"], None)
     stop = read_stop(["SPREAD", "SILENT=3"], None)
     assert stop.reason(Counter({Outcome.SILENT: 2}), 1e9) == ""
@@ -31,26 +31,26 @@ def test_a_time_budget_ends_it():
 
 @pytest.mark.parametrize(("text", "seconds"), [("90", 90), ("90s", 90), ("1.5m", 90), ("2h", 7200)])
 def test_durations_are_read_with_their_unit(text, seconds):
-    """Seconds where none is said."""
+    """A number without a unit means seconds."""
     assert read_duration(text) == seconds
 
 
 @pytest.mark.parametrize("text", ["SPRED", "SPREAD=0", "SPREAD=x", "=3"])
 def test_a_stop_that_cannot_be_is_refused(text):
-    """An outcome that is none, or a number that is none."""
+    """An unknown outcome or an invalid number is rejected."""
     with pytest.raises(ValueError, match=r"is not an outcome; choose from|is not OUTCOME or OUTCOME=N"):
         read_stop([text], None)
 
 
 @pytest.mark.parametrize("text", ["", "soon", "0", "5d", "-3s"])
 def test_a_duration_that_cannot_be_is_refused(text):
-    """And says what can."""
+    """The error shows valid examples."""
     with pytest.raises(ValueError, match="such as 90s, 5m or 1h"):
         read_duration(text)
 
 
 def test_the_count_knows_its_rate_and_what_is_left():
-    """Ten trials in ten seconds, of 141: 131 s to go; earlier sessions count as done, and not for the rate."""
+    """The rate is that of this session, ten trials in ten seconds; trials of earlier sessions count as done."""
     clock = itertools.count(start=3.0, step=1.0)
     now = next(clock)
     specs = PLAN.trials()
@@ -67,14 +67,14 @@ def test_the_count_knows_its_rate_and_what_is_left():
 
 
 def test_before_the_first_trial_there_is_no_rate():
-    """Neither a rate nor a time left can be said, and nothing is divided by nothing."""
+    """There is no rate and no time left, and no division by zero."""
     tally = Tally(141, [], lambda: 7.0)
     assert (tally.left_s, tally.per_second, tally.elapsed_s) == (None, 0.0, 0.0)
     assert tally.line() == "0 of 141 trials, 0.0/s, 0 dangerous"
 
 
 def test_a_trial_with_a_new_verdict_is_counted_once():
-    """Its damage showed up late, and the next trial brought the news."""
+    """The trial's damage appeared late, and was reported with the next trial."""
     first, second = [spec for spec in PLAN.trials() if not spec.parsed()[0].control][:2]
     tally = Tally(2, [one(first, {})], lambda: 7.0)
     tally.add(Attempts((one(first, dict.fromkeys(FIELDS, "CRASH")), one(second, {})), 1))

@@ -20,7 +20,7 @@ from straybit.outcome import Outcome
 
 
 class Lanes:
-    """Plays what it is told to, without a cluster; `dies_at` breaks off as an error would."""
+    """Plays trials without a cluster, and raises an error at `dies_at`."""
 
     def __init__(self, ends=None, dies_at=None, error=KeyboardInterrupt):
         self.ends = ends or {}
@@ -45,7 +45,7 @@ def store():
 
 
 def test_a_trial_counts_once(store):
-    """Its last verdict stays: damage may show up later. An INVALID try replaces none."""
+    """The last verdict counts, because damage may appear later. An INVALID attempt does not replace it."""
     first, second = PLAN.trials()[1:3]
     store.put(one(first, {}))
     store.put(one(first, dict.fromkeys(FIELDS, "SPREAD")))
@@ -56,7 +56,7 @@ def test_a_trial_counts_once(store):
 
 
 def test_rows_stand_in_the_plans_order_whatever_ended_first(store):
-    """Two lanes end as they like, and the rows are the same."""
+    """The rows are the same in whatever order two lanes finish."""
     trials = played(PLAN, {})
     for trial in reversed(trials):
         store.put(trial)
@@ -64,7 +64,7 @@ def test_rows_stand_in_the_plans_order_whatever_ended_first(store):
 
 
 def test_the_database_has_a_row_for_each_trial(store, tmp_path):
-    """For other programs: the record as JSON beside what one searches for; a damaged file is replaced."""
+    """Other programs get the record as JSON beside the searchable columns; a damaged file is replaced."""
     (tmp_path / DATABASE).write_bytes(b"torn")
     (tmp_path / f"{DATABASE}.new").write_bytes(b"half")
     trials = played(PLAN, {"type": "SPREAD"})
@@ -105,7 +105,7 @@ def test_what_was_interrupted_goes_on_where_it_stopped(store, tmp_path):
 
 
 def test_what_a_worker_raises_ends_the_session_and_keeps_what_was_done(store, tmp_path):
-    """The error is passed on and stands in the journal."""
+    """The error is raised again and recorded in the journal."""
     with pytest.raises(OSError, match="disk full"):
         conduct(store, tmp_path, Lanes(dies_at=3, error=OSError("disk full")))
     assert len(store.done()) == 3
@@ -113,7 +113,7 @@ def test_what_a_worker_raises_ends_the_session_and_keeps_what_was_done(store, tm
 
 
 def test_a_campaign_is_read_from_its_journals_alone(store, tmp_path):
-    """Also where one of them is cut in the middle of a line: only the trials behind the cut are played again."""
+    """This works even if a journal is cut within a line: only the trials after the cut are played again."""
     ends = {"type": "SPREAD", "length": "DETECTED"}
     for number in (30, 60, None):
         with suppress(KeyboardInterrupt):
@@ -140,7 +140,7 @@ def test_a_complete_campaign_is_not_played_again(store, tmp_path):
 
 
 def test_a_campaign_stops_at_what_it_was_to_find(store, tmp_path):
-    """Also when an earlier session has found it; without any time spent, no time is over."""
+    """This includes outcomes that an earlier session found; a time limit only counts this session."""
     lanes = Lanes(dict.fromkeys(FIELDS, "SPREAD"))
     for stop in (Stop({Outcome.SPREAD: 3}), Stop({Outcome.SPREAD: 2})):
         tally = conduct(store, tmp_path, lanes, stop=stop)
@@ -157,7 +157,7 @@ def test_a_journal_says_what_was_played_on(store, tmp_path):
 
 
 def test_every_try_is_in_the_journal_and_one_counts(store, tmp_path):
-    """A trial that the host failed twice has three lines there and one row here."""
+    """A trial that the host failed twice has three lines in the journal and one row in the database."""
 
     class Hard(Lanes):
         def run(self, backend, specs):

@@ -1,4 +1,4 @@
-"""What every journal begins with."""
+"""The first record of a journal."""
 
 import os
 import platform
@@ -10,13 +10,13 @@ from straybit.journal.head import command_line, describe_run, run_id
 
 
 def test_runs_of_the_same_second_have_different_ids():
-    """A short run that is repeated at once does not find its folder taken."""
+    """A short run that is repeated at once gets a new folder."""
     assert len({run_id("july-2008", 0) for _ in range(10_000)}) > 2
     assert re.fullmatch(r"july-2008-gossip-crc\+x-7-\d{8}T\d{9}", run_id("july-2008", 7, "gossip-crc,x"))
 
 
 def test_a_run_says_where_and_when_it_was_played(monkeypatch):
-    """On this machine, with this command, now; a simulated run has a date of its own."""
+    """The record has this machine, this command and the current time; a simulated run has its own date."""
     monkeypatch.setattr(sys, "argv", ["/usr/bin/straybit", "run", "my scenario.py"])
     now = describe_run("s", command=command_line(), id="r", backend="process", seed=0)
     assert now.command == "straybit run 'my scenario.py'"

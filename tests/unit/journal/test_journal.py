@@ -1,4 +1,4 @@
-"""The journal notices whatever happened to it after it was written."""
+"""Every change to a journal after it was written is detected."""
 
 import threading
 from itertools import count, permutations
@@ -55,7 +55,7 @@ def damaged(path: Path, data: bytes) -> str:
 
 
 def test_what_is_written_is_read(path):
-    """Every record comes back as it was, numbered from 0, with its time."""
+    """Every record is read back unchanged, numbered from 0, with its time."""
     records = [STARTED, *BODY, RunEnded()]
     write(path, records)
     assert [*read_journal(path)] == records
@@ -64,7 +64,7 @@ def test_what_is_written_is_read(path):
 
 
 def test_a_line_reads_as_documented(path):
-    """A line is seq, t, event, its members, and last the crc over all lines so far without their crc members."""
+    """A line has seq, t, event, the record's members, and finally the crc of all lines so far without their crcs."""
     first, second = write(path, [STARTED, BODY[0]]).splitlines()
     assert second.startswith(
         b'{"seq":1,"t":0.250000,"event":"alarm","name":"gossip-alarm","culprit":"gossip-3","at_s":1.5,"crc":"'
@@ -74,7 +74,7 @@ def test_a_line_reads_as_documented(path):
 
 
 def test_a_line_that_is_not_its_event_is_damage(path):
-    """With a correct crc, too: another program wrote it."""
+    """This holds even if the crc is correct, as when another program wrote the line."""
     first, second = write(path, [STARTED, BODY[0]]).splitlines(keepends=True)
     bare = [line[: line.rindex(b',"crc"')] + b"}" for line in (first, second.replace(b"1.5", b'"x"'))]
     crc = google_crc32c.value(b"".join(bare))
@@ -82,14 +82,14 @@ def test_a_line_that_is_not_its_event_is_damage(path):
 
 
 def test_lines_are_flushed_one_by_one(path):
-    """A line is in the file as soon as write returns, so that a killed run leaves everything it said."""
+    """A line is in the file as soon as write returns, so a killed run loses no record."""
     with Journal(path) as journal:
         journal.write(STARTED)
         assert path.read_bytes().count(b"\n") == 1
 
 
 def test_every_single_bit_flip_is_noticed(path):
-    """No bit of a small journal can be flipped unnoticed, and the message names the line it is in."""
+    """Every flipped bit in a small journal is detected, and the message names its line."""
     data = write(path, [STARTED, *BODY, RunEnded()])
     for bit in range(len(data) * 8):
         changed = bytearray(data)
@@ -99,7 +99,7 @@ def test_every_single_bit_flip_is_noticed(path):
 
 
 def test_every_removed_line_is_noticed(path):
-    """Whichever line is taken out, the first and the last among them."""
+    """Removing any line is detected, including the first and the last."""
     lines = write(path, [STARTED, *BODY, RunEnded()]).splitlines(keepends=True)
     for place in range(len(lines)):
         message = damaged(path, b"".join(lines[:place] + lines[place + 1 :]))
@@ -107,7 +107,7 @@ def test_every_removed_line_is_noticed(path):
 
 
 def test_every_doubled_line_is_noticed(path):
-    """A line that stands twice is one too many, wherever its copy goes."""
+    """A duplicated line is detected wherever the copy is."""
     lines = write(path, [STARTED, *BODY, RunEnded()]).splitlines(keepends=True)
     for line in lines:
         for place in range(len(lines) + 1):
@@ -115,7 +115,7 @@ def test_every_doubled_line_is_noticed(path):
 
 
 def test_every_other_order_is_noticed(path):
-    """No order of the lines but the written one is accepted."""
+    """Only the original order of the lines is accepted."""
     lines = write(path, [STARTED, *BODY, RunEnded()]).splitlines(keepends=True)
     for order in permutations(lines):
         if list(order) != lines:
@@ -123,7 +123,7 @@ def test_every_other_order_is_noticed(path):
 
 
 def test_a_line_of_another_journal_is_noticed(path, tmp_path):
-    """A line that is right by itself, at the right place, but of another run does not fit to the lines before it."""
+    """A valid line from the same position in another journal does not match the lines before it."""
     ours = write(path, [STARTED, *BODY, RunEnded()]).splitlines(keepends=True)
     other = [Expectation(text="x", met=True), *BODY[1:], RunEnded()]
     theirs = write(tmp_path / "other", [STARTED, *other]).splitlines(keepends=True)
@@ -132,7 +132,7 @@ def test_a_line_of_another_journal_is_noticed(path, tmp_path):
 
 
 def test_every_cut_is_noticed(path):
-    """A journal that ends early, in a line or between two, is never taken for whole."""
+    """A journal that ends early, within a line or between two, is never accepted as complete."""
     data = write(path, [STARTED, *BODY, RunEnded()])
     for length in range(len(data)):
         message = damaged(path, data[:length])
@@ -140,21 +140,21 @@ def test_every_cut_is_noticed(path):
 
 
 def test_the_entries_before_the_damage_are_kept(path):
-    """A damaged journal still tells what came before the damage, for a page that says so."""
+    """The records before the damage can still be read, for a page that reports the damage."""
     data = write(path, [STARTED, *BODY])
     path.write_bytes(data)
     assert [*intact_records(path)] == [STARTED, *BODY]
 
 
 def test_another_schema_is_refused_with_a_clear_word(path):
-    """A whole journal of another schema is refused by its number, not called damaged."""
+    """A complete journal with another schema is refused because of its number, not reported as damaged."""
     write(path, [msgspec.structs.replace(STARTED, schema=2), RunEnded()])
     with pytest.raises(JournalRefused, match="schema 2, and this straybit reads 1"):
         [*read_journal(path)]
 
 
 def test_an_event_of_a_later_straybit_is_refused_and_not_called_damaged(path, monkeypatch):
-    """Its line is whole, and nobody here can read it."""
+    """The line is intact, but this version cannot read it."""
     write(path, [STARTED, BODY[0], RunEnded()])
     monkeypatch.delitem(EVENTS, "alarm")
     with pytest.raises(JournalRefused, match="line 2: unknown event 'alarm'; read it with the straybit that wrote it"):
@@ -162,18 +162,18 @@ def test_an_event_of_a_later_straybit_is_refused_and_not_called_damaged(path, mo
 
 
 def test_a_journal_begins_with_its_run(path):
-    """Without run-started nobody knows what ran, so that is damage."""
+    """A journal without run-started does not say what ran, so it is damaged."""
     assert "where run-started belongs" in damaged(path, write(path, [BODY[0], RunEnded()]))
 
 
 def test_nothing_follows_the_runs_end(path):
-    """A writer that goes on after run-ended is a writer that nobody waited for."""
+    """A record after run-ended means that the run did not wait for one of its writers."""
     message = damaged(path, write(path, [STARTED, RunEnded(), BODY[0], RunEnded()]))
     assert "line 3: it stands behind the run's end" in message
 
 
 def test_a_journal_is_never_written_over(path):
-    """Opening one where another is fails instead of losing it."""
+    """Opening a journal fails if the file exists, instead of overwriting it."""
     write(path, [STARTED])
     with pytest.raises(FileExistsError):
         Journal(path)
@@ -201,7 +201,7 @@ def test_many_threads_write_whole_lines(path):
 @settings(max_examples=50, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(text=st.text(), fields=st.dictionaries(st.text(), st.none() | st.integers(-(2**53), 2**53) | st.text()))
 def test_any_text_survives(tmp_path_factory, text, fields):
-    """Whatever a log line holds, new lines and quotes among it, stays one line and comes back as it was."""
+    """A log line with newlines and quotes stays on one line, and is read back unchanged."""
     path = tmp_path_factory.mktemp("j") / "journal.ndjson"
     line = LogLine(at_s=0.5, service="gossip-1", what=text, fields=fields)
     write(path, [STARTED, line, RunEnded()])
@@ -209,7 +209,7 @@ def test_any_text_survives(tmp_path_factory, text, fields):
 
 
 def test_bytes_that_are_no_text_are_kept_as_escapes(path):
-    """A damaged name out of a raw view need not be UTF-8, and must not stop the journal."""
+    """A damaged name from a raw view may be invalid UTF-8, and must not stop the journal."""
     name = b"gossip-\xff".decode("utf-8", "surrogateescape")
     write(path, [STARTED, LogLine(at_s=0.0, service=name, what="x", fields={name: [name, 1]}), RunEnded()])
     line = [*read_journal(path)][1]
@@ -220,7 +220,7 @@ def test_bytes_that_are_no_text_are_kept_as_escapes(path):
 
 @pytest.mark.parametrize("wrong", [float("nan"), "soon", None])
 def test_what_could_not_be_read_back_is_not_written(path, wrong):
-    """A record with a wrong type fails at once, where it was made, and leaves the journal whole."""
+    """Writing a record with a wrong type fails at once, and leaves the journal intact."""
     with Journal(path) as journal:
         journal.write(STARTED)
         with pytest.raises(ValueError, match="Alarm that could not be read back"):
@@ -230,7 +230,7 @@ def test_what_could_not_be_read_back_is_not_written(path, wrong):
 
 
 def test_no_member_hides_behind_the_lines_own():
-    """No record has a member named as one that every line has."""
+    """No record has a member named like one of those that every line has."""
     for record in EVENTS.values():
         assert not {"seq", "t", "event", "crc"} & set(record.__struct_fields__)
 

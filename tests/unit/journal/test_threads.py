@@ -1,7 +1,7 @@
-"""What several threads read: msgspec learns a type when it first meets it, and others may meet it half learned.
+"""Decoders that threads share: msgspec analyses a type on first use, and another thread may see it half done.
 
-Then they read through a null pointer: a run ended by SIGSEGV in the middle of a trial, without a word.
-So whatever several threads read is learned while modules are imported, which ruff sees to.
+That thread then follows a null pointer, and the run ends with SIGSEGV in the middle of a trial, without a message.
+So all shared decoders are created while modules are imported, which ruff enforces.
 """
 
 import json
@@ -49,7 +49,7 @@ AT_EACH_MOMENT = """
 import json, os, sys, threading
 
 def first_read(moment):
-    # At the call of that number below the first read another thread reads, from its beginning to its end.
+    # At the call with that number inside the first read, another thread does a complete read.
     left = iter(range(moment, -1, -1))
 
     def at_a_call(*_):
@@ -78,7 +78,7 @@ print(json.dumps(ends[:-1]))
 
 @pytest.fixture
 def ends(tmp_path):
-    """How a fresh process ends for each moment of its first read in which another thread reads as well."""
+    """Return how a fresh process exits if another thread reads at each point of its first read."""
 
     def play(reader):
         program = [sys.executable, "-c", reader + AT_EACH_MOMENT]
@@ -91,12 +91,12 @@ def ends(tmp_path):
 
 @pytest.mark.parametrize("reader", [CONTROL, PROXY, JOURNAL], ids=["control", "proxy", "journal"])
 def test_threads_may_read_at_any_moment_of_each_others_first_read(ends, reader):
-    """No moment of it ends the process."""
+    """The process survives at every point."""
     ended = ends(reader)
     assert len(ended) > 1
     assert set(ended) == {0}
 
 
 def test_a_type_that_is_learned_while_it_is_read_ends_the_process(ends):
-    """The planted fault: were it to live, ruff need not forbid msgspec.json.decode any longer."""
+    """The planted fault: if the process survived it, ruff would no longer need to forbid msgspec.json.decode."""
     assert -11 in ends(LEARNS)

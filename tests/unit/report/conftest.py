@@ -1,4 +1,4 @@
-"""Lets the tests here import the samples, which the importlib import mode would not find."""
+"""Make the samples importable; pytest's importlib mode would not find them."""
 
 import sys
 from pathlib import Path

@@ -62,7 +62,7 @@ def started(scenario: str, defences: tuple[str, ...] = ()) -> RunStarted:
 
 
 def frame(rng: random.Random) -> bytes:
-    """Something that looks like a gossip state message."""
+    """Return bytes that look like a gossip state message."""
     head = b"sb\x01\x02\x01\x00" + (700).to_bytes(4, "big") + rng.randbytes(4) + b"gossip-2".ljust(16, b"\0")
     entries = (
         f"gossip-{n}".encode().ljust(16, b"\0")
@@ -93,7 +93,7 @@ def flipped(data: bytes, offset: int, mask: int, at: int, **more: object) -> dic
 
 
 def requests(end: float, shape: dict[str, list[tuple[float, float]]], seed: int) -> Iterable[Sample]:
-    """Half-second bins; `shape` gives, per region, success shares from a time on."""
+    """Return half-second bins; `shape` gives each region's share of success from a given time on."""
     rng = random.Random(seed)
     for region, rate in {"eu": 5, "us": 8}.items():
         for step in range(int(end * 2)):
@@ -368,7 +368,7 @@ SAMPLES = {
 
 
 def write_journal(folder: Path, records: Iterable[Record]) -> Path:
-    """A journal of these records; its lines' own times are a tenth of a second apart."""
+    """Write a journal of these records, with lines a tenth of a second apart."""
     folder.mkdir(parents=True, exist_ok=True)
     ticks = count()
     with Journal(folder / "journal.ndjson", start=0.0, clock=lambda: next(ticks) / 10) as journal:

@@ -1,4 +1,4 @@
-"""Damaged journals, and outputs that fail: one line says what is wrong, and the exit code is no wrong verdict."""
+"""Damaged journals and failing outputs: one line says what is wrong, and the exit code is never a wrong verdict."""
 
 import json
 import os
@@ -27,7 +27,7 @@ def report(journal, **options):
 
 @pytest.mark.slow
 def test_a_truncated_journal_gives_no_verdict(journal):
-    """What is left is shown, and the line that is damaged is named."""
+    """The report shows the intact records and names the damaged line."""
     journal.write_bytes(journal.read_bytes()[:-100])
     done = report(journal)
     assert done.returncode == 2
@@ -36,7 +36,7 @@ def test_a_truncated_journal_gives_no_verdict(journal):
 
 @pytest.mark.slow
 def test_a_journal_of_another_schema_is_not_guessed_at(journal):
-    """Only the straybit that wrote it can read it."""
+    """Only the version of straybit that wrote the journal can read it."""
     first, *rest = journal.read_bytes().splitlines(keepends=True)
     old = json.dumps({**json.loads(first), "schema": 0}, separators=(",", ":")).encode()
     body = old[: old.rindex(b',"crc"')]
@@ -48,7 +48,7 @@ def test_a_journal_of_another_schema_is_not_guessed_at(journal):
 
 @pytest.mark.slow
 def test_a_folder_that_cannot_be_written_is_named(journal):
-    """Together with what to do."""
+    """The message also says what to do."""
     (journal.parent / "report.html.part").mkdir()
     done = report(journal)
     assert done.returncode == 2
@@ -67,7 +67,7 @@ def test_a_closed_pipe_does_not_change_the_verdict(journal):
 
 @pytest.mark.slow
 def test_without_any_output_there_is_still_a_verdict(journal):
-    """As of a service that was started with closed streams."""
+    """This happens in a service that was started with closed streams."""
     done = subprocess.run(
         ["sh", "-c", '"$@" >&- 2>&- <&-', "sh", *REPORT, str(journal.parent)], check=False, timeout=60
     )
@@ -77,7 +77,7 @@ def test_without_any_output_there_is_still_a_verdict(journal):
 @pytest.mark.slow
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="only Linux has a file that is always full")
 def test_a_full_disk_is_said(journal):
-    """One line, and no verdict that nobody could read."""
+    """The command prints one line, and reports no verdict if the report cannot be read."""
     with Path("/dev/full").open("w") as full:
         done = report(journal, capture_output=False, stdout=full, stderr=subprocess.PIPE)
     assert (done.returncode, done.stderr) == (2, "straybit: [Errno 28] No space left on device\n")

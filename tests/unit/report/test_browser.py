@@ -28,7 +28,7 @@ HOSTILE = (
 
 @pytest.fixture(scope="module")
 def browser():
-    """Chromium as the system has it; nothing is downloaded."""
+    """The system's Chromium; nothing is downloaded."""
     from playwright.sync_api import sync_playwright
 
     path = shutil.which("chromium") or shutil.which("google-chrome")
@@ -41,7 +41,7 @@ def browser():
 
 @pytest.fixture(scope="module")
 def reports(tmp_path_factory):
-    """The demo's folder, whose page holds all kinds of runs, with one that tries to be more than text."""
+    """The demo's folder. Its page has all kinds of runs, including one with markup in its texts."""
     folder = write_demo(tmp_path_factory.mktemp("runs") / "demo")
     trial = msgspec.structs.replace(
         july_trial(0, defended=True),
@@ -96,7 +96,7 @@ def checked():
 
 @pytest.fixture
 def show(browser, reports):
-    """Open the report of a run; `errors` of the page are what must not happen: dialogs, scripts' errors, requests."""
+    """Open the report of a run. `errors` collects what must not happen: dialogs, script errors and requests."""
     contexts = []
 
     def show(name="report.html", size=PHONE, **options):
@@ -141,7 +141,7 @@ def test_a_report_is_accessible_and_fits(show, name, size, scheme):
 
 @pytest.mark.parametrize("size", [WIDE, PHONE])
 def test_the_first_screen_says_what_happened(show, size):
-    """The sentence is read first, and the picture is in sight without scrolling; its labels are legible."""
+    """The sentence comes first, the picture is visible without scrolling, and its labels are legible."""
     page = show("july-2008-none/report.html", size, java_script_enabled=False)
     assert page.locator("h1").inner_text().startswith("Six flipped bits took the cluster down in both regions.")
     picture = page.locator("svg.picture").bounding_box()
@@ -150,7 +150,7 @@ def test_the_first_screen_says_what_happened(show, size):
 
 
 def test_everything_can_be_read_without_scripts_or_mouse(show):
-    """The keyboard reaches and opens what is folded."""
+    """Folded sections can be reached and opened with the keyboard."""
     page = show("june-2008-2008/report.html", java_script_enabled=False)
     folded = page.locator("details.rest li").first
     assert not folded.is_visible()
@@ -163,7 +163,7 @@ def test_everything_can_be_read_without_scripts_or_mouse(show):
 
 
 def test_paper_has_what_is_folded(show):
-    """A print shows every trial."""
+    """A printout shows every trial."""
     page = show("june-2008-2008/report.html")
     folded = page.locator("details.rest li").first
     page.emulate_media(media="print")
@@ -173,7 +173,7 @@ def test_paper_has_what_is_folded(show):
 @pytest.mark.parametrize("name", ["hostile/report.html", "check/report.html"])
 @pytest.mark.parametrize("scripts", [True, False])
 def test_hostile_data_stays_inert(show, name, scripts):
-    """Tags, quotes, templates, control and bidi characters and bytes that are no text are shown, not obeyed."""
+    """Tags, quotes, templates, control and bidi characters and binary data are displayed, not interpreted."""
     page = show(name, java_script_enabled=scripts)
     assert page.errors == []
     assert page.evaluate("window.pwned") is None

@@ -4,7 +4,7 @@ from straybit.report.pytest_run import keep_logs
 
 
 def test_every_test_has_a_folder_of_its_own(tmp_path):
-    """Although names may be too long for a file, or differ only in characters that a file's name cannot have."""
+    """Test names may be too long for a file name, or differ only in characters that a file name cannot contain."""
     logs, folder = tmp_path / "now", tmp_path / "kept"
     logs.mkdir()
     (logs / "gossip-1.log").write_text("rejected\n")

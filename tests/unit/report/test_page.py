@@ -1,4 +1,4 @@
-"""The page: verdict first, nothing hidden, nothing fetched, nothing run."""
+"""The report's page: the verdict comes first, and it hides, fetches and runs nothing."""
 
 import random
 import re
@@ -96,7 +96,7 @@ def page_of(*records) -> Page:
 
 @pytest.mark.parametrize("name", [*SAMPLES, "."])
 def test_nothing_is_fetched_and_nothing_runs(demo, name):
-    """One file: no script, no address, no other file, no handler; and its tags are in order."""
+    """The page is one well-formed file without scripts, URLs, other files or event handlers."""
     html = (demo / name / "report.html").read_text()
     page = Page(html)
     assert not {tag for tag, _ in page.tags} & {"script", "img", "iframe", "link", "object", "embed", "form", "base"}
@@ -108,7 +108,7 @@ def test_nothing_is_fetched_and_nothing_runs(demo, name):
 
 @pytest.mark.parametrize("name", SAMPLES)
 def test_the_verdict_comes_first(demo, name):
-    """The verdict in a word, the run's name, and then the heading: what happened, in a sentence."""
+    """The page starts with the verdict, the run's name, and a heading that says what happened."""
     page = Page((demo / name / "report.html").read_text())
     sentence = facts.sentence(load_result(demo / name))
     first = next(tag for tag, _ in page.tags if re.fullmatch("h[1-6]", tag))
@@ -126,14 +126,14 @@ def test_what_was_not_tested_comes_last(demo):
 
 
 def test_the_replay_command_stands_near_the_top(demo):
-    """Before any detail."""
+    """It comes before any detail."""
     text = Page((demo / "june-2008-none" / "report.html").read_text()).text
     top = text[: text.index("What was expected")]
     assert "straybit run june-2008 --defences none --seed 7" in top
 
 
 def test_both_timelines_are_shown(demo):
-    """Each moment of 2008 with Amazon's time, and this run's own."""
+    """The page lists the events of 2008 with Amazon's times, and the events of this run."""
     for name, scenario in (("july-2008-none", "july-2008"), ("june-2008-none", "june-2008")):
         text = Page((demo / name / "report.html").read_text()).text
         for moment in HISTORY[scenario].moments:
@@ -145,7 +145,7 @@ def test_both_timelines_are_shown(demo):
 
 
 def test_a_run_tells_its_own_moments():
-    """From the first flip on: who noticed first, when success fell and came back, in order of time."""
+    """The timeline starts at the first flip, and shows the first detection and when success fell and recovered."""
     samples = [Sample(region="eu", at_s=t, ok=ok, total=4) for t, ok in [(3, 4), (5, 1), (6, 0), (9, 4), (10, 4)]]
     result = fold(
         [started("july-2008"), july_trial(0, defended=True), *samples, Alarm(name="a", culprit="lb-1", at_s=7)]
@@ -162,7 +162,7 @@ def test_a_run_tells_its_own_moments():
 
 
 def test_every_flip_of_a_trial_is_a_mark():
-    """A trial of several flips has as many marks, and the moments count them."""
+    """A trial with several flips has a mark for each, and the timeline counts them."""
     trials = [july_trial(n, defended=False) for n in range(6)]
     one = msgspec.structs.replace(trials[0], receipts=tuple(t.receipts[0] for t in trials))
     page = page_of(one, *(Sample(region="eu", at_s=at, ok=1, total=1) for at in (0, 9)))
@@ -171,20 +171,20 @@ def test_every_flip_of_a_trial_is_a_mark():
 
 
 def test_a_run_tells_who_believed_the_damage():
-    """The first server by name, then how many there were."""
+    """The timeline names the first server, then gives the number of servers."""
     trial = msgspec.structs.replace(july_trial(0, defended=False), believed_s={"gossip-3": 4.1, "lb-1": 4.6})
     told = [(round(m.at_s, 2), m.what) for m in happened_here(fold([started("july-2008"), trial]))]
     assert told[1:] == [(0.1, "gossip-3 accepts a wrong value"), (0.6, "2 servers have accepted wrong values")]
 
 
 def test_a_phase_finds_its_budget():
-    """By its name, or its first word."""
+    """A budget matches the phase's name or its first word."""
     page = page_of(Phase(name="restore in stages", at_s=0, until_s=20))
     assert "restore in stages 0 ms 20 s 15 s" in page.text
 
 
 def test_a_stage_of_a_restore_that_failed_is_marked():
-    """Any other has passed."""
+    """A stage without a mark has passed."""
     stages = (
         RestoreStage(name="stop", at_s=0, until_s=1),
         RestoreStage(name="silence", at_s=1, until_s=4, ok=False),
@@ -194,7 +194,7 @@ def test_a_stage_of_a_restore_that_failed_is_marked():
 
 
 def test_a_changed_value_is_shown_before_its_bytes():
-    """The address as people write it, before and after; then the byte, its bits, and the dump with the byte marked."""
+    """The page shows the readable address before and after, then the byte, its bits, and a dump that marks it."""
     trial = july_trial(0, defended=False)
     receipt = trial.receipts[0]
     html = report_html(fold([started("s"), trial]))
@@ -214,7 +214,7 @@ def test_a_changed_value_is_shown_before_its_bytes():
     ],
 )
 def test_a_value_is_what_a_person_would_call_one(sent, at, mask, values):
-    """A number in JSON is one; of a long text a part is shown, of anything unreadable the byte."""
+    """A JSON number is shown as a number, a long text as an excerpt, and unreadable data as the byte."""
     after = bytearray(sent)
     after[at] ^= mask
     changed = ((at, sent[at], after[at]),)
@@ -226,33 +226,33 @@ def test_a_value_is_what_a_person_would_call_one(sent, at, mask, values):
 
 
 def test_nobody_reached_is_said():
-    """Nobody has to guess what a missing line means."""
+    """The reader does not have to guess what a missing line means."""
     assert "spread to nobody" in page_of(july_trial(0, defended=True)).text
 
 
 def test_who_noticed_is_named():
-    """The defence, its place and its words; or nobody."""
+    """The page shows the defence, its service and its message, or says that nobody noticed."""
     text = page_of(july_trial(0, defended=True)).text
     assert "noticed by gossip-crc at gossip-3: checksum in the frame" in text
     assert "noticed by nobody" in page_of(july_trial(0, defended=False)).text
 
 
 def test_silence_has_a_bound():
-    """Zero trials that nobody noticed are a bound and not zero percent; a single trial has no interval."""
+    """Zero undetected trials give an upper bound, not zero percent; a single trial has no interval."""
     text = page_of(*(july_trial(n, defended=True) for n in range(6))).text
     assert "nobody 0 of 6 at most 46% (95%)" in text
     assert "interval" not in page_of(july_trial(0, defended=True)).text
 
 
 def test_an_object_that_stays_corrupted_has_not_recovered():
-    """However soon the cluster was steady again."""
+    """This holds however soon the cluster was steady again."""
     text = page_of(june_trial(0, "2008, no checksum", "", defended=False)).text
     assert "Never recovered" in text
     assert "not repaired" in text
 
 
 def test_budgets_are_drawn():
-    """As a line, and what is over says so."""
+    """The budget is drawn as a line, and times that exceed it are marked."""
     slow = msgspec.structs.replace(july_trial(0, defended=True), phases=TrialPhases(detected_s=3.0, recovered_s=1.0))
     page = page_of(slow)
     lines = [attrs for tag, attrs in page.tags if tag == "line" and attrs.get("class") == "budget"]
@@ -261,7 +261,7 @@ def test_budgets_are_drawn():
 
 
 def test_the_picture_says_who_believed_the_damage_and_when():
-    """In words as well, for those who cannot see it."""
+    """It is also described in words, for people who cannot see it."""
     trial = msgspec.structs.replace(july_trial(0, defended=False), believed_s={"gossip-3": 4.1, "gossip-7": 4.6})
     page = page_of(trial)
     (picture,) = [attrs for tag, attrs in page.tags if tag == "svg" and attrs.get("class") == "picture"]
@@ -272,7 +272,7 @@ def test_the_picture_says_who_believed_the_damage_and_when():
 
 
 def test_worst_trials_come_first():
-    """SPREAD before NOTICED before DETECTED, whatever came first in the run."""
+    """SPREAD comes before NOTICED and DETECTED, whatever their order in the run."""
     spread = july_trial(1, defended=False)
     text = page_of(july_trial(0, defended=True), june_trial(2, "m", "client:etag", defended=True), spread).text
     trials = text[text.index("Trials, worst first") : text.index("False alarms")]
@@ -305,7 +305,7 @@ def test_damage_is_the_headline(tmp_path):
 
 
 def test_reports_come_from_the_journal_alone(tmp_path):
-    """Whatever else lies in the folder is neither needed nor believed, and the same journal gives the same bytes."""
+    """Other files in the folder are ignored, and the same journal gives the same bytes."""
     first, second = (write_sample(tmp_path / place, "july-2008-none") for place in "ab")
     (second / "result.json").write_text('{"verdict": "met"}')
     (second / "logs").mkdir()
@@ -315,7 +315,7 @@ def test_reports_come_from_the_journal_alone(tmp_path):
 
 
 def test_a_missing_run_of_a_demo_is_missed(tmp_path):
-    """A folder that is gone leaves no verdict, and is named."""
+    """A missing folder means no verdict, and the report names it."""
     folder = write_demo(tmp_path / "demo")
     (folder / "june-2008-none" / "journal.ndjson").unlink()
     assert write_reports(folder).verdict is Verdict.NO_VERDICT
@@ -330,7 +330,7 @@ def test_a_folder_without_a_journal_is_refused(tmp_path):
 
 @pytest.mark.slow
 def test_ten_thousand_trials_make_a_small_page():
-    """One of each kind is shown in full, every trial has its line, and the command that repeats them is there once."""
+    """One trial of each kind is shown in full, every trial has a line, and the replay command appears once."""
     trials = [
         msgspec.structs.replace(trial, id=f"t{n}", replay=f"straybit replay {trial.flips[0]} --seed 7")
         for n in range(10_000)
@@ -345,7 +345,7 @@ def test_ten_thousand_trials_make_a_small_page():
 
 
 def test_hostile_text_stays_text():
-    """Names, notes and logs come from the system under test, and may try to be more than text."""
+    """Names, notes and logs come from the system under test, and may contain markup."""
     evil = '"><script>alert(1)</script><svg onload=x>&'
     records = [
         Phase(name=evil, at_s=0, until_s=2, note=evil),
@@ -411,7 +411,7 @@ records = st.lists(
 @given(records)
 @pytest.mark.slow
 def test_whatever_a_run_says_makes_a_page(told):
-    """No journal that can be written is one that cannot be shown: half a run at 3 a.m. is when it is needed."""
+    """Every journal that can be written can be shown: the report of an incomplete run is needed most."""
     Page(report_html(fold([started("july-2008"), *told])))
     Page(report_html(fold(told, damage="line 1: gone")))
 
@@ -434,7 +434,7 @@ def test_two_journals_in_one_folder_are_one_too_many(tmp_path):
 
 
 def test_a_journal_that_describes_no_target_makes_a_page():
-    """An older straybit wrote one: its defences are named one by one, and only damaged services are drawn."""
+    """In a journal of an older straybit, defences are listed one by one, and only damaged services are drawn."""
     known = {"defended": "", "off": (), "services": ()}
     head = msgspec.structs.replace(started("july-2008", ("gossip-alarm", "gossip-crc")), **known)
     (receipt,) = july_trial(0, defended=True).receipts
@@ -446,7 +446,7 @@ def test_a_journal_that_describes_no_target_makes_a_page():
 
 
 def test_the_picture_shows_the_neighbours_of_damaged_services():
-    """Those that exchange messages of the same kind, region by region."""
+    """A group has the services of one region that exchange the same kind of messages."""
     picture = picture_of(fold([started("july-2008")]), [july_trial(0, defended=True)])
     assert picture is not None
     assert " ".join(node.name.replace("gossip-", "") for node in picture.nodes) == "1 2 3 lb-1 4 5 6 7 8 lb-2 lb-3"

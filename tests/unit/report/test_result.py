@@ -1,4 +1,4 @@
-"""The fold from a journal's records to result.json."""
+"""Computing result.json from a journal's records."""
 
 import gc
 import runpy
@@ -71,14 +71,14 @@ def test_the_verdict(records, verdict):
 
 
 def test_a_damaged_journal_has_no_verdict_at_all():
-    """Nothing is certain in a damaged journal, not even that an expectation was missed."""
+    """A damaged journal proves nothing, not even that an expectation was not met."""
     result = fold([started("s"), NO], damage="line 3: gone")
     assert (result.verdict, result.reasons) == (Verdict.NO_VERDICT, ("line 3: gone",))
 
 
 @pytest.mark.parametrize(("verdict", "code"), [(Verdict.MET, 0), (Verdict.NOT_MET, 1), (Verdict.NO_VERDICT, 2)])
 def test_exit_codes(verdict, code):
-    """0, 1 and 2, as every command ends."""
+    """Every command exits with 0, 1 or 2."""
     assert exit_code(verdict) == code
 
 
@@ -92,28 +92,28 @@ def test_a_fault_of_the_machine_is_told_apart():
 
 
 def test_an_invalid_trial_is_named():
-    """Whoever reads that there is no verdict learns which trial is to blame, and why."""
+    """The reason for having no verdict names the trial and says why it is INVALID."""
     silent = msgspec.structs.replace(INVALID, id="mute", why="")
     assert fold([started("s"), YES, silent, INVALID]).reasons == ("2 trials INVALID (mute, bad): it never came",)
     assert fold([started("s"), YES, INVALID]).reasons == ("1 trial INVALID (bad): it never came",)
 
 
 def test_at_most_five_invalid_trials_are_named():
-    """A sixth is three dots: a reason is one line."""
+    """A sixth trial is replaced by three dots, so that the reason fits on one line."""
     bad = [msgspec.structs.replace(INVALID, id=f"t{number}") for number in range(6)]
     assert fold([started("s"), *bad[:5]]).reasons == ("5 trials INVALID (t0, t1, t2, t3, t4): it never came",)
     assert fold([started("s"), *bad]).reasons == ("6 trials INVALID (t0, t1, t2, t3, t4, ...): it never came",)
 
 
 def test_controls_are_in_no_count_of_outcomes():
-    """Outcomes count fault trials, and every outcome has its number, zeros too."""
+    """Only fault trials are counted, and every outcome has a count, even if it is zero."""
     result = fold([started("s"), GOOD, control(0), INVALID])
     assert result.outcomes == {o.value: int(o in (Outcome.DETECTED, Outcome.INVALID)) for o in Outcome}
     assert result.controls == Controls(trials=1)
 
 
 def test_a_loud_control_is_a_false_alarm():
-    """A detection in a control trial fails the run, whether or not somebody wrote a false alarm about it."""
+    """A detection in a control trial fails the run, even if no false alarm was recorded for it."""
     loud = msgspec.structs.replace(control(0), detected_by=("gossip-crc",))
     result = fold([started("s"), YES, loud])
     assert result.verdict is Verdict.NOT_MET
@@ -131,7 +131,7 @@ def test_invalid_controls_are_no_clean_record():
 
 
 def test_a_dangerous_outcome_is_never_green_by_silence():
-    """A scenario that says nothing about a trial that spread does not hold; one that expected it does."""
+    """A trial that spread fails the run, unless the scenario expected that."""
     silent = fold([started("s"), YES, SPREAD])
     assert silent.verdict is Verdict.NOT_MET
     assert silent.expectations[-1].detail == "flip-1 ended SPREAD: gossip-1 believes it"
@@ -144,7 +144,7 @@ def test_a_dangerous_outcome_is_never_green_by_silence():
 
 
 def test_samples_become_series():
-    """Per region and in order of time, however the lines came."""
+    """Samples are grouped by region and sorted by time, whatever their order in the journal."""
     samples = [Sample(region=r, at_s=a, ok=o, total=3) for r, a, o in [("us", 1, 2), ("eu", 0, 3), ("us", 0, 1)]]
     requests = fold([started("s"), *samples]).measurements.requests
     assert list(requests) == ["eu", "us"]
@@ -152,14 +152,14 @@ def test_samples_become_series():
 
 
 def test_the_head_is_the_runs_own():
-    """What run-started says stands in the result."""
+    """The result contains the facts from run-started."""
     result = fold([msgspec.structs.replace(started("july-2008"), bin_s=2.0)])
     assert (result.scenario, result.seed, result.recovery, result.budgets["recovered"]) == ("july-2008", 7, "staged", 5)
     assert result.measurements.bin_s == 2.0
 
 
 def test_every_record_has_its_place():
-    """Nothing that a run wrote down is missing from its result."""
+    """The result contains everything that the run recorded."""
     told = {
         "expectations": YES,
         "trials": GOOD,
@@ -176,7 +176,7 @@ def test_every_record_has_its_place():
 
 
 def test_runs_inside_are_judged_by_what_they_should_do():
-    """An undefended run that held is as wrong as a defended one that did not."""
+    """An undefended run that passes is as wrong as a defended run that fails."""
     met, missed = fold([started("s"), YES]), fold([started("s"), NO])
     both = [(SubRun(folder="a", expect=Verdict.NOT_MET), missed), (SubRun(folder="b"), met)]
     good = fold([started("demo")], runs=both)
@@ -191,7 +191,7 @@ def test_runs_inside_are_judged_by_what_they_should_do():
 
 
 def test_a_run_inside_without_a_verdict_leaves_none():
-    """Its reasons are handed up, and it counts neither for nor against."""
+    """The outer run inherits its reasons, and it counts as neither passed nor failed."""
     lost = fold([], damage="gone")
     result = fold([started("demo")], runs=[(SubRun(folder="a", expect=Verdict.NOT_MET), lost)])
     assert (result.verdict, result.reasons) == (Verdict.NO_VERDICT, ("a: gone",))
@@ -199,14 +199,14 @@ def test_a_run_inside_without_a_verdict_leaves_none():
 
 
 def test_decide_without_anything_is_met():
-    """The pure rule knows no more than what it is given."""
+    """The verdict depends only on the function's arguments."""
     assert decide([], []) is Verdict.MET
 
 
 @pytest.mark.slow  # needs jsonschema
 @pytest.mark.parametrize("name", SAMPLES)
 def test_results_are_valid_by_the_schema(tmp_path, name):
-    """What is written as result.json is what docs/result.schema.json describes, and reads back as it was."""
+    """result.json matches docs/result.schema.json, and can be read back unchanged."""
     import jsonschema
 
     folder = write_sample(tmp_path, name)
@@ -218,7 +218,7 @@ def test_results_are_valid_by_the_schema(tmp_path, name):
 
 @pytest.mark.slow
 def test_the_demos_result_is_valid_by_the_schema(tmp_path):
-    """So is a run of several runs."""
+    """The result of a run with inner runs matches the schema too."""
     import jsonschema
 
     write_reports(write_demo(tmp_path / "demo"))
@@ -249,7 +249,7 @@ def test_the_schema_in_docs_is_current():
 
 
 def test_the_docs_explain_every_key():
-    """Each record of result.json has its section in docs/result.md, and each key stands in it."""
+    """docs/result.md has a section for each record of result.json, which lists all its keys."""
     sections = {part.split("\n", 1)[0]: part for part in (DOCS / "result.md").read_text().split("\n### ")}
     for name, definition in SCHEMA["result_schema"]()["$defs"].items():
         for key in definition.get("properties", ()):
@@ -257,12 +257,12 @@ def test_the_docs_explain_every_key():
 
 
 def test_phases_that_never_came_are_absent():
-    """Not null: absent."""
+    """The key is absent, not null."""
     assert msgspec.json.encode(TrialPhases(felt_s=0.5)) == b'{"felt_s":0.5}'
 
 
 def test_times_of_a_receipt_count_from_the_start_of_the_run():
-    """The proxy's monotonic times are converted; those that are unknown stay unknown."""
+    """The proxy's monotonic times are converted, and unknown times stay unknown."""
     receipt = Receipt(link="a:b", direction=Direction.UP, sent=100.5, delivered=100.75)
     told = receipt.relative_to(100.0)
     assert (told.sent, told.delivered, told.felt) == (0.5, 0.75, None)
@@ -270,7 +270,7 @@ def test_times_of_a_receipt_count_from_the_start_of_the_run():
 
 
 def test_a_false_alarm_without_controls_counts(tmp_path):
-    """An alarm about the innocent needs no control trial to be wrong."""
+    """An alarm that names the wrong service is a false alarm even without a control trial."""
     folder = write_journal(tmp_path, [started("s"), YES, FalseAlarm(trial="", name="bad-digest-alarm"), RunEnded()])
     assert load_result(folder).verdict is Verdict.NOT_MET
 

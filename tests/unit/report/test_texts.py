@@ -1,4 +1,4 @@
-"""The reports that are text: summary, JUnit and terminal; and the words they share."""
+"""The text reports (summary, JUnit and terminal), and the phrases they share."""
 
 import html
 import io
@@ -64,12 +64,12 @@ def test_durations_read_well(value, text):
     ],
 )
 def test_flips_are_classed_by_what_they_change(flip, words):
-    """By kind and field, without the owner and the place."""
+    """Faults are named by kind and field, without owner or position."""
     assert facts.fault_class(msgspec.structs.replace(july_trial(0, defended=True), flips=(flip,))) == words
 
 
 def test_the_sentence_says_what_happened_to_the_messages():
-    """In words that need no table of outcomes; a bad outcome that the scenario expected has that beside it."""
+    """The sentence needs no table of outcomes, and says so if the scenario expected a bad outcome."""
     assert facts.sentence(fold(SAMPLES["june-2008-2008"]())) == (
         "12 of 24 corrupted uploads were rejected. Another 4 did damage before they were noticed, as expected. "
         "The other 8 were stored: their clients sent no checksum."
@@ -87,13 +87,13 @@ def test_the_sentence_of_a_single_message():
 
 
 def test_the_longest_outage_is_found():
-    """Stretches are of neighbouring bins; an empty bin neither ends nor lengthens one."""
+    """An outage consists of neighbouring bins; an empty bin neither ends nor extends it."""
     series = Series(at_s=tuple(range(7)), ok=(4, 0, 0, 0, 4, 0, 4), total=(4, 4, 0, 4, 4, 4, 4))
     assert figures.outage(series, 1.0) == 2.0
 
 
 def test_a_trials_own_budget_holds():
-    """A staged restore has 15 s where the run's recovery has 5."""
+    """The budget of a staged restore is 15 s, and that of an ordinary recovery 5 s."""
     trial = msgspec.structs.replace(july_trial(0, defended=False), budgets={"recovered": 15.0})
     timing = figures.timings(fold([started("s"), trial]))[1]
     assert (timing.budget, timing.over) == (15.0, 0)
@@ -107,7 +107,7 @@ def test_a_trial_without_a_line_of_its_own_has_its_runs():
 
 
 def test_invalid_trials_are_in_no_rate():
-    """They are shown, and counted nowhere."""
+    """They are shown, but not counted."""
     invalid = msgspec.structs.replace(july_trial(0, defended=False), outcome=Outcome.INVALID)
     result = fold([started("s"), invalid, july_trial(1, defended=True), control(0)])
     assert [trial.id for trial in facts.counted(result)] == ["flip-2"]
@@ -117,7 +117,7 @@ def test_invalid_trials_are_in_no_rate():
 
 @pytest.mark.parametrize("name", SAMPLES)
 def test_a_summary_tells_the_verdict_first(tmp_path, name):
-    """Then how to do it again."""
+    """The command to repeat the run follows."""
     folder = write_sample(tmp_path, name)
     write_reports(folder)
     lines = (folder / "summary.md").read_text().splitlines()
@@ -126,7 +126,7 @@ def test_a_summary_tells_the_verdict_first(tmp_path, name):
 
 
 def test_a_summary_stays_below_the_limit():
-    """1,024 KiB is refused by a CI, so a huge run is cut at a line and says so."""
+    """CI refuses 1,024 KiB, so the summary of a huge run is cut at the end of a line, with a note."""
     wide = Table(name="t", columns=("a",), rows=tuple((f"{n} " + "é" * 400,) for n in range(3000)))
     text = summary_md(fold([started("s"), wide, Expectation(text="x", met=True)]))
     assert 900_000 < len(text.encode()) <= LIMIT_BYTES < 1024 * 1024
@@ -144,7 +144,7 @@ def test_a_summarys_tables_keep_their_shape():
 @given(st.text("`\\|*_[]()!<>&~#amp;x\n\x1b ", min_size=1))
 @example("`code` | **a** \\| b")
 def test_whatever_a_summarys_cells_hold_is_shown_as_text(text):
-    """A Markdown renderer gives back exactly what a service or a message said, in a cell and without markup."""
+    """A Markdown renderer shows exactly what a service or a message said, in one cell and without markup."""
     flat = " ".join(text.split()).replace("\x1b", "\\x1b")
     table = Table(name="t", columns=("first", "second"), rows=((text, "last"),))
     trial = msgspec.structs.replace(july_trial(0, defended=False), id=text)
@@ -155,7 +155,7 @@ def test_whatever_a_summarys_cells_hold_is_shown_as_text(text):
 
 
 def test_the_terminal_takes_no_orders_from_what_it_shows(tmp_path):
-    """Escape sequences of a message are shown, not obeyed; colours are rich's own."""
+    """Escape sequences in a message are displayed, not interpreted; only rich adds colours."""
     orders = "\x1b]0;title\x07\x1b[2J\x9b2J"
     result = fold([started("s"), Expectation(text=orders, met=False, detail=orders), Error(what=orders)])
     text = printed(result, force_terminal=True)
@@ -185,7 +185,7 @@ def test_junit_holds_every_run_of_a_demo(tmp_path):
 
 
 def test_junit_has_an_error_where_there_is_no_verdict():
-    """No verdict is never green in a CI that reads only this; characters that XML lacks are escaped."""
+    """A run without a verdict never looks green in JUnit; characters that XML forbids are escaped."""
     root = ET.fromstring(junit_xml(fold([started("s"), Error(what="port \x00 taken")])))
     assert root.get("errors") == "1"
     error = root.find(".//error")
@@ -194,7 +194,7 @@ def test_junit_has_an_error_where_there_is_no_verdict():
 
 
 def test_the_terminal_names_the_report_last(tmp_path):
-    """A verdict per run and one over all, then the path, last and whole."""
+    """The terminal shows each run's verdict, the overall verdict, and finally the complete path."""
     folder = write_demo(tmp_path / "a-rather-long-name-for-a-folder-that-would-not-fit-a-narrow-terminal" / "demo")
     out = io.StringIO()
     print_result(load_result(folder), Console(file=out, width=60), report=folder / "report.html")
@@ -205,19 +205,19 @@ def test_the_terminal_names_the_report_last(tmp_path):
 
 
 def test_the_terminal_shows_phases_against_budgets(tmp_path):
-    """A row per phase, with what it took and what it may take."""
+    """Each phase has a row with its duration and its budget."""
     lines = printed(load_result(write_sample(tmp_path, "july-2008-none"))).splitlines()
     assert any(re.search(r"restore +17\.0 s +8\.4 s +15 s", line) for line in lines)
 
 
 def test_the_terminal_says_what_was_missed(tmp_path):
-    """Each expectation that is not met, in its own line."""
+    """Each expectation that was not met has its own line."""
     text = printed(load_result(write_sample(tmp_path, "july-2008-none")))
     assert "not met: nothing wrong is adopted (6 of 6 flips spread)" in text
 
 
 def test_no_colour_where_none_is_wanted(tmp_path, monkeypatch):
-    """A pipe gets none, a terminal does, and NO_COLOR takes it away."""
+    """A terminal gets colours, unless NO_COLOR is set; a pipe gets none."""
     result = load_result(write_sample(tmp_path, "june-2008-none"))
     monkeypatch.delenv("NO_COLOR", raising=False)
     assert "\x1b" not in printed(result)
@@ -227,13 +227,13 @@ def test_no_colour_where_none_is_wanted(tmp_path, monkeypatch):
 
 
 def test_a_reason_is_one_line_in_a_log():
-    """Even where it runs over several, or over more than a terminal's width: it is searched for."""
+    """People search for it, so this holds even if it has several lines or is wider than the terminal."""
     reason = "first\nsecond " + "word " * 40
     assert f"first second {'word ' * 40}".strip() in printed(fold([started("s"), Error(what=reason), RunEnded()]))
 
 
 def test_the_terminal_shows_only_what_fits():
-    """80 columns hold everything; a very narrow terminal gets whole words and no table."""
+    """Everything fits into 80 columns; a very narrow terminal gets whole words and no table."""
     result = fold(SAMPLES["july-2008-none"]())
     assert max(map(len, printed(result, force_terminal=True, color_system=None).splitlines())) <= 80
     narrow = printed(result, width=20, force_terminal=True, color_system=None)
@@ -243,7 +243,7 @@ def test_the_terminal_shows_only_what_fits():
 
 
 def test_flips_that_may_not_have_been_read_are_named_as_untested():
-    """How many trials rest on a kernel's acknowledgement alone stands with everything else a run says nothing about."""
+    """The list of what was not tested says how many trials have only the kernel's acknowledgement."""
     shown = july_trial(1, defended=True)
     unread = msgspec.structs.replace(shown, id="t2", unread=("storage-1",))
     result = fold([started("july-2008"), shown, unread, RunEnded()])

@@ -1,4 +1,4 @@
-"""What a flip did to a value, as a receipt knows it."""
+"""What a flip did to a value, according to its receipt."""
 
 import struct
 
@@ -29,7 +29,7 @@ def flipped(data, at, mask, **about):
     ],
 )
 def test_numbers_are_shown_as_people_write_them(data, form, at, mask, texts):
-    """However they are written."""
+    """This holds for every notation."""
     change = flipped(
         b"\0" + data + b"\0", at + 1, mask, number_size=len(data), form=form, little=True, field_bit=8 * at
     )
@@ -37,7 +37,7 @@ def test_numbers_are_shown_as_people_write_them(data, form, at, mask, texts):
 
 
 def test_a_text_ends_where_its_field_does():
-    """Lengths around it are no part of it, whether they look like characters or not."""
+    """Length fields around it are not part of it, even if they look like characters."""
     change = flipped(b"8\x0519.99\x03bob", 2, 0x02, field_bit=1)
     assert (change.before, change.after) == ("19.99", "39.99")
     change = flipped(b"519.99\0", 1, 0x02, field_bit=1)

@@ -12,7 +12,7 @@ from straybit_nodes.topology import Topology
 
 
 class World:
-    """What every fake client shares: objects, the calls made, and replies that come before the true one."""
+    """State shared by all fake clients: objects, the calls made, and scripted replies that precede the real one."""
 
     def __init__(self):
         self.objects = {}
@@ -31,7 +31,7 @@ class World:
 
 
 class FakeCluster:
-    """A cluster that nobody started."""
+    """A cluster that was never started."""
 
     def __init__(self):
         self.topology = Topology()
@@ -91,13 +91,13 @@ def world(monkeypatch):
 
 @pytest.fixture
 def cluster():
-    """The default topology, and nothing that runs."""
+    """The default topology, without running services."""
     return FakeCluster()
 
 
 @pytest.fixture
 def run(world, cluster, tmp_path):
-    """A run on that cluster; `told` is what it has put on record, and `said` is what it has told the user."""
+    """A run on that cluster; `told` has its records, and `said` has its messages to the user."""
     said = []
     with Journal(tmp_path / "journal.ndjson") as journal:
         run = Run(cluster, journal, seed=3, budgets=budgets_with(), progress=said.append)

@@ -12,7 +12,7 @@ YES = Table(name=COMPARISON, columns=("what", "so"), rows=(("it fails", "yes"), 
 
 
 def test_every_row_has_come_true():
-    """The detail counts the steps. Other tables are not part of the story."""
+    """The detail counts the steps. Tables other than the comparison are ignored."""
     other = Table(name="clients", columns=("mode", "refused"), rows=(("2008-md5", "7"),))
     story = as_published(RunResult(scenario="july-2008", tables=(other, YES)))
     assert (story.met, story.detail) == (True, "2 of 2 steps match")
@@ -39,7 +39,7 @@ def test_every_row_has_come_true():
     ids=["no story", "a row", "a reason", "an invalid fault", "an invalid control"],
 )
 def test_it_is_not_as_published(result, says):
-    """Without a story, with a row that is not so, a reason for no verdict, or an INVALID trial of either kind."""
+    """It fails without a comparison, with a failed row, a reason for no verdict, or any INVALID trial."""
     story = as_published(result)
     assert not story.met
     assert says in story.detail

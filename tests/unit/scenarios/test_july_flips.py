@@ -1,4 +1,4 @@
-"""How July 2008 brings its flips about."""
+"""How July 2008 gets its flips delivered."""
 
 from contextlib import nullcontext
 from types import SimpleNamespace
@@ -12,7 +12,7 @@ from straybit_nodes.topology import Topology
 
 @pytest.fixture
 def july():
-    """On a cluster of thin air, whose members raise AttributeError if they are asked for an exchange."""
+    """July on a fake cluster, whose members raise AttributeError if they are asked for an exchange."""
     clock = SimpleNamespace(often=lambda look, every_s: nullcontext(look()))
     run = SimpleNamespace(
         topology=Topology(),
@@ -26,7 +26,7 @@ def july():
 
 @pytest.mark.parametrize(("answers", "times"), [(9, 4), (2, 3)])
 def test_an_owner_is_asked_for_news_as_long_as_it_answers(july, answers, times):
-    """The receiver is told every time: other members may have brought the owner's state."""
+    """The sender contacts the receiver every time, because other members may have passed on the owner's state."""
     asked, flip, waits = [], july.plan.flips[0], iter([False] * 4 + [True])
 
     def exchange(peer):
@@ -50,7 +50,7 @@ def test_nobody_is_asked_any_more_once_the_time_is_over(july):
 
 @pytest.mark.parametrize("arrived", [True, False])
 def test_flips_that_nobody_acknowledges_are_not_brought_about(july, arrived):
-    """They were all sent, but sent is not delivered."""
+    """All flips were sent, but that does not mean that they were delivered."""
     july.run.wait_until = lambda is_over, *_, **__: is_over()
     july.run.together = lambda *calls: [call() for call in calls]
     trial = SimpleNamespace(flips=july.plan.flips, unsent=tuple, look=list, wait_delivered=lambda _: arrived)

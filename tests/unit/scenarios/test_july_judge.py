@@ -1,4 +1,4 @@
-"""What July is held against, row by row."""
+"""July's expectations and its comparison with 2008, row by row."""
 
 import msgspec
 import pytest
@@ -29,7 +29,7 @@ def missed(trial=HELD, noticed=NOTICED, found=(RIGHT,), through=1.0, verified=1.
 
 
 def test_a_cluster_that_holds_meets_everything():
-    """Six refusals, the last just in time, nothing believed, every request answered, steady in time, nothing lost."""
+    """Six refusals, the last just in time; no wrong value, failed request or lost object; steady in time."""
     assert missed() == []
 
 
@@ -57,25 +57,25 @@ def test_a_cluster_that_holds_meets_everything():
     ],
 )
 def test_each_expectation_can_fail(changes, text):
-    """Each single thing that goes wrong misses its own expectation and no other."""
+    """Each failure affects only its own expectation."""
     assert missed(**changes) == [text]
 
 
 def test_who_noticed_is_said_if_anybody_did():
-    """And how many of the flips."""
+    """The detail also says how many flips were detected."""
     nobody = msgspec.structs.replace(HELD, detected_by=())
     told = [expectations(trial, NOTICED, (), through=1, verified=1)[0].detail for trial in (HELD, nobody)]
     assert told == ["6 of 6 detected by gossip-crc", "6 of 6 detected"]
 
 
 def test_a_staged_restore_has_its_own_budget():
-    """Where poison had to be cleared, recovery is held against the staged restore's budget."""
+    """If wrong state had to be cleared, the staged restore's budget applies to the recovery."""
     slow = msgspec.structs.replace(HELD, sticky=True, phases=TrialPhases(recovered_s=9.0))
     assert missed(slow) == []
 
 
 def rows(**changes):
-    """Rows of the story that did not come true, by number."""
+    """Return the numbers of the comparison's rows that did not come true."""
     spread = msgspec.structs.replace(HELD, outcome=Outcome.SPREAD, sticky=True)
     given = {"trial": spread, "found": (RIGHT,), "down": True, "down_again": True, "restored": True, **changes}
     table = comparison(given.pop("trial"), given.pop("found"), **given)
@@ -83,7 +83,7 @@ def rows(**changes):
 
 
 def test_the_story_as_published():
-    """Six rows, each of which can be missing."""
+    """Each of the six rows can fail."""
     assert rows() == []
     assert rows(trial=HELD) == [0, 1]
     assert rows(down=False) == [2]

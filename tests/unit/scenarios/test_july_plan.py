@@ -1,4 +1,4 @@
-"""July's six bits keep the rules of the design on every seed."""
+"""July's six bits follow the rules of the design for every seed."""
 
 from collections import Counter
 
@@ -26,7 +26,7 @@ def test_two_messages_about_each_of_three_owners(topology):
 
 @pytest.mark.parametrize("topology", SIZES)
 def test_every_damaged_address_leads_nowhere(topology):
-    """Each bit goes from 0 to 1, and one bit or both of an owner give an address that nobody has."""
+    """Each bit goes from 0 to 1, and one or both bits of an owner give an unused address."""
     taken = {service.address for service in topology.services()}
     for seed in SEEDS:
         plan = july_plan(topology, seed)
@@ -40,7 +40,7 @@ def test_every_damaged_address_leads_nowhere(topology):
 
 
 def test_senders_and_receivers_are_others_of_the_region():
-    """No owner sends or receives a message about itself, and gossip links of its own region carry it."""
+    """No owner sends or receives a message about itself, and each message uses a gossip link in its region."""
     topology = Topology()
     links = {spec.name for spec in topology.links()}
     for seed in SEEDS:
@@ -53,7 +53,7 @@ def test_senders_and_receivers_are_others_of_the_region():
 
 
 def test_the_same_seed_gives_the_same_plan():
-    """A plan is a function of topology and seed, now and in later versions, or a replay line would lie."""
+    """A plan depends only on topology and seed, in later versions too; otherwise replay commands would break."""
     assert july_plan(Topology(), 7) == july_plan(Topology(), 7)
     assert len({july_plan(Topology(), seed).lines() for seed in SEEDS}) > 150
     assert july_plan(Topology(), 7).lines() == (
@@ -67,6 +67,6 @@ def test_the_same_seed_gives_the_same_plan():
 
 
 def test_a_flip_by_offset_has_no_owner():
-    """Only a field says whose address it is."""
+    """Only a flip that names a field has an owner."""
     with pytest.raises(TypeError, match="names no field"):
         owner_of(Flip.parse("1/gossip-1:gossip-2/up/at/0/60/6"))

@@ -1,4 +1,4 @@
-"""How July is watched: when the cluster counts as down, and when a host that stalled is to blame."""
+"""Watching July: when the cluster counts as down, and when a stalled host is to blame."""
 
 from contextlib import nullcontext
 from itertools import product
@@ -14,7 +14,7 @@ NOW_S = 20.0
 
 
 class Told(Load):
-    """A load whose requests ended as told: for each region, share of success and requests a second until now."""
+    """A load with given results: each region's share of success and requests per second until now."""
 
     def __init__(self, now_s=NOW_S, **regions):
         super().__init__(None, rates=dict.fromkeys(regions, 1.0), deadline_s=1, now=lambda: now_s, clock=None)
@@ -35,7 +35,7 @@ class Told(Load):
 
 @pytest.fixture
 def july():
-    """A July on a run that nobody plays."""
+    """A July whose run is not played."""
     topology = Topology()
     run = SimpleNamespace(
         topology=topology,
@@ -74,7 +74,7 @@ def july():
     ],
 )
 def test_down_means_every_region_for_long_enough(july, regions, after_s, down):
-    """One region that still answers is no outage of S3, and neither are a few requests or a short stretch."""
+    """S3 is not down if one region still answers, or if there were few requests or only a short outage."""
     assert july.is_down(Told(**regions), after_s) is down
 
 
@@ -91,7 +91,7 @@ def test_down_means_every_region_for_long_enough(july, regions, after_s, down):
     ids=["up", "barely up", "neither", "up too briefly", "down", "down too briefly"],
 )
 def test_the_cluster_is_watched_until_it_is_down_or_up(july, share, since_s, decided, down):
-    """Up means that it is still up six seconds after the last flip; damage is looked for meanwhile."""
+    """The cluster is up if it still works six seconds after the last flip; meanwhile, July looks for damage."""
     looks, ends = [], []
     trial = SimpleNamespace(look=lambda: looks.append(1))
     july.run.wait_until = lambda done, within_s, every_s: ends.append(done())
@@ -109,7 +109,7 @@ def test_a_collapse_may_take_seconds_to_begin(july):
 
 
 def test_a_stall_spoils_what_takes_time(july):
-    """Of a cluster that believes nothing, lost requests; of a poisoned one, what the restarts and the restore did."""
+    """Without wrong values, a slow host explains lost requests; with them, failed restarts and restores."""
     july.sticky = False
     for through, spoiled in ((1.0, False), (0.99, True)):
         july.through = through
@@ -126,7 +126,7 @@ def test_a_stall_spoils_what_takes_time(july):
 
 
 def test_steady_means_that_the_first_message_does_no_harm_unchanged(july):
-    """Its sender is made to send it, as it is for the flips. The golden stretch lasts until the control has ended."""
+    """The sender is made to send the control like the flips. The golden stretch lasts until the control ends."""
     steps = []
     control = SimpleNamespace(
         **{name: lambda name=name: steps.append(name) for name in ("begin", "settle", "revert", "recover", "finish")}
@@ -153,7 +153,7 @@ def test_steady_means_that_the_first_message_does_no_harm_unchanged(july):
     ids=["nothing lost", "good machine", "stalled", "too small"],
 )
 def test_the_machine_is_blamed_only_for_what_it_may_have_caused(july, through, excuse, overload, doubts):
-    """The run is then repeated in slow motion, so the trial has to say that it was the machine."""
+    """The run is then repeated in slow motion, so the trial must say that the machine was at fault."""
     july.sticky, july.through, told = False, through, []
     trial = SimpleNamespace(doubt=lambda why, *, host: told.append((why, host)))
     july.blame(SimpleNamespace(excuse=excuse, overload=overload), trial)
@@ -162,7 +162,7 @@ def test_the_machine_is_blamed_only_for_what_it_may_have_caused(july, through, e
 
 @pytest.mark.parametrize(("rolled", "stays_down"), [(True, True), (True, False), (False, True)])
 def test_restarts_were_of_no_help_only_if_all_of_them_were_made(july, rolled, stays_down):
-    """Otherwise nobody knows whether the last ones would have helped."""
+    """Otherwise it is unknown whether restarting the last servers would have helped."""
     july.down, july.run.recovery = True, "none"
     july.run.now, july.run.phase = lambda: NOW_S, lambda _: nullcontext()
     july.run.cluster = SimpleNamespace(restart_s=1.0)
@@ -216,7 +216,7 @@ def test_every_other_request_reads_the_newest_key_unless_requests_fail(july):
 
 
 def test_a_read_that_is_not_right_is_no_success(july):
-    """Wrong, lost and error count against the cluster."""
+    """Wrong, lost and failed reads all count as failures."""
     july.homes["eu-0"] = "lb"
     for verdict in ("wrong", "lost", "error"):
         july.newest["eu"] = "eu-0"
@@ -237,7 +237,7 @@ def test_a_rolling_restart_has_time_for_every_server(july, restart_s, budget_s):
 
 @pytest.mark.parametrize(("sticky", "since_s"), [(False, 100 - VERIFY_S), (True, 100)])
 def test_the_end_is_what_came_last(july, sticky, since_s):
-    """Where servers had to be restored, only requests from now on count."""
+    """If servers had to be restored, only later requests count."""
     windows = []
     july.run.now, july.run.phase, july.sticky = lambda: 100.0, nullcontext, sticky
     july.run.wait_until = lambda is_over, *_, **__: is_over()

@@ -1,4 +1,4 @@
-"""The monitor of June's balancers: one scrape a look, one alarm a culprit, and nothing it trips over is lost."""
+"""The monitor of June's balancers: one scrape per check, one alarm per culprit, and no lost errors."""
 
 import threading
 from itertools import count
@@ -19,7 +19,7 @@ ONE_CLIENT = "straybit_checksum_rejected_one_client_total"
 
 
 class FakeControl:
-    """A balancer's metrics: each scrape takes the next pair, or raises it."""
+    """A balancer's metrics: each scrape returns the next pair, or raises it if it is an exception."""
 
     def __init__(self, pairs):
         self.pairs = pairs
@@ -68,7 +68,7 @@ def faulty():
 
 
 def named(monitor):
-    """Whom the monitor has named so far."""
+    """Return the balancers that the monitor has named so far."""
     return [alarm.culprit for alarm in monitor.alarms]
 
 
@@ -82,7 +82,7 @@ def test_the_end_is_looked_at_too(monkeypatch):
 
 
 def test_each_culprit_is_named_once():
-    """However often the monitor looks, a balancer is named once, at the second it was first seen."""
+    """A balancer is named once, with the time of the first check that found it."""
     seconds = count(7)
     monitor = BadDigestMonitor(FakeCluster(lb2=faulty()), clock=lambda: next(seconds))
     for _ in range(5):
@@ -102,7 +102,7 @@ def test_each_culprit_is_named_once():
     ],
 )
 def test_a_single_broken_client_is_not_its_balancers_fault(counts, of_one_client, culprits):
-    """What was refused of that client does not count: a bad balancer damages what others send as well."""
+    """That client's refused requests do not count: a faulty balancer also damages those of other clients."""
     cluster = FakeCluster(lb2=iter([counts]))
     samples = cluster.controls["lb-2"].metrics()
     cluster.controls["lb-2"].metrics = lambda: [*samples, MetricSample(ONE_CLIENT, {}, of_one_client)]
@@ -112,14 +112,14 @@ def test_a_single_broken_client_is_not_its_balancers_fault(counts, of_one_client
 
 
 def test_good_balancers_are_not_named():
-    """Where all are alike nobody is named."""
+    """If all balancers have the same counts, none is named."""
     monitor = BadDigestMonitor(FakeCluster(lb1=faulty(), lb2=faulty(), lb3=faulty()), clock=lambda: 0.0)
     monitor.look()
     assert named(monitor) == []
 
 
 def test_switched_off_it_does_nothing():
-    """Without the defence nobody is asked, by hand or by the thread."""
+    """Without the defence, neither a direct call nor the thread scrapes a balancer."""
     cluster = FakeCluster(on=False, lb2=faulty())
     with BadDigestMonitor(cluster, clock=lambda: 0.0) as monitor:
         monitor.look()
@@ -128,7 +128,7 @@ def test_switched_off_it_does_nothing():
 
 
 def test_both_counts_come_from_one_scrape():
-    """A look asks each balancer once: of two scrapes the second could know of more refusals than requests."""
+    """A check scrapes each balancer once: with two scrapes, refusals could exceed requests."""
     growing = ((float(n), float(n)) for n in count(1))
     cluster = FakeCluster(lb2=growing)
     monitor = BadDigestMonitor(cluster, clock=lambda: 0.0)
@@ -140,7 +140,7 @@ def test_both_counts_come_from_one_scrape():
 
 
 def test_silent_balancer_does_not_hide_the_others():
-    """One that does not answer is left out of the look."""
+    """A balancer that does not answer is skipped."""
     silent = (NodeSilentError("lb-1: no answer") for _ in count())
     monitor = BadDigestMonitor(FakeCluster(lb1=silent, lb2=faulty()), clock=lambda: 0.0)
     monitor.look()
@@ -148,7 +148,7 @@ def test_silent_balancer_does_not_hide_the_others():
 
 
 def test_errors_are_kept_once_and_the_monitor_goes_on():
-    """What it trips over is told once for each, with a limit, and the next look may succeed."""
+    """Each different error is reported once, up to a limit, and the next check may succeed."""
     rubbish = iter([ValueError("rubbish"), ValueError("rubbish"), (1.0, 2.0), *[(100.0, 50.0)] * 3])
     monitor = BadDigestMonitor(FakeCluster(lb2=rubbish), clock=lambda: 0.0)
     for _ in range(4):
@@ -165,7 +165,7 @@ def test_errors_are_kept_once_and_the_monitor_goes_on():
 
 
 def test_two_looks_at_a_time_name_a_culprit_once():
-    """Where the watch and somebody else look at the same moment, the alarm is raised once all the same."""
+    """The alarm is raised once even if two threads check at the same time."""
     both = threading.Barrier(2)
 
     class Meeting(FakeControl):
@@ -185,7 +185,7 @@ def test_two_looks_at_a_time_name_a_culprit_once():
 
 @pytest.mark.parametrize("first", [None, ValueError("rubbish")])
 def test_the_thread_looks_by_itself(monkeypatch, first):
-    """Inside its block the monitor looks again and again, also after a look that failed."""
+    """Inside its block the monitor keeps checking, even after a check failed."""
     monkeypatch.setattr(alarm_module, "EVERY_S", 0.001)
     enough = threading.Event()
 
@@ -206,7 +206,7 @@ def test_the_thread_looks_by_itself(monkeypatch, first):
 
 
 def test_alarms_of_gossip_nodes_have_the_runs_seconds():
-    """Each with the defence that raised it and whom it names."""
+    """Each alarm has the defence that raised it and its culprit."""
     line = Observation(1002.5, "gossip-1", "alarm", {"defence": "gossip-alarm", "culprit": "gossip-3"})
     cluster = SimpleNamespace(observers=SimpleNamespace(seen={"alarm": [line]}.get))
     assert gossip_alarms(cluster, start=1000.0) == (Alarm(name="gossip-alarm", culprit="gossip-3", at_s=2.5),)

@@ -1,4 +1,4 @@
-"""June's judge: from what clients, proxy and logs said to trials, expectations and the story."""
+"""Judging June: from the observations of clients, proxy and logs to trials, expectations and comparison."""
 
 import hashlib
 
@@ -26,7 +26,7 @@ NODE = "storage-2"
 
 
 def receipt(write, **changed):
-    """The proxy's word on one damaged request, sent two seconds after the run's start."""
+    """The proxy's receipt for one damaged request, sent two seconds after the run's start."""
     facts = {
         "seq": 1,
         "toxic": "june",
@@ -60,7 +60,7 @@ def line(kind, write, t=2.01, source="", **fields):
 
 
 def refused(write, **changed):
-    """A storage node refuses the request by name."""
+    """The log line of a storage node that refuses the request, with the defence's name."""
     return line("refused", write, source=NODE, defence="content-checksum", why="not what was promised", **changed)
 
 
@@ -70,7 +70,7 @@ def request(write, t=2.02):
 
 
 def seen(defended, **changed):
-    """A June as it must go, undefended or defended."""
+    """The observations of a June that goes as expected, undefended or defended."""
     caught = {w.key for w in PLAN.damaged if defended and MODES[w.mode].checksum}
     damaged = {w.key for w in PLAN.damaged} - caught
     answered, scan, lines = {}, [], []
@@ -100,7 +100,7 @@ def seen(defended, **changed):
 
 
 def unread(facts, key):
-    """The same, but nobody could read that key afterwards."""
+    """The same observations, but that key could not be read afterwards."""
     scan = [Stored(s.key, "error", Reply(False, 0, "gone")) if s.key == key else s for s in facts.scan]
     return msgspec.structs.replace(facts, scan=scan)
 
@@ -122,7 +122,7 @@ NOTICED = Stored(BARE.key, "wrong", Reply(True, body=b"damaged", noticed_by="cli
 
 
 def test_defended_june_meets_every_expectation():
-    """DETECTED with a checksum, an expected SILENT without, MASKED for each control, and nothing is missed."""
+    """Trials are DETECTED with a checksum, SILENT as expected without, MASKED for controls; the run passes."""
     judged = trials(seen(defended=True))
     assert {t.outcome == t.expected for t in judged} == {True}
     assert {t.outcome for t in judged} == {Outcome.DETECTED, Outcome.SILENT, Outcome.MASKED}
@@ -131,7 +131,7 @@ def test_defended_june_meets_every_expectation():
 
 
 def test_undefended_june_goes_as_published():
-    """Every fault is SILENT, every point of the story comes true, and the expectations of defences are not met."""
+    """Every fault is SILENT, every row of the comparison is true, and the expectations of defences are not met."""
     facts = seen(defended=False)
     assert {t.outcome for t in trials(facts) if t.kind is TrialKind.FAULT} == {Outcome.SILENT}
     assert untold(facts) == []
@@ -161,13 +161,13 @@ def test_undefended_june_goes_as_published():
     ],
 )
 def test_each_point_of_the_story_can_fail(change, point):
-    """A June that goes otherwise is not told as the one that was published."""
+    """A June that goes differently does not match the published one."""
     facts = seen(defended=False)
     assert any(point in row for row in untold(msgspec.structs.replace(facts, **change(facts))))
 
 
 def test_a_june_in_which_nothing_was_seen_is_not_the_published_one():
-    """Without a scan no point of the story is true, and twenty damaged objects are enough for all of them."""
+    """Without a scan no row of the comparison is true, and twenty damaged objects are enough for all rows."""
     assert len(untold(seen(defended=False, scan=[]))) == 4
     some = msgspec.structs.replace(PLAN, writes=PLAN.damaged[:20])
     scan = [s for s in seen(defended=False).scan if s.key in {w.key for w in some.writes}]
@@ -178,7 +178,7 @@ def test_a_june_in_which_nothing_was_seen_is_not_the_published_one():
     ("recovered_s", "detail"), [(5.0, None), (5.1, "after 5.1 s"), (None, "never")], ids=["in time", "late", "never"]
 )
 def test_june_must_be_steady_within_its_budget(recovered_s, detail):
-    """5 s after the balancer was taken out, at the latest; a cluster that never is leaves its trials DEGRADED."""
+    """The cluster must be steady within 5 s of removing the balancer; if it never is, its trials are DEGRADED."""
     facts = seen(defended=True, recovered_s=recovered_s)
     judged = trials(facts)
     late = [e.detail for e in expectations(facts, judged) if "steady" in e.text and not e.met]
@@ -188,7 +188,7 @@ def test_june_must_be_steady_within_its_budget(recovered_s, detail):
 
 
 def test_a_trial_tells_what_was_seen_of_its_request():
-    """Of a request that was sent twice the first time counts; times count from there."""
+    """If a request was sent twice, all times count from the first one."""
     again = receipt(COVERED, sent=STARTED + 3.0)
     never = receipt(COVERED, sent=None, delivered=None)
     facts = seen(defended=True, receipts=[again, receipt(COVERED), never])
@@ -200,7 +200,7 @@ def test_a_trial_tells_what_was_seen_of_its_request():
 
 
 def test_where_the_damage_ended_up():
-    """Refused with a checksum and stored without; a control is ignored, and of an unread key nobody knows."""
+    """A write is refused with a checksum and stored without; a control is ignored; an unread key is unknown."""
     judged = trials(unread(seen(defended=True), PLAN.damaged[-1].key))
     why = {t.id: t.why for t in judged}
     assert (why[BARE.key], why[PLAN.controls[0].key]) == (
@@ -213,7 +213,7 @@ def test_where_the_damage_ended_up():
 
 
 def test_a_client_that_notices_what_was_stored_is_told():
-    """The damage is there all the same: NOTICED, stored damaged, and nobody else's trial is changed by it."""
+    """The damage is still there: the trial is NOTICED and stored, and no other trial changes."""
     facts = seen(defended=False, reads=[NOTICED])
     judged = trials(facts)
     assert [t.id for t in judged if t.outcome is Outcome.NOTICED] == [BARE.key]
@@ -221,7 +221,7 @@ def test_a_client_that_notices_what_was_stored_is_told():
 
 
 def test_a_june_without_a_covered_write_proves_no_defence():
-    """Where no damaged write carried a checksum there was nothing to refuse, and nothing is met by that."""
+    """If no damaged write had a checksum, there was nothing to refuse, and the expectation is not met."""
     writes = tuple(w for w in PLAN.writes if w.verdict != "hit" or not MODES[w.mode].checksum)
     facts = seen(defended=True, plan=msgspec.structs.replace(PLAN, writes=writes))
     told = {e.text: e for e in expectations(facts, trials(facts))}
@@ -232,7 +232,7 @@ def test_a_june_without_a_covered_write_proves_no_defence():
 
 
 def test_unread_key_is_neither_right_nor_lost():
-    """A key that could not be read proves nothing of its trial, does not count as clean, and is told."""
+    """A key that could not be read makes its trial INVALID, does not count as intact, and is reported."""
     facts = unread(seen(defended=True), COVERED.key)
     (trial,) = [t for t in trials(facts) if t.id == COVERED.key]
     assert trial.outcome is Outcome.INVALID
@@ -247,7 +247,7 @@ def test_unread_key_is_neither_right_nor_lost():
 
 @pytest.mark.parametrize("status", [0, 500], ids=["timeout", "refused"])
 def test_a_slow_host_leaves_no_verdict(status):
-    """Timeouts that expired meanwhile say nothing about anybody: INVALID, for that reason, and nothing is expected."""
+    """Timeouts during a stall prove nothing: trials are INVALID for that reason, and there are no expectations."""
     excuse = "other programs took 60% of the processors"
     facts = seen(defended=True, excuse=excuse, replay="straybit run june-2008")
     assert not facts.spoiled  # every request was answered all the same
@@ -266,7 +266,7 @@ def test_a_slow_host_leaves_no_verdict(status):
     ("alarm", "why"), [(("lb-9", 2.5), "lb-9"), ((PLAN.balancer, 1.4), "before anything was armed")]
 )
 def test_false_alarms_are_told(alarm, why):
-    """An alarm about a good balancer, or before the fault, is a false one, and the run does not meet it."""
+    """An alarm about a good balancer, or before the fault, is a false alarm and fails the run."""
     facts = seen(defended=True, alarms=[Alarm(name="bad-digest-alarm", culprit=alarm[0], at_s=alarm[1])])
     (false,) = false_alarms(facts)
     assert list(false_alarms(seen(defended=True, armed_s=2.5))) == []
@@ -275,13 +275,13 @@ def test_false_alarms_are_told(alarm, why):
 
 
 def test_blind_monitor_decides_nothing():
-    """Where the alarm's monitor may have missed something, nobody is blamed for a missing alarm."""
+    """If the alarm's monitor may have missed something, a missing alarm is not a failure."""
     assert missed(seen(defended=True, alarms=[])) == [f"bad-digest-alarm names {PLAN.balancer} and no other"]
     assert missed(seen(defended=True, alarms=[], blind=["ValueError: torn"])) == []
 
 
 def test_receipts_are_felt_when_a_log_says_so():
-    """Sent, then felt: by the refusal of the very receiver, or by the balancer's line that names it; nobody else's."""
+    """A flip is felt only through its receiver's refusal, or through the balancer's line that names it."""
     sent = receipt(COVERED)
     assert request_felt(sent, [refused(COVERED), request(COVERED)]) == STARTED + 2.01
     assert request_felt(sent, [request(COVERED)]) == STARTED + 2.02
@@ -293,7 +293,7 @@ def test_receipts_are_felt_when_a_log_says_so():
 
 
 def test_trials_carry_when_they_were_felt():
-    """Each receipt of each trial has its third time, and the phase counts from when it was sent."""
+    """Every receipt has a `felt` time, and the phase counts from when the flip was sent."""
     for trial in trials(seen(defended=True)):
         (told,) = trial.receipts
         assert told.sent <= told.felt
@@ -303,13 +303,13 @@ def test_trials_carry_when_they_were_felt():
 
 
 def test_undelivered_flip_is_invalid():
-    """A request that never reached a storage node is no trial."""
+    """A request that never reached a storage node proves nothing."""
     facts = seen(defended=False, receipts=[receipt(w, delivered=None) for w in PLAN.damaged])
     assert {t.outcome for t in trials(facts)} == {Outcome.INVALID}
 
 
 def test_table_of_modes_adds_up():
-    """Each mode with its writes and damaged ones, which were refused or stored."""
+    """The table has each mode's writes, and how many were damaged, refused and stored."""
     facts = seen(defended=True)
     rows = modes(facts, trials(facts)).rows
     assert [row[0] for row in rows] == list(MODES)
@@ -319,7 +319,7 @@ def test_table_of_modes_adds_up():
 
 
 def test_samples_begin_when_their_request_did():
-    """Each write is one sample, of its balancer's region, at the second it began."""
+    """Each write is one sample in its balancer's region, at the time when it began."""
     samples = seen(defended=True).samples({"lb-1": "eu", "lb-2": "us", "lb-3": "us"})
     assert len(samples) == len(PLAN.writes)
     assert {s.at_s for s in samples} == {2.0}

@@ -15,13 +15,13 @@ SEEDS = range(200)
 
 @cache
 def planned(seed, unit="byte"):
-    """The plan of a seed on the default cluster; made once, since many tests ask for two hundred."""
+    """The plan for a seed on the default cluster. It is cached, since many tests need two hundred plans."""
     return june_plan(Topology(), seed, unit=unit)
 
 
 @pytest.mark.parametrize("unit", ["byte", "bit"])
 def test_enough_is_damaged_in_every_mode(unit):
-    """300 requests however many are refused, 24 damaged, 12 of them under a checksum, 2 in each mode, 2 controls."""
+    """A plan has 300 requests despite refusals, 24 damaged writes (12 with a checksum, 2 per mode), 2 controls."""
     for seed in SEEDS:
         plan = planned(seed, unit)
         assert len(plan.writes) + (len(plan.writes) - len(plan.damaged)) // 3 >= 300
@@ -42,7 +42,7 @@ def test_enough_is_damaged_in_every_mode(unit):
     ],
 )
 def test_writes_go_on_until_there_is_enough(monkeypatch, name, wanted, count):
-    """Each of the numbers that are asked for is waited for: a plan is as long as it takes, and no longer."""
+    """A plan grows until it reaches each required number, and no further."""
     assert count(june_plan(Topology(), 1)) < wanted
     monkeypatch.setattr(plan_module, name, wanted)
     assert count(june_plan(Topology(), 1)) >= wanted
@@ -57,7 +57,7 @@ def test_no_more_is_written_than_it_takes():
 
 @pytest.mark.parametrize(("seed", "writes"), [(1, 240), (4, 240), (8, 240), (17, 294), (335, 240), (404, 243)])
 def test_a_plan_is_as_long_as_it_must_be(seed, writes):
-    """One more damaged write, in all or in a mode, or one more control, and these seeds would need more requests."""
+    """These seeds would need more requests for one more damaged write, overall or in a mode, or one more control."""
     assert len(june_plan(Topology(), seed).writes) == writes
 
 
@@ -68,7 +68,7 @@ def test_sizes_are_drawn_evenly():
 
 
 def test_only_one_balancer_damages_anything():
-    """Damage and controls sit on writes through the faulty balancer; the seed decides which one that is."""
+    """Only writes through the faulty balancer are damaged or controls; the seed chooses that balancer."""
     for seed in SEEDS:
         plan = planned(seed)
         assert {write.balancer for write in (*plan.damaged, *plan.controls)} == {plan.balancer}
@@ -77,7 +77,7 @@ def test_only_one_balancer_damages_anything():
 
 
 def test_keys_are_written_once():
-    """No key is written twice, so that a key names its request."""
+    """No key is written twice, so a key identifies its request."""
     plan = june_plan(Topology(), 1)
     assert len({write.key for write in plan.writes}) == len(plan.writes)
 

@@ -1,4 +1,4 @@
-"""From a scenario to a folder with a verdict, when things go wrong on the way; no cluster is needed for that."""
+"""Running a scenario to get a folder with a verdict, when things go wrong. These tests need no cluster."""
 
 from pathlib import Path
 from types import SimpleNamespace
@@ -22,7 +22,7 @@ from straybit_nodes.topology import Topology
 
 
 class Backend:
-    """Starts clusters that nobody looks at."""
+    """A backend that starts fake clusters."""
 
     clock = LIVE
 
@@ -36,7 +36,7 @@ class Backend:
 
 
 class Cluster(SimpleNamespace):
-    """Enough of a cluster for a run that never touches it."""
+    """A minimal cluster for a run that never uses it."""
 
     def __init__(self, topology):
         super().__init__(topology=topology, defences=frozenset(), system=System())
@@ -52,7 +52,7 @@ class Cluster(SimpleNamespace):
 
 
 class Ended(Cluster):
-    """Services of it ended unasked."""
+    """A cluster whose services exited unexpectedly."""
 
     def __init__(self, topology, ended):
         super().__init__(topology)
@@ -60,7 +60,7 @@ class Ended(Cluster):
 
 
 class StubbornCluster(Cluster):
-    """It cannot be taken down."""
+    """A cluster that cannot be stopped."""
 
     def __exit__(self, *_):
         raise self.error
@@ -91,7 +91,7 @@ def raises(error):
     ],
 )
 def test_what_a_scenario_raises_is_no_verdict(tmp_path, error, says):
-    """A mistake in a scenario is on record as the reason for no verdict: it refutes nothing, and is never green."""
+    """A mistake in a scenario is recorded as the reason for no verdict: the run neither fails nor passes."""
     result = perform(raises(error), Settings(), Backend(), tmp_path / "run")
     assert result.verdict is Verdict.NO_VERDICT
     assert result.reasons[0].startswith(says)
@@ -109,7 +109,7 @@ def test_a_traceback_only_when_asked_for(tmp_path, monkeypatch, capsys):
 
 
 def test_a_run_is_closed_and_says_which_services_ended(tmp_path):
-    """Whatever the scenario did, its clients are closed, and an exit that nobody asked for is a line of its log."""
+    """Whatever the scenario did, its clients are closed, and unexpected exits are logged."""
     closed = []
     backend = Backend()
     exits = (Exit(LIVE.now() + 60, "gossip-3", -9),)
@@ -144,7 +144,7 @@ def test_a_run_is_closed_and_says_which_services_ended(tmp_path):
     ids=["killed by the machine", "log lines lost", "crashed"],
 )
 def test_a_fault_of_the_machine_is_not_held_against_the_system(tmp_path, exits, gaps, reasons):
-    """Whatever the scenario says; a service that crashes by itself is the system's fault."""
+    """This overrides the scenario's expectations; a service that crashes by itself is the system's fault."""
     cluster, backend = Ended(Topology(), exits), Backend()
     cluster.system.lost = lambda: gaps
     backend.start = lambda *_, **__: cluster
@@ -153,13 +153,13 @@ def test_a_fault_of_the_machine_is_not_held_against_the_system(tmp_path, exits, 
 
 
 def test_a_cluster_that_does_not_start_is_no_verdict(tmp_path):
-    """The backend's own words are the reason."""
+    """The backend's message is the reason."""
     result = perform(raises(ValueError("never played")), Settings(), Backend(BackendError("no port")), tmp_path / "r")
     assert result.reasons == ("BackendError: no port",)
 
 
 def test_the_first_error_is_the_one_that_is_told(tmp_path):
-    """A folder that vanishes under an interrupted run does not hide the interruption."""
+    """A folder that is deleted during an interrupted run does not hide the interruption."""
 
     def play(_):
         (tmp_path / "run" / "journal.ndjson").unlink()
@@ -170,7 +170,7 @@ def test_the_first_error_is_the_one_that_is_told(tmp_path):
 
 
 def test_a_run_tells_its_phases(tmp_path):
-    """From the start of the cluster on."""
+    """The first phase is the start of the cluster."""
     told = []
 
     def play(run):
@@ -182,7 +182,7 @@ def test_a_run_tells_its_phases(tmp_path):
 
 
 def test_an_interruption_is_on_record(tmp_path):
-    """And it goes on, or the next run would begin."""
+    """The interruption is raised again; otherwise the next run would begin."""
     with pytest.raises(KeyboardInterrupt):
         perform(raises(KeyboardInterrupt()), Settings(), Backend(), tmp_path / "run")
     assert load_result(tmp_path / "run").reasons == ("the run was interrupted",)
@@ -190,7 +190,7 @@ def test_an_interruption_is_on_record(tmp_path):
 
 @pytest.mark.parametrize("error", [BackendError("the engine is gone"), RuntimeError("the engine is gone")])
 def test_an_interruption_goes_on_where_taking_down_failed_behind_it(tmp_path, error):
-    """Else the next run would begin; both are on record."""
+    """Otherwise the next run would begin. Both are recorded."""
 
     def play(_):
         raise KeyboardInterrupt
@@ -211,7 +211,7 @@ def test_an_interruption_goes_on_where_taking_down_failed_behind_it(tmp_path, er
 
 
 def test_a_journal_that_is_there_is_left_alone(tmp_path):
-    """Neither it nor its reports are written over."""
+    """Neither the journal nor its reports are overwritten."""
     perform(scenario(lambda run: None), Settings(), Backend(), tmp_path / "run")
     before = {path: path.read_bytes() for path in (tmp_path / "run").iterdir() if path.is_file()}
     with pytest.raises(FileExistsError):
@@ -238,14 +238,14 @@ def test_a_run_says_how_it_was_called_and_what_it_played_on(tmp_path):
 
 
 def test_a_run_is_named_after_its_folder(tmp_path):
-    """One name, made once."""
+    """The name is generated only once."""
     name = run_id("mine", 3, "gossip-crc,value-bounds")
     assert name.startswith("mine-gossip-crc+value-bounds-3-20")
     assert perform(raises(ValueError("x")), Settings(), Backend(), Path(tmp_path / name)).run_id == name
 
 
 def test_a_function_becomes_a_scenario():
-    """Its name is its title unless it has one; without a plan a dry run prints nothing."""
+    """The title defaults to the name; without a plan, a dry run prints nothing."""
     found = make_scenario("mine", incident="a flood")(print)
     assert (found.name, found.title, found.incident, found.play) == ("mine", "mine", "a flood", print)
     assert make_scenario("mine", title="my own")(print).title == "my own"

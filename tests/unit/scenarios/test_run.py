@@ -1,4 +1,4 @@
-"""What a scenario does to the world through its run: clients, the ledger, scans, samples."""
+"""The interface of a run that scenarios use: clients, the ledger, scans and samples."""
 
 from types import SimpleNamespace
 
@@ -18,7 +18,7 @@ BUSY = Reply(False, 503, "SlowDown")
 
 
 def test_acknowledged_write_is_read_back_right(run, world):
-    """What was written is right when it is read, and wrong when it comes back as something else."""
+    """A read is right if it returns what was written, and wrong if it returns something else."""
     assert run.put("k", b"body", balancer="lb-1").ok
     assert run.get("k", balancer="lb-1").verdict == "right"
     world.objects["k"] = b"Body"
@@ -29,7 +29,7 @@ def test_acknowledged_write_is_read_back_right(run, world):
 
 
 def test_4xx_refuses_the_write(run, world):
-    """A write that was refused must not be there."""
+    """The value of a refused write must not be stored."""
     world.say("k", Reply(False, 400, "BadDigest"))
     run.put("k", b"body", balancer="lb-1")
     assert run.ledger.expected("k") == {None}
@@ -39,14 +39,14 @@ def test_4xx_refuses_the_write(run, world):
 
 @pytest.mark.parametrize("reply", [BUSY, GONE])
 def test_unanswered_write_stays_open(run, world, reply):
-    """After a 5xx or no reply at all the value may be there or not."""
+    """After a 5xx or no reply, the value may or may not be stored."""
     world.say("k", reply)
     run.put("k", b"body", balancer="lb-1")
     assert run.ledger.expected("k") == {None, digest(b"body")}
 
 
 def test_home_is_the_region_of_the_write(run):
-    """The region that a key was written in is noted when it is written, whatever came of it."""
+    """A key's region is recorded when it is written, whether or not the write succeeds."""
     run.put("near", b"x", balancer="lb-1")
     run.put("far", b"x", balancer="lb-3")
     assert (run.home("near"), run.home("far")) == ("eu", "us")
@@ -55,7 +55,7 @@ def test_home_is_the_region_of_the_write(run):
 
 
 def test_scan_tries_errors_again_and_nothing_else(run, world):
-    """An error is read again until there is an answer; right, wrong and lost are answers at once."""
+    """A read is retried after an error, but not if it is right, wrong or lost."""
     for key in ("right", "wrong", "lost", "slow"):
         run.put(key, b"body", balancer="lb-1")
     world.objects["wrong"] = b"other"
@@ -74,7 +74,7 @@ def test_scan_tries_errors_again_and_nothing_else(run, world):
 
 
 def test_scan_gives_up_in_time(run, world, monkeypatch):
-    """A key that cannot be read is an error when its time is over, and keeps nobody waiting for ever."""
+    """A key that cannot be read is reported as an error after the time limit."""
     monkeypatch.setattr(run_module, "SCAN_S", 0.25)
     world.say("k", *[BUSY] * 100)
     (found,) = run.scan([("k", "lb-1")])
@@ -83,7 +83,7 @@ def test_scan_gives_up_in_time(run, world, monkeypatch):
 
 
 def test_samples_are_put_into_their_bins(run):
-    """Half-second bins by region, each sample in the bin that holds its second."""
+    """Samples are counted in half-second bins, by region."""
     seconds = [("eu", 0.0, True), ("eu", 0.499, False), ("eu", 0.5, True), ("us", 0.7, True), ("us", 2.0, False)]
     run.record_samples(RequestResult(region, at_s, ok) for region, at_s, ok in seconds)
     assert [(s.region, s.at_s, s.ok, s.total) for s in run.told] == [
@@ -95,7 +95,7 @@ def test_samples_are_put_into_their_bins(run):
 
 
 def test_bucket_that_a_region_does_not_take_ends_the_run(run, world, monkeypatch):
-    """Each region is asked through one of its balancers, again for a while, and one that refuses on is named."""
+    """Each region is asked through one balancer, with retries; the error names a region that keeps refusing."""
     monkeypatch.setattr("straybit.scenarios.run.SCAN_S", 0.12)
     run.create_buckets()
     assert [(call, endpoint) for call, endpoint, _, _ in world.calls] == [
@@ -110,7 +110,7 @@ def test_bucket_that_a_region_does_not_take_ends_the_run(run, world, monkeypatch
 
 
 def test_an_expectation_is_recorded_and_returned(run):
-    """A scenario can go on accordingly."""
+    """The scenario can act on the result."""
     assert run.expect("it holds", True)
     assert not run.expect("it stays", False, "1 of 2")
     assert [(e.text, e.met, e.detail) for e in run.told] == [("it holds", True, ""), ("it stays", False, "1 of 2")]
@@ -126,7 +126,7 @@ def test_an_expectation_is_recorded_and_returned(run):
     ],
 )
 def test_a_dangerous_outcome_is_expected_if_an_expectation_names_it(run, text, detail, is_named):
-    """By its name or its reason; any other makes the run fail."""
+    """An expectation may name the outcome or quote its reason; any other dangerous outcome fails the run."""
     run.record(Trial(id="t1", outcome=Outcome.SPREAD, why="gossip-2 holds 7"))
     run.record(Trial(id="t2", outcome=Outcome.CRASH))
     run.expect(text, True, detail)
@@ -134,7 +134,7 @@ def test_a_dangerous_outcome_is_expected_if_an_expectation_names_it(run, text, d
 
 
 def test_a_trial_has_the_runs_budgets_and_clock(run, monkeypatch):
-    """Its record counts from the run's start, and it raises nothing: the run's expectations judge it."""
+    """The trial's times count from the run's start. It raises nothing, since the run's expectations judge it."""
     monkeypatch.setattr(run_module, "Trial", lambda cluster, *flips, **how: SimpleNamespace(begun=False, **how))
     trial = run.trial("t1", "flip", title="mine", drive=True)
     assert (trial.budgets, trial.start, trial.raises) == (run.budgets, run.started, False)
@@ -149,7 +149,7 @@ def test_a_trial_has_the_runs_budgets_and_clock(run, monkeypatch):
 
 
 def test_phases_and_stages_are_on_record_in_the_runs_seconds(run, monkeypatch):
-    """A phase that raises is told too; a restore says what its stages found, and whether it came to its end."""
+    """A phase that raises is recorded too; a restore records its stages and returns whether it finished."""
     with pytest.raises(KeyError), run.phase("flips"):
         raise KeyError
     (phase,) = run.told

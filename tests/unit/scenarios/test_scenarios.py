@@ -1,4 +1,4 @@
-"""What every scenario says of itself before it is played."""
+"""How each scenario describes itself before it is played."""
 
 import pytest
 
@@ -17,5 +17,5 @@ def test_a_scenario_has_a_plan_and_knows_its_gaps(name):
 
 
 def test_only_july_depends_on_its_time_outs():
-    """June is the same story on a slow machine, so its requests get more time."""
+    """June's result does not depend on the machine's speed, so its requests get more time."""
     assert find_scenario("june-2008").patience > find_scenario("july-2008").patience == 1

@@ -1,4 +1,4 @@
-"""A run whose host stalled is played again, at most twice, and nothing of it is lost."""
+"""A run whose host stalled is repeated at most twice, and every attempt is kept."""
 
 import pytest
 
@@ -20,7 +20,7 @@ STALL = Trial(id="t1", outcome=Outcome.INVALID, why="the machine stalled for 0.4
 
 @pytest.fixture
 def play(tmp_path, monkeypatch):
-    """Play tries that end in these trials, one after another; answers with the result and the lines said."""
+    """Play attempts that end with these trials, in order; return the result and the printed lines."""
 
     def run(*ends):
         run.paces = []
@@ -44,14 +44,14 @@ def play(tmp_path, monkeypatch):
 
 
 def test_a_sound_run_is_played_once(play, tmp_path):
-    """One try, no word, no folder beside its files."""
+    """There is one attempt, no message, and no extra folder."""
     result, said = play(SOUND)
     assert (result.trials, said) == ((SOUND,), [])
     assert not list((tmp_path / "run").glob("try-*"))
 
 
 def test_a_stalled_run_is_played_again_and_kept(play, tmp_path):
-    """The try that counts is in the run's folder; the one before is whole in its own, and named in the log."""
+    """The last attempt is in the run's folder; the earlier one is kept in its own folder and named in the log."""
     (tmp_path / "run").mkdir()
     (tmp_path / "run" / "mine.txt").write_text("not of the run")
     result, said = play(STALL, SOUND)
@@ -66,7 +66,7 @@ def test_a_stalled_run_is_played_again_and_kept(play, tmp_path):
 
 
 def test_what_went_wrong_before_any_fault_is_played_again(play):
-    """It is the machine, which is too slow for so many, or it comes again."""
+    """Either the machine was too slow for the load, or the failure will happen again."""
     unsteady = Error(what="the golden run was not steady: 2 requests failed", host=True)
     result, said = play(unsteady, SOUND)
     assert result.trials == (SOUND,)
@@ -77,7 +77,7 @@ def test_what_went_wrong_before_any_fault_is_played_again(play):
 
 
 def test_there_is_an_end_to_it(play, tmp_path):
-    """After the third try the run stays without a verdict."""
+    """After the third attempt, the run has no verdict."""
     result, said = play(*[STALL] * len(PACES))
     assert result.trials == (STALL,)
     assert result.verdict == "no-verdict"
@@ -87,7 +87,7 @@ def test_there_is_an_end_to_it(play, tmp_path):
 
 
 def test_what_is_invalid_for_another_reason_is_not_played_again(play):
-    """Only the host's own standstill is tried again: a flip that never arrives is a finding."""
+    """Only a stall of the host is retried: a flip that never arrives is a finding."""
     lost = Trial(id="t1", outcome=Outcome.INVALID, why="the flip was not delivered")
     result, said = play(lost)
     assert (result.trials, said) == ((lost,), [])
@@ -95,7 +95,7 @@ def test_what_is_invalid_for_another_reason_is_not_played_again(play):
 
 @pytest.mark.parametrize(("slow", "tries"), [(True, len(PACES)), (False, 1)])
 def test_a_cluster_that_is_too_slow_to_agree_is_started_again(tmp_path, slow, tries):
-    """What the backend raises says whether a slower try may help; one whose service crashed does not."""
+    """The backend's error says whether a slower attempt may help; it does not if a service crashed."""
 
     class Slow:
         clock = LIVE

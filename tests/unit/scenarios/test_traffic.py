@@ -1,4 +1,4 @@
-"""Which traffic makes messages flow on which link, and what its clients saw."""
+"""The traffic that makes messages flow on each link, and what its clients saw."""
 
 import pytest
 
@@ -17,7 +17,7 @@ def through(traffic, world):
 
 @pytest.mark.parametrize("link", ["gossip-1:gossip-2", "gossip-4:lb-2", "lb-1:gossip-1"])
 def test_members_talk_to_each_other(cluster, world, link):
-    """Between members, balancers among them, it is gossip that flows, and no client is needed."""
+    """Links between members, including balancers, carry gossip, so no client is needed."""
     assert isinstance(traffic_for(cluster, Link(*link.split(":")), name="t"), GossipTraffic)
     assert world.calls == []
 
@@ -33,19 +33,19 @@ def test_members_talk_to_each_other(cluster, world, link):
     ],
 )
 def test_clients_talk_through_the_link(cluster, world, link, balancers):
-    """To and from a balancer clients use that one; between servers those of the region, in turn."""
+    """For a balancer's link, clients use that balancer; between servers, those of the region in turn."""
     traffic = traffic_for(cluster, Link(*link.split(":")), name="t")
     assert isinstance(traffic, S3Traffic)
     assert through(traffic, world) == balancers
 
 
 def steps(traffic, count=2):
-    """What clients got in so many steps."""
+    """Return what clients got in that many steps."""
     return [answer for _ in range(count) for answer in traffic.step()]
 
 
 def test_each_step_writes_a_fresh_key_and_reads_it(cluster, world):
-    """Answers name the requests as receipts do, and say what the ledger makes of them."""
+    """Answers name the requests as receipts do, and include the ledger's verdict."""
     found = steps(S3Traffic(cluster, ["lb-2", "lb-3"], name="t"))
     assert [a.request for a in found] == [
         f"{method} /straybit-trial/t/{n}" for n in (0, 1) for method in ("PUT", "GET")
@@ -63,7 +63,7 @@ def test_what_a_client_noticed_is_in_its_answer(cluster, world):
 
 
 def test_refused_and_unanswered_writes(cluster, world):
-    """A 4xx is a value that must not be there; a write without a reply may be there or not."""
+    """After a 4xx the value must not be stored; a write without a reply may or may not be stored."""
     traffic = S3Traffic(cluster, ["lb-1"], name="t")
     world.say("t/0", Reply(False, 400, "BadDigest"))
     world.say("t/1", Reply(False, 0, "gone"))

@@ -1,4 +1,4 @@
-"""The benchmark of verdicts: what it takes for holding, what it deletes, and what it compares."""
+"""The benchmark of verdicts: what counts as a pass, what it deletes, and what it compares."""
 
 from contextlib import nullcontext
 from importlib.util import module_from_spec, spec_from_file_location
@@ -18,7 +18,7 @@ FLIP = "1/gossip-1:gossip-2/up/state/0/load/1"
 
 CASES = [(incident, word) for incident in ("june-2008", "july-2008") for word in ("none", "2008")]
 CASES += [(bad, "2008") for bad in ("flip-under-latency", "flip-during-reset", "restore-over-slow-links")]
-"""What no incident tells how to fail is played defended only."""
+"""A scenario without a published incident is only played with defences."""
 
 
 @pytest.fixture(scope="module")
@@ -49,7 +49,7 @@ def damage(connection, mask=3):
 
 
 def test_an_invalid_trial_never_holds(verdicts):
-    """Neither undefended nor defended, whatever else was met."""
+    """This applies to undefended and defended runs, whatever else was met."""
     story = Table(name=COMPARISON, columns=("what", "so"), rows=(("it fails", "yes"),))
     invalid = trial(outcome=Outcome.INVALID)
     for defences, verdict in (("none", Verdict.NOT_MET), ("2008", Verdict.MET)):
@@ -61,13 +61,13 @@ def test_an_invalid_trial_never_holds(verdicts):
 
 
 def test_what_was_missed_is_said(verdicts):
-    """A defended run that did not hold names the expectation and its figure."""
+    """A defended run that failed names the expectation and its figure."""
     missed = RunResult(verdict=Verdict.NOT_MET, expectations=(Expectation(text="refused", met=False, detail="5 of 6"),))
     assert verdicts.holds(missed, "2008") == (False, "not-met; refused (5 of 6)")
 
 
 def test_only_a_folder_of_verdicts_is_emptied(verdicts, tmp_path):
-    """A folder that holds something else stays as it is; an empty, a missing and one of verdicts are taken."""
+    """A folder with other content is left alone; one that is empty, missing or has verdicts is used."""
     mine = tmp_path / "mine"
     mine.mkdir()
     (mine / "thesis.txt").write_text("years of work")

@@ -1,4 +1,4 @@
-"""A client that remembers what it wrote, and judges what it reads."""
+"""A client that records what it writes and checks what it reads."""
 
 import pytest
 
@@ -32,6 +32,6 @@ def test_only_a_refused_write_is_certainly_not_there(status, absent, there):
 
 
 def test_an_error_is_no_value():
-    """Nobody knows what is stored."""
+    """An error does not show what is stored."""
     client = LedgerClient(Store(Reply(False, 503, "SlowDown")), Ledger(0))
     assert client.get("k").verdict == "error"

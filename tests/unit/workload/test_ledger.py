@@ -1,4 +1,4 @@
-"""The ledger: which values a key may have, by what was acknowledged, refused or never answered."""
+"""The ledger: the values that a key may have after acknowledged, refused and unanswered writes."""
 
 import pytest
 from hypothesis import given
@@ -17,7 +17,7 @@ def acked(ledger, key, data):
 
 
 def test_acknowledged_value_is_right(ledger):
-    """What was acknowledged last is right, anything else is wrong, absence is a loss."""
+    """The last acknowledged value is right, any other value is wrong, and a missing object is lost."""
     acked(ledger, "k", b"old")
     acked(ledger, "k", b"new")
     assert ledger.check("k", b"new") is ReadVerdict.RIGHT
@@ -26,13 +26,13 @@ def test_acknowledged_value_is_right(ledger):
 
 
 def test_key_never_written_is_rightly_absent(ledger):
-    """A key nobody wrote may only be absent."""
+    """A key that was never written must be absent."""
     assert ledger.check("k", None) is ReadVerdict.RIGHT
     assert ledger.check("k", b"") is ReadVerdict.WRONG
 
 
 def test_unanswered_write_may_be_there_or_not(ledger):
-    """A write that nobody answered is neither lost nor wrong, before and after other writes."""
+    """An unanswered write counts as neither lost nor wrong, before and after other writes."""
     acked(ledger, "k", b"old")
     ledger.begin("k", b"unanswered")
     assert ledger.check("k", b"unanswered") is ledger.check("k", b"old") is ReadVerdict.RIGHT
@@ -42,7 +42,7 @@ def test_unanswered_write_may_be_there_or_not(ledger):
 
 
 def test_refused_write_must_not_be_there(ledger):
-    """A value that was refused is wrong wherever it turns up."""
+    """A refused value is wrong whenever it is read."""
     ledger.refuse(ledger.begin("k", b"refused"))
     assert ledger.check("k", b"refused") is ReadVerdict.WRONG
     assert ledger.check("k", None) is ReadVerdict.RIGHT
@@ -55,7 +55,7 @@ def test_errors_are_no_values(ledger):
 
 
 def test_deleted_key_is_absent(ledger):
-    """After an acknowledged delete the value is wrong and absence right."""
+    """After an acknowledged delete, the old value is wrong and a missing object is right."""
     acked(ledger, "k", b"x")
     acked(ledger, "k", None)
     assert ledger.check("k", None) is ReadVerdict.RIGHT
@@ -63,7 +63,7 @@ def test_deleted_key_is_absent(ledger):
 
 
 def test_of_two_overlapping_writes_either_may_win(ledger):
-    """Two writes that were under way together may have been ordered either way."""
+    """Either of two overlapping writes may have won."""
     first, second = ledger.begin("k", b"first"), ledger.begin("k", b"second")
     ledger.ack(second)
     ledger.ack(first)
@@ -72,7 +72,7 @@ def test_of_two_overlapping_writes_either_may_win(ledger):
 
 
 def test_read_that_began_earlier_may_see_the_older_value(ledger):
-    """A read that a write overlapped may have seen either value, but nothing older."""
+    """A read that overlaps a write may return either value, but no older one."""
     acked(ledger, "k", b"oldest")
     acked(ledger, "k", b"old")
     since = ledger.mark()
@@ -82,7 +82,7 @@ def test_read_that_began_earlier_may_see_the_older_value(ledger):
 
 
 def test_acknowledged_keys_are_those_that_must_be_there(ledger):
-    """A scan for losses asks for exactly the keys that cannot rightly be absent."""
+    """A scan for losses reads exactly the keys that must exist."""
     acked(ledger, "there", b"x")
     acked(ledger, "deleted", b"x")
     acked(ledger, "deleted", None)
@@ -94,7 +94,7 @@ def test_acknowledged_keys_are_those_that_must_be_there(ledger):
 
 @given(st.lists(st.tuples(st.sampled_from("abc"), st.binary(max_size=4), st.sampled_from(["ack", "open", "refuse"]))))
 def test_one_writer_at_a_time_reads_its_last_acknowledged_write(writes):
-    """For writes one after the other, permitted are the last acknowledged value and every unanswered one."""
+    """After sequential writes, the last acknowledged value and every unanswered one are valid."""
     ledger = Ledger()
     model: dict[str, tuple[bytes | None, set[bytes]]] = {key: (None, set()) for key in "abc"}
     for key, data, end in writes:
@@ -113,7 +113,7 @@ def test_one_writer_at_a_time_reads_its_last_acknowledged_write(writes):
 
 
 def test_payload_depends_on_seed_key_and_number_alone():
-    """A payload can be made again, and is another for another seed, key or number."""
+    """A payload is reproducible, and differs for another seed, key or number."""
     assert payload(1, "k", 1 << 20) == payload(1, "k", 1 << 20)
     assert len({payload(1, "k", 32), payload(2, "k", 32), payload(1, "l", 32), payload(1, "k", 32, 1)}) == 4
     assert payload(1, "k", 8).hex() == "2038eeda3336dac2"

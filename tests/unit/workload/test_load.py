@@ -11,7 +11,7 @@ from straybit.workload.load import Load, Success, width
 
 
 def settle(load, count):
-    """Wait until so many requests have ended."""
+    """Wait until this many requests have ended."""
     tenacity.Retrying(
         retry=tenacity.retry_if_result(lambda done: not done),
         wait=tenacity.wait_fixed(0.005),
@@ -20,7 +20,7 @@ def settle(load, count):
 
 
 def test_every_region_gets_its_requests():
-    """Each region is asked by itself, and success is counted by region and by when a request began."""
+    """Each region gets its own requests, and success is counted by region and start time."""
     with Load(
         lambda region, _: region == "eu", rates={"eu": 200, "us": 200}, deadline_s=1, now=time.monotonic, clock=LIVE
     ) as load:
@@ -34,7 +34,7 @@ def test_every_region_gets_its_requests():
 
 
 def test_a_slow_cluster_does_not_slow_the_clients():
-    """Requests begin on time while earlier ones hang; those that find no client left have failed."""
+    """Requests begin on time while earlier ones hang; a request fails if no client is free."""
     release = threading.Event()
     with Load(lambda *_: release.wait(10), rates={"eu": 500}, deadline_s=0.001, now=time.monotonic, clock=LIVE) as load:
         settle(load, 50)
@@ -56,7 +56,7 @@ class Watched(LiveClock):
 
 
 def test_the_end_waits_for_requests_in_progress():
-    """A request that still ran would change what the next phase of a run measures."""
+    """A request that was still running would change the measurements of the run's next phase."""
     clock = Watched()
     with Load(lambda *_: True, rates={"eu": 200}, deadline_s=1, now=time.monotonic, clock=clock) as load:
         settle(load, 1)
@@ -64,7 +64,7 @@ def test_the_end_waits_for_requests_in_progress():
 
 
 def test_a_request_that_raises_has_failed_and_is_counted():
-    """An exception in a request is a failure of that request and of nothing else."""
+    """An exception in a request fails only that request."""
 
     def explode(*_):
         raise RuntimeError("boom")
@@ -75,7 +75,7 @@ def test_a_request_that_raises_has_failed_and_is_counted():
 
 
 class Counted(Load):
-    """A load on a clock that a test sets, of requests that it begins and ends."""
+    """A load whose clock and requests the test controls."""
 
     def __init__(self):
         self.now_s = 0.0
@@ -87,7 +87,7 @@ class Counted(Load):
 
 
 def test_requests_count_by_when_they_began():
-    """In a stretch are those that began in it, its first moment included and its last not, however they ended."""
+    """A period has the requests that began in it, however they ended; it includes its start but not its end."""
     load = Counted()
     for number, (region, at_s, ok) in enumerate([("eu", 1.0, True), ("eu", 2.0, False), ("us", 1.5, True)]):
         load.begin(region, number, at_s)
@@ -99,7 +99,7 @@ def test_requests_count_by_when_they_began():
 
 
 def test_what_is_under_way_is_not_settled():
-    """Everything before the oldest request that has not ended is settled; without one, everything until now."""
+    """The load is settled up to the oldest running request, or until now if there is none."""
     load = Counted()
     load.begin("eu", 0, 1.0)
     load.begin("us", 0, 2.0)
@@ -112,7 +112,7 @@ def test_what_is_under_way_is_not_settled():
 
 
 def test_a_request_without_a_client_is_not_sent():
-    """It has failed, and a client that is free later sends a newer one."""
+    """The request fails, and a client that becomes free later sends a newer one."""
     load = Counted()
     assert [load.begin("eu", number, 1.0) for number in range(5)] == [True] * 4 + [False]
     assert load.success("eu", 1.0, 2.0) == Success(0, 1)
@@ -122,12 +122,12 @@ def test_a_request_without_a_client_is_not_sent():
 
 @pytest.mark.parametrize(("rate", "deadline_s", "clients"), [(500, 0.001, 4), (10, 1.0, 40), (2, 3.0, 24)])
 def test_there_are_clients_enough_for_one_deadline(rate, deadline_s, clients):
-    """Four for each request that can be under way, and four at least."""
+    """There are four clients for each request that can be in progress, and at least four."""
     assert width(rate, deadline_s) == clients
 
 
 def test_requests_of_a_region_are_numbered():
-    """From 0 up, each once, and none begins before its time."""
+    """Requests are numbered from 0, each is sent once, and none begins early."""
     numbers = []
     with Load(
         lambda _, number: numbers.append(number) or True,

@@ -1,4 +1,4 @@
-"""Each mode of client on the wire, and what a client makes of every kind of reply."""
+"""What each mode of client sends, and how a client handles every kind of reply."""
 
 import base64
 import hashlib
@@ -18,7 +18,7 @@ CRC32 = base64.b64encode(zlib.crc32(BODY).to_bytes(4, "big")).decode()
 SHA256 = hashlib.sha256(BODY)
 ERROR = b"<?xml version='1.0'?><Error><Code>%s</Code><Message>no</Message></Error>"
 COVERS = {"content-md5", "x-amz-checksum-crc32", "x-amz-checksum-sha256"}
-"""Headers that carry a digest of the body; `x-amz-content-sha256` may, or says that it does not."""
+"""Headers with a digest of the body. `x-amz-content-sha256` has either a digest or a marker for none."""
 
 
 class Server(ThreadingHTTPServer):
@@ -30,7 +30,7 @@ class Server(ThreadingHTTPServer):
         self.sent = []
 
     def reply(self, status=200, body=b"", **headers):
-        """What is answered from now on; `_` in a header's name stands for `-`."""
+        """Set the reply to all further requests; `_` in a header's name stands for `-`."""
         self.status, self.body = status, body
         self.headers = {name.replace("_", "-"): value for name, value in headers.items()}
 
@@ -41,7 +41,7 @@ class Handler(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
 
     def do(self):
-        """Any method: keep it, and answer as the server was told."""
+        """Record a request with any method, and send the configured reply."""
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         sent = {name.lower(): value for name, value in self.headers.items()}
         self.server.sent.append((self.command, self.path, sent, body))
@@ -56,7 +56,7 @@ class Handler(BaseHTTPRequestHandler):
     do_PUT = do_GET = do  # noqa: N815 - names that http.server calls
 
     def log_message(self, *_):
-        """Nothing on standard error."""
+        """Do not log to standard error."""
 
 
 @pytest.fixture
@@ -96,7 +96,7 @@ WIRE = {
 
 @pytest.mark.parametrize("name", MODES)
 def test_each_mode_on_the_wire(server, client, name):
-    """A mode sends the digests it is named for, over the very body, and no other."""
+    """A mode sends exactly the digests in its name, computed from the body."""
     assert client(name).put("bucket", "key", BODY).ok
     ((method, path, sent, body),) = server.sent
     assert (method, path, body) == ("PUT", "/bucket/key", BODY)
@@ -108,7 +108,7 @@ def test_each_mode_on_the_wire(server, client, name):
 
 
 def test_reply_of_a_put_and_a_get(server, client):
-    """The ETag comes without its quotes, the body whole."""
+    """The reply has the ETag without quotes, and the complete body."""
     server.reply(ETag='"abc"', body=BODY)
     assert client().get("bucket", "key").body == BODY
     server.reply(ETag='"abc"')
@@ -117,7 +117,7 @@ def test_reply_of_a_put_and_a_get(server, client):
 
 @pytest.mark.parametrize(("status", "code"), [(404, "NoSuchKey"), (400, "BadDigest"), (503, "SlowDown")])
 def test_errors_have_their_status_and_code(server, client, status, code):
-    """An error is what the server says it is, asked once: a client that tries again would hide the fault."""
+    """The client reports the server's error and does not retry, because a retry would hide the fault."""
     server.reply(status, ERROR % code.encode(), Content_Type="application/xml")
     for call in (lambda s3: s3.get("bucket", "key"), lambda s3: s3.put("bucket", "key", BODY)):
         server.sent.clear()
@@ -127,7 +127,7 @@ def test_errors_have_their_status_and_code(server, client, status, code):
 
 
 def test_short_body_is_no_reply(server, client):
-    """A body that ends before its length is no value."""
+    """A body that is shorter than its declared length is not returned as a value."""
     server.reply(body=BODY, Content_Length=str(len(BODY) + 5))
     reply = client().get("bucket", "key")
     assert (reply.ok, reply.status, reply.body, reply.noticed_by) == (False, 0, b"", "")
@@ -135,7 +135,7 @@ def test_short_body_is_no_reply(server, client):
 
 
 def test_refused_connection_is_no_reply(server):
-    """Nobody there: status 0, and the kind of error."""
+    """Without a server, the reply has status 0 and the kind of error."""
     port = server.server_port
     server.shutdown()  # a thread that still waits in poll() would keep the closed socket listening
     server.server_close()
@@ -145,14 +145,14 @@ def test_refused_connection_is_no_reply(server):
 
 
 def test_the_environments_proxy_is_passed_by(server, client, dead_http_proxy):
-    """HTTP_PROXY is for other machines: an endpoint of a cluster is on this one."""
+    """HTTP_PROXY is ignored, because a cluster's endpoints are on this machine."""
     server.reply(body=BODY)
     assert client().get("bucket", "key").body == BODY
 
 
 @pytest.mark.parametrize(("mode", "noticed"), [("today-default", "client:checksum"), ("2008-plain", "")])
 def test_damaged_body_of_a_get(server, client, mode, noticed):
-    """Today's client holds a body against its checksum and is not fooled; one of 2008 takes it."""
+    """Today's client checks the body against its checksum and rejects it; a client of 2008 accepts it."""
     server.reply(body=b"F" + BODY[1:], x_amz_checksum_crc32=CRC32)
     reply = client(mode).get("bucket", "key")
     assert (reply.ok, reply.status, reply.noticed_by) == (not noticed, 200, noticed)
@@ -160,7 +160,7 @@ def test_damaged_body_of_a_get(server, client, mode, noticed):
 
 @pytest.mark.parametrize("header", [{"Last_Modified": "Sun, 22 Nov 2x26 05:00:00 GMT"}, {"x_amz_missing_meta": "1x"}])
 def test_unreadable_header_is_noticed_by_luck(server, client, header):
-    """A date or a number that is none: noticed, by luck, and no value."""
+    """An invalid date or number is noticed by luck, and no value is returned."""
     server.reply(body=BODY, **header)
     got = client().get("bucket", "key")
     assert (got.ok, got.status, got.noticed_by) == (False, 0, PARSE)
@@ -169,14 +169,14 @@ def test_unreadable_header_is_noticed_by_luck(server, client, header):
 
 @pytest.mark.parametrize(("status", "seen"), [(300, (False, 300, "")), (600, (False, 0, PARSE))])
 def test_status_that_is_none(server, client, status, seen):
-    """One bit makes 200 a status that S3 never gives: the client gets no value of it, and does not fall over."""
+    """One bit turns 200 into a status that S3 never sends: the client returns no value and does not crash."""
     server.reply(status, BODY, x_amz_checksum_crc32=CRC32)
     got = client().get("bucket", "key")
     assert (got.ok, got.status, got.noticed_by) == seen
 
 
 def test_reply_that_the_client_gives_up_on_is_noticed_by_luck(server, client, monkeypatch):
-    """What botocore's parser calls unreadable is no value either, and no crash of the workload."""
+    """A reply that botocore cannot parse returns no value and does not crash the workload."""
 
     def give_up(*_):
         raise ResponseParserError("invalid XML received")
@@ -189,7 +189,7 @@ def test_reply_that_the_client_gives_up_on_is_noticed_by_luck(server, client, mo
 
 @pytest.mark.parametrize("body", [b"<Error><Code>Slow", ERROR.replace(b"</Code>", b"</Kode>")])
 def test_error_stands_though_its_text_is_unreadable(server, client, body):
-    """A status says enough: an error whose XML is none is still that error."""
+    """An error with invalid XML is still reported by its status."""
     server.reply(500, body, Content_Type="application/xml")
     got = client().get("bucket", "key")
     assert (got.ok, got.status, got.noticed_by) == (False, 500, "")
