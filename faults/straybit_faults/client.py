@@ -7,7 +7,8 @@ Loopback addresses are always called directly, even if HTTP_PROXY is set.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from typing import Any, Literal, NamedTuple, TypeVar
 from urllib.parse import quote
 from urllib.request import getproxies, proxy_bypass
@@ -19,8 +20,12 @@ from toxiproxy.exceptions import InvalidToxic, NotFound, ProxyExists
 
 from straybit_faults.receipt import Receipt
 from straybit_faults.traffic import ObservedTraffic
+from straybit_faults.wire import Direction
 
 Stream = Literal["upstream", "downstream"]
+STREAMS: dict[Direction, Stream] = {Direction.UP: "upstream", Direction.DOWN: "downstream"}
+"""The directions, as Toxiproxy names them."""
+
 T = TypeVar("T")
 
 TIMEOUT_S = 2.0
@@ -157,6 +162,22 @@ class ProxyServer:
         """Open a proxy's listener, or close it and every live connection."""
         return self._call("post", f"/proxies/{_quote(proxy)}", _PROXY, json={"enabled": enabled})
 
+    def cut(self, proxy: str) -> None:
+        """Close every live connection of a proxy; new ones are accepted."""
+        self.enable(proxy, False)
+        self.enable(proxy)
+
+    @contextmanager
+    def observe(self, proxy: str) -> Iterator[None]:
+        """Record both directions of a proxy during the block; see `traffic`."""
+        for stream in STREAMS.values():
+            self.add_toxic(proxy, "observe", {}, stream=stream, name=f"record-{stream}")
+        try:
+            yield
+        finally:
+            for stream in STREAMS.values():
+                self.remove_toxic(proxy, f"record-{stream}")
+
     def lead(self, proxy: str, upstream: str) -> ProxyInfo:
         """Change a proxy's upstream. Its connections are closed; its toxics and its address stay."""
         return self._call("post", f"/proxies/{_quote(proxy)}", _PROXY, json={"upstream": upstream})
@@ -172,7 +193,7 @@ class ProxyServer:
         toxicity: float = 1.0,
         **options: object,
     ) -> ToxicInfo:
-        """Add a toxic of type `kind`; `options` are straybit's own (`source`, `connections`, `lease_s`)."""
+        """Add a toxic of type `kind`; `options` are straybit's own (`source`, `connections`, `lease_s`, `flip`)."""
         body = {"type": kind, "stream": stream, "toxicity": toxicity, "attributes": dict(attributes), **options}
         if name is not None:
             body["name"] = name

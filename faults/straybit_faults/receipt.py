@@ -25,8 +25,8 @@ class Receipt(msgspec.Struct, kw_only=True):
     `number_size` is the same if the field is a number in binary form, else None.
     `form` says how that number is written, None for an unsigned integer, and `little` that its lowest byte is first.
     `link` is empty if the proxy's name is not a link.
-    `flip` is the flip id. It is empty without a link, or if the grammar cannot express the change
-    (several bits by offset, or a connection opened before the toxic was armed).
+    `flip` is the flip id of exactly this change, also if the toxic chose it at random. Otherwise it is the id that the
+    toxic was given, if any: without a link, and for changes such as latency or several bits by offset.
     `crc` is the CRC32C of the whole message as sent, in hex; None if the proxy did not hold the complete message.
     `context` is hex of up to 32 bytes around the change as sent, starting at stream offset `context_at`.
     `sent` is None until the byte was passed to the kernel,

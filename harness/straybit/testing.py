@@ -138,10 +138,9 @@ def check_target(target: Target) -> None:
 def _drive(system: System, link: str) -> list[Answer]:
     """Return what clients got. Raises AssertionError if nothing came over the link."""
     proxy = system.backend.proxy
-    proxy.add_toxic(link, "observe", {}, name="check")
-    answers = [*Guard(system).drive(link)]
-    came = system.backend.clock.wait_until(lambda: any(one.proxy == link for one in proxy.traffic().passages), 1.0)
-    proxy.remove_toxic(link, "check")
+    with proxy.observe(link):
+        answers = [*Guard(system).drive(link)]
+        came = system.backend.clock.wait_until(lambda: any(one.proxy == link for one in proxy.traffic().passages), 1.0)
     assert came, f"drive({link!r}) sends nothing over that link: use the address that backend.link(...) returned"
     return answers
 

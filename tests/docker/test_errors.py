@@ -155,12 +155,12 @@ def test_an_engine_that_dies_makes_the_trial_invalid(tmp_path, monkeypatch, engi
 
 def test_a_network_that_is_taken_is_passed_over(engine, backend, monkeypatch):
     """Addresses that another network has by now are no error: the next ones are tried."""
-    from straybit.targets.reference import on_containers as module
+    from straybit.targets.reference import containers as module
 
     pool = {"Config": [{"Subnet": "10.206.0.0/24"}]}
     taken = engine.api.create_network(f"users-{secrets.token_hex(4)}", ipam=pool)
     try:
-        monkeypatch.setattr(module, "_free_nets", lambda _: ["10.206.0", "10.206.1"])
+        monkeypatch.setattr(module, "free_nets", lambda _: ["10.206.0", "10.206.1"])
         with backend.start(GOSSIP) as cluster:
             assert cluster.prove_clean()
     finally:

@@ -1,4 +1,4 @@
-"""What a killed run leaves, and what `straybit sweep` does about it: that run's things, and nobody else's."""
+"""A run removes its containers however it ends. If its guardian is killed too, `straybit sweep` removes them."""
 
 import json
 import os
@@ -6,6 +6,7 @@ import signal
 import subprocess
 import sys
 
+import psutil
 import pytest
 
 pytestmark = pytest.mark.docker
@@ -45,16 +46,18 @@ def harness():
 
     yield start
     for process in started:
-        process.communicate(timeout=30)  # whoever still runs hears the end of its input, and takes down what it has
+        process.communicate(timeout=30)  # a run that is still alive ends with its input
 
 
 def test_sweep_removes_a_killed_run_and_no_other(harness, straybit, things, engine):
-    """What a run killed in mid-trial left is removed, what a living run or anybody else has is not."""
+    """Sweep removes what a killed run left, but nothing of a living run or of anybody else."""
     own = engine.api.create_container(_any_image(engine), ["true"])
     try:
         dead, gone = harness()
         _, living = harness()
         before = things(living)
+        for guardian in psutil.Process(dead.pid).children():
+            guardian.kill()
         dead.kill()
         dead.wait()
         assert len(things(gone)) == 2 + 2 + 2 + 1
@@ -76,11 +79,11 @@ def _any_image(engine):
     return engine.api.images()[0]["Id"]
 
 
-@pytest.mark.parametrize("ending", ["end", "fail", "ctrl-c"])
-def test_nothing_is_left_by_a_run_that_could_clean_up(harness, things, ending):
-    """After a green run, a failed one and Ctrl-C nothing of the run is there."""
+@pytest.mark.parametrize("ending", ["end", "fail", signal.SIGINT, signal.SIGKILL])
+def test_nothing_is_left_however_a_run_ends(harness, things, ending):
+    """The containers are gone after a green run, a failed one, Ctrl-C and `kill -9`."""
     process, run = harness()
-    if ending == "ctrl-c":
-        os.killpg(process.pid, signal.SIGINT)
-    process.communicate(f"{ending}\n" if ending != "ctrl-c" else None, timeout=30)
+    if isinstance(ending, signal.Signals):
+        os.killpg(process.pid, ending)
+    process.communicate(f"{ending}\n" if isinstance(ending, str) else None, timeout=30)  # also waits for the guardian
     assert things(run) == []

@@ -24,7 +24,7 @@ LeaseTime = Annotated[float, msgspec.Meta(gt=0, le=86_400)]
 MAX_NAMES = 64
 """Maximum number of host names to listen on in one call; IP addresses are not limited."""
 
-STREAMS = {"upstream": Direction.UP, "downstream": Direction.DOWN}
+DIRECTIONS = {"upstream": Direction.UP, "downstream": Direction.DOWN}
 
 
 class ToxicBody(msgspec.Struct, kw_only=True):
@@ -38,6 +38,7 @@ class ToxicBody(msgspec.Struct, kw_only=True):
     source: str | None = None
     connections: list[int] | None = None
     lease_s: LeaseTime | None = None
+    flip: str = ""
 
     @property
     def title(self) -> str:

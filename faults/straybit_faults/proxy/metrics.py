@@ -8,7 +8,7 @@ from prometheus_client import generate_latest
 from prometheus_client.core import CounterMetricFamily
 from prometheus_client.registry import Collector
 
-from straybit_faults.proxy.bodies import STREAMS
+from straybit_faults.proxy.bodies import DIRECTIONS
 from straybit_faults.proxy.proxy import Proxy
 
 _LABELS = ("direction", "proxy", "listener", "upstream")
@@ -21,7 +21,7 @@ class Counters(Collector):
         received = CounterMetricFamily("toxiproxy_proxy_received_bytes", "Bytes received", labels=_LABELS)
         sent = CounterMetricFamily("toxiproxy_proxy_sent_bytes", "Bytes sent", labels=_LABELS)
         for proxy in proxies:
-            for name, direction in STREAMS.items():
+            for name, direction in DIRECTIONS.items():
                 labels, counts = (name, proxy.name, proxy.listen, proxy.upstream), proxy.counts(direction)
                 received.add_metric(labels, counts[0])
                 sent.add_metric(labels, counts[1])

@@ -155,6 +155,7 @@ def _new_receipt(armed: Armed[Any], book: Log[Receipt], number: int) -> Receipt:
         toxic=armed.name,
         proxy=armed.proxy,
         link=link,
+        flip=armed.flip,
         direction=armed.direction,
         connection=number - armed.since,
     )

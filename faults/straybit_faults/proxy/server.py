@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from straybit_faults.proxy.address import format_address, parse_address
-from straybit_faults.proxy.bodies import STREAMS, ProxyBody, ToxicBody, ToxicPatch, describe_proxy
+from straybit_faults.proxy.bodies import DIRECTIONS, ProxyBody, ToxicBody, ToxicPatch, describe_proxy
 from straybit_faults.proxy.datagram import UdpProxy
 from straybit_faults.proxy.errors import ApiError
 from straybit_faults.proxy.events import Event
@@ -174,7 +174,7 @@ class Server(Shared):
         self.events.add(Event(event=event, proxy=name, toxic=toxic))
 
     def _armed(self, proxy: str, body: ToxicBody, since: int) -> Armed[Any]:
-        direction = STREAMS.get(body.stream.casefold())
+        direction = DIRECTIONS.get(body.stream.casefold())
         if direction is None:
             raise ApiError(400, "stream was invalid, can be either upstream or downstream")
         if body.type not in TOXICS:
@@ -182,7 +182,7 @@ class Server(Shared):
         attributes = _checked(read_attributes, body.type, body.attributes, direction)
         make = Matcher if isinstance(attributes, Content) else Armed
         armed = make(proxy, body.title, body.type, direction, attributes, body.toxicity, since)
-        armed.stream, armed.lease_s = body.stream, body.lease_s
+        armed.stream, armed.lease_s, armed.flip = body.stream, body.lease_s, body.flip
         if body.source is not None:
             armed.source = _checked(ip_network, body.source)
         if body.connections == []:

@@ -100,6 +100,8 @@ class Armed(Generic[T]):
     """The reasons why it may not have found its message on connections that are closed, and how many there were."""
     stream: str = ""
     """The direction as the client wrote it, repeated in the API's answers; empty if no client set it."""
+    flip: str = ""
+    """The flip id that the client gave it, for its receipts."""
     on_data: Callable[[float], None] | None = None
     """To be called with the time at which the first bytes reach the toxic; None after that."""
 

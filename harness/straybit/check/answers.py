@@ -15,24 +15,21 @@ from hashlib import blake2b
 
 import msgspec
 
-from straybit.check.logins import UNKNOWN
+from straybit.check.logins import UNKNOWN, ConnectionKey, connections_in
 from straybit.check.names import display_name
 from straybit.check.plan import Candidate
-from straybit.check.reading import Exchange, Sent
+from straybit.check.reading import Exchange
 from straybit.check.recording import Recording
 from straybit_faults.wire import Direction
 
-_ConnectionKey = tuple[str, int]
-"""A link, and the number of a connection among those that a test uses there, in the order of their first messages."""
-
-Answers = Mapping[_ConnectionKey, Sequence[bytes]]
+Answers = Mapping[ConnectionKey, Sequence[bytes]]
 
 
 def answers_in(exchange: Exchange) -> Answers:
     """Return digests of the answers in each conversation whose protocol is unknown."""
     return {
         key: [blake2b(one.data, digest_size=16).digest() for one in messages if one.direction is Direction.DOWN]
-        for key, messages in _conversations(exchange).items()
+        for key, messages in connections_in(exchange).items()
     }
 
 
@@ -53,7 +50,7 @@ def without_logins(recordings: Mapping[str, Recording], earlier: Mapping[str, An
     return {test: _free(recording, usual[test], given) for test, recording in recordings.items()}
 
 
-def _constant(runs: Sequence[Answers]) -> dict[_ConnectionKey, dict[int, bytes]]:
+def _constant(runs: Sequence[Answers]) -> dict[ConnectionKey, dict[int, bytes]]:
     """Return the answers that are the same in all runs of a test, by their number in the conversation."""
     first, *others = runs
     return {
@@ -68,7 +65,7 @@ def _constant(runs: Sequence[Answers]) -> dict[_ConnectionKey, dict[int, bytes]]
 
 def _free(
     recording: Recording,
-    usual: Mapping[_ConnectionKey, Mapping[int, bytes]],
+    usual: Mapping[ConnectionKey, Mapping[int, bytes]],
     given: Mapping[tuple[str, int], Collection[bytes]],
 ) -> Recording:
     """Remove targets that precede the first answer that depends on the test."""
@@ -84,10 +81,10 @@ def _free(
     return msgspec.structs.replace(recording, targets=kept, not_reached=tuple(sorted({*recording.not_reached, *lost})))
 
 
-def _after(exchange: Exchange, first: Mapping[_ConnectionKey, int | None]) -> set[tuple[str, Direction, int]]:
+def _after(exchange: Exchange, first: Mapping[ConnectionKey, int | None]) -> set[tuple[str, Direction, int]]:
     """Return the places of messages that do not precede that answer; `first` has its number in each conversation."""
     free = set()
-    for key, messages in _conversations(exchange).items():
+    for key, messages in connections_in(exchange).items():
         answers = -1
         for sent in messages:
             answers += sent.direction is Direction.DOWN
@@ -106,16 +103,3 @@ def _after(exchange: Exchange, first: Mapping[_ConnectionKey, int | None]) -> se
 
 def _place(target: Candidate) -> tuple[str, Direction, int]:
     return target.sent.link, target.sent.direction, target.ordinal
-
-
-def _conversations(exchange: Exchange) -> dict[_ConnectionKey, list[Sent]]:
-    numbers: dict[tuple[str, int], _ConnectionKey] = {}
-    count: dict[str, int] = defaultdict(int)
-    found: dict[_ConnectionKey, list[Sent]] = defaultdict(list)
-    for sent in exchange.messages:
-        if sent.wire == UNKNOWN:
-            if (sent.link, sent.connection) not in numbers:
-                numbers[sent.link, sent.connection] = (sent.link, count[sent.link])
-                count[sent.link] += 1
-            found[numbers[sent.link, sent.connection]].append(sent)
-    return found

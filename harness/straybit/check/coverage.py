@@ -35,6 +35,11 @@ class MessageCoverage(msgspec.Struct, frozen=True, kw_only=True):
     protected: int = 0
 
     @property
+    def counts(self) -> tuple[int, int, int, int, int, int, int]:
+        """The number of flips, and of those with each ending, in the order of the tables in reports."""
+        return self.flips, self.by_check, self.by_luck, self.returned, self.stored, self.hung, self.passed
+
+    @property
     def share(self) -> float:
         """Integrity coverage, 0 to 1: the share of values that are protected."""
         return self.protected / self.values if self.values else 0.0

@@ -18,6 +18,8 @@ from straybit.journal.records import Expectation, RunStarted
 from straybit.report.junit import junit_xml
 from straybit.report.markdown import code, plain, table
 
+COLUMNS = ("message", "flips", "by a check", "by luck", "returned wrong", "stored wrong", "hung", "pass", "coverage")
+
 
 def remove_files(folder: Path) -> None:
     """Create `folder`, and delete an earlier report there, in case this run writes none. Raises OSError."""
@@ -57,22 +59,10 @@ def summary_md(result: Result, gates: tuple[Expectation, ...] = (), trouble: str
         yield f"1. {plain(sentence(one))}  \n   {code(repeat_command(result, one.shot))}"
     for text in remedies(found):
         yield f"\nWhat helps: {plain(text)}."
-    columns = (
-        "message",
-        "flips",
-        "by a check",
-        "by luck",
-        "returned wrong",
-        "stored wrong",
-        "hung",
-        "pass",
-        "coverage",
-    )
-    yield from table(columns, [_cells(row) for row in (*coverage.rows, coverage.total)])
+    yield from table(COLUMNS, [_cells(row) for row in (*coverage.rows, coverage.total)])
     yield ""
     yield from (f"- {plain(text)}" for text in notes(result))
 
 
 def _cells(row: MessageCoverage) -> tuple[str, ...]:
-    counts = (row.flips, row.by_check, row.by_luck, row.returned, row.stored, row.hung, row.passed)
-    return (row.name, *map(str, counts), f"{row.percent}%" if row.values else "-")
+    return (row.name, *map(str, row.counts), f"{row.percent}%" if row.values else "-")

@@ -12,18 +12,18 @@ from typing import Any
 from straybit.check.names import is_gone, link_names
 from straybit.check.plan import Shot
 from straybit.check.reading import Exchange, TrafficReader
-from straybit_faults.client import ProxyError, ProxyServer, Stream
+from straybit.target import Address
+from straybit.trial.flips import toxic_in
+from straybit_faults.client import STREAMS, ProxyError, ProxyServer
 from straybit_faults.proxy.address import format_address
 from straybit_faults.receipt import Receipt
 from straybit_faults.traffic import Passage
 from straybit_faults.wire import Direction
 from straybit_faults.wires.registry import added_wires
 
-Address = tuple[str, int]
-
 OBSERVE = [
     {"name": f"observe-{stream}", "type": "observe", "stream": stream, "attributes": {"brief": True}}
-    for stream in ("upstream", "downstream")
+    for stream in STREAMS.values()
 ]
 FLIP = "flip"
 """The name of the only toxic that changes data."""
@@ -32,8 +32,6 @@ DELIVERY_S = 0.25
 """How long to wait until the receiver's kernel acknowledges a flipped byte, which it may delay by 40 ms."""
 POLL_S = 0.002
 """Pause between two checks."""
-
-STREAMS: dict[Direction, Stream] = {Direction.UP: "upstream", Direction.DOWN: "downstream"}
 
 
 class ProxyProcess:
@@ -161,7 +159,8 @@ class ProxyLinks:
 
     def arm(self, shot: Shot) -> None:
         """Arm a flip in the next message that `shot` names."""
-        self.arm_at(shot.link, shot.direction, _aim(shot))
+        toxic_in(shot.wire, shot.flip).arm(self.server, FLIP)
+        self._armed = shot.link
 
     def arm_at(self, link: str, direction: Direction, aim: Mapping[str, Any]) -> None:
         """Add a flip with these attributes."""
@@ -182,19 +181,4 @@ class ProxyLinks:
         """Close every connection; new ones are accepted."""
         for name, proxy in self.server.proxies().items():
             if proxy.enabled:
-                self.server.enable(name, False)
-                self.server.enable(name)
-
-
-def _aim(shot: Shot) -> dict[str, Any]:
-    """Return the attributes of a toxic for the bit that `shot` names."""
-    named = {} if shot.kind == shot.message else {"identity": shot.kind}
-    return {
-        "wire": shot.wire,
-        "message": shot.message,
-        "ordinal": shot.ordinal,
-        "field": shot.field,
-        "bit": shot.bit,
-        "control": shot.control,
-        **named,
-    }
+                self.server.cut(name)

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import re
-from collections import Counter, defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections import defaultdict
+from collections.abc import Sequence
 
 from straybit.check.reading import Exchange, Sent
 from straybit_faults.wire import Direction
@@ -14,6 +14,9 @@ UNKNOWN = "turns"
 
 STEPS = 8
 """Number of messages at the beginning of a connection among which the steps of a login are looked for."""
+
+ConnectionKey = tuple[str, int]
+"""A link, and the number of a connection among those that a test uses there, in the order of their first messages."""
 
 _WORD = re.compile(rb"[A-Za-z][\w:.-]{2,20}")
 
@@ -28,11 +31,11 @@ class Conversations:
     """
 
     def __init__(self, runs: Sequence[Exchange]) -> None:
-        *others, self._sents = map(_connections, runs)
-        before = [dict(_numbered(found)) for found in others]
-        self._begins: Mapping[tuple[str, int], int] = {
-            (place[0], sents[0].connection): _begin(sents, [found[place] for found in before if place in found])
-            for place, sents in _numbered(self._sents)
+        *others, last = map(connections_in, runs)
+        self._sents = {(link, sents[0].connection): sents for (link, _), sents in last.items()}
+        self._begins = {
+            (key[0], sents[0].connection): _begin(sents, [other[key] for other in others if key in other])
+            for key, sents in last.items()
         }
 
     def is_login(self, sent: Sent) -> bool:
@@ -50,20 +53,15 @@ class Conversations:
         return "" if word is None else word[0].decode()
 
 
-def _connections(exchange: Exchange) -> dict[tuple[str, int], list[Sent]]:
-    found: dict[tuple[str, int], list[Sent]] = defaultdict(list)
+def connections_in(exchange: Exchange) -> dict[ConnectionKey, list[Sent]]:
+    """Return the messages of each connection whose protocol is unknown."""
+    numbers: dict[str, dict[int, int]] = defaultdict(dict)
+    found: dict[ConnectionKey, list[Sent]] = defaultdict(list)
     for sent in exchange.messages:
         if sent.wire == UNKNOWN:
-            found[sent.link, sent.connection].append(sent)
-    return found
-
-
-def _numbered(found: Mapping[tuple[str, int], list[Sent]]) -> Iterator[tuple[tuple[str, int], list[Sent]]]:
-    """Yield each connection with its link, and its number among those of this run over the same link."""
-    known: Counter[str] = Counter()
-    for (link, _), sents in found.items():
-        yield (link, known[link]), sents
-        known[link] += 1
+            known = numbers[sent.link]
+            found[sent.link, known.setdefault(sent.connection, len(known))].append(sent)
+    return dict(found)
 
 
 def _begin(sents: Sequence[Sent], others: Sequence[Sequence[Sent]]) -> int:

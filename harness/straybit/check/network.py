@@ -12,12 +12,13 @@ import pytest
 
 from straybit.check import digests
 from straybit.check.address import addresses_of, with_address
-from straybit.check.links import Address, ProxyLinks, ProxyProcess
+from straybit.check.links import ProxyLinks, ProxyProcess
 from straybit.check.names import is_down
 from straybit.check.options import setting
 from straybit.check.redirect import Redirect
 from straybit.check.safety import Permit
 from straybit.check.settings import words
+from straybit.target import Address
 from straybit_faults.client import ProxyError
 
 NETWORK: pytest.StashKey[RedirectedNetwork] = pytest.StashKey()

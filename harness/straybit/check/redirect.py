@@ -8,7 +8,7 @@ from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from typing import Any
 
-from straybit.check.links import Address
+from straybit.target import Address
 
 
 def _known(host: str) -> str:

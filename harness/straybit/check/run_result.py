@@ -39,10 +39,7 @@ def _records(result: Result) -> Iterator[Record]:
         yield LogLine(at_s=0.0, service=skipped.subject, what="skipped", fields={"why": skipped.why})
     coverage = coverage_of(result.repetitions)
     columns = ("message", "flips", "noticed by a check", "by luck", "returned", "stored", "hung", "pass")
-    rows = [
-        (row.name, row.flips, row.by_check, row.by_luck, row.returned, row.stored, row.hung, row.passed)
-        for row in (*coverage.rows, coverage.total)
-    ]
+    rows = [(row.name, *row.counts) for row in (*coverage.rows, coverage.total)]
     yield Table(name="integrity coverage", columns=columns, rows=tuple(rows))
     values = [(row_name(one.shot), one.name, one.verdict.value, one.flips, one.noticed_by) for one in coverage.values]
     yield Table(name="values", columns=("message", "value", "verdict", "flips", "noticed by"), rows=tuple(values))

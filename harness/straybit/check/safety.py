@@ -22,6 +22,12 @@ class Permit:
         self.hosts = {address for host in hosts for address in (host, *_addresses(host))}
         self.allows = cache(self._allows)
 
+    def require(self, hosts: Iterable[str]) -> None:
+        """Raise ValueError unless all these hosts are allowed."""
+        for host in hosts:
+            if not self.allows(host):
+                raise ValueError(f"flipped bits can damage any data on {host}; allow it with --may-damage {host}")
+
     def _allows(self, host: str) -> bool:
         return is_loopback(host) or host in self.hosts or host in _containers(self.since)
 

@@ -110,13 +110,12 @@ def _replay(
                     replay=head.replay,
                     raises=False,
                 )
-                with journal.phase("trial"), trial:
-                    pass
-            assert trial.record is not None, "a trial that was left without an error has been judged"
-            journal.write(trial.record)
-            if trial.record.outcome is not Outcome.INVALID:
-                met = trial.record.outcome not in DANGEROUS
-                detail = f"{trial.record.outcome}: {trial.record.why}"
+                with journal.phase("trial"):
+                    record = trial.play()
+            journal.write(record)
+            if record.outcome is not Outcome.INVALID:
+                met = record.outcome not in DANGEROUS
+                detail = f"{record.outcome}: {record.why}"
                 journal.write(Expectation(text="the flip is not dangerous", met=met, detail=detail))
     result = write_reports(folder)
     screen.show(result, folder)

@@ -26,7 +26,7 @@ from straybit.check.files import remove_files, write_files
 from straybit.check.findings import confirm
 from straybit.check.gates import judge_gates
 from straybit.check.ignore import suggestions
-from straybit.check.links import Address, ProxyLinks, ProxyProcess
+from straybit.check.links import ProxyLinks, ProxyProcess
 from straybit.check.names import is_down
 from straybit.check.passed_on import as_a_whole, passed_on
 from straybit.check.plan import shots_of
@@ -41,6 +41,7 @@ from straybit.cli._campaigns import one_line
 from straybit.cli._options import checked
 from straybit.cli._systems import or_system
 from straybit.journal.head import describe_run
+from straybit.target import Address
 from straybit.targets.command import filled
 from straybit_faults.client import ProxyError
 from straybit_faults.flip import Flip
@@ -210,9 +211,7 @@ def _servers(
         raise ValueError("COMMAND must name the server as {host} and {port}: a proxy stands between them")
     if shutil.which(words[0]) is None:
         raise ValueError(f"there is no command {words[0]!r}; check its name, and PATH")
-    for host, _ in filter(None, (server, *variables.values())):
-        if not permit.allows(host):
-            raise ValueError(f"flipped bits can damage any data on {host}; allow it with --may-damage {host}")
+    permit.require(host for host, _ in filter(None, (server, *variables.values())))
     return server, variables
 
 

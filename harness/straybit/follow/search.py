@@ -13,6 +13,7 @@ from straybit.backends.containers.containers import service_of
 from straybit.check.command import CommandRunner
 from straybit.check.evidence import error_in
 from straybit.check.reading import Exchange, Sent, is_setup
+from straybit.check.session import UNHARMED_RUNS
 from straybit.follow.hops import OPEN, PROOF, Hit, Hop, HopVerdict, bypass, hop_of
 from straybit.follow.spelling import find_value
 from straybit.follow.way import (
@@ -35,7 +36,6 @@ from straybit.targets.compose.traffic import TEST, ComposeTraffic, ends_of
 from straybit_faults.receipt import Receipt
 from straybit_faults.values import values_in
 
-UNHARMED_RUNS = 3
 IDLE_S = 1.0
 """How long the application is watched before the test runs: what it sends anyway is not flipped."""
 ENOUGH = 4

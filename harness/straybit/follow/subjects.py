@@ -9,7 +9,7 @@ from contextlib import closing, contextmanager
 from typing import Any
 
 from straybit.backends.containers.engine import find_engine
-from straybit.check.address import addresses_in, with_address
+from straybit.check.address import addresses_of, with_address
 from straybit.check.links import ProxyProcess
 from straybit.check.safety import Permit
 from straybit.follow.search import Search, SearchError
@@ -67,13 +67,8 @@ def through_servers(
     **options: Any,  # noqa: ANN401 - those of Search
 ) -> Iterator[Search]:
     """Follow values between a command and the servers whose addresses it reads from `variables`. Raises ValueError."""
-    missing = [name for name in variables if name not in os.environ]
-    if missing:
-        raise SearchError(f"the environment variable {missing[0]} is not set; set it to the server's address")
-    servers = addresses_in({name: os.environ[name] for name in variables})
-    for host, _ in servers.values():
-        if not permit.allows(host):
-            raise SearchError(f"flipped bits can damage any data on {host}; allow it with --may-damage {host}")
+    servers = addresses_of(variables, os.environ)
+    permit.require(host for host, _ in servers.values())
     say(f"flipped bits may damage the data of {', '.join(f'{host}:{port}' for host, port in servers.values())}")
     with closing(ProxyProcess()) as proxy:
         traffic = ComposeTraffic([proxy.address])

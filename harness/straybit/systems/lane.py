@@ -116,10 +116,8 @@ def play_flip(wanted: Wanted, id: str, flip: Flip) -> Record:
     budgets = {"detected": READ_S, "recovered": wanted.system.recovery_s}
     try:
         with _start(wanted) as system:
-            with Trial(system, flip, id=id, budgets=budgets, aftershock=True, raises=False) as trial:
-                pass
-            assert trial.record is not None, "a trial that was left without an error has been judged"
-            return msgspec.structs.replace(trial.record, why=_explain(trial.record, system))
+            record = Trial(system, flip, id=id, budgets=budgets, aftershock=True, raises=False).play()
+            return msgspec.structs.replace(record, why=_explain(record, system))
     except (BackendError, ProxyError, TargetError, OSError) as error:
         kind = TrialKind.CONTROL if flip.control else TrialKind.FAULT
         return Record(id=id, outcome=Outcome.INVALID, kind=kind, flips=(str(flip),), why=" ".join(str(error).split()))

@@ -69,10 +69,7 @@ class Endpoint(System):
     def play(self, id: str, flip: Flip) -> Record:
         """Play one trial."""
         self._keys.append(id)
-        with Trial(self, flip, id=id, budgets={"detected": 0.05}, raises=False) as trial:
-            pass
-        assert trial.record is not None, "a trial that was left without an error has been judged"
-        return trial.record
+        return Trial(self, flip, id=id, budgets={"detected": 0.05}, raises=False).play()
 
     def _get(self, client: BucketClient) -> Iterator[Answer]:
         got, request = client.get(self._bucket, self._keys[-1]), f"GET /{self._bucket}/{self._keys[-1]}"

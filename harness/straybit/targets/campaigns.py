@@ -22,7 +22,7 @@ from straybit.trial.errors import TargetError
 from straybit.trial.flips import check_link
 from straybit.trial.trial import Trial
 from straybit.trial.trials import replay_command
-from straybit_faults.client import ProxyError, Stream
+from straybit_faults.client import ProxyError
 from straybit_faults.flip import Link
 from straybit_faults.wire import Message
 
@@ -32,7 +32,6 @@ USES_MAX = 10
 """Number of trials on one system. If damage shows up late, all of them may have to be repeated."""
 CAME_S = 10.0
 """Time limit for a message of the requested kind to arrive."""
-STREAMS: tuple[Stream, ...] = ("upstream", "downstream")
 
 
 class PlayedTrial(msgspec.Struct, frozen=True):
@@ -71,14 +70,12 @@ class TargetPlayer:
         replay = replay_command(system, flips, {}, aftershock=shock)
         trial = Trial(system, *flips, id=spec.id, replay=replay, aftershock=shock, raises=False)
         try:
-            with trial:
-                trial.watch(watch_s)
+            record = trial.play(watch_s=watch_s)
         finally:
             if trial.record is None or trial.record.outcome not in CLEAN:
                 self._pool.forget((spec.setup.target, spec.setup.seed))
-        assert trial.record is not None, "a trial that was left without another error has been judged"
-        self._played.append(PlayedTrial(spec, trial.record, began))
-        return trial.record
+        self._played.append(PlayedTrial(spec, record, began))
+        return record
 
     def attribute(self, spec: TrialSpec) -> tuple[Record, ...]:
         """Return corrected records if the effect of `spec`, played last, may come from an earlier flip."""
@@ -143,27 +140,21 @@ def record_message(system: System, aimed: Aimed) -> Recorded:
     backend, link = system.backend, aimed.link
     wire = check_link(Link.parse(link), backend.links)
     reader, seen, came = TrafficReader({link: wire}), 0, dict[str, Sent]()
-    for stream in STREAMS:
-        backend.proxy.add_toxic(link, "observe", {}, stream=stream, name=f"record-{stream}")
-    try:
-        for enabled in (False, True):
-            backend.proxy.enable(link, enabled)
 
-        def has_come() -> bool:
-            nonlocal seen
-            for _ in system.drive(link):
-                pass
-            passages = backend.proxy.traffic(seen).passages
-            seen = passages[-1].seq + 1 if passages else seen
-            for sent in reader.read([one for one in passages if one.proxy == link]).messages:
-                if sent.direction is aimed.direction:
-                    came.setdefault(sent.kind, sent)
-            return aimed.kind in came
+    def has_come() -> bool:
+        nonlocal seen
+        for _ in system.drive(link):
+            pass
+        passages = backend.proxy.traffic(seen).passages
+        seen = passages[-1].seq + 1 if passages else seen
+        for sent in reader.read([one for one in passages if one.proxy == link]).messages:
+            if sent.direction is aimed.direction:
+                came.setdefault(sent.kind, sent)
+        return aimed.kind in came
 
+    with backend.proxy.observe(link):
+        backend.proxy.cut(link)
         backend.clock.wait_until(has_come, CAME_S)
-    finally:
-        for stream in STREAMS:
-            backend.proxy.remove_toxic(link, f"record-{stream}")
     if aimed.kind not in came:
         there = ", ".join(came) or "nothing"
         raise NeverCameError(f"message {aimed} never came; what came on that link, in that direction: {there}")

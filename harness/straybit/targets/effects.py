@@ -17,14 +17,12 @@ from straybit.targets.start import start_target
 from straybit.trial.errors import TargetError
 from straybit.trial.guard import Guard
 from straybit.trial.trial import Trial
-from straybit_faults.client import Stream
 from straybit_faults.flip import FieldAim, Flip, Link
 from straybit_faults.values import about_wire, plausible_bits, values_in
 from straybit_faults.wire import Direction
 
 TRIES = 3
 """Number of values that are changed in each direction, one after the other, until the target reports an effect."""
-STREAMS: tuple[Stream, ...] = ("upstream", "downstream")
 
 
 class Tried(msgspec.Struct, frozen=True):
@@ -61,16 +59,13 @@ def unreported(target: Target) -> Iterator[str]:
 def _unreported(target: Target, change: Tried) -> str:
     """Make the change, and return what is wrong with the target, or an empty string."""
     with start_target(target) as system:
-        trial = Trial(system, change.flip, raises=False)
         try:
-            with trial:
-                pass
+            record = Trial(system, change.flip, raises=False).play()
         except TargetError:  # an exception in one of its methods cannot be missed either
             return ""
-    assert trial.record is not None, "a trial that was left without an error has been judged"
-    if trial.record.outcome is Outcome.INVALID:
-        return f"{change}, and the trial proves nothing: {trial.record.why}"
-    if trial.record.outcome is not Outcome.MASKED:
+    if record.outcome is Outcome.INVALID:
+        return f"{change}, and the trial proves nothing: {record.why}"
+    if record.outcome is not Outcome.MASKED:
         return ""
     advice = (
         "let drive() compare what its clients get"
@@ -83,17 +78,10 @@ def _unreported(target: Target, change: Tried) -> str:
 def messages_on(system: System, link: str) -> tuple[Sent, ...]:
     """Return the messages that one call of `drive` sends over new connections of `link`, and their replies."""
     proxy = system.backend.proxy
-    for stream in STREAMS:
-        proxy.add_toxic(link, "observe", {}, stream=stream, name=f"effects-{stream}")
-    try:
-        for enabled in (False, True):
-            proxy.enable(link, enabled)
-        for _ in Guard(system).drive(link):
-            pass
+    with proxy.observe(link):
+        proxy.cut(link)
+        Guard(system).drive(link)
         passages = [one for one in proxy.traffic().passages if one.proxy == link]
-    finally:
-        for stream in STREAMS:
-            proxy.remove_toxic(link, f"effects-{stream}")
     return TrafficReader(system.backend.links.wires()).read(passages).messages
 
 

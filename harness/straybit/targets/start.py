@@ -18,6 +18,7 @@ from straybit.trial.errors import TargetError
 from straybit.trial.evidence import damage_in
 from straybit.trial.guard import Guard, guarded
 from straybit.trial.spread import Spread
+from straybit.trial.steady import await_nothing_wrong
 from straybit.trial.trials import Trials
 from straybit_faults.client import ProxyError
 
@@ -61,17 +62,10 @@ def start_target(
 
 
 def _await_steady(owner: str, asked: Guard, host: ProcessHost) -> None:
-    missing: list[str] = []
-
     def crashed() -> list[str]:
         return [exit.service for exit in host.exits() if exit.status]
 
-    def steady() -> bool:
-        missing[:] = asked.steady()
-        return not missing or bool(crashed())
-
-    host.clock.wait_until(steady, START_S)
-    if missing:
+    if missing := await_nothing_wrong(asked.steady, host.clock, START_S, give_up=crashed, every_s=0.05):
         ended = "".join(f"; {name} ended: {host.last_words(name)}" for name in crashed())
         raise TargetError(f"{owner} is not steady: {missing[0]}{ended}")
 
@@ -117,6 +111,6 @@ def _went_through(record: Trial) -> bool:
 
 @contextmanager
 def reusable(target: Target | Compose, *, name: str = "", seed: int = 0) -> Iterator[ReusableSystem]:
-    """Start `target` as `started` does, for a `Pool`. Raises TargetError and BackendError."""
+    """Start `target` as `start_target` does, for a `Pool`. Raises TargetError and BackendError."""
     with start_target(target, name=name, seed=seed) as system:
         yield ReusableSystem(system)

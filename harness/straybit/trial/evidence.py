@@ -147,8 +147,6 @@ class Collector:
         """Fetch the receipts of this trial from the proxy. Raises ProxyError."""
         found = [r for link in sorted(self._wires) for r in self._backend.proxy.receipts(link)]
         mine = sorted((r for r in found if r.toxic in self._toxics), key=lambda r: r.seq)
-        for receipt in mine:  # the proxy has no flip id for some changes
-            receipt.flip = receipt.flip or self._toxics[receipt.toxic].flip
         self.receipts = tuple(map(self._acknowledged, mine))
         self.spread.add_receivers(map(receiver_of, mine))
         if not self.delivered:

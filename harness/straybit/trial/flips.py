@@ -10,7 +10,7 @@ import msgspec
 
 from straybit.target import Links
 from straybit_faults.aim import check_aim
-from straybit_faults.client import Stream
+from straybit_faults.client import STREAMS, ProxyServer, Stream
 from straybit_faults.flip import Aim, DataAim, FieldAim, Flip, FlipIdError, Link, OffsetAim, ToxicAim
 from straybit_faults.names import what_there_is
 from straybit_faults.toxics import TOXICS, Content
@@ -31,7 +31,11 @@ class ToxicRequest(msgspec.Struct, frozen=True):
     @property
     def stream(self) -> Stream:
         """The direction, as Toxiproxy names it."""
-        return "upstream" if self.direction is Direction.UP else "downstream"
+        return STREAMS[self.direction]
+
+    def arm(self, proxy: ProxyServer, name: str) -> None:
+        """Add the toxic under this name. Raises ProxyError."""
+        proxy.add_toxic(self.link, self.kind, self.attributes, stream=self.stream, name=name, flip=self.flip)
 
 
 def BitFlip(  # noqa: N802 - a fault reads as a noun
@@ -131,7 +135,11 @@ def check_flip(flip: Flip, links: Links) -> None:
 
 def toxic_of(flip: Flip, links: Links) -> ToxicRequest:
     """Return the toxic that makes the proxy perform this flip."""
-    wire = check_link(flip.link, links)
+    return toxic_in(check_link(flip.link, links), flip)
+
+
+def toxic_in(wire: str, flip: Flip) -> ToxicRequest:
+    """Return the same for a link that carries the protocol `wire`."""
     attributes: dict[str, Any]
     kind = "bitflip"
     match flip.aim:

@@ -16,7 +16,7 @@ from straybit.trial.flips import check_flip, toxic_of
 from straybit.trial.guard import Guard
 from straybit.trial.record import Course, in_vain, make_record
 from straybit.trial.spread import Damage
-from straybit.trial.steady import EVERY_S, PROBES, NotSteadyError, await_steady
+from straybit.trial.steady import EVERY_S, PROBES, NotSteadyError, await_nothing_wrong, await_steady
 from straybit_faults.client import ProxyError
 from straybit_faults.flip import Flip
 from straybit_faults.receipt import undone
@@ -105,7 +105,7 @@ class Phases:
         try:
             for name, toxic in self._toxics.items():
                 self._armed.append((toxic.link, name))  # the proxy may add it and answer too late
-                self._backend.proxy.add_toxic(toxic.link, toxic.kind, toxic.attributes, stream=toxic.stream, name=name)
+                toxic.arm(self._backend.proxy, name)
         except BaseException:
             with self._watching, suppress(ProxyError):  # the last toxic may not have been added
                 self.revert()
@@ -113,16 +113,8 @@ class Phases:
 
     def _prepare(self) -> tuple[str, ...]:
         """Prepare the system until a trial can begin or time runs out, and return the reasons that remain."""
-        doubts: tuple[str, ...] = ()
-
-        def ready() -> bool:
-            nonlocal doubts
-            doubts = tuple(self._system.prepare(self.flips))
-            return not doubts
-
         within_s = 0.0 if self._system.is_stepped else self.budgets["recovered"]
-        self._clock.wait_until(ready, within_s, every_s=EVERY_S)
-        return doubts
+        return await_nothing_wrong(lambda: self._system.prepare(self.flips), self._clock, within_s)
 
     def doubt(self, why: str, *, host: bool = False) -> None:
         """Make the trial INVALID for a reason that the evidence does not show. `host` blames the machine."""
@@ -256,15 +248,10 @@ class Phases:
 
     def _read_after(self) -> tuple[Answer, ...]:
         """Wait until the system works after the aftershock, and return the damage that clients then find."""
-        course, missing = self._course, [""]
-
-        def works() -> bool:
-            missing[:] = self._system.steady()
-            return not missing or bool(self._seen.crashed())
-
-        self._clock.wait_until(works, self._system.restart_within_s, every_s=EVERY_S)
+        course, within_s = self._course, self._system.restart_within_s
+        missing = await_nothing_wrong(self._system.steady, self._clock, within_s, give_up=self._seen.crashed)
         if missing and not course.sticky:
-            course.missing, course.recovered_s = tuple(missing), None
+            course.missing, course.recovered_s = missing, None
             course.hung = course.hung or tuple(sorted({flip.receiver for flip in self.flips}))
         return self._seen.read_again()
 

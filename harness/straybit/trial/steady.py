@@ -61,3 +61,23 @@ def await_steady(
             if good >= probes and now - since >= for_s:
                 return Steady(since, now, good)
         clock.pause(max(0.0, began + every_s - now))
+
+
+def await_nothing_wrong(
+    probe: Callable[[], Iterable[str]],
+    clock: Time,
+    within_s: float,
+    *,
+    give_up: Callable[[], object] = lambda: False,
+    every_s: float = EVERY_S,
+) -> tuple[str, ...]:
+    """Probe until nothing is wrong, time is up, or `give_up` returns something true. Return what is still wrong."""
+    wrong: tuple[str, ...] = ()
+
+    def is_over() -> bool:
+        nonlocal wrong
+        wrong = tuple(probe())
+        return not wrong or bool(give_up())
+
+    clock.wait_until(is_over, within_s, every_s=every_s)
+    return wrong

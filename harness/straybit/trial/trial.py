@@ -54,6 +54,13 @@ class Trial(Phases):
                 if self._raises:
                     self._check_end(record)
 
+    def play(self, *, watch_s: float = 0.0) -> records.Trial:
+        """Play the whole trial and return its record. The system is watched for `watch_s` more seconds."""
+        with self:
+            self.watch(watch_s)
+        assert self.record is not None, "a trial that ends without an error has been judged"
+        return self.record
+
     def finish(self, *, sticky: bool | None = None) -> records.Trial:
         """See Phases; the record also has the expected outcome."""
         self.record = self._expecting(super().finish(sticky=sticky))

@@ -7,17 +7,18 @@ from types import SimpleNamespace
 import pytest
 
 from straybit.backends import BackendError
+from straybit.backends.cleanup import clean_up_on_error
+from straybit.backends.containers import leftovers, subnets
 from straybit.backends.containers.containers import ONE_OFF, SERVICE
 from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.followers import LogFollower
+from straybit.backends.containers.leftovers import IN_USE
 from straybit.backends.containers.owner import RUN
+from straybit.backends.folders import cluster_folder
 from straybit.backends.signals import interruption
 from straybit.targets.reference import containers as containers_module
-from straybit.targets.reference import on_containers as docker
-from straybit.targets.reference.cluster import Spec
 from straybit.targets.reference.containers import ClusterContainers
 from straybit.targets.reference.control import ControlError
-from straybit_nodes.topology import Topology
 
 NAME = "gossip-1"
 
@@ -116,14 +117,13 @@ def exits():
 @pytest.fixture
 def containers(engine, exits, tmp_path):
     """One container, followed."""
-    made = ClusterContainers(engine, "a-run", logs=tmp_path, down=lambda: None)
+    made = ClusterContainers(engine, cluster_folder(tmp_path), guardian=SimpleNamespace(close=lambda: None))
     made.find()
     made.follow(exits.append)
     yield made
     for stream in engine.api.streams:
         stream.write(over=True)
     made.clean(keep=False)
-    made._events.close()
 
 
 def soon(check):
@@ -204,91 +204,63 @@ def test_a_start_that_is_refused_is_none(engine, containers):
 
 
 def unremovable():
-    """A step of taking down that fails, and says what it leaves."""
+    """A cleanup that fails, and says what it leaves."""
     error = BackendError("the engine is silent; `straybit sweep` removes what is left")
     error.left = "containers of the run a-run"
     raise error
 
 
 @pytest.mark.parametrize("first", [BackendError("gossip-1 ended"), ControlError("gossip-1 is silent")])
-def test_a_start_that_fails_is_told_with_what_is_left_of_it(first):
-    """What went wrong first comes first; that something could not be taken down does not replace it."""
-    taken = []
-    with pytest.raises(BackendError, match="gossip-1 .*; the engine is silent; `straybit sweep`") as failed:
-        with docker._or_down(unremovable, lambda: taken.append("the rest")):
+def test_a_start_that_fails_is_reported_with_what_is_left_of_it(first):
+    """A failed cleanup does not hide the first error."""
+    with pytest.raises(BackendError, match="gossip-1 .* the engine is silent; `straybit sweep`") as failed:
+        with clean_up_on_error(unremovable):
             raise first
     assert failed.value.left == "containers of the run a-run"
-    assert taken == ["the rest"]
-
-
-def test_a_step_of_taking_down_that_is_a_defect_keeps_none_from_being_taken():
-    """Whatever one raises, the next is taken, and both are told."""
-    taken = []
-
-    def defect():
-        raise KeyError("a name")
-
-    with pytest.raises(BackendError, match="gossip-1 ended; KeyError: 'a name'"):
-        with docker._or_down(defect, lambda: taken.append("the rest")):
-            raise BackendError("gossip-1 ended")
-    assert taken == ["the rest"]
 
 
 def test_an_interrupted_start_is_an_interruption_unless_something_is_left():
-    """Ctrl-C stays behind the error that names what is left, so that the last line can say both."""
+    """Ctrl-C is the cause of the error that names what is left, so that the last line can say both."""
     taken = []
-    with pytest.raises(KeyboardInterrupt), docker._or_down(lambda: taken.append("all")):
+    with pytest.raises(KeyboardInterrupt), clean_up_on_error(lambda: taken.append("all")):
         raise KeyboardInterrupt
     assert taken == ["all"]
-    with pytest.raises(BackendError, match="the engine is silent") as failed, docker._or_down(unremovable):
+    with pytest.raises(BackendError, match="^KeyboardInterrupt; .*silent") as failed, clean_up_on_error(unremovable):
         raise KeyboardInterrupt
     assert interruption(failed.value) is not None
 
 
-IN_USE = "error while removing network: network a-run_cluster id c25e has active endpoints"
+def test_containers_that_cannot_be_removed_are_named_by_their_label(engine, tmp_path):
+    """The error says how to remove them later. A temporary folder is removed all the same."""
+
+    def fail():
+        raise EngineError("no Docker engine answers")
+
+    home = cluster_folder(tmp_path / "home")
+    containers = ClusterContainers(engine, home, SimpleNamespace(close=fail), is_temporary=True)
+    with pytest.raises(BackendError, match=f"label {RUN}={containers.run}: `straybit sweep`") as failed:
+        containers.clean(keep=False)
+    assert failed.value.left == f"containers of the run {containers.run}"
+    assert not home.exists()
 
 
-@pytest.fixture
-def removal(monkeypatch, tmp_path):
-    """Takes down a run whose compose fails so often, with containers that are still there, and counts the tries."""
-    monkeypatch.setattr(docker, "AGAIN_S", 0.0)
-
-    def take_down(*, fails, said=IN_USE, containers=()):
-        attempts = []
-
-        def ask_compose(run, file, arguments, *, env):
-            attempts.append(arguments[0])
-            if len(attempts) <= fails:
-                raise EngineError(f"docker compose down failed: {said}", said)
-
-        monkeypatch.setattr(docker, "ask_compose", ask_compose)
-        project = docker._Project(Spec(topology=Topology()), tmp_path, temporary=False)
-        project._down(SimpleNamespace(containers=lambda _: list(containers)))
-        return len(attempts)
-
-    return take_down
-
-
-def test_a_network_that_is_still_in_use_is_removed_soon_after(removal, caplog):
+@pytest.mark.parametrize(
+    ("said", "fails", "attempts", "is_left"),
+    [(IN_USE, 2, 3, False), (IN_USE, 99, 5, True), ("no space left", 1, 1, True), ("not found", 1, 1, False)],
+)
+def test_only_a_network_that_is_in_use_is_tried_again(engine, monkeypatch, said, fails, attempts, is_left):
     """An engine may need a moment after the last container of a network is gone."""
-    assert removal(fails=2) == 3
-    assert caplog.text == ""
+    monkeypatch.setattr(leftovers._remove_one.retry, "sleep", lambda _: None)
+    asked = []
 
+    def remove_network(name):
+        asked.append(name)
+        if len(asked) <= fails:
+            raise EngineError(said, said)
 
-def test_an_empty_network_that_an_engine_will_not_let_go_is_told(removal, caplog):
-    """It miscounts until it is started again; the run has its verdict all the same."""
-    assert removal(fails=99) == docker.ATTEMPTS
-    (line,) = caplog.messages
-    assert "the engine keeps an empty network of the run straybit-" in line
-    assert "`straybit sweep`" in line
-
-
-def test_anything_else_that_is_left_is_an_error(removal):
-    """A container that is still there, or any other reason."""
-    with pytest.raises(EngineError, match="active endpoints"):
-        removal(fails=99, containers=["one"])
-    with pytest.raises(EngineError, match="no space"):
-        removal(fails=1, said="no space left on device")
+    engine.api.remove_network = remove_network
+    errors = leftovers.remove(engine, leftovers.Leftover("a-run", "", False, networks=("a-run_cluster",)))
+    assert (len(asked), errors) == (attempts, (said,) * is_left)
 
 
 ROUTES = """\
@@ -302,13 +274,13 @@ def test_the_hosts_own_routes_are_left_alone(monkeypatch, tmp_path):
     """A network that the host reaches, as behind a VPN, is taken last; what the engine has is never taken."""
     table = tmp_path / "route"
     table.write_text(ROUTES)
-    monkeypatch.setattr(docker, "ROUTES", table)
+    monkeypatch.setattr(subnets, "ROUTES", table)
     vpn, engines = ipaddress.ip_network("10.218.0.0/15"), ipaddress.ip_network("10.220.0.0/16")
-    assert docker._routes(ROUTES) == [vpn]
+    assert subnets._routes(ROUTES) == [vpn]
     engine = SimpleNamespace(ask=lambda *_: [{"IPAM": {"Config": [{"Subnet": "10.220.0.9/16"}]}}])
     for _ in range(20):
-        nets = [ipaddress.ip_network(f"{net}.0/24") for net in docker._free_nets(engine)]
-        assert len(nets) == docker.ATTEMPTS
+        nets = [ipaddress.ip_network(f"{net}.0/24") for net in subnets.free_nets(engine)]
+        assert len(nets) == subnets.ATTEMPTS
         assert not any(net.subnet_of(vpn) or net.subnet_of(engines) for net in nets)
-    monkeypatch.setattr(docker, "_routes", lambda _: [ipaddress.ip_network("10.0.0.0/8")])
-    assert len(docker._free_nets(engine)) == docker.ATTEMPTS
+    monkeypatch.setattr(subnets, "_routes", lambda _: [ipaddress.ip_network("10.0.0.0/8")])
+    assert len(subnets.free_nets(engine)) == subnets.ATTEMPTS

@@ -22,7 +22,7 @@ def engine(tmp_path, monkeypatch):
     script = tmp_path / "docker"
     monkeypatch.setenv("PATH", str(tmp_path))
     monkeypatch.setenv("DOCKER_HOST", "unix:///somewhere.sock")
-    monkeypatch.setattr(engine_module, "_knock", lambda _: None)
+    monkeypatch.setattr(engine_module, "_check_socket", lambda _: None)
     monkeypatch.setattr("straybit.backends.doctor.image_doubts", lambda _: {})
 
     def make(*, compose="2.40.3", api="1.41", **info):
@@ -165,7 +165,7 @@ def test_a_door_that_does_not_open_is_told_with_what_to_do(engine, monkeypatch, 
         raise error
 
     engine()
-    monkeypatch.setattr(engine_module, "_knock", knock)
+    monkeypatch.setattr(engine_module, "_check_socket", knock)
     told = missing()["engine"]
     assert told.startswith(begins)
     assert help_ in told

@@ -191,33 +191,39 @@ def test_a_cluster_that_could_not_be_taken_down_says_what_is_left(tmp_path, run,
     assert caught.value.__context__.left == left
 
 
-def test_a_start_that_is_interrupted_takes_down_what_it_made(tmp_path, monkeypatch):
-    """Ctrl-C while containers come up, and once more while they go down: they are gone before it is passed on."""
-    asked = []
+class InterruptedGuardian:
+    """Ctrl-C comes while it starts containers. `closed` counts its cleanups, which raise `error` if there is one."""
 
-    def ask(run, file, arguments, *, env):
-        signal.raise_signal(signal.SIGINT)
-        asked.append(arguments[0])
+    def __init__(self, error=None):
+        self.error = error
+        self.closed = 0
 
-    monkeypatch.setattr(docker_module, "ask_compose", ask)
+    def do(self, action, *, undo):
+        raise KeyboardInterrupt
+
+    def close(self):
+        self.closed += 1
+        if self.error is not None:
+            raise self.error
+
+
+def start_with(guardian, folder, monkeypatch):
+    monkeypatch.setattr(docker_module, "Guardian", lambda: guardian)
     backend = DockerBackend()
     backend._engine = SimpleNamespace(ask=lambda *_: [], close=lambda: None)
+    backend.start(Topology.gossip_only(2), folder=folder)
+
+
+def test_a_start_that_is_interrupted_takes_down_what_it_made(tmp_path, monkeypatch):
+    """The containers are gone before KeyboardInterrupt is passed on."""
+    guardian = InterruptedGuardian()
     with pytest.raises(KeyboardInterrupt):
-        backend.start(Topology.gossip_only(2), folder=tmp_path)
-    assert asked == ["down"]
+        start_with(guardian, tmp_path, monkeypatch)
+    assert guardian.closed == 1
 
 
 def test_an_interrupted_start_that_cannot_be_taken_down_says_what_is_left(tmp_path, monkeypatch):
-    """The interrupt is behind the error."""
-
-    def ask(run, file, arguments, *, env):
-        if arguments[0] == "up":
-            raise KeyboardInterrupt
-        raise EngineError("docker compose down failed")
-
-    monkeypatch.setattr(docker_module, "ask_compose", ask)
-    backend = DockerBackend()
-    backend._engine = SimpleNamespace(ask=lambda *_: [], close=lambda: None)
+    """The interrupt is the cause of that error."""
     with pytest.raises(BackendError, match="what is left of this run carries the label .*`straybit sweep`") as caught:
-        backend.start(Topology.gossip_only(2), folder=tmp_path)
+        start_with(InterruptedGuardian(EngineError("no Docker engine answers")), tmp_path, monkeypatch)
     assert isinstance(interruption(caught.value), KeyboardInterrupt)

@@ -10,8 +10,10 @@ import docker
 import psutil
 import pytest
 
+from straybit.backends.clock import LIVE
 from straybit.backends.containers import engine as engine_module
-from straybit.backends.containers.engine import EngineError, ask_compose, compose_version, engine_place, find_engine
+from straybit.backends.containers.engine import EngineError, ask_docker, compose_version, engine_place, find_engine
+from straybit.backends.containers.guardian import ComposeCall, DockerCall, Guardian
 from straybit.backends.doctor import examine
 
 
@@ -44,7 +46,7 @@ def test_no_permission_is_told_apart(monkeypatch):
         raise PermissionError(13, "Permission denied")
 
     monkeypatch.setenv("DOCKER_HOST", "unix:///var/run/docker.sock")
-    monkeypatch.setattr(engine_module, "_knock", refuse)
+    monkeypatch.setattr(engine_module, "_check_socket", refuse)
     with pytest.raises(EngineError, match="may not talk to it: add yourself to the group"):
         find_engine()
 
@@ -91,7 +93,7 @@ def test_what_compose_says_is_told_with_what_to_do(client, tmp_path, said, told)
     """The last line of compose, and help for what users meet."""
     client(said)
     with pytest.raises(EngineError, match=told) as caught:
-        ask_compose("p", tmp_path / "compose.yaml", ["up"], env={})
+        ask_docker(["compose", "up"])
     assert said in str(caught.value)
     assert "\n" not in str(caught.value)
 
@@ -100,7 +102,7 @@ def test_no_permission_within_a_container_is_no_matter_of_the_socket(client, tmp
     """A file that a container may not open gets no advice about groups."""
     client("exec: /entry.sh: permission denied")
     with pytest.raises(EngineError, match="failed: exec: /entry.sh: permission denied$"):
-        ask_compose("p", tmp_path / "compose.yaml", ["up"], env={})
+        ask_docker(["compose", "up"])
 
 
 @pytest.mark.parametrize("version", ["v2.40.3", "2.24.0-desktop.1", "5.0.1", "dev"])
@@ -123,19 +125,18 @@ def test_compose_that_does_not_end_is_given_up(client, tmp_path):
     client("", 0)
     (tmp_path / "docker").write_text("#!/bin/sh\nexec sleep 60\n")
     with pytest.raises(EngineError, match="docker compose up failed: not finished within 0.2 s"):
-        ask_compose("p", tmp_path / "compose.yaml", ["up"], env={}, budget_s=0.2)
+        ask_docker(["compose", "up"], budget_s=0.2)
 
 
 WITH_A_CHILD = """
-sh -c 'trap "" INT; exec sleep 60' >/dev/null 2>&1 &
-trap 'echo stopped >{folder}/stopped; exit 1' INT
+sh -c 'trap "" INT; exec sleep 60' &
 echo $! >{folder}/begun
 wait
 """
 
 
 def test_compose_is_ended_with_all_it_started_before_an_interrupt_goes_on(client, tmp_path):
-    """It may stop by itself; a child that hears nothing, as the plugin of a killed client, is killed."""
+    """The client's plugin is a child process, which would go on by itself."""
     os.mkfifo(tmp_path / "begun")
     client(does=WITH_A_CHILD.format(folder=tmp_path))
     children = []
@@ -147,43 +148,63 @@ def test_compose_is_ended_with_all_it_started_before_an_interrupt_goes_on(client
     aside = threading.Thread(target=interrupt)
     aside.start()
     with pytest.raises(KeyboardInterrupt):
-        ask_compose("p", tmp_path / "compose.yaml", ["up"], env={})
+        ask_docker(["compose", "up"])
     aside.join()
-    assert (tmp_path / "stopped").read_text() == "stopped\n"
-    assert not runs(children[0])
+    assert has_ended(children[0])
 
 
 @pytest.mark.slow
-def test_compose_that_will_not_stop_is_killed_with_its_children(client, tmp_path, monkeypatch):
-    """Neither the end of its time nor SIGINT impresses it."""
-    monkeypatch.setattr(engine_module, "STOP_S", 0.1)
+def test_compose_that_will_not_stop_is_killed_with_its_children(client, tmp_path):
+    """Nothing is left when its time is over."""
     client(does=f"trap '' INT; sleep 60 & echo $! >{tmp_path}/child; echo $$ >{tmp_path}/self; wait; wait; sleep 60")
     with pytest.raises(EngineError, match="not finished within 1 s"):
-        ask_compose("p", tmp_path / "compose.yaml", ["up"], env={}, budget_s=1.0)
-    assert [runs(int((tmp_path / name).read_text())) for name in ("child", "self")] == [False, False]
+        ask_docker(["compose", "up"], budget_s=1.0)
+    assert all(has_ended(int((tmp_path / name).read_text())) for name in ("child", "self"))
 
 
-def runs(pid):
-    try:
-        return psutil.Process(pid).status() != psutil.STATUS_ZOMBIE
-    except psutil.NoSuchProcess:
-        return False
+def has_ended(pid):
+    """Wait until a killed process is gone."""
+
+    def is_gone():
+        try:
+            return psutil.Process(pid).status() == psutil.STATUS_ZOMBIE
+        except psutil.NoSuchProcess:
+            return True
+
+    return LIVE.wait_until(is_gone, 5.0)
 
 
 def test_the_terminals_interrupt_does_not_reach_compose(client, tmp_path):
     """It has a session of its own: a `down` that cleans up is not hit by Ctrl-C."""
     client(does='read -r _ _ _ _ _ session _ <"/proc/$$/stat"; echo $$ $session')
-    own, session = ask_compose("p", tmp_path / "compose.yaml", ["down"], env={}).split()
+    own, session = ask_docker(["compose", "down"]).split()
     assert own == session
 
 
-@pytest.mark.parametrize(("what", "left"), [("down", "containers of the run p"), ("up", "")])
-def test_a_down_that_failed_says_what_is_left(client, tmp_path, what, left):
-    """Whoever tells the user how it ended needs to know."""
-    client("no")
-    with pytest.raises(EngineError) as caught:
-        ask_compose("p", tmp_path / "compose.yaml", [what], env={})
-    assert caught.value.left == left
+# -- the guardian ------------------------------------------------------------------------------------------------------
+
+
+def test_the_guardian_undoes_the_last_action_first_and_reports_all_errors(client, tmp_path):
+    """An action that fails is undone as well, and one that cannot be undone does not stop the others."""
+    client(does=f'echo "$*" $NET >>{tmp_path}/calls; echo "$1 broke" >&2; case $1 in bad*) exit 1; esac')
+    guardian = Guardian()
+    guardian.do(ComposeCall(("up",), {"NET": "10.1.2"}, options=("-p", "shop")), undo=[DockerCall(("first",))])
+    with pytest.raises(EngineError, match="^docker bad failed: bad broke$"):
+        guardian.do(DockerCall(("bad",)), undo=[DockerCall(("bad1",)), DockerCall(("bad2",), may_fail=True)])
+    with pytest.raises(EngineError, match="^docker bad1 failed: bad1 broke$"):
+        guardian.close()
+    calls = (tmp_path / "calls").read_text().splitlines()
+    assert calls == ["compose --progress quiet -p shop up 10.1.2", "bad", "bad1", "bad2", "first"]
+
+
+def test_an_empty_network_that_the_engine_keeps_is_only_a_warning(client, caplog):
+    """The engine miscounts until it is restarted, and the run keeps its verdict."""
+    client("network a-run_cluster has active endpoints")
+    guardian = Guardian()
+    guardian.do(DockerCall(("up",), may_fail=True), undo=[DockerCall(("network", "rm"))])
+    guardian.close()
+    (line,) = caplog.messages
+    assert line.endswith("has active endpoints; restart the engine, and `straybit sweep` removes it")
 
 
 # -- where the engine is -----------------------------------------------------------------------------------------------
@@ -217,7 +238,7 @@ def certificates(folder):
 def told(client, tmp_path):
     """What the docker client is told of DOCKER_HOST and DOCKER_CONTEXT."""
     client(does='echo "${DOCKER_HOST-none} ${DOCKER_CONTEXT-none}"')
-    return ask_compose("p", tmp_path / "compose.yaml", ["ps"], env={}).strip()
+    return ask_docker(["compose", "ps"]).strip()
 
 
 def test_the_engine_is_where_the_current_context_says(config, client, tmp_path):

@@ -231,6 +231,16 @@ def test_a_toxic_that_changes_no_bytes_has_a_receipt_once_some_reach_it(upstream
     assert receipt.sent == receipt.delivered is not None
 
 
+def test_a_receipt_repeats_the_flip_id_of_its_toxic(upstream: Any, proxy: Any) -> None:
+    """The proxy cannot name such a change by itself."""
+    flip = "3/a:b/up/toxic/slicer/average_size=4"
+    proxy.add_toxic(upstream.name, "slicer", {"average_size": 4}, name="named", flip=flip)
+    client, server = upstream.connect()
+    client.sendall(b"some bytes")
+    assert read_exactly(server, 10) == b"some bytes"
+    assert [receipt.flip for receipt in proxy.receipts(toxic="named")] == [flip]
+
+
 def test_timeout_is_a_black_hole_until_its_time(upstream: Any, proxy: Any) -> None:
     """Data is dropped, however much comes, and the connection closes when the time is over."""
     proxy.add_toxic(upstream.name, "timeout", {"timeout": 150})

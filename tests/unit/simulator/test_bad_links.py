@@ -136,6 +136,6 @@ def test_the_server_that_applied_the_toxics_is_named(fronted, server):
         record=tables.append,
         expect=lambda text, *_: texts.append(text),
     )
-    bad_links._show(run, [(bad_links.LINK, "latency", "upstream", "")], [bad_links.LINK])
+    bad_links._record_toxics(run, [(bad_links.LINK, "latency", "upstream", "")], [bad_links.LINK])
     assert [table.name for table in tables] == [f"toxics of {server}"]
     assert texts == [f"{server} itself lists a toxic on each bad link"]

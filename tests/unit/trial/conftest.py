@@ -50,10 +50,10 @@ class FakeProxy:
         self.acknowledges = True
         self.unread = {}
 
-    def add_toxic(self, link, kind, attributes, *, stream, name):
+    def add_toxic(self, link, kind, attributes, *, stream, name, flip):
         if len(self.armed) in self.refuses:
             raise ProxyError("no")
-        self.armed[name] = (link, attributes, stream)
+        self.armed[name] = (link, attributes, stream, flip)
 
     def remove_toxic(self, link, name):
         if self.armed.pop(name, None) is None:
@@ -71,7 +71,7 @@ class FakeProxy:
 
     def flow(self):
         done = {r.toxic for r in self.book}
-        for name, (link, attributes, stream) in self.armed.items():
+        for name, (link, attributes, stream, flip) in self.armed.items():
             if name not in done:
                 now = self.clock.now()
                 self.book.append(
@@ -80,6 +80,7 @@ class FakeProxy:
                         toxic=name,
                         proxy=link,
                         link=link,
+                        flip=flip,
                         direction="up" if stream == "upstream" else "down",
                         connection=0,
                         message=attributes["message"],
@@ -94,7 +95,6 @@ class FakeProxy:
                         after=1,
                         bytes=((9, 0, 1),),
                         control=attributes.get("control", False),
-                        flip=f"1/{link}/up/state/0/version/62",
                         crc=f"{CRC + len(self.book):08x}",
                         sent=now,
                         delivered=now if self.acknowledges else None,

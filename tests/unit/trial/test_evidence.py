@@ -77,13 +77,6 @@ def test_only_receipts_of_this_trial_count(shop):
     assert (found.delivered, found.unsent) == (False, {"t"})
 
 
-def test_a_receipt_without_a_flip_id_gets_that_of_its_toxic(shop):
-    """The proxy has none for a change by offset on a connection that was open before."""
-    shop.toxic.flip = "1/a:b/up/@7/1"
-    shop.book = [receipt_of(flip=""), receipt_of(1, flip="1/a:b/up/@8/1")]
-    assert [r.flip for r in begun(shop).receipts] == ["1/a:b/up/@7/1", "1/a:b/up/@8/1"]
-
-
 def test_what_is_read_at_the_last_moment_counts(shop):
     """So does a refusal at that moment; anything later does not."""
     found = begun(shop)

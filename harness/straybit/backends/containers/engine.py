@@ -8,9 +8,8 @@ import shutil
 import signal
 import socket
 import subprocess
-import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, TypeVar
 from urllib.parse import urlsplit
@@ -22,21 +21,15 @@ import msgspec
 import requests
 
 from straybit.backends import BackendError
-from straybit.backends.threads import HeldBack
 
 OLDEST_COMPOSE = (2, 24)
-"""The first whose `configs` take their content from the file, and whose merges keep `networks` as they stand."""
+"""The first version in which `configs` can have their content in the file, and merges leave `networks` unchanged."""
 OLDEST_API = (1, 41)
-"""That of engine 20.10, the oldest that this was seen to work with."""
+"""The API of engine 20.10, the oldest one that was tried."""
 ANSWER_S = 20
-"""For an engine's answer; it serialises much of its work, and twenty containers may be in front."""
+"""Time limit for an answer. The engine serialises much of its work, and twenty containers may be waiting."""
 COMPOSE_S = 120.0
 VERSION_S = 20.0
-STOP_S = 5.0
-"""For compose to stop by itself, from SIGINT to SIGKILL; it lets the engine finish the container it is at."""
-GONE_S = 5.0
-"""For the kernel to end what was killed."""
-POLL_S = 0.02
 USUAL = "unix:///var/run/docker.sock"
 
 
@@ -64,13 +57,13 @@ _HINTS = (
     ),
     ("cannot connect to the docker daemon", "start it, or name another in DOCKER_HOST"),
 )
-"""What an engine or compose says, in lower case, and what helps."""
+"""Errors of the engine and of compose, in lower case, each with advice."""
 
 T = TypeVar("T")
 
 
 class EngineError(BackendError):
-    """The engine or compose is missing, refused, or did not answer; `said` is what it said itself."""
+    """The engine or compose is missing, refused, or did not answer; `said` is its own message."""
 
     def __init__(self, message: str, said: str = "") -> None:
         super().__init__(message)
@@ -78,9 +71,9 @@ class EngineError(BackendError):
 
 
 class EngineAddress(msgspec.Struct, frozen=True):
-    """Where an engine is: its address, how it is talked to, and what tells a docker client the same.
+    """The address of an engine, its TLS settings, and the variables that lead a docker client there.
 
-    `env` replaces variables of a child's environment; those that are None are not to be set.
+    `env` replaces variables of a child's environment; None removes one.
     """
 
     host: str
@@ -89,14 +82,14 @@ class EngineAddress(msgspec.Struct, frozen=True):
 
 
 class Engine:
-    """A Docker engine's API, as the SDK speaks it. Every call may raise EngineError."""
+    """A Docker engine's API, through the SDK. Every call may raise EngineError."""
 
     def __init__(self, client: docker.APIClient, host: str) -> None:
         self.api = client
         self.host = host
 
     def ask(self, call: Callable[[docker.APIClient], T], what: str) -> T:
-        """`call` on the SDK's client; `what` is for the error."""
+        """Call `call` with the SDK's client. `what` is the beginning of the error if it fails."""
         try:
             return call(self.api)
         except docker.errors.NotFound as error:
@@ -104,27 +97,27 @@ class Engine:
         except (docker.errors.DockerException, requests.RequestException, OSError) as error:
             raise EngineError(_line(what, _said(error)), _said(error)) from None
 
-    def containers(self, label: str, *, all: bool = True) -> list[dict[str, Any]]:
-        """Summaries of the containers with this label (`KEY` or `KEY=VALUE`)."""
-        return self.ask(lambda api: api.containers(all=all, filters={"label": label}), "containers cannot be listed")
+    def containers(self, label: str) -> list[dict[str, Any]]:
+        """Return summaries of the containers with this label (`KEY` or `KEY=VALUE`)."""
+        return self.ask(lambda api: api.containers(all=True, filters={"label": label}), "containers cannot be listed")
 
     def info(self) -> dict[str, Any]:
-        """What it says of itself."""
+        """Return the engine's description of itself."""
         return self.ask(lambda api: api.info(), "the engine says nothing of itself")
 
     def close(self) -> None:
-        """Let go of its connections."""
+        """Close the connections."""
         self.api.close()
 
 
 def find_engine(*, any_clock: bool = False) -> Engine:
-    """The engine that the user's docker client would talk to. Raises EngineError with one line.
+    """Return the engine that the user's docker client would use. Raises EngineError with one line.
 
-    One on another kernel is refused unless `any_clock`, which is for those who compare no times.
+    An engine on another kernel is refused, unless `any_clock` says that no times are compared.
     """
     place = engine_place()
     try:
-        _knock(place.host)
+        _check_socket(place.host)
         client = docker.APIClient(base_url=place.host, tls=place.tls or False, version="auto", timeout=ANSWER_S)
         client.ping()
     except (docker.errors.DockerException, requests.RequestException, OSError) as error:
@@ -142,9 +135,9 @@ def find_engine(*, any_clock: bool = False) -> Engine:
 
 
 def other_clock(info: Mapping[str, Any]) -> str:
-    """Why times of an engine's containers cannot be compared with ours, by its `info`; empty when they can.
+    """Return why times in an engine's containers cannot be compared with ours, given its `info`; empty if they can.
 
-    Every kernel counts its monotonic clock from its own boot; an engine that does not name its kernel is believed.
+    Every kernel counts its monotonic clock from its own boot; an engine that does not name its kernel is accepted.
     """
     theirs, ours = str(info.get("KernelVersion") or ""), os.uname().release
     if theirs in ("", ours):
@@ -164,8 +157,8 @@ def without_links(engine: Engine) -> str:
     return "Podman has no `links`, which lead services to the proxies; use Docker" if is_podman else ""
 
 
-def _knock(host: str) -> None:
-    """Raise OSError where nobody listens on a local socket; the SDK would leave one of its own unclosed."""
+def _check_socket(host: str) -> None:
+    """Raise OSError if nothing listens on a local socket. The SDK would leak its own socket in that case."""
     if host.startswith("unix://"):
         with socket.socket(socket.AF_UNIX) as door:
             door.settimeout(ANSWER_S)
@@ -173,7 +166,7 @@ def _knock(host: str) -> None:
 
 
 def engine_place() -> EngineAddress:
-    """Where the engine is said to be, as the docker client decides it. Raises EngineError.
+    """Return the address of the engine, chosen as the docker client chooses it. Raises EngineError.
 
     DOCKER_HOST, with DOCKER_TLS_VERIFY, DOCKER_TLS and DOCKER_CERT_PATH; else the context that DOCKER_CONTEXT names;
     else the client's current one, which is the usual socket unless somebody chose another.
@@ -195,7 +188,7 @@ def engine_place() -> EngineAddress:
 
 
 def _tls() -> docker.TLSConfig | None:
-    """As the variables say: certificates alone turn nothing on, other than for the SDK."""
+    """Return the TLS settings of the environment. Unlike in the SDK, certificates alone do not turn TLS on."""
     verify = os.environ.get("DOCKER_TLS_VERIFY")
     if not verify and not os.environ.get("DOCKER_TLS"):
         return None
@@ -211,7 +204,7 @@ def _tls() -> docker.TLSConfig | None:
 
 
 def compose_version() -> str:
-    """The compose plugin's version. Raises EngineError, also where it is too old; one without a number is believed."""
+    """Return the compose plugin's version. Raises EngineError, also if it is too old; one without a number passes."""
     words = ["docker", "compose", "version", "--short"]
     try:
         found = _run(words, dict(os.environ), VERSION_S, "the compose plugin does not answer").strip()
@@ -219,7 +212,7 @@ def compose_version() -> str:
         if not error.said:
             raise
         why = f"no working Docker Compose plugin was found; install it, version {_dotted(OLDEST_COMPOSE)} or newer"
-        raise EngineError(why, error.said) from None  # a client without it says nothing of it, and prints its own help
+        raise EngineError(why, error.said) from None  # without the plugin, the client only prints its own help
     numbers = tuple(map(int, re.findall(r"\d+", found)[:2]))
     if numbers and numbers < OLDEST_COMPOSE:
         raise EngineError(
@@ -227,22 +220,6 @@ def compose_version() -> str:
             "install that or a newer one"
         )
     return found
-
-
-def ask_compose(
-    project: str, file: Path, arguments: Sequence[str], *, env: Mapping[str, str], budget_s: float = COMPOSE_S
-) -> str:
-    """`docker compose` on a project; answers with what it printed. Raises EngineError.
-
-    It has a session of its own, out of Ctrl-C's reach: what it is doing may be the cleaning up.
-    Whatever is raised meanwhile is passed on when it and all it started have ended.
-    """
-    words = ["compose", "--progress", "quiet", "--project-name", project, "--file", str(file), *arguments]
-    try:
-        return ask_docker(words, env=env, budget_s=budget_s, what=f"docker compose {arguments[0]} failed")
-    except EngineError as error:
-        error.left = f"containers of the run {project}" if arguments[0] == "down" else ""
-        raise
 
 
 def ask_docker(
@@ -255,72 +232,29 @@ def ask_docker(
 
 
 def _run(words: Sequence[str], env: dict[str, str], budget_s: float, what: str) -> str:
+    """Run the docker client in a session of its own, out of Ctrl-C's reach, and return its output."""
     if shutil.which(words[0]) is None:
         raise EngineError("there is no docker client on the path; install Docker, or run with --backend process")
-    with _patiently(what, budget_s):
-        status, out, errors = _outcome(words, env, budget_s)
-    if status:
-        said = _last(errors or out)
-        raise EngineError(_line(what, said), said)
-    return out
-
-
-def _outcome(words: Sequence[str], env: dict[str, str], budget_s: float) -> tuple[int, str, str]:
-    """Status, output and errors of a command that leads a session of its own, none of which outlives this call."""
-    process = None
+    nothing, pipe = subprocess.DEVNULL, subprocess.PIPE
     try:
-        with HeldBack():  # else a process may have been started that nobody knows of
-            process = subprocess.Popen(
-                words,
-                env=env,
-                stdin=subprocess.DEVNULL,
-                stdout=subprocess.PIPE,
-                stderr=subprocess.PIPE,
-                text=True,
-                errors="replace",
-                start_new_session=True,
-            )
-        out, errors = process.communicate(timeout=budget_s)
-    except BaseException:
-        if process is not None:
-            with HeldBack():
-                _end_group(process)
-        raise
-    return process.returncode, out, errors
-
-
-def _end_group(process: subprocess.Popen[str]) -> None:
-    """The client alone would leave its plugin, which goes on making containers."""
-    _signal_group(process, signal.SIGINT)
-    with suppress(subprocess.TimeoutExpired):
-        process.communicate(timeout=STOP_S)  # until nobody holds its output any more
-    deadline = time.monotonic() + GONE_S
-    while _signal_group(process, signal.SIGKILL) and time.monotonic() < deadline:
-        with suppress(subprocess.TimeoutExpired):
-            process.wait(POLL_S)
-            time.sleep(POLL_S)  # the rest of the group are no children of ours: there is nothing to wait on
-    for stream in (process.stdout, process.stderr):
-        if stream is not None:
-            stream.close()
-
-
-def _signal_group(process: subprocess.Popen[str], number: signal.Signals) -> bool:
-    """False when nobody is left to hear it."""
-    try:
-        os.killpg(process.pid, number)
-    except (ProcessLookupError, PermissionError):  # the latter is what macOS says of one that has ended
-        return False
-    return True
-
-
-@contextmanager
-def _patiently(what: str, budget_s: float) -> Iterator[None]:
-    try:
-        yield
+        with subprocess.Popen(
+            words, env=env, stdin=nothing, stdout=pipe, stderr=pipe, errors="replace", start_new_session=True
+        ) as client:
+            try:
+                out, errors = client.communicate(timeout=budget_s)
+            except BaseException:
+                with suppress(ProcessLookupError, PermissionError):  # macOS raises the latter if all have ended
+                    os.killpg(client.pid, signal.SIGKILL)  # also its plugin, which would go on making containers
+                client.wait()
+                raise
     except subprocess.TimeoutExpired:
         raise EngineError(f"{what}: not finished within {budget_s:g} s") from None
     except OSError as error:
         raise EngineError(f"{what}: {error.strerror}") from None
+    if client.returncode:
+        said = _last(errors or out)
+        raise EngineError(_line(what, said), said)
+    return out
 
 
 def _absent(host: str, said: str) -> str:
@@ -338,7 +272,7 @@ def _line(what: str, said: str) -> str:
 
 
 def _last(text: str) -> str:
-    """The last line that says something, without times, colours and levels."""
+    """Return the last line that is not empty, without times, colours and levels."""
     lines = [re.sub(r"\x1b\[[0-9;]*m|^time=\S+ level=\w+ msg=", "", line).strip() for line in text.splitlines()]
     return next((line for line in reversed(lines) if line), "")
 

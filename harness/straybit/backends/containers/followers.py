@@ -11,13 +11,13 @@ from typing import Any
 from straybit.backends.containers.engine import Engine
 
 END_S = 2.0
-"""For the engine's events to come to their end."""
+"""Time limit for the stream of events to end."""
 LAST_S = 10.0
-"""For the output of a container's last start to arrive before that of the next is taken."""
+"""Time limit for the rest of a container's output to arrive, before its output after a restart is read."""
 
 
 class LogFollower:
-    """Writes a container's output to `log` as it comes, and what is no JSON object to `errors`.
+    """Writes a container's output to `log` as it comes, and lines that are not JSON objects to `errors`.
 
     After a restart the engine gives the whole log again; what was written already is skipped.
     """
@@ -34,9 +34,9 @@ class LogFollower:
         self._thread: threading.Thread | None = None
 
     def follow(self, on_end: Callable[[str], None]) -> None:
-        """Follow this start of the container, from when the last one's output has come to its end.
+        """Follow the output since the container's latest start, once the earlier output has ended.
 
-        `on_end(why)` is told when there is no more to come; whether that is as it should be, others know.
+        Call `on_end(why)` when the output ends, whether that is expected or not.
         """
         self._thread = threading.Thread(
             target=self._follow, args=(self._thread, on_end), name="straybit-container-log", daemon=True
@@ -76,10 +76,10 @@ class LogFollower:
 
 
 class EventFollower:
-    """Tells `on_event(kind, service, attributes, t)` of each event of containers with `label`, from now on.
+    """Calls `on_event(kind, service, attributes, t)` for each event of containers with `label`, from now on.
 
     `names` has the services by the ids of their containers.
-    `t` is on the monotonic clock. `on_end(why)` is told when the engine ends the stream.
+    `t` is on the monotonic clock. `on_end(why)` is called when the engine ends the stream.
     """
 
     def __init__(
@@ -95,7 +95,7 @@ class EventFollower:
         self._on_end = on_end
         self._closing = False
         filters = {"label": label, "type": "container", "event": ["die", "oom", "start", "kill"]}
-        since = int(time.time()) - 1  # an engine answers first and listens to itself a moment later
+        since = int(time.time()) - 1  # the engine answers a moment before it subscribes to its events
         self._stream = engine.ask(
             lambda api: api.events(since=since, filters=filters, decode=True), "events cannot be followed"
         )

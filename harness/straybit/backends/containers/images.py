@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable
 from importlib.metadata import version
-from typing import Any
 
 from straybit.backends import BackendError
 from straybit.backends.containers.engine import Engine, EngineError
@@ -15,7 +13,7 @@ TOXIPROXY = "ghcr.io/shopify/toxiproxy:2.12.0"
 
 
 def images() -> dict[str, str]:
-    """The variable of compose.yaml to the image that it names now."""
+    """Return the name of each image, by its variable in compose.yaml."""
     return {
         "STRAYBIT_IMAGE": os.environ.get("STRAYBIT_IMAGE") or f"straybit:{version('straybit')}",
         "STRAYBIT_TOXIPROXY_IMAGE": os.environ.get("STRAYBIT_TOXIPROXY_IMAGE") or TOXIPROXY,
@@ -23,7 +21,7 @@ def images() -> dict[str, str]:
 
 
 def image_doubts(engine: Engine) -> dict[str, str]:
-    """What is amiss with each image: it is missing, or holds another version than this one. Raises EngineError."""
+    """Return what is wrong with each image: it is missing, or has another version. Raises EngineError."""
     ours, toxiproxy = images().values()
     doubts: dict[str, str] = {}
     labels = _labels(engine, ours)
@@ -47,13 +45,9 @@ def require_images(engine: Engine) -> None:
 
 def _labels(engine: Engine, name: str) -> dict[str, str] | None:
     try:
-        found: dict[str, Any] = engine.ask(_inspect(name), f"the image {name} cannot be looked at")
+        found = engine.ask(lambda api: api.inspect_image(name), f"the image {name} cannot be inspected")  # type: ignore[no-untyped-call]
     except EngineError as error:
         if error.said == "not found":
             return None
         raise
     return (found.get("Config") or {}).get("Labels") or {}
-
-
-def _inspect(name: str) -> Callable[[Any], dict[str, Any]]:
-    return lambda api: api.inspect_image(name)

@@ -1,22 +1,25 @@
-"""What dead runs left in the engine, by label: found, told from what still belongs to somebody, and removed."""
+"""Find and remove the containers, networks and volumes of runs, by their label."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-import docker
 import msgspec
+from tenacity import retry, retry_if_result, stop_after_attempt, wait_fixed
 
 from straybit.backends.containers.engine import Engine, EngineError
 from straybit.backends.containers.owner import OWNER, RUN, is_alive
 
+IN_USE = "has active endpoints"
+"""What the engine says of a network that is in use. Engine 20.10 can miscount the users until it is restarted."""
+
 
 class Leftover(msgspec.Struct, frozen=True):
-    """What there is of one run: names of its containers, networks and volumes.
+    """The names of the containers, networks and volumes of one run.
 
-    `alive` says whether the process that it belongs to runs; None when nobody can tell from here.
+    `alive` says whether the process that owns them is running; None if that cannot be known from here.
     """
 
     run: str
@@ -28,7 +31,7 @@ class Leftover(msgspec.Struct, frozen=True):
 
 
 def leftovers(engine: Engine) -> tuple[Leftover, ...]:
-    """Every run that has anything in the engine, by its name. Raises EngineError."""
+    """Return every run that has anything in the engine, sorted by name. Raises EngineError."""
     filters = {"label": RUN}
     found: dict[str, dict[str, list[dict[str, Any]]]] = {}
     listed = {
@@ -53,22 +56,30 @@ def _name(thing: dict[str, Any]) -> str:
 
 
 def remove(engine: Engine, left: Leftover) -> tuple[str, ...]:
-    """Remove all of one run; answers with a line for each thing that would not go, none when all went."""
-    kept: list[str] = []
+    """Remove everything of one run, and return a line for each thing that cannot be removed.
 
-    def each(names: Iterable[str], what: str, call: Callable[[docker.APIClient, str], object]) -> None:
-        for name in names:
-            try:
-                engine.ask(partial(_on, call, name), f"{what} {name} cannot be removed")
-            except EngineError as error:
-                if error.said != "not found":  # somebody else was faster
-                    kept.append(str(error))
-
-    each(left.containers, "container", lambda api, name: api.remove_container(name, force=True, v=True))
-    each(left.networks, "network", lambda api, name: api.remove_network(name))
-    each(left.volumes, "volume", lambda api, name: api.remove_volume(name, force=True))
-    return tuple(kept)
+    Containers are removed one at a time: engine 20.10 may deadlock if many leave a network at once (moby 46661).
+    """
+    api = engine.api
+    kinds: list[tuple[str, tuple[str, ...], Callable[[str], None]]] = [
+        ("container", left.containers, partial(api.remove_container, force=True, v=True)),
+        ("network", left.networks, api.remove_network),
+        ("volume", left.volumes, partial(api.remove_volume, force=True)),
+    ]
+    errors = (_remove_one(engine, kind, name, call) for kind, names, call in kinds for name in names)
+    return tuple(filter(None, errors))
 
 
-def _on(call: Callable[[docker.APIClient, str], object], name: str, api: docker.APIClient) -> object:
-    return call(api, name)
+@retry(
+    retry=retry_if_result(lambda error: IN_USE in error),
+    stop=stop_after_attempt(5),
+    wait=wait_fixed(0.5),
+    retry_error_callback=lambda state: state.outcome and state.outcome.result(),
+)
+def _remove_one(engine: Engine, kind: str, name: str, call: Callable[[str], None]) -> str:
+    """Remove one thing, and return the error, if any. A network may be in use for a moment after its last container."""
+    try:
+        engine.ask(lambda _: call(name), f"{kind} {name} cannot be removed")
+    except EngineError as error:
+        return "" if error.said == "not found" else str(error)  # somebody else was faster
+    return ""

@@ -1,4 +1,4 @@
-"""Who a run's containers belong to: a process, told apart from a later one with the same number."""
+"""The process that owns a run's containers, distinguished from a later one with the same id."""
 
 from __future__ import annotations
 
@@ -7,23 +7,23 @@ import socket
 from pathlib import Path
 
 RUN, OWNER = "straybit.run", "straybit.owner"
-"""Labels of everything that a run makes: which run, and whose."""
+"""Labels of everything that a run creates: the name of the run, and its owner."""
 
 BOOT = Path("/proc/sys/kernel/random/boot_id")
 NUMBERS = Path("/proc/self/ns/pid")
-"""The namespace that our process numbers count in: in another one they are other processes'."""
+"""Our PID namespace. In another one, the same ids stand for other processes."""
 
 
 def this_owner() -> str:
-    """`HOST/PID/START/BOOT/NAMESPACE` of this process, for a label; the last three are empty where /proc is not."""
+    """Return `HOST/PID/START/BOOT/NAMESPACE` of this process. Without /proc, the last three are empty."""
     return f"{socket.gethostname()}/{os.getpid()}/{_state_and_start(os.getpid())[1]}/{_where()}"
 
 
 def is_alive(owner: str) -> bool | None:
-    """Whether the process of that label still runs.
+    """Return whether the process that a label names is still running.
 
-    None where that cannot be known from here: another machine, boot or namespace of process numbers,
-    a process that is hidden from this user, a label without all this, or none of ours.
+    Return None if that cannot be known: for another machine, boot or PID namespace,
+    for a process that is hidden from this user, and for an incomplete or foreign label.
     """
     host, _, rest = owner.partition("/")
     pid, _, rest = rest.partition("/")
@@ -35,11 +35,11 @@ def is_alive(owner: str) -> bool | None:
     except ProcessLookupError:
         return False
     except PermissionError:
-        pass  # somebody else's, and alive
+        pass  # it is alive, and belongs to another user
     state, start = _state_and_start(int(pid))
     if started and not start:
         return None  # it has just gone, or is hidden
-    return start == started and state not in {"Z", "X"}  # who has ended and was not waited for is dead
+    return start == started and state not in {"Z", "X"}  # a zombie counts as dead
 
 
 def _where() -> str:
@@ -61,7 +61,7 @@ def _namespace() -> str:
 
 
 def _state_and_start(pid: int) -> tuple[str, str]:
-    """A letter for what it does, and when it began, in the kernel's ticks since boot; empty where /proc is silent."""
+    """Return the state of a process, and its start in ticks since boot; empty strings if /proc does not have them."""
     try:
         fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
         return fields[0], fields[19]

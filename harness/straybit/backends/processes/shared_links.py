@@ -15,14 +15,12 @@ from typing import Any
 
 import msgspec
 
-from straybit_faults.client import ProxyError, ProxyServer, Stream, ToxicInfo
+from straybit_faults.client import STREAMS, ProxyError, ProxyServer, Stream, ToxicInfo
 from straybit_faults.receipt import Receipt
-from straybit_faults.wire import Direction
 from straybit_faults.wires import find_wire
 
 ANY = "any"
 ANYWHERE = f"{ANY}:{ANY}"
-STREAMS: dict[Direction, Stream] = {Direction.UP: "upstream", Direction.DOWN: "downstream"}
 
 
 class SharingProxy(ProxyServer):

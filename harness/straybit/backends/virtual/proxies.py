@@ -7,6 +7,7 @@ from typing import Any, TypeVar
 
 from straybit.backends.virtual.line import VirtualLine
 from straybit_faults.client import ProxyError, ProxyInfo, ProxyServer, Stream, ToxicInfo
+from straybit_faults.proxy.bodies import DIRECTIONS
 from straybit_faults.proxy.editor import Editor
 from straybit_faults.proxy.events import EventLog, Log
 from straybit_faults.proxy.recorder import await_data
@@ -16,8 +17,6 @@ from straybit_faults.toxics.attributes import read_attributes
 from straybit_faults.wire import Conversation, Direction, Wire
 
 T = TypeVar("T")
-
-STREAMS: dict[Stream, Direction] = {"upstream": Direction.UP, "downstream": Direction.DOWN}
 
 
 class VirtualLink:
@@ -68,20 +67,21 @@ class VirtualProxies(ProxyServer):
         """See ProxyServer."""
         if self._names is not None and proxy not in self._names:
             raise ProxyError(f"there is no link {proxy}")
+        flip = str(options.pop("flip", ""))
         if toxicity != 1 or options:
             raise ProxyError(f"sim has no toxicity and no {', '.join(options) or 'options'}; use --backend process")
         if kind not in TOXICS:
             raise ProxyError(f"there is no toxic {kind!r}; choose from {', '.join(TOXICS)}")
         info = ToxicInfo(name or f"{kind}_{stream}", kind, stream, toxicity, dict(attributes))
         try:
-            checked = read_attributes(kind, info.attributes, STREAMS[stream])
+            checked = read_attributes(kind, info.attributes, DIRECTIONS[stream])
         except ValueError as error:
             raise ProxyError(f"toxic {info.name} on {proxy}: {error}") from None
         link = self.links.setdefault(proxy, VirtualLink(proxy))
         if info.name in link.toxics:
             raise ProxyError(f"toxic {info.name} on {proxy} is there already")
         make = Matcher if isinstance(checked, Content) else Armed
-        armed = make(proxy, info.name, kind, STREAMS[stream], checked, since=link.number)
+        armed = make(proxy, info.name, kind, DIRECTIONS[stream], checked, since=link.number, flip=flip)
         if not isinstance(armed, Matcher):
             await_data(armed, self._book)
         link.toxics[info.name], link.armed[info.name] = info, armed

@@ -2,27 +2,30 @@
 
 from __future__ import annotations
 
+import fcntl
 import json
 import os
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
+from tempfile import gettempdir
 from typing import Any
+from zlib import crc32
 
-from tenacity import retry, retry_if_exception_type, stop_after_delay, wait_fixed
-
+from straybit.backends.cleanup import clean_up_on_error
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import ONE_OFF, SERVICE, Containers, service_of
 from straybit.backends.containers.engine import Engine, EngineError, ask_docker, compose_version, without_links
+from straybit.backends.containers.guardian import ComposeCall, DockerCall, Guardian, Removal
 from straybit.backends.containers.owner import OWNER, RUN, this_owner
-from straybit.check.links import Address
+from straybit.backends.readiness import await_proxy
 from straybit.check.safety import Permit
-from straybit.targets.compose.guardian import ADDED, Guardian, Step
+from straybit.target import Address
 from straybit.targets.compose.links import ComposeLink, Model, connections_in, find_links, outside_hosts, settings_of
 from straybit.targets.compose.override import API, Override, override
 from straybit.targets.compose.secrets import Secrets
-from straybit_faults.client import ProxyError, ProxyServer
+from straybit_faults.client import ProxyServer
 
 PROJECT = "com.docker.compose.project"
 FILES, FOLDER, VARIABLES = (f"{PROJECT}.{name}" for name in ("config_files", "working_dir", "environment_file"))
@@ -30,14 +33,11 @@ FILES, FOLDER, VARIABLES = (f"{PROJECT}.{name}" for name in ("config_files", "wo
 
 READY_S = 120
 """Time that services get to become healthy."""
+BUILD_S = 900.0
+"""Time limit for a call of compose, which may have to download and build images."""
+
 STOP = ("--timeout", "3")
 """Time that a service gets to stop before it is created again."""
-
-
-@retry(retry=retry_if_exception_type(ProxyError), stop=stop_after_delay(30), wait=wait_fixed(0.1), reraise=True)
-def _await(proxy: ProxyServer) -> None:
-    """Wait until a proxy answers; it then accepts connections on all its links."""
-    proxy.version()
 
 
 class Application:
@@ -52,6 +52,7 @@ class Application:
         self._read()
         self.project = str(self.model["name"])
         self.label = f"{PROJECT}={self.project}"
+        self._run = f"straybit-{self.project}"
         self._find_files()
 
     def _find_files(self) -> None:
@@ -171,28 +172,32 @@ class Application:
 
         If no service runs, the application is started. Otherwise, the services that run are used.
         """
-        guardian = Guardian(self.project, self.engine.host)
-        try:
+        guardian = self._lock()
+        with clean_up_on_error(guardian.close):
             self._start(guardian)
             yield self._interpose(guardian, image)
-        except BaseException as error:
-            try:
-                guardian.close()
-            except EngineError as second:
-                raise EngineError(f"{error or type(error).__name__}; putting it back failed, too: {second}") from error
-            raise
         guardian.close()
 
+    def _lock(self) -> Guardian:
+        """Return a guardian that keeps other runs away until it has put the application back."""
+        name = f"straybit-{os.getuid()}-{self.project}-{crc32(self.engine.host.encode()):08x}.lock"
+        with Path(gettempdir(), name).open("a") as lock:
+            try:
+                fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            except BlockingIOError:
+                raise EngineError(f"another run of straybit uses {self.project}; wait until it has ended") from None
+            return Guardian([lock.fileno()])
+
     def _start(self, guardian: Guardian) -> None:
-        if self.engine.containers(f"{RUN}=straybit-{self.project}"):
+        if self.engine.containers(f"{RUN}={self._run}"):
             raise EngineError(f"{self.project} has the proxies of another run; if that has ended, run `straybit sweep`")
         self._was_up = bool(self._summaries("running", "paused", "restarting"))
         if not self._was_up:
             kept = self.engine.ask(lambda api: api.volumes(), "volumes cannot be listed")["Volumes"] or ()
             named = {volume.get("name") for volume in self.model.get("volumes", {}).values()}
             down = ("down",) if any(volume["Name"] in named for volume in kept) else ("down", "--volumes")
-            end = self._step(*(("stop",) if self._summaries() else down), *STOP)
-            guardian.do(self._step("up", "--detach"), undo=[end])
+            end = self._compose(*(("stop",) if self._summaries() else down), *STOP)
+            guardian.do(self._compose("up", "--detach"), undo=[end])
             self._find_files()
         self._await_health()
 
@@ -205,37 +210,34 @@ class Application:
             image,
             exposed=self._exposed(),
             keepers={service for service, volumes in self.volumes().items() if volumes},
-            labels={RUN: f"straybit-{self.project}", OWNER: this_owner()},
+            labels={RUN: self._run, OWNER: this_owner()},
         )
         if not found.proxies:
             raise EngineError("no running service calls another one or publishes a port; see `straybit links`")
         up = ("up", "--no-deps", "--no-build", *STOP, *(f"--scale={name}={counts[name]}" for name in found.changed))
         names = {one["Names"][0].lstrip("/"): one["Labels"][SERVICE] for one in running}
         others = [name for name, service in names.items() if service not in found.changed]
-        again = [Step(("start", *others))] if others and self._was_up else []
-        again.append(self._step(*up, "--wait" if self._was_up else "--no-start", *found.changed))
-        guardian.do(self._step("stop", *STOP, *found.changed), undo=again)  # it frees their ports
+        again = [DockerCall(("start", *others))] if others and self._was_up else []
+        again.append(self._compose(*up, "--wait" if self._was_up else "--no-start", *found.changed))
+        guardian.do(self._compose("stop", *STOP, *found.changed), undo=again)  # it frees their ports
         guardian.do(
-            self._step("up", "--detach", "--no-deps", *found.proxies, added=found.text),
+            self._compose("up", "--detach", "--no-deps", *found.proxies, added=found.text),
             undo=[
-                Step(("unpause", *names), may_fail=True),
-                self._step("stop", *STOP, *found.changed),
-                self._step("rm", "--stop", "--force", *found.proxies, added=found.text),
-                Step(("network", "prune", "--force", "--filter", f"label={RUN}=straybit-{self.project}")),
+                DockerCall(("unpause", *names), may_fail=True),
+                self._compose("stop", *STOP, *found.changed),
+                Removal(self._run),
             ],
         )
         containers = self._containers()
         servers = [("127.0.0.1", containers.port(name, API)) for name in found.proxies]
-        for server in servers:
-            _await(ProxyServer(*server))
-        guardian.do(self._step(*up, "--detach", *found.changed, added=found.text))
+        for name, server in zip(found.proxies, servers, strict=True):
+            await_proxy(ProxyServer(*server), name, containers, budget_s=READY_S)
+        guardian.do(self._compose(*up, "--detach", *found.changed, added=found.text))
         self._await_health()
         return servers
 
-    def _step(self, *arguments: str, added: str = "") -> Step:
-        more = ("--file", ADDED) if added else ()
-        what = f"docker compose {arguments[0]} failed"
-        return Step(("compose", "--progress", "quiet", *self._options, *more, *arguments), added, what)
+    def _compose(self, *arguments: str, added: str = "") -> ComposeCall:
+        return ComposeCall(arguments, options=tuple(self._options), added=added, budget_s=BUILD_S)
 
 
 def _refuse(permit: Permit, hosts: dict[str, str]) -> None:

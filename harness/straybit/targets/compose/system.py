@@ -13,14 +13,13 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, suppress
 
 from straybit.backends import BackendError
-from straybit.check.links import STREAMS
 from straybit.check.session import UNHARMED_RUNS
 from straybit.target import Answer, Notice, State, Step, System
 from straybit.targets.compose.host import ComposeHost
 from straybit.targets.reference.host_faults import HostFault, HostReceipt, struck
 from straybit.targets.reference.network_toxics import Shown, network_toxic
 from straybit.trial.errors import TargetError
-from straybit_faults.client import ProxyError, Stream
+from straybit_faults.client import STREAMS, ProxyError, Stream
 from straybit_faults.flip import Flip
 from straybit_faults.receipt import Receipt
 from straybit_faults.traffic import Passage

@@ -6,8 +6,9 @@ import base64
 import time
 from collections.abc import Sequence
 
-from straybit.check.links import OBSERVE, Address, ProxyLinks
+from straybit.check.links import OBSERVE, ProxyLinks
 from straybit.check.reading import Exchange, Sent
+from straybit.target import Address
 from straybit_faults.proxy.address import format_address
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction

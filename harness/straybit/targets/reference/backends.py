@@ -13,7 +13,9 @@ from straybit.backends import BackendError
 from straybit.backends.clock import Clock
 from straybit.backends.threads import HeldBack
 from straybit.targets.reference.cluster import Cluster, Spec
+from straybit.targets.reference.control import ControlError
 from straybit.targets.reference.system import ClusterSystem
+from straybit_faults.client import ProxyError
 from straybit_nodes.topology import Topology
 
 BACKENDS = {
@@ -60,7 +62,10 @@ class ClusterBackend(ABC):
         If `folder` is None, a temporary folder is used and removed on close.
         Raises BackendError after stopping everything that was started.
         """
-        cluster = self._launch(spec, folder)
+        try:
+            cluster = self._launch(spec, folder)
+        except (ControlError, ProxyError, OSError) as error:
+            raise BackendError(f"the cluster did not start: {error}") from error
         cluster.system = ClusterSystem(cluster)
         self._clusters = [*(c for c in self._clusters if not c.closed), cluster]
         return cluster

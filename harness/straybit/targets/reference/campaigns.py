@@ -95,10 +95,7 @@ class Player:
         system = ClusterSystem(cluster, keys=keys)
         flips = spec.parsed()
         replay = system.replay_command(flips, {})
-        with Trial(system, *flips, id=spec.id, replay=replay, aftershock=setup.aftershock, raises=False) as trial:
-            pass
-        assert trial.record is not None, "a trial that was left without another error has been judged"
-        return trial.record
+        return Trial(system, *flips, id=spec.id, replay=replay, aftershock=setup.aftershock, raises=False).play()
 
     def close(self) -> None:
         """Stop every system."""

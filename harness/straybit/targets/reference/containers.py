@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import secrets
 import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
@@ -12,7 +13,9 @@ from straybit.backends import BackendError
 from straybit.backends.containers.containers import GONE_S, GRACE_S, Containers
 from straybit.backends.containers.engine import Engine, EngineError
 from straybit.backends.containers.followers import LogFollower
-from straybit.backends.containers.owner import RUN
+from straybit.backends.containers.guardian import ComposeCall, Guardian, Removal
+from straybit.backends.containers.owner import RUN, this_owner
+from straybit.backends.containers.subnets import free_nets
 from straybit.backends.threads import Workers
 from straybit.target import Exit
 from straybit.targets.reference.control import Control
@@ -30,30 +33,44 @@ _ENDINGS = {True: ("log", "log"), False: ("ndjson", "err")}
 
 
 class ClusterContainers(Containers):
-    """Controls the containers with the label of `run`; `down` removes them. Usable from several threads.
+    """The containers of a new run, which `guardian` starts and removes. Usable from several threads.
 
-    `temporary` is a folder to remove with them.
+    `home` is the folder for compose.yaml and the logs; if it `is_temporary`, it is removed with the containers.
     """
 
-    def __init__(self, engine: Engine, run: str, *, logs: Path, down: Callable[[], None]) -> None:
-        super().__init__(engine, f"{RUN}={run}", harness=_PROXIES)
-        self._run = run
-        self._logs = logs
-        self._down = down
-        self.temporary: Path | None = None
-        self._controls: dict[str, Control] = {}
+    def __init__(self, engine: Engine, home: Path, guardian: Guardian, *, is_temporary: bool = False) -> None:
+        self.run = f"straybit-{secrets.token_hex(4)}"
+        super().__init__(engine, f"{RUN}={self.run}", harness=_PROXIES)
+        self.home = home
+        self.controls: dict[str, Control] = {}
+        """The control ports of the nodes. Their addresses are updated when a container is restarted."""
+        self._guardian = guardian
+        self._is_temporary = is_temporary
         self._followers: dict[str, LogFollower] = {}
 
-    def steer(self, controls: Mapping[str, Control]) -> None:
-        """Set the control ports. Their addresses are updated when a container is restarted."""
-        self._controls = dict(controls)
+    def up(self, text: str, variables: Mapping[str, str]) -> None:
+        """Start the services of a compose file with this text, on a free network. Raises EngineError and OSError."""
+        file = self.home / "compose.yaml"
+        file.write_text(text)
+        for net in free_nets(self._engine):
+            env = {**variables, "STRAYBIT_RUN": self.run, "STRAYBIT_OWNER": this_owner(), "STRAYBIT_NET": net}
+            up = ComposeCall(("up", "--detach", "--no-build"), env, options=("-p", self.run, f"--file={file}"))
+            try:
+                self._guardian.do(up, undo=[Removal(self.run)])
+            except EngineError as error:
+                if "overlaps" not in str(error):  # another process took the addresses after the check
+                    raise
+            else:
+                self.find()
+                return
+        raise EngineError("no free network of 256 addresses was found; remove unused networks")
 
     def follow(self, on_exit: Callable[[Exit], None]) -> None:
         """Write every container's output to the log folder, and follow the engine's events."""
         self.on_exit = on_exit
         self.watch()
         for name, container in self._containers.items():
-            log, errors = (self._logs / f"{name}.{end}" for end in _ENDINGS[name in _PROXIES])
+            log, errors = (self.home / "logs" / f"{name}.{end}" for end in _ENDINGS[name in _PROXIES])
             self._followers[name] = LogFollower(self._engine, container.id, log, errors)
             self._follow_log(name)
 
@@ -70,7 +87,7 @@ class ClusterContainers(Containers):
     def start(self, name: str) -> None:
         """See Services.start."""
         super().start(name)
-        control = self._controls[name]
+        control = self.controls[name]
         control.move((control.address[0], self.port(name, CONTROL)))
         self._follow_log(name)
         await_answer(control, self, state="held", budget_s=RESTART_S)
@@ -96,23 +113,25 @@ class ClusterContainers(Containers):
         until = time.monotonic() + LOGS_S
         for follower in self._followers.values():
             follower.close(max(0.0, until - time.monotonic()))
-        self.close()
         if errors:
             raise BackendError("; ".join(errors[:3]))
 
     def clean(self, keep: bool) -> None:
         """See Services.clean. The data is always removed, because nobody can use the volume afterwards."""
         self.closing()
+        self.close()
         try:
-            self._down()
+            self._guardian.close()
         except EngineError as error:
-            raise BackendError(
-                f"{error}; what is left of this run carries the label {RUN}={self._run}: "
+            failed = BackendError(
+                f"{error}; what is left of this run carries the label {RUN}={self.run}: "
                 "`straybit sweep` removes it once the engine answers"
-            ) from None
+            )
+            failed.left = f"containers of the run {self.run}"
+            raise failed from None
         finally:
-            if self.temporary is not None and not keep:
-                rmtree(self.temporary, ignore_errors=True)
+            if self._is_temporary and not keep:
+                rmtree(self.home, ignore_errors=True)
 
     def _signal_to_end(self, name: str) -> None:
         id = self._ask_to_end(name)

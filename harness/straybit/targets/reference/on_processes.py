@@ -7,7 +7,7 @@ import threading
 from functools import partial
 from pathlib import Path
 
-from straybit.backends import BackendError
+from straybit.backends.cleanup import clean_up_on_error
 from straybit.backends.clock import LIVE
 from straybit.backends.logs import Follower
 from straybit.backends.observers import Observers
@@ -16,10 +16,9 @@ from straybit.backends.processes.host import ProcessHost
 from straybit.backends.processes.processes import HOST
 from straybit.targets.reference.backends import ClusterBackend
 from straybit.targets.reference.cluster import Cluster, Spec
-from straybit.targets.reference.control import Control, ControlError
+from straybit.targets.reference.control import Control
 from straybit.targets.reference.readiness import await_answer, make_ready
 from straybit.targets.reference.wiring import configs, ports_needed, share_out
-from straybit_faults.client import ProxyError
 
 RESTART_S = 10.0
 PROGRAMS = ["straybit.backends.processes.programs", "straybit.targets.reference.programs"]
@@ -55,18 +54,12 @@ class ProcessBackend(ClusterBackend):
             endpoints=wiring.endpoints(),
             observers=observers,
         )
-        try:
+        with clean_up_on_error(cluster.close):
             host.proxy.populate(wiring.proxies())
             for name, config in configs(spec, wiring, token=token, data=host.data, logs=host.logs).items():
                 Path(config.data_dir).mkdir(parents=True, exist_ok=True)
                 host.fork(name, f"{PROGRAMS[-1]}:node", config, ready=partial(_resume, controls[name], host))
             make_ready(cluster, host, budget_s=self.start_s)
-        except (ControlError, ProxyError, OSError) as error:
-            cluster.close()
-            raise BackendError(f"the cluster did not start: {error}") from error
-        except BaseException:
-            cluster.close()
-            raise
         return cluster
 
     def _release(self) -> None:

@@ -7,6 +7,7 @@ from straybit.backends.readiness import POLL_S, Watched, await_call
 from straybit.targets.reference.cluster import Cluster
 from straybit.targets.reference.control import Control, NodeSilentError
 from straybit.targets.reference.stepped.script import introductions
+from straybit.trial.steady import await_nothing_wrong
 
 
 def await_answer(control: Control, watched: Watched, *, state: str, budget_s: float, every_s: float = POLL_S) -> None:
@@ -22,16 +23,11 @@ def await_answer(control: Control, watched: Watched, *, state: str, budget_s: fl
 
 def await_agreement(cluster: Cluster, *, budget_s: float) -> None:
     """Return when every view lists every member as that member describes itself. Raises BackendError."""
-    lines: list[str] = []
-
-    def over() -> bool:
-        lines[:] = cluster.disagreements()
-        return not lines or bool(cluster.exits())
-
-    cluster.clock.wait_until(over, budget_s, every_s=POLL_S)
-    if lines:
+    if lines := await_nothing_wrong(
+        cluster.disagreements, cluster.clock, budget_s, give_up=cluster.exits, every_s=POLL_S
+    ):
         crashed = [f"{exit.service} ended with {exit.status}" for exit in cluster.exits()]
-        lines = [*crashed, *lines]
+        lines = (*crashed, *lines)
         more = f" and {len(lines) - 3} more" if len(lines) > 3 else ""
         what = "could not come to agree" if crashed else f"did not come to agree within {budget_s:g} s"
         error = BackendError(f"the cluster {what}: {'; '.join(lines[:3])}{more}")

@@ -22,10 +22,10 @@ from straybit.targets.reference.notices import notice_of
 from straybit.targets.reference.probe import probe_steady
 from straybit.targets.reference.settings import Settings
 from straybit.targets.reference.traffic import Traffic, traffic_for
+from straybit.trial.attribution import receiver_of
 from straybit.trial.trials import Trials
 from straybit_faults.flip import Flip, Link
 from straybit_faults.receipt import Receipt
-from straybit_faults.wire import Direction
 from straybit_nodes.defences import DEFENCES
 from straybit_nodes.topology import CLIENT
 
@@ -146,8 +146,7 @@ class ClusterSystem(System):
         if self._wires.get(receipt.proxy) == "http1":
             self._collect()
             return request_felt(receipt, self._lines)
-        caller, _, callee = receipt.proxy.partition(":")
-        name = callee if receipt.direction == Direction.UP else caller
+        name = receiver_of(receipt)
         with suppress(ControlError):
             frames = self._cluster.control(name).frames(self._frames.get(name, 0)).frames
             return found if (found := felt(receipt, frames)) is not None else math.inf

@@ -13,6 +13,7 @@ from straybit.targets.reference.beliefs import Beliefs
 from straybit.targets.reference.notices import notice_of
 from straybit.targets.reference.stepped.cores import Cores
 from straybit.targets.reference.stepped.script import STEPPED
+from straybit.trial.attribution import receiver_of
 from straybit_faults.flip import Link
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction
@@ -123,8 +124,7 @@ class CoreMembers:
 
     def felt(self, receipt: Receipt) -> float | None:
         """See Members."""
-        caller, _, callee = receipt.proxy.partition(":")
-        return self.cores.hosts[callee if receipt.direction is Direction.UP else caller].frames.get(receipt.crc or "")
+        return self.cores.hosts[receiver_of(receipt)].frames.get(receipt.crc or "")
 
     def notices(self) -> list[Notice]:
         """See Members."""

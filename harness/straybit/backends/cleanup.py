@@ -1,0 +1,23 @@
+"""Clean up after a failure without hiding it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+
+from straybit.backends import BackendError
+
+
+@contextmanager
+def clean_up_on_error(clean_up: Callable[[], object]) -> Iterator[None]:
+    """Call `clean_up` if the block fails or is interrupted. If that fails too, raise one BackendError for both."""
+    try:
+        yield
+    except BaseException as error:
+        try:
+            clean_up()
+        except BackendError as second:
+            both = BackendError(f"{str(error) or type(error).__name__}; cleaning up failed, too: {second}")
+            both.left = second.left
+            raise both from error
+        raise
