@@ -117,7 +117,7 @@ def test_cluster_traffic_has_no_way_out(by_hand, engine):
 
 
 def test_the_control_ports_are_closed(by_hand):
-    """By hand nobody has the token: a control port answers 401."""
+    """In a cluster started by hand, a control port answers 401 to a request without the token."""
     address = published(by_hand, "gossip-1", 8002)
     import urllib3
 

@@ -65,7 +65,7 @@ class TestOnOneApplication:
             trial.expect_detected(within_s=2)
 
     def test_a_crash_is_seen_although_the_engine_restarts_the_service(self, cluster):
-        """`q9.99` is not JSON."""
+        """A worker that crashes on `q9.99`, which is not JSON, makes the trial CRASH although it is restarted."""
         with cluster.trial(BitFlip("worker:queue", direction="down", value="19.99", bit=6)) as trial:
             trial.expect_outcome("CRASH")
         assert 'the last line of worker: "json.decoder.JSONDecodeError' in trial.record.why
@@ -80,7 +80,7 @@ class TestOnOneApplication:
 
     @pytest.mark.proof
     def test_a_value_that_never_comes_proves_nothing(self, cluster):
-        """It is not a pass."""
+        """A trial is invalid if no message contains the value to flip."""
         with pytest.raises(InvalidTrial, match="no message came"), cluster.trial(BitFlip("web:db", value="77.77")):
             pass
 
@@ -93,12 +93,12 @@ class TestOnOneApplication:
             trial.expect_outcome("CRASH")
 
     def test_a_fault_of_a_service_has_a_receipt(self, cluster):
-        """The engine agrees with it."""
+        """The receipt of a pause says "paused", and the engine agrees."""
         with cluster.fault(Pause("worker")) as receipt:
             assert (receipt.after, cluster.steady()) == ("paused", ["worker is paused"])
 
     def test_what_cannot_be_done_is_refused(self, cluster, straybit_target):
-        """With what can."""
+        """An unknown link or service, an unsupported fault and a second run on the application are refused."""
         with pytest.raises(FlipIdError, match="there are test:web, web:db"):
             cluster.trial(BitFlip("wbe:db", value="1"))
         for fault, words in ((Kill("wroker"), "worker"), (FullDisk("db"), "use Kill")):

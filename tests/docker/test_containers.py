@@ -63,7 +63,7 @@ def test_a_flip_goes_through_both(gossip):
 
 
 def test_what_goes_down_is_delivered_only_when_it_was_felt(gossip):
-    """Toxiproxy acknowledges a reply that it then drops: without the receiver's word the trial is INVALID."""
+    """A flipped reply that Toxiproxy acknowledges and then drops makes the trial INVALID."""
     down = BitFlip(LINK, message="state", field="version", bit=62, direction="down")
     with gossip.trial(down) as trial:
         trial.expect_detected(by="gossip-crc", within_s=2)
@@ -121,7 +121,7 @@ def test_logs_come_whole_over_restarts(gossip, until):
 
 
 def test_a_restarted_container_is_reached_where_it_is_now(gossip, until):
-    """The engine publishes a control port anew at each start; whoever holds the control goes on with it."""
+    """An existing control client still works after a restart, although the engine publishes a new port."""
     control = gossip.control("gossip-3")
     gossip.restart("gossip-3")
     assert control.healthz().state == "running"

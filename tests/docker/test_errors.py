@@ -105,8 +105,8 @@ def test_an_image_of_another_version_is_refused(straybit, image):
     assert f"the image {name} holds 0.0.9, and this is straybit" in " ".join((ran.stdout + ran.stderr).split())
 
 
-def test_a_container_that_never_gets_ready_is_told_with_its_last_words(image, monkeypatch, things):
-    """The error holds what the container said last, within the budget, and everything is taken down again."""
+def test_a_container_that_never_gets_ready_is_reported_with_its_last_words(image, monkeypatch, things):
+    """The error for a container that is not ready in time quotes its last output, and everything is removed."""
     name = image("straybit-test:mute", 'ENTRYPOINT ["sh", "-c", "echo I would rather not; exec sleep 60"]')
     monkeypatch.setenv("STRAYBIT_IMAGE", name)
     monkeypatch.setattr(DockerBackend, "start_s", 4.0)
@@ -116,8 +116,8 @@ def test_a_container_that_never_gets_ready_is_told_with_its_last_words(image, mo
     assert things() == before
 
 
-def test_a_container_that_ends_at_once_is_told_with_its_last_words(image, monkeypatch, things):
-    """Nobody waits for a budget when the container is gone already."""
+def test_a_container_that_ends_at_once_is_reported_with_its_last_words(image, monkeypatch, things):
+    """The error for a container that exits at once quotes its last output, and everything is removed."""
     name = image("straybit-test:dead", 'ENTRYPOINT ["sh", "-c", "echo no heart to go on; exit 3"]')
     monkeypatch.setenv("STRAYBIT_IMAGE", name)
     before = things()
@@ -153,8 +153,8 @@ def test_an_engine_that_dies_makes_the_trial_invalid(tmp_path, monkeypatch, engi
     assert things(cluster.run) == []
 
 
-def test_a_network_that_is_taken_is_passed_over(engine, backend, monkeypatch):
-    """Addresses that another network has by now are no error: the next ones are tried."""
+def test_a_subnet_that_is_taken_is_skipped(engine, backend, monkeypatch):
+    """If another network already has a subnet, the next one is tried."""
     from straybit.targets.reference import containers as module
 
     pool = {"Config": [{"Subnet": "10.206.0.0/24"}]}
@@ -193,7 +193,7 @@ def test_what_a_user_runs_beside_is_not_touched(backend, engine, straybit):
         api.remove_volume(volume["Name"])
 
 
-def test_no_room_for_the_folder_is_told(backend):
-    """A folder that cannot be made is an error that names it, before anything is started."""
+def test_a_folder_that_cannot_be_created_is_reported(backend):
+    """The error for a folder that cannot be created names the folder."""
     with pytest.raises(BackendError, match="folder cannot be made: .*/proc/"):
         backend.start(GOSSIP, folder=Path("/proc/straybit"))

@@ -135,7 +135,7 @@ def test_what_is_encrypted_is_called_so(application, tmp_path):
 
 @pytest.mark.parametrize("number", [pytest.param(signal.SIGINT, marks=pytest.mark.proof), signal.SIGKILL])
 def test_the_application_is_put_back_when_the_command_is_killed(application, number):
-    """Also if it can't do that itself."""
+    """The application is restored after a signal, even one that the command cannot handle."""
     env = application("plain")
     before = containers(env)
     process = follow(env)
@@ -191,7 +191,7 @@ SICK = {"test": ["CMD", "false"], "interval": "0.1s", "retries": 1}
     ],
 )
 def test_a_bad_application_is_refused_and_leaves_nothing(engine, tmp_path, settings, options, message):
-    """In one line."""
+    """A bad application is refused in one line, and no container is left."""
     if settings is not None:
         web = {"image": "python:3.12-slim", "command": "sleep 100", "init": True, **settings}
         (tmp_path / "compose.yaml").write_text(json.dumps({"services": {"web": web}}))
@@ -246,7 +246,7 @@ def test_tests_that_allow_no_answer_are_refused_and_the_application_stays(applic
 
 @pytest.mark.proof
 def test_an_application_that_somebody_else_uses_is_refused(application):
-    """Their requests could get the flips."""
+    """An application with other clients is refused, because the flips could hit their requests."""
     env = application("plain")
     again = f"while :; do curl -s -o /dev/null http://127.0.0.1:{env['PORT']}/health; sleep 0.2; done"
     with subprocess.Popen(["sh", "-c", again]) as other:

@@ -50,7 +50,7 @@ def gitlab(recipe):
     ],
 )
 def test_a_recipe_is_valid(file, schema, tmp_path):
-    """By the schema that editors use."""
+    """Each recipe is valid according to the schema that editors use."""
     call(f"check-jsonschema --builtin-schema vendor.{schema} {ROOT}/examples/{file}.yml", tmp_path)
 
 

@@ -17,13 +17,13 @@ TABLES = runpy.run_path(str(DOCS / "tables.py"))
 
 @pytest.mark.parametrize("page", [page for page in PAGES if "<!-- /" in page.read_text()], ids=lambda page: page.name)
 def test_tables_are_what_the_code_says(page):
-    """If not, run `python docs/tables.py`."""
+    """The generated tables are up to date; if not, run `python docs/tables.py`."""
     assert page.read_text() == TABLES["filled"](page.read_text())
 
 
 @pytest.mark.parametrize("name", TABLES["TABLES"])
 def test_each_table_is_on_a_page(name):
-    """Exactly one."""
+    """Each generated table is on exactly one page."""
     assert sum(f"<!-- {name} -->" in page.read_text() for page in PAGES) == 1
 
 
@@ -35,7 +35,7 @@ def test_the_endings_of_a_check_are_explained_as_in_its_report():
 
 
 def test_every_fault_is_listed_with_its_attributes():
-    """And with an incident, unless it changes nothing."""
+    """Every fault that changes something is listed with its attributes and an incident."""
     rows = {}
     for line in (DOCS / "faults.md").read_text().splitlines():
         if line.startswith("| `"):
@@ -50,6 +50,6 @@ def test_every_fault_is_listed_with_its_attributes():
 
 
 def test_the_first_page_leads_to_every_other():
-    """Beside the code there is no other table of contents."""
+    """docs/README.md, the only table of contents, links to every other page."""
     found = {(DOCS / link.partition("#")[0]).resolve() for link in links(DOCS / "README.md")}
     assert {page for page in PAGES if DOCS in page.parents} - found == {DOCS / "README.md"}

@@ -226,7 +226,7 @@ def test_a_fixture_says_where_the_state_is(check):
 
 
 def test_the_same_seed_gives_the_same_table(check):
-    """Flips, counts and findings."""
+    """Two checks with the same seed print the same flips, counts and findings."""
     first, again = (table(check(SHOP, "--straybit-seed=5")) for _ in range(2))
     assert first == again
 
@@ -291,7 +291,7 @@ def test_without_a_check_there_is_no_baseline(check, pytester):
 
 
 def test_with_tls_every_flip_is_noticed(check, server, tls):
-    """Although the driver connects again without a word, and the test passes."""
+    """TLS notices every flip, although the driver reconnects silently and the test passes."""
     result = check(SHOP.replace('["REDIS_URL"]', '["TLS_URL"]'), "--straybit-seed=2", flips=30)
     total = next(line for line in result.stdout.lines if line.startswith("total"))
     assert total.endswith("100%")
@@ -308,7 +308,7 @@ def test_what_a_test_leaves_behind_is_compared(check, server):
 
 
 def test_a_state_that_cannot_be_read_is_one_line(check):
-    """And no verdict."""
+    """A state that cannot be read is reported in one line, and there is no verdict."""
     result = check(SHOP, "--straybit-state=echo no such table >&2; exit 3")
     assert result.ret == 2
     result.stdout.fnmatch_lines(["straybit: no verdict: cannot read the state from *no such table*"])
@@ -428,7 +428,7 @@ def test_a_limit_counts_protected_values(check):
 
 
 def test_a_handful_of_flips_is_too_few_for_a_limit(check):
-    """Whatever they show."""
+    """With too few flips, `--straybit-fail-under` gives no verdict, whatever they show."""
     result = check(SEALED, "--straybit-fail-under=1", flips=1)
     assert result.ret == 2
     result.stdout.fnmatch_lines(
@@ -453,7 +453,7 @@ def test_workers_of_xdist_check_their_own_tests(check, server):
     ],
 )
 def test_options_that_leave_nothing_to_do_are_named(check, option, says):
-    """And not the tests."""
+    """If an option leaves nothing to check, the message blames the option and not the tests."""
     result = check(SHOP, f"--straybit-{option}")
     assert result.ret == 2
     result.stdout.fnmatch_lines([f"straybit: no verdict: {says}"])
@@ -508,7 +508,7 @@ def test_options_that_leave_nothing_to_do_are_named(check, option, says):
     ],
 )
 def test_without_a_verdict_one_line_says_why(check, source, says):
-    """And the exit code is 2."""
+    """Without a verdict, one line gives the reason and the exit code is 2."""
     result = check(source)
     assert result.ret == 2
     result.stdout.fnmatch_lines([f"straybit: no verdict: {says}"])
@@ -526,7 +526,7 @@ def test_without_a_verdict_one_line_says_why(check, source, says):
     ],
 )
 def test_a_wrong_option_is_one_clear_line(check, option, says):
-    """Before any test runs."""
+    """An invalid option is a one-line usage error, raised before any test runs."""
     result = check(SHOP, f"--straybit-{option}")
     assert result.ret == 4
     result.stderr.fnmatch_lines([f"ERROR: straybit: {says}"])
@@ -560,7 +560,7 @@ def test_other_programs_are_followed_through_an_environment_variable(check):
 
 
 def test_nothing_is_checked_when_tests_are_only_listed(check):
-    """As an editor does it."""
+    """`--collect-only`, which editors use, succeeds without running the check."""
     result = check(SHOP, "--collect-only")
     assert result.ret == 0
     result.stdout.no_fnmatch_line("*no verdict*")

@@ -236,7 +236,7 @@ def test_a_checksum_protects_a_value_only_if_the_product_compares_it(weights):
 
 
 def test_a_test_that_polls_for_ever_has_received_the_wrong_value(weights):
-    """It is interrupted. If its process were killed, nobody would know what it had received."""
+    """A test that polls for ever is interrupted rather than killed, so the wrong value it received is known."""
     test = """
         import contextlib, time
         from harder import *

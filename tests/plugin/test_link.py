@@ -46,7 +46,7 @@ def test_a_reply_can_be_flipped(link, client):
 
 
 def test_a_failing_test_says_what_was_flipped(pytester, server):
-    """In the terms in which the flip was aimed."""
+    """The report of a failing test describes the flip in the terms in which it was aimed."""
     pytester.makepyfile(f"""
         import redis
 
@@ -92,14 +92,14 @@ def test_a_link_to_nowhere_is_refused(straybit_link, server, error, says):
 
 
 def test_a_misspelt_field_is_one_clear_error(link):
-    """Before anything is sent."""
+    """A misspelt field is refused with a suggestion before anything is sent."""
     for aim in (link.flip, lambda *one, **other: next(link.census(*one, **other))):
         with pytest.raises(FlipIdError, match="^message command of resp has no field 'nam'; did you mean 'name'"):
             aim("SET order:*", field="nam")
 
 
 def test_a_census_flips_every_bit_once(link, client):
-    """After one run without a flip."""
+    """A census runs once without a flip, then flips every bit once."""
     values = []
     for flip in link.census("SET order:*", field="arg2"):
         with flip:

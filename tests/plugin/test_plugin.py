@@ -47,7 +47,7 @@ def test_nothing_of_ours_is_imported_until_a_fixture_is_used():
 
 
 def test_the_help_names_every_option(run):
-    """Whatever characters their descriptions contain."""
+    """`--help` lists the options, even if a description contains a percent sign."""
     printed = run("", "--help").stdout.str()
     for name in ("seed", "check", "fail-under", "control"):
         assert f"--straybit-{name}" in printed
@@ -55,7 +55,7 @@ def test_the_help_names_every_option(run):
 
 
 def test_no_header_line_when_not_in_use(run):
-    """A run that uses no cluster does not hear of straybit."""
+    """A run that uses no cluster prints no straybit header."""
     result = run("def test_nothing(): pass")
     result.assert_outcomes(passed=1)
     assert "straybit:" not in result.stdout.str()
@@ -219,8 +219,8 @@ FAILURES = """
 """
 
 
-def test_a_failure_is_told_in_a_few_lines(run):
-    """What happened comes first, no line is of straybit's code, and only what can run has a command that repeats it."""
+def test_a_failure_is_reported_in_a_few_lines(run):
+    """A failure starts with what happened, hides straybit's frames, and has a replay command only if it can run."""
     result = run(FAILURES, "--straybit-backend=sim", "--straybit-defences=none")
     result.assert_outcomes(failed=4, passed=1)
     text = result.stdout.str()
@@ -254,7 +254,7 @@ def test_a_run_with_clusters_leaves_a_report(run, pytester):
 
 
 def test_a_report_that_cannot_be_written_is_one_line(run, pytester):
-    """The tests' own result stands."""
+    """A report that cannot be written is mentioned in one line and does not change the test results."""
     (pytester.path / "taken").write_text("")
     result = run(
         FAILURES, "--straybit-backend=sim", "--straybit-defences=none", "--straybit-report=taken", "-k", "good"
@@ -347,8 +347,8 @@ def test_a_setting_that_cannot_be_is_one_clear_line(run, option, says):
     result.stdout.fnmatch_lines([f"pytest *::test_detected *--straybit-{option}*"])
 
 
-def test_a_cluster_that_does_not_start_says_its_last_words(run):
-    """A backend's error is told as it is, with what the node wrote last, and without a traceback of ours."""
+def test_a_cluster_that_does_not_start_shows_its_last_output(run):
+    """A backend's error is shown unchanged, with the node's last output and without a traceback."""
     result = run(
         """
         import pytest
@@ -372,7 +372,7 @@ def test_a_cluster_that_does_not_start_says_its_last_words(run):
 
 
 def test_the_line_of_a_test_has_its_fixtures_values(run):
-    """Where no trial was made, the line that plays the test again says what its fixtures said, not the options."""
+    """If no trial ran, the replay line has the values of the test's fixtures, not those of the options."""
     result = run(
         """
         import pytest
@@ -576,7 +576,7 @@ def test_a_module_that_was_skipped_as_a_whole_counts_if_it_asks_for_a_cluster(ru
 
 
 def test_a_checked_test_may_not_be_skipped_either(run):
-    """It would be missing from the table without a word."""
+    """`--straybit-forbid-skip` fails a check with a skipped test, which the table would silently omit."""
     result = run(
         "import pytest\ndef test_one(): pytest.skip('no server')", "--straybit-check", "--straybit-forbid-skip"
     )

@@ -94,7 +94,7 @@ class Store:
 
 
 def test_earlier_answers_keep_their_meaning():
-    """Each answer is told once, and counts as wrong, noticed or lost as it did."""
+    """Each answer is returned once, and counts as wrong, noticed or lost as it did in 0.1."""
     traffic = today(Store())
     for _ in range(2):
         right, wrong, noticed, lost = traffic.step()
@@ -107,7 +107,7 @@ def test_earlier_answers_keep_their_meaning():
 
 @pytest.mark.parametrize("methods", [{}, {"answers": lambda _: (), "scan": lambda _: None}])
 def test_traffic_needs_no_answers(methods):
-    """Most traffic between servers has none."""
+    """Traffic may return no answers, like most traffic between servers."""
     traffic = today(type("Quiet", (), {"step": lambda _: None, **methods})())
     assert ([*traffic.step()], [*traffic.reread()]) == ([], [])
 

@@ -56,7 +56,7 @@ NAMES = {
 
 @pytest.mark.parametrize("module", NAMES)
 def test_names_are_found_where_they_were(module):
-    """Whatever module does the work today."""
+    """Names can be imported from their old modules, wherever they are defined today."""
     found = import_module(module)
     assert [name for name in NAMES[module].split() if not hasattr(found, name)] == []
 
@@ -67,7 +67,7 @@ def test_moved_modules_are_listed_above():
 
 
 def test_an_earlier_exception_is_the_one_that_is_raised():
-    """So that `except` catches it."""
+    """An exception imported from its old module still catches the one that is raised today."""
     from straybit.control import ControlError
 
     from straybit import TrialFailed
@@ -87,6 +87,6 @@ def test_an_earlier_exception_is_the_one_that_is_raised():
     ],
 )
 def test_a_misspelt_name_is_still_an_error(code, error):
-    """With Python's usual message."""
+    """Importing a misspelt name fails with Python's usual message."""
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=False)
     assert error in done.stderr.splitlines()[-1]

@@ -16,5 +16,5 @@ def test_a_server_on_loopback_answers_to_names_that_no_web_page_has(server):
 
 @pytest.mark.parametrize("server", ["0.0.0.0", "10.0.0.3", "::"])
 def test_a_server_beyond_loopback_answers_to_any_name(server):
-    """Whoever can reach it needs no trick."""
+    """A server that listens beyond loopback accepts any host name, since it can be reached directly anyway."""
     assert is_safe_name("proxy.staging.svc.cluster.local", server)

@@ -2,7 +2,7 @@
 
 
 def test_a_dangerous_outcome_can_be_named_until_the_test_ends(play):
-    """Inside the block or after it; if nobody names it, the failure shows the trial's `with` statement."""
+    """A test may expect a dangerous outcome in or after the block; otherwise the failure shows the `with` line."""
     result = play(
         """
         import pytest

@@ -50,7 +50,7 @@ def test_a_stored_run_is_judged_by_the_rules_of_its_version(records, first, seco
 
 
 def test_a_damaged_journal_has_no_verdict_in_any_version():
-    """Nobody knows what is missing."""
+    """A damaged journal has no verdict, because its missing part is unknown."""
     assert fold([FIRST, YES], damage="line 3 is cut short").verdict is Verdict.NO_VERDICT
 
 

@@ -38,7 +38,7 @@ def straybit(monkeypatch, capsys):
 
 @pytest.mark.slow
 def test_the_bits_of_a_message_to_ones_own_server(straybit, tmp_path):
-    """The campaign ends at the first bit that nobody notices; that trial is repeated by its id, and becomes a test."""
+    """A campaign stops at the first unnoticed bit; that trial can be replayed by its id and turned into a test."""
     folder = tmp_path / "campaign"
     aim = ("--census", "client:server/command", "--field", "arg2", "--stop-at", "SILENT", "--out", folder)
     campaign = straybit("campaign", "price:PRICE", *aim)
@@ -62,7 +62,7 @@ def test_a_message_that_never_comes(straybit, tmp_path, monkeypatch):
 
 
 def test_a_recording_begins_with_new_connections_and_leaves_no_toxic():
-    """Of one that was open, nobody knows what has passed; and the next trial is on its own."""
+    """A recording closes open connections, whose history is unknown, and removes its toxic afterwards."""
     with start_target(find_target("price:PRICE")) as system:
         host, _, port = system.backend.proxy.proxies()["client:server"].listen.rpartition(":")
         old = socket.create_connection((host, int(port)), timeout=5)

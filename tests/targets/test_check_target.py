@@ -56,8 +56,8 @@ def test_a_defect_is_named(changes, why):
     ],
     ids=["blind", "deaf"],
 )
-def test_a_target_that_would_miss_an_effect_is_told_so(changes, why):
-    """It does not look at what is stored, or at what its client gets."""
+def test_a_target_that_would_miss_an_effect_causes_a_warning(changes, why):
+    """`check_target` warns if a target ignores what is stored or what its client receives."""
     with pytest.warns(UserWarning, match=why):
         check_target(msgspec.structs.replace(PRICE, **changes))
 

@@ -95,7 +95,7 @@ def test_a_target_that_does_not_start(monkeypatch, target, says):
     ],
 )
 def test_a_system_that_answers_wrongly_in_a_trial(monkeypatch, method, answer, says):
-    """There is no verdict, whatever a test expects of the trial."""
+    """A trial is invalid if a method of the system misbehaves, whatever the test expects."""
     with start_target(shop(**{method: answer})) as system:
         monkeypatch.setattr(guard, "LIMIT_S", 0.5)
         with pytest.raises(InvalidTrial, match=says), Trial(system, FLIP):
@@ -123,8 +123,8 @@ def test_a_flip_on_a_link_that_is_not_there():
         system.trial(BitFlip("client:till", message="data", field="bytes", bit=1))
 
 
-def test_a_service_that_dies_at_the_start_says_its_last_words():
-    """Whoever wrote the target sees why."""
+def test_a_service_that_dies_at_the_start_shows_its_last_output():
+    """The error for a service that dies at the start quotes its last output."""
 
     def start(self, backend):
         backend.run("till", ["python3", "-c", "raise SystemExit('no paper')"])
@@ -156,7 +156,7 @@ def crash(self, backend):
 
 @pytest.mark.slow
 def test_a_service_that_has_died_makes_the_next_trial_invalid():
-    """Although `steady` asks another one."""
+    """A dead service makes the next trial invalid, even if `steady` only asks another service."""
     with start_target(shop(start=crash)) as system:
         assert LIVE.wait_until(system.backend.exits, 5)
         with pytest.raises(InvalidTrial, match="not steady before the flip: till ended with status 1"):
@@ -177,7 +177,7 @@ def test_a_job_that_is_done_is_no_dead_service():
 
 
 def test_processes_that_a_service_started_end_with_it(tmp_path):
-    """Also those that outlive it."""
+    """Child processes of a service are stopped with the system, even if they would outlive the service."""
     code = "import signal, subprocess; print(subprocess.Popen(['sleep', '99']).pid, flush=True); signal.pause()"
 
     def start(self, backend):
@@ -249,7 +249,7 @@ def test_a_client_that_hangs_leaves_no_process_behind(monkeypatch, tmp_path):
 
 
 def test_a_client_ends_with_its_system():
-    """Also when Ctrl-C comes while it runs."""
+    """Closing the system, as after Ctrl-C, stops a client that is still running."""
     command = Command(server=shlex.join([*SERVER, "{port}"]), client="true", wire="raw")
     with start_target(command) as system:
         system._command = msgspec.structs.replace(command, client="sleep 8")
@@ -269,7 +269,7 @@ def test_a_client_ends_with_its_system():
     ],
 )
 def test_a_target_that_cannot_be_found(name, says):
-    """By whatever name."""
+    """A target that cannot be found raises TargetError, however it is named."""
     with pytest.raises(TargetError, match=says):
         find_target(name)
 

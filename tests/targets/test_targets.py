@@ -50,7 +50,7 @@ class TestS3Server:
         ("direction", "message", "outcome"), [("up", "request", "SILENT"), ("down", "reply", "SILENT")]
     )
     def test_a_damaged_body_goes_unnoticed(self, cluster, direction, message, outcome):
-        """On the way in it is stored, on the way out it is served: without a checksum nobody notices either."""
+        """Without a checksum, a damaged upload is stored and a damaged download is served, both unnoticed."""
         ordinal = 0 if direction == "up" else 1
         flip = BitFlip("client:s3", message=message, field="body", bit=9, ordinal=ordinal, direction=direction)
         with cluster.trial(flip) as trial:
@@ -72,7 +72,7 @@ class TestCommand:
         return PRICE
 
     def test_a_damaged_value_is_stored(self, cluster):
-        """The client is told OK, and the server holds another price."""
+        """The client receives OK although the server stores a different price."""
         with cluster.trial(
             BitFlip("client:server", message="command", identity="SET price", field="arg2", bit=9)
         ) as trial:
@@ -107,7 +107,7 @@ class TestCommand:
 
 @pytest.mark.slow
 def test_the_protocol_of_a_command_is_recognised():
-    """By what its client sends; nobody has to name it."""
+    """With `wire="auto"`, the protocol is recognised from what the client sends."""
     with start_target(msgspec.structs.replace(PRICE, wire="auto")) as system:
         assert system.backend.wires() == {"client:server": "resp"}
         with system.trial(set_flip("name")) as trial:

@@ -134,7 +134,7 @@ def circular(modules: dict[str, Path]) -> list[str]:
 
 @pytest.mark.parametrize("package", PACKAGES)
 def test_no_modules_import_each_other_in_a_circle(package):
-    """Whoever reads a module can read what it imports first."""
+    """There are no import cycles, so a module's imports can be read before the module."""
     assert circular(modules_of(package)) == []
 
 

@@ -28,7 +28,7 @@ def test_no_class_name_stands_for_two_things():
 
 
 def test_a_shared_name_is_found(tmp_path):
-    """Private classes do not count."""
+    """A name that two modules define is found, unless it is private."""
     for top in ("faults", "nodes"):
         (tmp_path / top).mkdir()
         (tmp_path / top / "a.py").write_text("class Row: ...\nclass _Cell: ...\nTABLE = ()\ndef judge(): ...\n")

@@ -81,7 +81,7 @@ def undeclared(data: bytes) -> Message | int:
     ],
 )
 def test_a_defect_is_found(read: Callable[[bytes], Message | int], why: str) -> None:
-    """And named."""
+    """`check_wire` finds a defect and names it."""
     with pytest.raises(AssertionError, match=why):
         check_wire(Lines(read), SAMPLE)
 

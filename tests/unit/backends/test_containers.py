@@ -148,14 +148,14 @@ def test_a_log_that_ends_before_its_container_makes_no_verdict(engine, container
 
 
 def test_a_log_ends_with_its_container(engine, containers, exits):
-    """That is as it should be, whichever of the two is heard of first."""
+    """A log that ends when its container exits is not an error, whichever event arrives first."""
     engine.api.streams[-1].write(over=True)
     containers._event("die", NAME, {"exitCode": "0"}, float("inf"))
     assert soon(lambda: not containers._followers[NAME]._thread.is_alive())
     assert [exit.status for exit in exits] == [0]
 
 
-def test_a_log_goes_on_after_a_restart_once_the_last_start_is_told(engine, tmp_path):
+def test_a_log_continues_after_a_restart_without_repeating_lines(engine, tmp_path):
     """The engine gives the whole log again; each line is written once, in order, though the first stream is slow."""
     log, errors = tmp_path / "log", tmp_path / "err"
     first, second = engine.api.streams[0], Stream()
@@ -184,16 +184,16 @@ def test_an_end_by_kill_is_looked_at_for_want_of_memory(engine, containers, exit
     assert [exit.host for exit in exits] == [host]
 
 
-def test_a_pause_that_is_refused_is_none(engine, containers):
-    """The container runs on, and counts as running."""
+def test_a_refused_pause_changes_nothing(engine, containers):
+    """A container still counts as running if the engine refuses to pause it."""
     engine.api.refuses = "pause"
     with pytest.raises(EngineError):
         containers.pause(NAME)
     assert containers.running(NAME)
 
 
-def test_a_start_that_is_refused_is_none(engine, containers):
-    """It still counts as ended, and nobody takes that for news."""
+def test_a_refused_start_changes_nothing(engine, containers):
+    """A container that the engine refuses to start still counts as ended, and no new exit is reported."""
     containers.ending(NAME)
     containers._event("die", NAME, {"exitCode": "0"}, float("inf"))
     engine.api.state, engine.api.refuses = {"Running": False, "ExitCode": 0}, "start"

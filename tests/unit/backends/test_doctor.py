@@ -62,15 +62,15 @@ def missing():
     return {found.what: f"{found.seen}; {found.help}" for found in examine() if not found.ok}
 
 
-def test_an_engine_that_will_do_lacks_nothing(engine):
-    """Its version and its place are shown."""
+def test_a_suitable_engine_has_no_problems(engine):
+    """The doctor finds nothing missing in a suitable engine, and shows its version and address."""
     engine()
     assert missing() == {}
     assert "20.10.24 at unix:///somewhere.sock" in [found.seen for found in examine()]
 
 
-def test_an_engine_on_another_kernel_is_told_with_both(engine):
-    """Docker Desktop's machine has a clock of its own."""
+def test_an_engine_on_another_kernel_is_reported_with_both_kernels(engine):
+    """The doctor names both kernels if they differ, since Docker Desktop's machine has its own clock."""
     engine(KernelVersion=ABROAD, OperatingSystem="Docker Desktop")
     assert missing() == {
         "clock": f"the engine (Docker Desktop) runs on the kernel {ABROAD}, straybit on {HERE}, "
@@ -79,20 +79,20 @@ def test_an_engine_on_another_kernel_is_told_with_both(engine):
     }
 
 
-def test_docker_desktop_on_our_own_kernel_will_do(engine):
-    """As on WSL: what counts is the clock, and not the name."""
+def test_docker_desktop_on_our_own_kernel_is_accepted(engine):
+    """Docker Desktop is accepted if it shares our kernel and therefore our clock, as on WSL."""
     engine(OperatingSystem="Docker Desktop")
     assert missing() == {}
 
 
-def test_an_engine_that_does_not_name_its_kernel_is_believed(engine):
-    """Not to know is no reason to refuse."""
+def test_an_engine_that_does_not_name_its_kernel_is_accepted(engine):
+    """An engine whose kernel is unknown is accepted."""
     engine(KernelVersion="")
     assert missing() == {}
 
 
 def test_a_cluster_is_not_started_on_another_kernel(engine):
-    """Its times would be wrong, and nobody would see that they are: refused in the doctor's own words."""
+    """An engine on another kernel is refused with the doctor's message, since times would be silently wrong."""
     engine(KernelVersion=ABROAD, OperatingSystem="Docker Desktop")
     with pytest.raises(EngineError) as caught:
         find_engine()
@@ -102,7 +102,7 @@ def test_a_cluster_is_not_started_on_another_kernel(engine):
 
 
 def test_what_is_left_on_another_kernel_can_be_removed(engine, monkeypatch, capsys):
-    """`straybit sweep` compares no times."""
+    """`straybit sweep` works on another kernel, because it compares no times."""
     engine(KernelVersion=ABROAD)
     monkeypatch.setattr(sys, "argv", ["straybit", "sweep"])
     with pytest.raises(SystemExit) as ended:
@@ -118,15 +118,15 @@ def test_an_engine_without_root_needs_limits(engine, limits):
     assert missing() == {"rootless": f"the engine runs without root; {help_}"}
 
 
-def test_an_engine_without_root_that_has_limits_will_do(engine):
-    """It is said all the same."""
+def test_an_engine_without_root_that_has_limits_is_accepted(engine):
+    """A rootless engine that supports limits is accepted, and reported as rootless."""
     engine(SecurityOptions=["name=rootless"], MemoryLimit=True, PidsLimit=True)
     assert missing() == {}
     assert ("rootless", "the engine runs without root") in [(found.what, found.seen) for found in examine()]
 
 
-def test_an_old_compose_plugin_is_told_with_the_oldest_that_will_do(engine):
-    """In the words in which a cluster is refused."""
+def test_an_old_compose_plugin_is_reported_with_the_minimum_version(engine):
+    """The doctor reports an old compose plugin with the same message that refuses a cluster."""
     engine(compose="2.21.0")
     told = missing()["compose plugin"]
     assert told.startswith("the compose plugin is version 2.21.0, and 2.24 is the oldest that will do; ")
@@ -134,8 +134,8 @@ def test_an_old_compose_plugin_is_told_with_the_oldest_that_will_do(engine):
 
 
 @pytest.mark.parametrize(("api", "old"), [("1.40", True), ("1.9", True), ("1.41", False), ("2.0", False), ("", False)])
-def test_an_old_engine_is_told_with_the_oldest_that_will_do(engine, api, old):
-    """By the API that it speaks."""
+def test_an_old_engine_is_reported_with_the_minimum_version(engine, api, old):
+    """An engine whose API version is too old is reported with the minimum version."""
     engine(api=api)
     help_ = "API 1.41 is the oldest that will do: install engine 20.10 or newer"
     told = {"engine": f"20.10.24 at unix:///somewhere.sock speaks API {api}; {help_}"}
@@ -158,8 +158,8 @@ def test_an_old_engine_is_told_with_the_oldest_that_will_do(engine, api, old):
     ],
     ids=["no permission", "no engine"],
 )
-def test_a_door_that_does_not_open_is_told_with_what_to_do(engine, monkeypatch, error, begins, help_):
-    """An engine that this user may not talk to is another thing than none."""
+def test_an_inaccessible_socket_is_reported_with_advice(engine, monkeypatch, error, begins, help_):
+    """A socket that this user may not open gets a different message and advice than a missing engine."""
 
     def knock(_):
         raise error
@@ -171,8 +171,8 @@ def test_a_door_that_does_not_open_is_told_with_what_to_do(engine, monkeypatch, 
     assert help_ in told
 
 
-def test_an_engine_that_falls_silent_is_told(engine, monkeypatch):
-    """It answered a moment ago."""
+def test_an_engine_that_stops_answering_is_reported(engine, monkeypatch):
+    """An engine that stops answering during the examination is reported."""
 
     def silent(_):
         raise EngineError("the image straybit cannot be looked at: timed out")
@@ -183,7 +183,7 @@ def test_an_engine_that_falls_silent_is_told(engine, monkeypatch):
 
 
 def test_the_doctor_says_what_works_with_a_compose_file(engine):
-    """As in the table of platforms."""
+    """The doctor says what works with a compose file, as the table of platforms does."""
     for info, words in (
         ({}, "and trials work"),
         ({"KernelVersion": "6.0-linuxkit"}, "but no trials"),

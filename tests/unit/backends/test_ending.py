@@ -163,7 +163,7 @@ def test_an_interrupt_comes_when_a_cluster_has_been_taken_down(tmp_path):
 
 
 def test_an_interrupt_comes_when_every_cluster_has_been_taken_down():
-    """Those that a backend still has."""
+    """KeyboardInterrupt is deferred until the backend has closed all of its clusters."""
     every = [Slow(), Slow()]
     backend = DockerBackend()
     backend._clusters = every
@@ -184,7 +184,7 @@ class Slow:
 
 @pytest.mark.parametrize(("run", "left"), [("straybit-1", "containers of the run straybit-1"), ("", "processes")])
 def test_a_cluster_that_could_not_be_taken_down_says_what_is_left(tmp_path, run, left):
-    """Behind the interrupt, for whoever tells the user."""
+    """If cleanup fails during Ctrl-C, the context of the KeyboardInterrupt says what is left."""
     with pytest.raises(KeyboardInterrupt) as caught:
         cluster_of(Services(BackendError("the engine is gone")), tmp_path, run).close()
     assert str(caught.value.__context__) == "the engine is gone"

@@ -31,7 +31,7 @@ def client(tmp_path, monkeypatch):
 
 
 def test_no_engine_is_one_line(monkeypatch, tmp_path):
-    """Nobody listens: the line names the place and what to do."""
+    """If no engine is listening, the error names the address and says what to do."""
     monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/nobody.sock")
     with pytest.raises(
         EngineError, match="no Docker engine answers at unix:///.*; start it, or name another in DOCKER"
@@ -39,8 +39,8 @@ def test_no_engine_is_one_line(monkeypatch, tmp_path):
         find_engine()
 
 
-def test_no_permission_is_told_apart(monkeypatch):
-    """There is an engine, and this user may not talk to it: another line than for none."""
+def test_no_permission_has_its_own_message(monkeypatch):
+    """An engine that this user may not access gets a different message than a missing engine."""
 
     def refuse(_):
         raise PermissionError(13, "Permission denied")
@@ -89,8 +89,8 @@ def test_no_client_is_one_line(monkeypatch, tmp_path):
         ("cannot restrict inter-container communication: no such file", r"br_netfilter \(`modprobe br_netfilter`\)$"),
     ],
 )
-def test_what_compose_says_is_told_with_what_to_do(client, tmp_path, said, told):
-    """The last line of compose, and help for what users meet."""
+def test_a_compose_error_is_reported_with_advice(client, tmp_path, said, told):
+    """A compose error is one line that quotes its last output and gives advice for common problems."""
     client(said)
     with pytest.raises(EngineError, match=told) as caught:
         ask_docker(["compose", "up"])
@@ -106,8 +106,8 @@ def test_no_permission_within_a_container_is_no_matter_of_the_socket(client, tmp
 
 
 @pytest.mark.parametrize("version", ["v2.40.3", "2.24.0-desktop.1", "5.0.1", "dev"])
-def test_a_compose_plugin_of_our_day_will_do(client, version):
-    """Also one that has no number, which somebody built."""
+def test_a_recent_compose_plugin_is_accepted(client, version):
+    """A recent compose plugin is accepted, and so is a custom build without a version number."""
     client(does=f"echo {version}")
     assert compose_version() == version
 
@@ -120,8 +120,8 @@ def test_an_old_compose_plugin_is_refused_with_both_versions(client, version):
         compose_version()
 
 
-def test_compose_that_does_not_end_is_given_up(client, tmp_path):
-    """Every wait has its limit."""
+def test_a_compose_command_that_hangs_times_out(client, tmp_path):
+    """A compose command that exceeds its budget raises EngineError."""
     client("", 0)
     (tmp_path / "docker").write_text("#!/bin/sh\nexec sleep 60\n")
     with pytest.raises(EngineError, match="docker compose up failed: not finished within 0.2 s"):
@@ -242,13 +242,13 @@ def told(client, tmp_path):
 
 
 def test_the_engine_is_where_the_current_context_says(config, client, tmp_path):
-    """As for the docker client, which is told the same place."""
+    """The engine's address comes from the current context, which is also passed to the docker client."""
     assert (engine_place().host, engine_place().tls) == ("unix:///here.sock", None)
     assert told(client, tmp_path) == "none here"
 
 
 def test_a_context_that_is_named_goes_before_the_current_one(config, client, tmp_path, monkeypatch):
-    """DOCKER_CONTEXT, with the context's certificates."""
+    """DOCKER_CONTEXT overrides the current context, and its certificates are used."""
     monkeypatch.setenv("DOCKER_CONTEXT", "away")
     place = engine_place()
     assert place.host == "tcp://away:2376"
@@ -258,7 +258,7 @@ def test_a_context_that_is_named_goes_before_the_current_one(config, client, tmp
 
 
 def test_certificates_are_shown_to_the_engine(config, monkeypatch):
-    """To the one that was found."""
+    """The context's client certificate is used to connect to the context's engine."""
     asked = []
 
     def refuse(**how):
@@ -302,14 +302,14 @@ def test_certificates_that_are_missing_are_one_line(config, monkeypatch):
 
 
 def test_a_context_that_is_not_there_is_one_line(config, monkeypatch):
-    """It is no reason to use another engine."""
+    """An unknown context is a one-line error; there is no fallback to another engine."""
     monkeypatch.setenv("DOCKER_CONTEXT", "gone")
     with pytest.raises(EngineError, match="^the docker context gone is not there; `docker context ls` shows"):
         find_engine()
 
 
-def test_without_any_word_it_is_the_usual_socket(config, client, tmp_path):
-    """Nobody chose a context."""
+def test_the_default_is_the_usual_socket(config, client, tmp_path):
+    """If no context is selected, the default socket is used."""
     (config / "config.json").write_text("{}")
     assert engine_place().host == "unix:///var/run/docker.sock"
     assert told(client, tmp_path) == "none default"

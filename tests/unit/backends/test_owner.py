@@ -25,8 +25,8 @@ def test_an_owner_is_alive_while_its_process_runs():
     assert is_alive(label(start=start - 1)) is False
 
 
-def test_the_dead_are_dead():
-    """A process that has ended is no owner any more."""
+def test_an_owner_whose_process_has_ended_is_dead():
+    """An owner whose process has ended is not alive."""
     with subprocess.Popen([sys.executable, "-c", ""]) as process:
         process.wait()
     assert is_alive(label(pid=process.pid, start=1)) is False
@@ -44,34 +44,34 @@ def test_one_that_has_ended_and_was_not_waited_for_is_dead():
 
 
 @pytest.mark.parametrize("place", ["host", "boot", "namespace"])
-def test_nobody_knows_of_other_machines_boots_and_namespaces(place):
-    """There the same number is another process: neither a living run nor a dead one."""
+def test_an_owner_on_another_machine_boot_or_namespace_is_unknown(place):
+    """An owner on another machine, boot or namespace is unknown, since its pid means another process here."""
     assert is_alive(label(**{place: "elsewhere"})) is None
 
 
 def test_boot_and_namespace_are_in_the_label():
-    """As the kernel says them."""
+    """The label has the boot id and the pid namespace that the kernel reports."""
     assert this_owner().split("/")[3:] == [
         Path("/proc/sys/kernel/random/boot_id").read_text().strip(),
         str(Path("/proc/self/ns/pid").stat().st_ino),
     ]
 
 
-def test_nobody_knows_of_labels_without_all_this():
-    """One of an earlier version, one started by hand, and rubbish."""
+def test_the_owner_of_an_incomplete_label_is_unknown():
+    """The owner is unknown for a label from an earlier version, a manual start, or a malformed label."""
     old = "/".join(this_owner().split("/")[:3])
     assert [is_alive(owner) for owner in (old, "", "by-hand", "a/b/c")] == [None] * 4
 
 
-def test_nobody_knows_of_a_process_that_is_hidden(monkeypatch):
-    """It is there, and /proc does not show it to this user."""
+def test_an_owner_whose_process_is_hidden_is_unknown(monkeypatch):
+    """The owner is unknown if its process exists but /proc hides it from this user."""
     owner = this_owner()
     monkeypatch.setattr(owner_module, "_state_and_start", lambda _: ("", ""))
     assert is_alive(owner) is None
 
 
-def test_where_the_kernel_says_nothing_host_and_number_decide(monkeypatch, tmp_path):
-    """Elsewhere than on Linux there is no /proc."""
+def test_without_proc_the_host_and_pid_decide(monkeypatch, tmp_path):
+    """Without /proc, as on systems other than Linux, the host and the pid identify the owner."""
     monkeypatch.setattr(owner_module, "BOOT", tmp_path / "none")
     monkeypatch.setattr(owner_module, "NUMBERS", tmp_path / "none")
     monkeypatch.setattr(owner_module, "_state_and_start", lambda _: ("", ""))

@@ -68,7 +68,7 @@ def test_an_interrupt_while_waiting_comes_at_once():
 
 
 def test_the_usual_handler_is_back_and_other_threads_change_none():
-    """Handlers belong to the main thread."""
+    """The previous signal handler is restored, and only the main thread changes handlers."""
     usual = signal.getsignal(signal.SIGINT)
     seen = []
 
@@ -86,8 +86,8 @@ def test_the_usual_handler_is_back_and_other_threads_change_none():
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
-def test_whatever_tells_a_run_to_end_is_held_back_until_the_exit(number):
-    """Where somebody handles it; and it is heard once."""
+def test_termination_signals_are_deferred_until_the_block_ends(number):
+    """A termination signal that has a handler is deferred until the block ends, then delivered once."""
     heard, held = [], []
     usual = signal.signal(number, lambda number, _: heard.append(number))
     try:

@@ -36,5 +36,5 @@ def test_a_time_or_a_counter_in_the_greeting_does_not_depend_on_the_test():
 
 
 def test_a_single_test_shows_nothing_about_logins():
-    """Nothing is flipped then."""
+    """With a single test, the end of the login cannot be found, so nothing is flipped."""
     assert flipped(one=[conversation("<hello", "root", "<ok")] * 3) == {"one": []}

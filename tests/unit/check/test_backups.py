@@ -93,7 +93,7 @@ def run(command: Sequence[str], server: servers.Address, **options: object) -> N
     subprocess.run(servers.named(command, server), check=True, stdout=subprocess.DEVNULL, **options)
 
 
-def test_dumps_of_postgresql_are_wrong_without_a_word(measure):
+def test_dumps_of_postgresql_are_wrong_without_any_error(measure):
     """So is what a restore stores. Neither the protocol nor the file has a checksum."""
     options = ["-h", "{host}", "-p", "{port}", "-U", "tester"]
     psql = [servers.program("psql", "postgresql"), *options, "-v", "ON_ERROR_STOP=1", "-q", "postgres"]
@@ -119,7 +119,7 @@ def test_restores_of_postgresql_store_wrong_data(measure, tmp_path):
             assert wrong(counts) > 0
 
 
-def test_snapshots_of_redis_are_wrong_without_a_word(measure):
+def test_snapshots_of_redis_are_wrong_without_any_error(measure):
     """The checksum at the end of the file is not compared before the next start."""
     with ValkeyServer(port=servers.free_port()) as server, redis.Redis.from_url(server.connection_url) as client:
         client.mset({f"balance:{number}": balance for number, _, balance in ROWS})
@@ -150,8 +150,8 @@ def test_restores_of_redis_store_wrong_data(measure, tmp_path):
         assert wrong(counts) > 0
 
 
-def test_dumps_and_restores_of_mariadb_are_wrong_without_a_word(measure, tmp_path):
-    """As with PostgreSQL."""
+def test_dumps_and_restores_of_mariadb_are_wrong_without_any_error(measure, tmp_path):
+    """Dumps and restores of MariaDB can be silently wrong, like those of PostgreSQL."""
     options = ["-h{host}", "-P{port}", "-uroot", "--skip-ssl"]
     client = [servers.program("mariadb", "mariadb-client"), *options]
     with servers.mariadb() as server:
@@ -164,7 +164,7 @@ def test_dumps_and_restores_of_mariadb_are_wrong_without_a_word(measure, tmp_pat
         assert wrong(measure(server, "sh", "-c", restore, state=state)) > 0
 
 
-def test_downloads_are_wrong_without_a_word(measure, tmp_path):
+def test_downloads_are_wrong_without_any_error(measure, tmp_path):
     """Neither HTTP nor these programs look at the content."""
     files = tmp_path / "files"
     files.mkdir()
@@ -206,7 +206,7 @@ def test_restic_restores_what_was_saved(measure, tmp_path):
 
 
 def test_scp_copies_what_is_there(measure, tmp_path):
-    """SSH has a MAC."""
+    """scp never delivers a wrong file, because SSH has a MAC."""
     (tmp_path / "song.txt").write_text(TEXT)
     options = ("StrictHostKeyChecking=no", "UserKnownHostsFile=/dev/null", "LogLevel=ERROR")
     scp = [servers.program("scp", "openssh-client"), "-q", "-F", "none", "-i", str(tmp_path / "key")]

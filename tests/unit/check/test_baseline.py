@@ -45,12 +45,12 @@ def test_a_value_that_lets_damage_through_is_lost(kept):
 
 
 def test_a_value_that_nobody_sends_is_missing(kept):
-    """That is no failure, but says nothing either."""
+    """A baseline value that is no longer sent is listed as missing, which is neither a failure nor a pass."""
     assert [one.value for one in compare(kept, judged("item")).missing] == ["price"]
 
 
 def test_a_file_that_keeps_flips_is_read_as_the_values_that_hold_them(tmp_path):
-    """Bits of the command's name, and of the checksum itself, are no values."""
+    """A baseline of flips is read as the values they hit, ignoring bits of names and of the checksum."""
     data = b'0badc0de {"price": 19.99, "item": "apples"}'
     targets = record("t", [(Exchange((reply("GET order:1", data),)), 0.1)] * 3, [bytes.fromhex("0badc0de")]).targets
     place = {"kind": "GET order:*", "direction": "down", "field": "value", "link": "127.0.0.1:6379", "test": "t"}

@@ -45,7 +45,7 @@ def test_a_usual_warning_that_quotes_the_damage_is_no_error_message():
 
 
 def test_anything_that_a_quiet_command_says_is_an_error_message():
-    """Messages need not be in English."""
+    """If a command is usually quiet, any text on standard error is an error message, in any language."""
     usual = UsualOutput.of([runner("")._run(10, pytest.fail)])
     assert compare(usual, Output(0, "", ("Zeile 7 ist kaputt", ""))).notices
 
@@ -129,7 +129,7 @@ def test_a_line_end_that_became_another_character_is_seen():
 
 
 def test_output_beyond_what_is_kept_is_compared_as_well(monkeypatch):
-    """By its digest."""
+    """Output beyond the limit is compared by its digest."""
     monkeypatch.setattr("straybit.check.command.MAX_OUTPUT", 4)
     one, other = (runner(f"print('aaaa{end}')")._run(10, pytest.fail) for end in "bc")
     assert compare(UsualOutput.of([one]), one) is None
@@ -219,7 +219,7 @@ def test_the_folder_is_empty_before_each_run(tmp_path):
     ],
 )
 def test_an_address_in_a_setting_is_replaced(text, address, led):
-    """Everything around it stays."""
+    """Replacing the address in a setting keeps the text around it."""
     assert address_in(text) == address
     assert with_address(text, ("127.0.0.1", 9)) == led
 
@@ -237,14 +237,14 @@ def test_an_address_in_a_setting_is_replaced(text, address, led):
     ],
 )
 def test_a_setting_without_one_address_is_refused(text):
-    """In one line, without the password."""
+    """A setting without exactly one address is refused, and the error omits the password."""
     with pytest.raises(ValueError, match="neither HOST:PORT nor a URL") as caught:
         address_in(text)
     assert "secret" not in str(caught.value)
 
 
 def test_a_host_and_a_port_may_have_settings_of_their_own():
-    """As PostgreSQL's and many other programs read them."""
+    """The host and the port may be in separate variables, such as PGHOST and PGPORT."""
     found = addresses_in({"PGHOST": "db", "PGPORT": "25432", "CACHE_URL": "redis://cache"})
     assert found == {"PGHOST": ("db", 25432), "PGPORT": ("db", 25432), "CACHE_URL": ("cache", 6379)}
     assert [with_address(text, ("127.0.0.1", 9)) for text in ("db", "25432")] == ["127.0.0.1", "9"]

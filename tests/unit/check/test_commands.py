@@ -93,7 +93,7 @@ def files(tmp_path: Path) -> Path:
 
 
 def test_psql_prints_a_wrong_table(start, wrong):
-    """PostgreSQL's protocol has no checksum."""
+    """psql prints a wrong table, because PostgreSQL's protocol has no checksum."""
     psql = [servers.program("psql", "postgresql"), "-h", "{host}", "-p", "{port}", "-U", "tester", "postgres", "-c"]
     with servers.postgres() as server:
         subprocess.run([*servers.named(psql, server), TABLE], check=True, capture_output=True)

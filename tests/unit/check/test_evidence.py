@@ -22,7 +22,7 @@ def test_nothing_new_is_no_evidence():
 
 
 def test_an_error_reply():
-    """Its code is told; an error more than before is enough."""
+    """An error reply is evidence, reported with its code, if unharmed runs have fewer errors."""
     error = reply("INCR name", b"-WRONGTYPE Operation\r\n")
     assert evidence(shot(), exchange(*ASKED, error), [exchange(*ASKED)]) == (
         f"{LINK} answered with the error WRONGTYPE",
@@ -35,7 +35,7 @@ def test_an_error_reply():
     [(200, False), (400, True), (404, False), (410, False), (415, True), (422, True), (503, True)],
 )
 def test_an_http_status_that_is_an_error(status, is_error):
-    """A name that does not exist may be a changed one, which nobody noticed."""
+    """Only some HTTP statuses are evidence: "not found" may result from a changed name that went unnoticed."""
     answer = reply("GET /orders/7", b"HTTP/1.1 %d Some reason\r\n\r\n" % status, wire="http1")
     assert bool(evidence(shot(), exchange(*ASKED, answer), [exchange(*ASKED)])) == is_error
 

@@ -24,12 +24,12 @@ WRONG = Failure(what="AssertionError: assert 39.99 == 19.99")
     ],
 )
 def test_the_first_line_that_applies_decides(evidence, ending):
-    """Evidence for later lines changes nothing."""
+    """The first rule that applies decides the ending, and evidence for later rules is ignored."""
     assert ending_of(FlipEvidence(**{"delivered": True, **evidence})) is ending
 
 
-def test_only_a_check_is_no_luck():
-    """Whatever an error says: data may contain the word `checksum` as well."""
+def test_only_a_check_counts_as_noticed_by_a_check():
+    """An error that mentions a checksum does not count as a check, since data may contain that word too."""
     assert FlipEvidence(delivered=True, check="TLS").by_check
     assert not FlipEvidence(delivered=True, wire=("db answered with the error CRC",), failure=WRONG).by_check
 

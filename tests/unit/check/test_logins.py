@@ -50,12 +50,12 @@ def test_a_login_with_several_steps_is_not_flipped():
 
 
 def test_the_answer_to_the_only_request_is_flipped():
-    """The request itself might be a login. Answers are told apart by what was asked."""
+    """If a connection has one request, which might be a login, only its answer is flipped, named by the request."""
     price = conversation(b">price apples", b"<19.99")
     stock = conversation(b">stock apples", b"<250", connection=1)
     assert values(*price, *stock) == {("numbers of price", b"19.99"), ("numbers of stock", b"250")}
 
 
-def test_a_connection_from_a_fixture_has_its_login_behind_it():
-    """So its first request can be flipped, too."""
+def test_a_connection_from_a_fixture_is_already_logged_in():
+    """A connection opened by a fixture is already logged in, so its first request can be flipped."""
     assert ("text of price", b"apples") in values(*conversation(b">price apples", b"<19.99", first=4))

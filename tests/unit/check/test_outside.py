@@ -32,7 +32,7 @@ def ending(*, is_test=False, **evidence):
     ],
 )
 def test_a_command_that_reports_success_has_not_noticed_a_wrong_result(evidence, expected):
-    """Whatever the server told it."""
+    """A command that reports success with a wrong result has not noticed it, whatever the server replied."""
     assert ending(**evidence) is expected
 
 

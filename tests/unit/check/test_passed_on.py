@@ -23,7 +23,7 @@ def test_data_is_what_reappears():
 
 
 def test_data_may_also_be_sent():
-    """Then the server has it."""
+    """A value that the command sends counts as data if the server stores it."""
     assert kept(sent("SET price", b"19.99"), reply("SET price", b"OK"), found="19.99") == {("SET price", "up")}
 
 

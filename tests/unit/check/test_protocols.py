@@ -153,7 +153,7 @@ def test_mysql_with_pymysql(links, mariadb):
 
 
 def test_a_flip_changes_another_account(links, mariadb):
-    """The client is told that one row was changed, and it is the wrong one."""
+    """A flip in an UPDATE changes the wrong row without an error."""
     link = Watched(links, mariadb)
     statement = "UPDATE account SET balance = 1.00 WHERE id = 8"
     with sql(link.host, link.port) as run:
@@ -306,7 +306,7 @@ def test_grpc(links, shop):
 
 
 def test_a_price_in_a_call(links, shop):
-    """The status is OK."""
+    """A gRPC call with a flipped price succeeds and returns the wrong price."""
     import grpc
 
     link = Watched(links, shop)

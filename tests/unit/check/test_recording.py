@@ -24,14 +24,14 @@ def test_numbers_and_ids_are_written_as_a_star():
 
 
 def test_only_what_the_second_and_third_run_send_is_reached():
-    """A cached read is in the first run alone; a message that comes only sometimes is no target."""
+    """A message is not a target if only the first run sends it, like a cached read, or if it is intermittent."""
     found, missed = kinds(["GET config", "GET order:1"], ["GET order:2", "PING"], ["GET order:3"])
     assert found == [("GET order:*", 0)]
     assert missed == ("GET config (127.0.0.1:6379)", "PING (127.0.0.1:6379)")
 
 
 def test_parts_that_differ_between_runs_become_a_star():
-    """Names without digits, too."""
+    """Parts of a name that differ between runs become a star, even if they have no digits."""
     found, _ = kinds([], ["SET session:abc", "SET name"], ["SET session:xyz", "SET name"])
     assert found == [("SET name", 0), ("SET session:*", 0)]
 

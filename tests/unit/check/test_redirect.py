@@ -34,7 +34,7 @@ def peer():
 
 
 def test_methods_that_a_plugin_restored_are_replaced_again(redirect, listening):
-    """As pytest-socket restores them after each test."""
+    """The redirect can be installed again after a plugin such as pytest-socket has restored the socket methods."""
     socket.socket.connect = USUAL
     assert not redirect.is_installed
     with pytest.raises(ConnectionRefusedError):

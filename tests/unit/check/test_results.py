@@ -61,14 +61,14 @@ def test_of_a_command_whatever_refuses_every_flip_is_a_check():
 
 
 def test_one_value_that_lets_damage_through_is_not_rounded_away():
-    """100% means all."""
+    """Coverage is 100% only if every value is protected."""
     protected = [noticed(f"item{number}") for number in range(499)]
     assert coverage_of([*protected, repetition()]).total.percent == 99
     assert coverage_of(protected).total.percent == 100
 
 
 def test_a_control_reports_no_findings():
-    """No bit was changed."""
+    """A control changes no bit, so it reports no findings."""
     control = msgspec.structs.replace(shot(), control=True)
     found = [repetition(of=control), repetition(Ending.RETURNED, of=control, failure=Failure(what="flaky"))]
     assert worst(found) == ()
@@ -101,15 +101,15 @@ def test_kinds_that_go_unnoticed_most_come_first():
         "[19.99,5]",
     ],
 )
-def test_a_change_in_json_is_told_as_the_number(text):
-    """Whatever stands directly next to it."""
+def test_a_change_in_json_is_reported_as_the_number(text):
+    """A change in a JSON number is reported as that number, without the characters next to it."""
     sent = reply("GET order:7", text.encode())
     bit = 8 * sent.data.index(b"1") + 1
     assert changed_value(sent, "value", bit) == ChangedValue(about="GET order:7", before="19.99", after="39.99")
 
 
-def test_a_change_is_told_as_the_value_around_the_bit():
-    """A word is told with its neighbours, and a long text is cut."""
+def test_a_change_is_reported_as_the_value_around_the_bit():
+    """A changed word is reported with its neighbours, and a long text is shortened."""
     sent = reply("GET order:7", b'{"price": 19.99}')
     assert changed_value(sent, "value", 8 * 16) is None
     words = changed_value(reply("GET order:7", b'{"name": "a red apple"}'), "value", 8 * 10 + 3)
@@ -119,8 +119,8 @@ def test_a_change_is_told_as_the_value_around_the_bit():
     assert long.after == f"...{'a' * 16}`{'a' * 15}..."
 
 
-def test_a_change_in_binary_data_is_told_as_the_value():
-    """Without the lengths and checksums next to it."""
+def test_a_change_in_binary_data_is_reported_as_the_value():
+    """A change in binary data is reported as the value, without adjacent lengths and checksums."""
     data = b"REDIS0011\xfe\x00\xfb\x01\x00\x00\x05price\x0519.99\xff" + b"\xcf\xda" * 4
     sent = msgspec.structs.replace(reply("snapshot", data), kind="snapshot")
     change = changed_value(sent, "value", 8 * data.index(b"19.99") + 1)
@@ -160,7 +160,7 @@ def test_a_finding_without_effect_is_tried_again():
 
 
 def test_the_worst_findings_are_of_different_values_and_confirmed():
-    """Stored damage comes first."""
+    """The worst findings are confirmed and of distinct values, with stored damage first."""
     stored = repetition(Ending.STORED, of=shot("SET order:*"))
     doubtful = repetition(Ending.RETURNED, of=shot("GET name"))
     doubtful = msgspec.structs.replace(doubtful, confirmed=False)

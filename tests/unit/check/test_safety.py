@@ -101,7 +101,7 @@ def test_tests_are_not_repeated_on_somebody_elses_server(network, listening):
 
 
 def test_connections_lead_through_the_proxy(network, listening):
-    """Without a word in the client's configuration; a port without a server refuses as ever."""
+    """Connections use the proxy without client configuration, and a port without a server still refuses them."""
     server = listening()
     assert connect(server) != server.getsockname()[1]
     gone = listening()

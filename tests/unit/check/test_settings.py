@@ -30,7 +30,7 @@ def read(tmp_path):
 
 @pytest.mark.parametrize(("text", "share"), [("60", 0.6), ("60%", 0.6), ("0.6", 0.6), ("0.6%", 0.006), ("1", 0.01)])
 def test_a_limit_is_a_percentage_or_a_share(read, text, share):
-    """Nobody who writes 0.6 means 0.6 percent."""
+    """A limit is a percentage or a share, so 0.6 means 60 percent."""
     assert read(fail_under=text).fail_under == pytest.approx(share)
 
 
@@ -41,7 +41,7 @@ def test_workers_share_the_flips(read):
 
 
 def test_no_report_of_an_earlier_run_is_left(read, tmp_path):
-    """This run may have no verdict, and then there is none at all."""
+    """The report of an earlier run is removed first, since this run may not write one."""
     old = tmp_path / "out" / "summary.md"
     old.parent.mkdir()
     old.write_text("## 33% of 20 flipped bits were noticed")

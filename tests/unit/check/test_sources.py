@@ -74,7 +74,7 @@ def test_a_line_end_that_became_another_character_is_seen(tmp_path):
 
 
 def test_a_command_s_output():
-    """The members of a JSON object, or lines; no digit is rounded away, and a failure says what the command said."""
+    """A command's output is read as JSON members or lines without rounding, and a failure quotes its message."""
     assert source_of('echo \'{"a": 1, "b": [2]}\'')() == {"a": "1", "b": "[2]"}
     assert source_of("echo '{\"wei\": 0.1234567890123456789}'")() == {"wei": "0.1234567890123456789"}
     assert source_of("printf 'x\\ny\\n'")() == {"line 1": "x", "line 2": "y", "line 3": ""}
@@ -83,7 +83,7 @@ def test_a_command_s_output():
 
 
 def test_an_unreachable_server_is_one_line_without_its_password():
-    """So that it can be shown in CI."""
+    """The error for an unreachable server is one line without the password, so it is safe to show in CI."""
     with pytest.raises(StateError) as caught:
         source_of("redis://me:secret@127.0.0.1:1/0")()
     assert "redis://me:***@127.0.0.1:1/0" in str(caught.value)
@@ -92,7 +92,7 @@ def test_an_unreachable_server_is_one_line_without_its_password():
 
 
 def test_a_missing_client_library_is_named(monkeypatch):
-    """With the command that installs it."""
+    """The error for a missing client library includes the command that installs it."""
     monkeypatch.setitem(sys.modules, "psycopg", None)
     monkeypatch.setitem(sys.modules, "psycopg2", None)
     with pytest.raises(StateError, match="pip install psycopg"):

@@ -105,7 +105,7 @@ def test_a_missing_line_end_at_the_end_is_a_difference():
 
 @pytest.mark.parametrize("compress", [gzip.compress, bz2.compress, lzma.compress])
 def test_a_compressed_dump_is_compared_by_its_lines(compress, tmp_path):
-    """Its token changes all compressed bytes."""
+    """A compressed dump is compared line by line, since its token changes all compressed bytes."""
 
     def stored(*how, stop=None):
         (tmp_path / "shop").write_bytes(compress(dump(*how)["shop.sql"].encode())[:stop])

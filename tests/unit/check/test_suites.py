@@ -70,7 +70,7 @@ failures:
 
 @pytest.mark.parametrize("output", [GO, GO_VERBOSE, TAP, MAVEN, CARGO])
 def test_failed_tests_are_named_with_their_reason(output):
-    """Assertions are told from errors that the driver reports."""
+    """Failed tests are listed with their reasons, and failed assertions are distinguished from driver errors."""
     assert list(failed_tests(output.split("\n"))) == [
         FailedTest("TestPrice", "got 39.99, want 19.99", compared=True),
         FailedTest("TestDriver", 'redis: invalid reply: "x"', compared=False),
@@ -78,7 +78,7 @@ def test_failed_tests_are_named_with_their_reason(output):
 
 
 def test_a_suite_that_passes_names_nothing():
-    """Also if it speaks of failures."""
+    """A passing suite yields no failed tests, even if its output mentions failures."""
     assert list(failed_tests(["ok 1 - a failed payment", "# fail 0", "PASS"])) == []
 
 
@@ -104,14 +104,14 @@ def test_without_names_the_first_error_tells_the_reason(why, compared):
 @pytest.mark.parametrize(
     ("why", "compared"), [("expected [98], got [99]", True), ("sql: expected 1 arguments, got 0", False)]
 )
-def test_what_a_test_expected_is_told_from_what_a_driver_expected(why, compared):
-    """By convention, errors of Go packages begin with the package's name."""
+def test_assertions_are_distinguished_from_driver_errors(why, compared):
+    """A driver error is recognised by the package name with which Go errors conventionally begin."""
     (found,) = failed_tests(["--- FAIL: TestPrice (0.00s)", f"    shop_test.go:4: {why}", "FAIL"])
     assert found == FailedTest("TestPrice", why, compared=compared)
 
 
 def test_a_file_that_node_runs_as_one_test_failed_with_its_first_error():
-    """Its exit code is no reason, and would make a failed assertion look like an error of the driver."""
+    """If Node runs a file as one test, the reason is its first error, not the exit code, which hides assertions."""
     why = "AssertionError [ERR_ASSERTION]: 39.99 == 19.99"
     details = ["  ---", "  exitCode: 1", "  signal: ~", "  error: 'test failed'", "  ...", "1..1", "# tests 1"]
     lines = [f"# {why}", "# Subtest: shop.js", "not ok 1 - shop.js", *details]

@@ -176,7 +176,7 @@ def test_servers_beyond_this_machine_need_permission(command):
     ],
 )
 def test_what_cannot_be_checked_is_one_line(words, says, monkeypatch):
-    """With what to do, and exit code 2."""
+    """A command that cannot be checked gives one error line with advice, and exit code 2."""
     monkeypatch.delenv("NO_SUCH_URL", raising=False)
     with socket.create_server(("127.0.0.1", 0)) as server:
         port = str(server.getsockname()[1])

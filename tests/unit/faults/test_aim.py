@@ -356,8 +356,8 @@ def test_bits_of_a_number_count_from_its_last_byte() -> None:
         assert receipt.field_bits == (bit,)
 
 
-def test_a_bit_that_a_field_has_not_is_no_flip() -> None:
-    """The message passes as it is, and there is no receipt."""
+def test_a_bit_beyond_the_field_is_not_flipped() -> None:
+    """If the bit is beyond the field, the message passes unchanged and there is no receipt."""
     frames = {Direction.UP: [sealed(b"abc")], Direction.DOWN: []}
     aim = {"wire": "summed", "message": "frame", "field": "sum", "bit": 32, "using": SUMMED}
     assert edit(frames, "bitflip", Direction.UP, **aim) == (

@@ -63,7 +63,7 @@ def test_channels_interleave() -> None:
 
 
 def test_headers_of_a_message_are_values() -> None:
-    """Properties exist only if a bit says so; ids and types are no data."""
+    """Message headers are values, but ids and types are not; flags say which properties are present."""
     price = text(b"price") + b"d" + struct.pack(">d", 19.99)
     amount = text(b"amount") + b"I" + struct.pack(">i", 7)
     owner = text(b"by") + b"F" + struct.pack(">I", 9) + text(b"n") + b"S" + struct.pack(">I", 2) + b"me"

@@ -67,13 +67,13 @@ def test_a_fault_of_whole_messages_cannot_be_aimed_at_a_text(upstream, proxy):
 
 @pytest.mark.parametrize(("value", "bit"), [("19.99", 3), ("80", 0), ("-5", 10), ("é a/b=*", 27), ("+", 0)])
 def test_the_default_bit_leaves_a_plausible_value(value, bit):
-    """The flip id has both."""
+    """The default bit leaves a plausible value, and the flip id contains the bit and the text."""
     flip = Flip.parse(str(BitFlip("web:db", value=value)))
     assert dict(flip.aim.attributes) == {"bit": str(bit), "text": value}
 
 
 @pytest.mark.parametrize("aim", [{}, {"value": ""}, {"value": 19.99}, {"value": "1", "field": "body"}])
 def test_an_aim_is_a_text_or_a_field(aim):
-    """The error shows an example."""
+    """An aim needs either a text or a field; otherwise the error shows an example."""
     with pytest.raises(FlipIdError, match=r'"19\.99"'):
         BitFlip("web:db", **aim)

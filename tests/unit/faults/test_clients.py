@@ -32,7 +32,7 @@ def python_client(proxy: Any, monkeypatch: pytest.MonkeyPatch) -> Toxiproxy:
 
 
 def test_the_python_client(python_client: Toxiproxy) -> None:
-    """Servers, proxies, toxics, and its exceptions."""
+    """The Python client's calls for servers, proxies and toxics work, and so do its exceptions."""
     server = python_client
     assert server.running()
     assert b"2.12.0" in server.version()
@@ -66,7 +66,7 @@ def test_the_python_client(python_client: Toxiproxy) -> None:
 @pytest.mark.fetched
 @there
 def test_the_node_client(proxy: Any) -> None:
-    """toxiproxy-node-client, from npm."""
+    """toxiproxy-node-client, from npm, works against our server."""
     folder = Path(str(CLIENTS)) / "node"
     folder.mkdir(parents=True, exist_ok=True)
     if not (folder / "node_modules/toxiproxy-node-client").exists():
@@ -80,7 +80,7 @@ def test_the_node_client(proxy: Any) -> None:
 @pytest.mark.fetched
 @there
 def test_the_go_client(proxy: Any) -> None:
-    """github.com/Shopify/toxiproxy/v2/client."""
+    """github.com/Shopify/toxiproxy/v2/client works against our server."""
     folder = Path(str(CLIENTS)) / "go"
     folder.mkdir(parents=True, exist_ok=True)
     if not (folder / "client").exists():

@@ -49,7 +49,7 @@ def error(reply: Any) -> tuple[int, str]:
 
 
 def test_version(api: Any) -> None:
-    """A version that clients can compare."""
+    """`/version` returns a version that clients can compare."""
     reply = api.call("GET", "/version")
     assert (reply.status, reply.json) == (200, {"version": "2.12.0"})
     assert reply.headers["X-Toxiproxy-Request-Id"]
@@ -74,7 +74,7 @@ def test_a_proxy_comes_and_goes(api: Any) -> None:
 
 
 def test_proxies_are_listed_by_name(api: Any) -> None:
-    """Keys are sorted."""
+    """Proxies are listed in order of name."""
     for name in ("t-by-c", "t-by-a", "t-by-b"):
         api.call("POST", "/proxies", proxy_of(name))
     names = [name for name in api.call("GET", "/proxies").json if name.startswith("t-by-")]
@@ -82,7 +82,7 @@ def test_proxies_are_listed_by_name(api: Any) -> None:
 
 
 def test_localhost_is_answered_as_an_address(api: Any) -> None:
-    """`localhost` becomes 127.0.0.1."""
+    """`localhost` in `listen` is returned as 127.0.0.1."""
     listen = api.call("POST", "/proxies", proxy_of(listen="localhost:0")).json["listen"]
     assert listen.startswith("127.0.0.1:")
 
@@ -124,21 +124,21 @@ def test_keys_and_streams_in_any_case(api: Any) -> None:
         ("bytes behind the body", json.dumps(proxy_of()) + "more"),
     ],
 )
-def test_what_ours_takes_for_a_mistake(api: Any, what: str, body: Any) -> None:
-    """Each is told in the answer to the call that made it."""
+def test_invalid_bodies_that_our_server_rejects(api: Any, what: str, body: Any) -> None:
+    """Our server reports each invalid body in the reply to the call that sent it."""
     assert api.call("POST", "/proxies", body).status == expected_of(api, what)
 
 
 @pytest.mark.parametrize(("listen", "text"), [("nonsense", "missing port"), ("127.0.0.1:99999", "invalid port")])
 def test_a_bad_address_is_named(api: Any, listen: str, text: str) -> None:
-    """With what is wrong about it."""
+    """The error for a bad address says what is wrong with it."""
     reply = api.call("POST", "/proxies", proxy_of(listen=listen)).json["error"]
     assert reply.startswith("listen tcp: address ")
     assert text in reply
 
 
-def test_a_host_that_nobody_knows_is_a_500(api: Any) -> None:
-    """With what the name server said about it."""
+def test_an_unknown_host_is_a_500(api: Any) -> None:
+    """An unknown host gives status 500 with the resolver's error."""
     status, text = error(api.call("POST", "/proxies", proxy_of(listen="no-such-host.invalid:0")))
     assert status == 500
     assert "lookup no-such-host.invalid" in text
@@ -153,14 +153,14 @@ def test_null_is_an_empty_body(api: Any) -> None:
 
 
 def test_slashes_in_paths(api: Any) -> None:
-    """In a name, and twice."""
+    """A slash in a name and a double slash in a path give each server's documented status."""
     api.call("POST", "/proxies", proxy_of("t-a/b"))
     assert api.call("GET", "/proxies/t-a%2Fb").status == expected_of(api, "a slash in a name")
     assert api.call("GET", "//proxies").status == expected_of(api, "two slashes")
 
 
 def test_listen_left_out(api: Any) -> None:
-    """The default differs, for safety."""
+    """The default for `listen` differs from Toxiproxy's, for safety."""
     body = {"name": "t-one", "upstream": "127.0.0.1:9"}
     listen = api.call("POST", "/proxies", body).json["listen"]
     assert listen.rpartition(":")[0] == expected_of(api, "listen left out")
@@ -175,7 +175,7 @@ def test_listen_left_out(api: Any) -> None:
     ],
 )
 def test_a_missing_field_is_refused(api: Any, body: Any, text: str) -> None:
-    """400, and which."""
+    """A missing field gives status 400 and is named in the error."""
     assert error(api.call("POST", "/proxies", body)) == (400, text)
 
 
@@ -192,13 +192,13 @@ def test_a_bad_body_is_refused(api: Any, path: str, body: str) -> None:
 
 
 def test_a_name_is_taken_once(api: Any) -> None:
-    """409 for the second."""
+    """A second proxy with the same name gives status 409."""
     api.call("POST", "/proxies", proxy_of())
     assert error(api.call("POST", "/proxies", proxy_of())) == (409, "proxy already exists")
 
 
 def test_a_taken_port_is_a_500(api: Any) -> None:
-    """With the system's reason, and no proxy."""
+    """A port that is in use gives status 500 with the system's reason, and no proxy is created."""
     with socket.create_server(("127.0.0.1", 0)) as busy:
         port = busy.getsockname()[1]
         status, text = error(api.call("POST", "/proxies", proxy_of(listen=f"127.0.0.1:{port}")))
@@ -264,7 +264,7 @@ def test_every_toxic_has_its_attributes(api: Any, kind: str, attributes: Any) ->
 
 
 def test_toxics_are_listed_upstream_first(api: Any) -> None:
-    """Then downstream, each in insertion order."""
+    """Upstream toxics are listed before downstream ones, each in insertion order."""
     api.call("POST", "/proxies", proxy_of())
     for name, stream in (("a", "downstream"), ("b", "upstream"), ("c", "downstream"), ("d", "upstream")):
         api.call("POST", "/proxies/t-one/toxics", {"type": "latency", "name": name, "stream": stream})
@@ -283,8 +283,8 @@ def test_toxics_are_listed_upstream_first(api: Any) -> None:
         ),
     ],
 )
-def test_a_toxic_that_is_none_is_refused(api: Any, body: Any, expected: Any) -> None:
-    """Type and stream are checked."""
+def test_an_invalid_toxic_is_refused(api: Any, body: Any, expected: Any) -> None:
+    """A toxic with an invalid type or stream is refused."""
     api.call("POST", "/proxies", proxy_of())
     assert error(api.call("POST", "/proxies/t-one/toxics", body)) == expected
 
@@ -301,14 +301,14 @@ def test_an_integer_must_be_one(api: Any, latency: Any) -> None:
 
 @pytest.mark.parametrize(("latency", "status"), [(2**63 - 1, 200), (2**63, 400), (-(2**63) - 1, 400), (10**330, 400)])
 def test_an_integer_has_64_bits(api: Any, latency: int, status: int) -> None:
-    """No more."""
+    """An integer attribute must fit in 64 bits."""
     api.call("POST", "/proxies", proxy_of())
     body = {"type": "latency", "attributes": {"latency": latency}}
     assert api.call("POST", "/proxies/t-one/toxics", body).status == status
 
 
 def test_a_toxics_name_is_unique_over_both_streams(api: Any) -> None:
-    """409 for the second."""
+    """A second toxic with the same name gives status 409, even on the other stream."""
     api.call("POST", "/proxies", proxy_of())
     for stream, expected in (("upstream", 200), ("downstream", 409)):
         body = {"type": "latency", "name": "same", "stream": stream}
@@ -379,7 +379,7 @@ def test_toxics_in_create_and_populate(api: Any) -> None:
 
 
 def test_reset_enables_all_and_removes_toxics(api: Any) -> None:
-    """204; proxies stay."""
+    """`/reset` returns 204, enables the proxies and removes their toxics."""
     api.call("POST", "/proxies", proxy_of(enabled=False))
     api.call("POST", "/proxies/t-one/toxics", {"type": "latency"})
     assert api.call("POST", "/reset").status == 204
@@ -396,7 +396,7 @@ def test_unknown_paths(api: Any, path: str) -> None:
 
 @pytest.mark.parametrize(("method", "path"), [("DELETE", "/version"), ("PUT", "/proxies"), ("GET", "/reset")])
 def test_wrong_methods(api: Any, method: str, path: str) -> None:
-    """405 without a body."""
+    """An unsupported method gives status 405 without a body."""
     reply = api.call(method, path)
     assert (reply.status, reply.text) == (405, "")
 

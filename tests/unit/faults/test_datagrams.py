@@ -128,7 +128,7 @@ def test_reordering_exchanges_neighbours(udp: UdpLink) -> None:
 
 
 def test_a_reordered_datagram_without_a_successor_still_arrives(udp: UdpLink) -> None:
-    """After its patience, alone."""
+    """A reordered datagram without a successor is sent alone after `patience` has elapsed."""
     udp.proxy.add_toxic(udp.name, "reorder", {**ALL, "patience": 50})
     client = udp.client()
     start = time.monotonic()
@@ -181,20 +181,20 @@ def test_fields_of_other_wires_are_found_in_datagrams(udp: UdpLink) -> None:
     ],
 )
 def test_what_makes_no_sense_for_datagrams_is_refused(udp: UdpLink, kind: str, attributes: Any, why: str) -> None:
-    """With a reason."""
+    """A toxic that does not apply to datagrams is refused with a reason."""
     with pytest.raises(ProxyError, match=why):
         udp.proxy.add_toxic(udp.name, kind, attributes)
 
 
 def test_datagrams_are_refused_on_a_stream(upstream: Any, proxy: Any) -> None:
-    """A read is no message."""
+    """A datagram aim is refused on a stream, where a read is not a message."""
     with pytest.raises(ProxyError, match="for udp links"):
         proxy.add_toxic(upstream.name, "bitflip", {**ALL, "field": "payload", "bit": 0})
 
 
 @pytest.mark.parametrize("stream", ["upstream", "downstream"])
-def test_nobody_is_delivered_to(udp: UdpLink, stream: Any) -> None:
-    """A datagram to a closed port left the proxy, and that is all."""
+def test_a_datagram_to_a_closed_port_is_not_delivered(udp: UdpLink, stream: Any) -> None:
+    """A datagram to a closed port counts as sent but not as delivered."""
     udp.proxy.add_toxic(udp.name, "bitflip", {**ALL, "field": "payload", "bit": 0}, stream=stream, name="lost")
     client = udp.client()
     if stream == "downstream":

@@ -259,7 +259,7 @@ def passed_on(*toxics: tuple[str, dict[str, Any]]) -> tuple[bytes, list[str], li
 
 
 def test_toxics_of_one_message_act_on_what_the_one_before_left() -> None:
-    """A balancer that loses two headers and says the request twice; the next request is none of their business."""
+    """Toxics on one message apply in turn (drop two headers, then duplicate), and leave the next request alone."""
     toxics = ("drop_header", {"name": "X-A"}), ("drop_header", {"name": "X-B"}), ("duplicate", {})
     out, receipts, missed = passed_on(*toxics)
     assert out == ONE.replace(b"X-A: 1\r\nX-B: 2\r\n", b"") * 2 + TWO
@@ -304,7 +304,7 @@ def test_two_repaired_flips_share_one_checksum() -> None:
 
 
 def test_a_flip_that_waits_with_its_message_is_missed_if_the_connection_ends() -> None:
-    """It changed the bit, and nobody ever got it."""
+    """A flip counts as missed if the connection ends while its message is held back."""
     link = Link(find_wire("http1"))
     link.add("bitflip", {**HTTP, "field": "body", "bit": 0})
     link.add("swap", HTTP)

@@ -191,7 +191,7 @@ def test_two_wires_on_one_stream_do_not_interfere(open_link: Any) -> None:
 
 
 def test_a_stream_without_a_protocol_begins_where_a_toxic_is_added(open_link: Any) -> None:
-    """Also for the second one."""
+    """On a raw stream, each toxic counts bytes from the point at which it was added."""
     link = open_link()
     assert link.up(b"@@") == b"@@"
     for name in ("first", "second"):
@@ -199,8 +199,8 @@ def test_a_stream_without_a_protocol_begins_where_a_toxic_is_added(open_link: An
         assert link.up(b"@@@") == b"@A@"
 
 
-def test_a_frame_that_is_under_way_is_no_place_to_begin(open_link: Any) -> None:
-    """Without a declared wire nobody can tell where frames begin: nothing is flipped, and the caller hears why."""
+def test_a_toxic_added_in_mid_frame_needs_a_declared_wire(open_link: Any) -> None:
+    """Without a declared wire, frame boundaries are unknown: nothing is flipped, and the reason is reported."""
     link = open_link()
     frame = (800).to_bytes(4, "big") + b"".join(number.to_bytes(4, "big") for number in range(200))
     link.up(frame[:100])
@@ -216,7 +216,7 @@ HELLO = b"\x16\x03\x01\x00\xf4\x01\x00\x00\xf0\x03\x03" + bytes(237)
 
 
 def test_tls_passes_untouched_and_is_reported(open_link: Any) -> None:
-    """To whoever adds a toxic of another wire, before the connection or later, and in the events."""
+    """TLS passes unchanged, and is reported in the events and when a toxic of another wire is added."""
     link = open_link("http1")
     assert link.up(HELLO) == HELLO
     assert link.flip(BODY).unread == {"the connection speaks tls": 1}
@@ -228,7 +228,7 @@ def test_tls_passes_untouched_and_is_reported(open_link: Any) -> None:
 
 
 def test_bytes_that_a_wire_cannot_place_are_let_go(open_link: Any) -> None:
-    """A message whose rest does not come holds up nobody for long."""
+    """An incomplete message is forwarded after a short wait."""
     link = open_link("http1")
     link.flip(BODY)
     assert link.up(b"PUT /half") == b"PUT /half"
@@ -244,7 +244,7 @@ def test_a_command_typed_by_hand_is_not_held_back(open_link: Any) -> None:
 
 
 def test_a_wire_keeps_its_place_behind_a_large_body(open_link: Any) -> None:
-    """Nobody looks at its bytes, and the next request is found all the same."""
+    """The next request is found after a large body whose bytes were not parsed."""
     link = open_link("http1")
     large = put(random.Random(3).randbytes(20_000_000))
     sender = threading.Thread(target=link.client.sendall, args=(large,))
@@ -280,7 +280,7 @@ def test_a_long_url_is_recognised(open_link: Any, wire: str | None) -> None:
 
 
 def test_a_reply_to_an_earlier_request_gets_no_wrong_name(open_link: Any) -> None:
-    """A client that pipelines still waits for one when the toxic is added, and nobody can count them."""
+    """Replies to pipelined requests from before the toxic was added cannot be counted, so they get no identity."""
     link = open_link()
     link.up(b"GET /a HTTP/1.1\r\nHost: x\r\n\r\n" * 2)
     link.down(ok())
@@ -332,8 +332,8 @@ def test_a_server_may_speak_first(local_proxy: Any, monkeypatch: pytest.MonkeyPa
     link.close()
 
 
-def test_a_toxic_that_saw_no_request_is_in_nobodys_way(open_link: Any) -> None:
-    """It was removed while the connection was idle; the next one hits the next request."""
+def test_a_removed_toxic_does_not_affect_the_next_one(open_link: Any) -> None:
+    """After a toxic is removed from an idle connection, the next toxic hits the next request."""
     link = open_link()
     link.up(put(b"x"))
     link.down(ok())

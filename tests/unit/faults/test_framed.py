@@ -64,7 +64,7 @@ def test_a_frame_has_a_length_a_kind_parts_and_a_checksum() -> None:
 
 
 def test_the_older_checksum() -> None:
-    """CRC32 as zlib has it."""
+    """The `crc32` checksum matches zlib's."""
     wire = Framed("z", Frames(parts=(Part("all"),)), checksum=Checksum(4, "crc32"))
     frame = bytearray(b"\0\0\0\6....ab")
     assert wire.reseal(frame)

@@ -49,13 +49,13 @@ def test_a_head_is_held_and_a_body_is_not() -> None:
 
 
 def test_an_upgrade_is_lost() -> None:
-    """After 101 bytes are no longer HTTP/1."""
+    """A connection is unreadable after status 101, since it no longer carries HTTP/1."""
     with pytest.raises(UnreadableError, match="upgrade"):
         read(b"GET / HTTP/1.1\r\nUpgrade: x\r\n\r\n", b"HTTP/1.1 101 Switching Protocols\r\n\r\n")
 
 
 def test_too_many_requests_without_a_reply_are_read_all_the_same() -> None:
-    """Replies cannot be told apart from then on; requests can, and so flips in them go on."""
+    """After too many unanswered requests, replies cannot be matched, but requests are still read."""
     connection = Connection(find_wire("http1"))
     assert len(list(connection.up.feed(b"GET / HTTP/1.1\r\n\r\n" * (MAX_PIPELINED + 5)))) == MAX_PIPELINED + 5
     with pytest.raises(UnreadableError, match=f"more than {MAX_PIPELINED} requests without a reply"):
@@ -63,7 +63,7 @@ def test_too_many_requests_without_a_reply_are_read_all_the_same() -> None:
 
 
 def test_a_reply_without_length_goes_on_to_the_end() -> None:
-    """Its body has no known length."""
+    """A reply without a length has a body of unknown length."""
     events = read(b"GET / HTTP/1.0\r\n\r\n", b"HTTP/1.0 200 OK\r\n\r\nabc")
     reply = next(event for event in events if isinstance(event, Message) and event.kind == "reply")
     body = reply.field("body")
@@ -73,7 +73,7 @@ def test_a_reply_without_length_goes_on_to_the_end() -> None:
 
 
 def test_an_unknown_wire_is_refused_with_those_there_are() -> None:
-    """The message names what is installed."""
+    """The error for an unknown wire lists the installed wires."""
     with pytest.raises(UnknownWireError, match=r"http1.*raw"):
         find_wire("gopher")
 
@@ -98,7 +98,7 @@ REFUSED = b"HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n"
     ],
 )
 def test_a_refused_upload_may_have_no_body(answer: bytes, then: bytes, parts: list[int], kinds: list[str]) -> None:
-    """What the server has said by then decides whether the next bytes are the body or another request."""
+    """The server's answer so far decides whether the next bytes are an upload's body or another request."""
     connection = Connection(find_wire("http1"))
     (upload,) = connection.up.feed(WAITS)
     assert isinstance(upload, Message)

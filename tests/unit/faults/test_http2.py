@@ -59,7 +59,7 @@ def test_fields_of_a_call_are_values() -> None:
 
 
 def test_messages_span_frames_or_share_one() -> None:
-    """And some clients end with an empty frame."""
+    """Messages may span frames or share one, and a call may end with an empty frame."""
     two = grpc(ORDER) * 2
     for cut in (3, 5, 7, 20, len(two) // 2 + 2):
         frames = [b">" + frame(0, 1, part, 0) for part in (two[:cut], two[cut:], b"")]
@@ -150,13 +150,13 @@ def test_a_compressed_message_is_one_value() -> None:
 
 
 def test_streams_that_are_given_up() -> None:
-    """Only some reasons are errors."""
+    """Only some RST_STREAM codes count as errors."""
     codes = [heard("http2", *HELLO, b"<" + frame(3, 1, struct.pack(">I", code)))[-1].error for code in (8, 7)]
     assert codes == ["", "RST_STREAM 7"]
 
 
 def test_the_wire_is_sound() -> None:
-    """However the stream is cut or damaged."""
+    """The wire passes `check_wire` however the stream is cut or damaged, and is recognised."""
     check_wire(find_wire("http2"), *sides(*HELLO, call(Encoder(), 1), b">" + frame(0, 1, grpc(ORDER), 1)))
     assert recognise_wire(PREFACE) == recognise_wire(b"", SETTINGS) == recognise_wire(PREFACE, b"?") == "http2"
     with pytest.raises(UnreadableError, match="cannot be decoded"):

@@ -41,7 +41,7 @@ def test_patterns(pattern: str, identity: str, does: bool) -> None:
 
 
 def test_a_pattern_takes_linear_time() -> None:
-    """However many stars: identities come from the network."""
+    """Matching is fast for any number of stars, which matters because identities come from the network."""
     assert not matches("*a" * 50 + "*b", "a" * 50_000)
 
 
@@ -65,7 +65,7 @@ def _fields(aim: Any) -> dict[str, Any]:
 
 
 def test_flip_ids_are_readable() -> None:
-    """As people read them in reports."""
+    """A flip id with an identity stays readable in reports."""
     aim = FieldAim("request", 0, "body", (12,), identity="PUT /photos/*.jpg")
     flip = Flip(Flip.parse("1/a:b/up/at/0/0/0").link, Direction.UP, aim)
     assert str(flip) == "2/a:b/up/request=PUT+/photos/@.jpg/0/body/12"
@@ -99,7 +99,7 @@ def test_a_flip_by_identity_is_not_moved_by_other_traffic(upstream: Any, proxy: 
 
 
 def test_a_reply_has_the_identity_of_its_command() -> None:
-    """Pushes between them have their own; behind a subscription nobody can tell."""
+    """A reply has its command's identity and a push has its own; after SUBSCRIBE, replies have none."""
     connection = Connection(find_wire("resp"))
     connection.up.feed(b"*3\r\n$3\r\nset\r\n$7\r\norder:7\r\n$1\r\n1\r\nPING\r\nGET order:7\r\n")
     replies: Any = connection.down.feed(b"+OK\r\n>3\r\n+message\r\n+news\r\n+x\r\n+PONG\r\n$1\r\n1\r\n+more\r\n")

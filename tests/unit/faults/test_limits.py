@@ -35,7 +35,7 @@ def read_all(sock: socket.socket) -> bytes:
 
 
 def test_a_body_that_never_comes_is_a_408(local_proxy: Make) -> None:
-    """Told, not only cut off."""
+    """A request whose body never arrives gets status 408 instead of only being disconnected."""
     proxy = local_proxy(patience_s=0.4)
     with socket.create_connection((proxy.host, proxy.port), timeout=10) as sock:
         sock.sendall(b"POST /proxies HTTP/1.1\r\nHost: localhost\r\nContent-Length: 100\r\n\r\n{")
@@ -43,7 +43,7 @@ def test_a_body_that_never_comes_is_a_408(local_proxy: Make) -> None:
 
 
 def test_a_head_that_never_ends_is_cut_off(local_proxy: Make) -> None:
-    """However it trickles."""
+    """A request whose head never ends is disconnected, even if bytes keep trickling in."""
     proxy = local_proxy(patience_s=0.4)
     with socket.create_connection((proxy.host, proxy.port), timeout=0.05) as sock:
         sock.sendall(b"GET /version HTTP/1.1\r\nX: ")
@@ -61,7 +61,7 @@ def test_a_head_that_never_ends_is_cut_off(local_proxy: Make) -> None:
 
 
 def test_an_answer_that_nobody_reads_is_cut_off(local_proxy: Make) -> None:
-    """It holds no memory for longer than that."""
+    """A client that does not read its answer is disconnected, so the answer does not stay in memory."""
     proxy = local_proxy(patience_s=0.4)
     bodies = [{"name": f"{n}" * 20_000, "upstream": "127.0.0.1:9", "enabled": False} for n in range(100, 400)]
     for start in range(0, 300, 50):
@@ -83,7 +83,7 @@ def test_an_answer_that_nobody_reads_is_cut_off(local_proxy: Make) -> None:
 
 
 def test_a_thousand_calls_at_once(proxy: Any) -> None:
-    """Each is answered."""
+    """A thousand concurrent calls are all answered."""
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (min(max(soft, 4096), hard), hard))
     with ExitStack() as stack:
@@ -95,8 +95,8 @@ def test_a_thousand_calls_at_once(proxy: Any) -> None:
         assert {read_all(sock)[:15] for sock in socks} == {b"HTTP/1.1 200 OK"}
 
 
-def test_a_slow_name_server_holds_up_nobody(local_proxy: Make, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Data and other calls go on while the host of a `listen` is looked up; then it listens there."""
+def test_a_slow_name_server_blocks_nothing(local_proxy: Make, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Data and other calls continue while the host in `listen` is resolved, and the proxy then listens there."""
     answer = threading.Event()
     ask = socket.getaddrinfo
 
@@ -141,7 +141,7 @@ def test_events_and_receipts_are_kept_up_to_a_number(local_proxy: Make, monkeypa
 
 
 def test_a_follower_that_leaves_is_forgotten(local_proxy: Make) -> None:
-    """Before the next event comes."""
+    """A follower that disconnects is removed without waiting for the next event."""
     proxy = local_proxy()
     waiting = proxy.server.events.listeners
     address = f"http://{proxy.host}:{proxy.port}/events?follow=true"
@@ -204,7 +204,7 @@ def test_the_flow_that_was_silent_longest_makes_room(local_proxy: Make, monkeypa
 def test_a_silent_flow_is_forgotten_behind_one_that_downloads(
     local_proxy: Make, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The first flow stays for as long as anything comes, and holds up nobody's end."""
+    """An idle flow expires while an older flow that still receives data is kept."""
     monkeypatch.setattr(datagram, "IDLE_S", 0.5)
     with ExitStack() as stack:
         link = UdpLink(local_proxy(), stack)

@@ -179,7 +179,7 @@ def ipv6_loopback() -> bool:
 
 @pytest.mark.skipif(not ipv6_loopback(), reason="this machine has no IPv6 loopback: many containers have none")
 def test_addresses_may_be_of_version_six(proxy: Any) -> None:
-    """Listener and upstream."""
+    """The listener and the upstream may have IPv6 addresses."""
     far = socket.create_server(("::1", 0), family=socket.AF_INET6)
     upstream = f"[::1]:{far.getsockname()[1]}"
     address = proxy.populate([("client:six", "[::1]:0", upstream)])["client:six"]
@@ -191,7 +191,7 @@ def test_addresses_may_be_of_version_six(proxy: Any) -> None:
 
 @pytest.mark.skipif(not ipv6_loopback(), reason="this machine has no IPv6 loopback: many containers have none")
 def test_localhost_may_be_of_version_six(proxy: Any) -> None:
-    """As with many development servers."""
+    """An upstream on `localhost` may listen on IPv6 only, as many development servers do."""
     four = socket.socket()
     four.bind(("127.0.0.1", 0))  # the proxy tries this address first, so no other test may listen there
     far = socket.create_server(("::1", four.getsockname()[1]), family=socket.AF_INET6)
@@ -361,8 +361,8 @@ def test_a_wire_that_is_lost_never_harms_bytes(upstream: Any, proxy: Any) -> Non
         ({"offset": "three", "bit": 0}, "Expected `int"),
     ],
 )
-def test_an_aim_that_is_none_is_refused(upstream: Any, proxy: Any, attributes: Any, why: str) -> None:
-    """One line that says what and why; traffic goes on."""
+def test_an_invalid_aim_is_refused(upstream: Any, proxy: Any, attributes: Any, why: str) -> None:
+    """An invalid aim is refused with a reason, and traffic continues."""
     with pytest.raises(ProxyError, match=why):
         proxy.add_toxic(upstream.name, "bitflip", attributes)
     client, server = upstream.connect()
@@ -488,13 +488,13 @@ def test_toxics_of_both_directions_take_turns_on_an_open_connection(proxy: Any) 
 
 
 def test_an_unknown_wire_of_a_proxy_is_refused(proxy: Any) -> None:
-    """With the names there are."""
+    """The error for a proxy with an unknown wire lists the installed wires."""
     with pytest.raises(ProxyError, match="no wire 'gopher'; installed are .*http1"):
         proxy.populate([NewProxy("client:gopher", "127.0.0.1:0", "127.0.0.1:9", "gopher")])
 
 
 def test_a_receipt_becomes_delivered_while_the_stream_flows(upstream: Any, proxy: Any) -> None:
-    """Bytes behind the flip, which nobody looks at, do not put it off to the end of the stream."""
+    """A receipt becomes delivered while unparsed bytes still follow the flip, not at the end of the stream."""
     proxy.add_toxic(upstream.name, "bitflip", {"connection": 0, "offset": 3_000_000, "bit": 0})
     client, server = upstream.connect()
     is_delivered = threading.Event()

@@ -45,7 +45,7 @@ def test_ordinals(attributes: Any, ordinals: list[int]) -> None:
 
 
 def test_other_kinds_do_not_count() -> None:
-    """Ordinals are of one kind."""
+    """Ordinals count only messages of the kind that is aimed at."""
     one = matcher(ordinal=1)
     assert one.consider(Message("other", 1, ()), 0) is None
     assert taken(one) == [1]

@@ -72,7 +72,7 @@ def test_a_login_looks_like_the_first_set() -> None:
 
 
 def test_meta_commands() -> None:
-    """Their values have no key."""
+    """Meta commands are read, although their values come without a key."""
     found = heard("memcached", b">mg order:7 v\r\n", b"<VA 5 f0\r\n19.99\r\n", b">mn\r\n", b"<MN\r\n")
     assert [one.identity for one in found] == ["mg order:7", "mg order:7", "mn", "mn"]
     assert found[1].values == {"value": b"19.99"}
@@ -85,7 +85,7 @@ def test_a_large_value_is_not_held_back() -> None:
 
 
 def test_the_wire_is_sound() -> None:
-    """However the stream is cut or damaged."""
+    """The wire passes `check_wire` however the stream is cut or damaged."""
     check_wire(find_wire("memcached"), *sides(*TALK))
 
 

@@ -62,7 +62,7 @@ def test_documents_are_data() -> None:
 
 
 def test_replies_name_their_request() -> None:
-    """In any order; a getMore has its collection elsewhere."""
+    """Replies get the identity of their request in any order, including getMore with its separate collection."""
     more = message(8, 0, document(getMore=5, collection="orders", _dollar_db="shop"))
     batch = {"firstBatch": [{"price": 19.99}], "id": 0}
     *_, second, first = heard("mongodb", b">" + INSERT + more, reply(8, cursor=batch, ok=1.0), reply(7, n=1, ok=1.0))

@@ -99,7 +99,7 @@ def test_several_results_for_one_command() -> None:
 
 
 def test_an_error_has_its_sqlstate() -> None:
-    """And ends the answer."""
+    """An error has its SQLSTATE and ends the answer."""
     error = b"<" + packet(1, b"\xff\x7a\x04#42S02Table 'shop.nothing' doesn't exist")
     *_, failed, _, done = heard("mysql", *IN, query(b"SELECT * FROM nothing"), error, query(b"DO 1"), b"<" + OK)
     assert (failed.error, failed.identity) == ("42S02", "SELECT ... FROM nothing")
@@ -165,7 +165,7 @@ def test_mariadb_describes_columns_in_more_detail() -> None:
 
 
 def test_tls_begins_after_the_greeting() -> None:
-    """Without an answer from the server."""
+    """TLS begins after the client's request, without an answer from the server."""
     request = b">" + packet(1, b"\x0d\xaa\x3a\0" + bytes(28))
     found = heard("mysql", GREETING, request, b">\x16\3\1\0\5\1....", b"<\x16\3\3\0\5\2....\x17\3\3\0\3abc")
     assert [one.kind for one in found] == ["greeting", "ssl_request", "handshake", "handshake", "application_data"]
@@ -173,13 +173,13 @@ def test_tls_begins_after_the_greeting() -> None:
 
 
 def test_a_compressed_connection_is_left_alone() -> None:
-    """The reason says what to do."""
+    """A compressed connection is unreadable, and the reason says what to do."""
     with pytest.raises(UnreadableError, match="without compression"):
         heard("mysql", GREETING, b">" + packet(1, b"\x2d\xa2\x3a\0" + bytes(28) + b"root\0"))
 
 
 def test_the_wire_is_sound() -> None:
-    """However the stream is cut or damaged."""
+    """The wire passes `check_wire` however the stream is cut or damaged."""
     check_wire(find_wire("mysql"), *sides(*IN, SELECT, result(ROW, b"\xfb\0"), *prepared()))
 
 
@@ -198,5 +198,5 @@ def test_the_server_speaks_first() -> None:
     ],
 )
 def test_names_in_backticks(sql: bytes, name: str) -> None:
-    """They are names like any other."""
+    """Names in backticks are treated like other names."""
     assert abridged(sql) == name

@@ -20,7 +20,7 @@ def test_messages_have_the_name_of_their_subject() -> None:
 
 
 def test_an_answer_has_the_name_of_its_request() -> None:
-    """Its subject is random, has no digit, and is no data."""
+    """An answer is named after its request, since its own subject is random, has no digit and is not data."""
     asked = b">PUB price " + INBOX + b" 5\r\napple\r\n"
     answer = b"<MSG " + INBOX + b' 2 16\r\n{"price": 19.99}\r\n'
     found = heard("nats", *HELLO, asked, answer)[-1]
@@ -38,7 +38,7 @@ def test_headers() -> None:
 
 
 def test_errors() -> None:
-    """Of the connection, of a request that nobody answers, and of JetStream; 404 answers a question."""
+    """Connection errors, unanswered requests and JetStream errors count as errors, but a 404 is an answer."""
     assert heard("nats", *HELLO, b"<-ERR 'Permissions Violation'\r\n")[-1].error == "Permissions Violation"
     alone = b"<HMSG " + INBOX + b" 1 16 16\r\nNATS/1.0 503\r\n\r\n\r\n"
     assert heard("nats", *HELLO, alone)[-1].error == "503"
@@ -49,18 +49,18 @@ def test_errors() -> None:
 
 
 def test_acknowledgements_have_no_numbers() -> None:
-    """Their subject has counters and times."""
+    """The identity of an acknowledgement omits the counters and times in its subject."""
     ack = b">PUB $JS.ACK.ORDERS.worker.1.1.1.1798115129945496409.0 0\r\n\r\n"
     assert heard("nats", *HELLO, ack)[-1].identity == "publish acknowledgement"
 
 
 def test_tls_begins_after_the_first_line() -> None:
-    """Without another word."""
+    """TLS begins directly after the server's first line."""
     found = heard("nats", HELLO[0], b">\x16\3\1\0\5\1....", b"<\x16\3\3\0\5\2....\x17\3\3\0\3abc")
     assert [one.kind for one in found] == ["info", "handshake", "handshake", "application_data"]
 
 
 def test_the_wire_is_sound() -> None:
-    """However the stream is cut or damaged, and the server's first word tells the protocol."""
+    """The wire passes `check_wire`, and is recognised from the server's first line."""
     check_wire(find_wire("nats"), *sides(*HELLO, b">PUB a b 2\r\nxy\r\n", b"<MSG b 1 2\r\nxy\r\n+OK\r\n-ERR 'x'\r\n"))
     assert recognise_wire(b"", HELLO[0][1:]) == "nats"

@@ -47,7 +47,7 @@ def test_no_value():
 
 
 def test_a_number_without_an_end():
-    """More than 64 bits cannot be."""
+    """An unterminated varint has no size, and one of more than 64 bits is an error."""
     assert size_of(Form.VARINT, b"\x80\x80") == 0
     with pytest.raises(ValueError, match="more than 10 bytes"):
         size_of(Form.VARINT, b"\x80" * 10)

@@ -111,7 +111,7 @@ def test_encryption_is_asked_for_and_refused_or_begun() -> None:
 
 
 def test_a_wire_that_joins_later_reads_from_the_next_message() -> None:
-    """As on a pooled connection; what was said before is unknown, and nothing is made up for it."""
+    """A wire that joins an open connection, as in a pool, reads on without guessing earlier statements."""
     connection = Connection(WIRE)
     assert said(connection.up.feed(packet(b"B", b"\0s1\0", 0, 0, 0) + packet(b"E", b"\0", bytes(4)))) == [
         ("bind", None),
@@ -145,7 +145,7 @@ def test_a_large_value_is_not_held_back() -> None:
 
 
 def test_statements_that_are_never_closed_are_forgotten() -> None:
-    """The oldest first."""
+    """If too many statements stay open, the oldest are forgotten first."""
     connection = Connection(WIRE)
     for number in range(2 * MAX_STATEMENTS + 1):
         connection.up.feed(packet(b"P", b"s%d\0select a from t%d\0" % (number, number), 0))
@@ -280,6 +280,6 @@ def test_a_replica_gets_the_log() -> None:
 
 
 def test_replication_is_read_soundly() -> None:
-    """However the stream is cut or damaged."""
+    """A replication stream passes `check_wire` however it is cut or damaged."""
     down = BOTH + wal(*RELATION) + wal(b"U\0\0\0\7K", sized(b"8"), b"N", sized(b"9", b"~"))
     check_wire(WIRE, LOGICAL, down + wal(b"S\0\0\0\1\1") + wal(*STREAMED))

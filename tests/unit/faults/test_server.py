@@ -43,7 +43,7 @@ def events(proxy: ProxyServer, **query: Any) -> list[dict[str, Any]]:
 
 
 def test_a_toxic_whose_lease_is_not_renewed_is_gone(upstream: Any, proxy: Any) -> None:
-    """And one that is renewed stays."""
+    """A toxic is removed when its lease expires, and stays as long as the lease is renewed."""
     for name in ("kept", "left"):
         proxy.add_toxic(upstream.name, "latency", {"latency": 1}, name=name, lease_s=0.4)
 
@@ -57,7 +57,7 @@ def test_a_toxic_whose_lease_is_not_renewed_is_gone(upstream: Any, proxy: Any) -
 
 
 def test_a_proxy_whose_lease_is_not_renewed_is_gone(proxy: Any) -> None:
-    """Its listener closes."""
+    """A proxy is removed when its lease expires, and its listener is closed."""
     body = [{"name": "leased", "listen": "127.0.0.1:0", "upstream": "127.0.0.1:9", "lease_s": 0.1}]
     made = requests.post(url(proxy, "/populate"), json=body, timeout=5).json()["proxies"][0]
     assert made["lease_s"] == 0.1
@@ -69,14 +69,14 @@ def test_a_proxy_whose_lease_is_not_renewed_is_gone(proxy: Any) -> None:
 
 @pytest.mark.parametrize("lease_s", [0, -1, 1e9])
 def test_an_impossible_lease_is_refused(upstream: Any, proxy: Any, lease_s: float) -> None:
-    """And nothing is armed."""
+    """An invalid lease is refused, and no toxic is added."""
     with pytest.raises(ProxyError, match=r"Expected `float` (>|<=) .* at `\$.lease_s`"):
         proxy.add_toxic(upstream.name, "latency", {}, lease_s=lease_s)
     assert proxy.proxies()[upstream.name].toxics == []
 
 
 def test_a_toxic_can_be_limited_to_a_source(upstream: Any, proxy: Any) -> None:
-    """Others pass untouched."""
+    """A toxic that is limited to a source leaves other sources untouched."""
     proxy.add_toxic(upstream.name, "bitflip", {"offset": 0, "bit": 0}, source="127.0.0.2/32")
     got = {}
     for source in ("127.0.0.1", "127.0.0.2"):
@@ -104,13 +104,13 @@ def test_a_flip_can_be_aimed_at_content_in_any_protocol(upstream: Any, proxy: An
 
 @pytest.mark.parametrize("aim", [{"bit": 40}, {"bit": 0, "offset": 3}, {}, {"bit": 0, "field": "body"}])
 def test_a_flip_by_content_needs_a_bit_of_it_and_nothing_else(upstream: Any, proxy: Any, aim: dict[str, Any]) -> None:
-    """Anything else is refused at once."""
+    """A flip by content is refused unless it names a bit of the content and no other aim."""
     with pytest.raises(ProxyError, match="content|find"):
         proxy.add_toxic(upstream.name, "bitflip", {"find": "MTkuOTk=", **aim})
 
 
 def test_a_source_is_known_by_its_ipv4_address_on_a_listener_for_both_kinds(upstream: Any, proxy: Any) -> None:
-    """The kernel calls it ::ffff:127.0.0.1 there."""
+    """An IPv4 source matches on a dual-stack listener, where the kernel reports it as ::ffff:127.0.0.1."""
     body = [{"name": "both", "listen": "[::]:0", "upstream": "{}:{}".format(*upstream.listener.getsockname())}]
     made = requests.post(url(proxy, "/populate"), json=body, timeout=5).json()["proxies"][0]
     proxy.add_toxic("both", "bitflip", {"offset": 0, "bit": 0}, source="127.0.0.1/32")
@@ -122,7 +122,7 @@ def test_a_source_is_known_by_its_ipv4_address_on_a_listener_for_both_kinds(upst
 
 
 def test_a_toxic_can_be_limited_to_connections(upstream: Any, proxy: Any) -> None:
-    """Counted since it was armed; one that was open before is none of them."""
+    """`connections` counts only the connections that were opened after the toxic was added."""
     before = upstream.connect()
     proxy.add_toxic(upstream.name, "bitflip", {"offset": 0, "bit": 0}, connections=[1])
     pairs = [before, upstream.connect(), upstream.connect()]
@@ -148,7 +148,7 @@ def test_events_say_what_happened_and_can_be_read_on(upstream: Any, proxy: Any) 
 
 
 def test_events_can_be_followed(upstream: Any, proxy: Any) -> None:
-    """A follower hears of an event when it happens."""
+    """A follower receives each event when it happens."""
     start = events(proxy)[-1]["seq"] + 1 if events(proxy) else 0
     query = {"since": start, "follow": "true"}
     with requests.get(url(proxy, "/events"), params=query, stream=True, timeout=5) as stream:
@@ -160,7 +160,7 @@ def test_events_can_be_followed(upstream: Any, proxy: Any) -> None:
 
 
 def test_receipts_by_query(upstream: Any, proxy: Any) -> None:
-    """By toxic, connection, number and delivery."""
+    """Receipts can be filtered by toxic, connection, sequence number and delivery."""
     for name, offset in (("a", 0), ("b", 1)):
         proxy.add_toxic(upstream.name, "bitflip", {"offset": offset, "bit": 0}, name=name)
     for _ in range(2):
@@ -203,7 +203,7 @@ def test_removing_a_toxic_tells_what_passed_until_then(upstream: Any, proxy: Any
 
 
 def test_thousands_of_receipts_are_one_array(upstream: Any, proxy: Any) -> None:
-    """However many portions they are encoded in."""
+    """Many receipts are returned as one array, however many chunks they are encoded in."""
     aim = {"wire": "framed", "message": "frame", "field": "payload", "bit": 0, "rate": 1.0}
     proxy.add_toxic(upstream.name, "bitflip", aim)
     client, server = upstream.connect()
@@ -241,7 +241,7 @@ def test_a_toxic_of_create_acts_on_the_first_byte(proxy: Any) -> None:
     ],
 )
 def test_what_crashes_toxiproxy_is_clamped(upstream: Any, proxy: Any, kind: str, attributes: Any) -> None:
-    """Numbers out of range harm nobody, and the server lives on."""
+    """Out-of-range numbers that crash Toxiproxy are clamped, and the server keeps running."""
     proxy.add_toxic(upstream.name, kind, attributes)
     client, server = upstream.connect()
     data = b"0123456789" * 100
@@ -259,8 +259,8 @@ def test_what_crashes_toxiproxy_is_clamped(upstream: Any, proxy: Any, kind: str,
     assert proxy.version() == "2.12.0"
 
 
-def test_a_stuck_peer_holds_up_nobody(upstream: Any, proxy: Any) -> None:
-    """Removing a toxic while the receiver does not read answers at once, and another connection goes on."""
+def test_a_stuck_peer_blocks_nothing(upstream: Any, proxy: Any) -> None:
+    """A receiver that does not read blocks neither the removal of a toxic nor other connections."""
     proxy.add_toxic(upstream.name, "bandwidth", {"rate": 1_000_000})
     client, server = upstream.connect()
     client.settimeout(0.2)
@@ -273,8 +273,8 @@ def test_a_stuck_peer_holds_up_nobody(upstream: Any, proxy: Any) -> None:
     server.close()
 
 
-def test_rubbish_on_the_api_harms_nobody(proxy: Any) -> None:
-    """Whatever is sent, the next call is answered."""
+def test_the_api_survives_malformed_requests(proxy: Any) -> None:
+    """Malformed requests are rejected, and the next call is answered."""
     for rubbish in (
         b"\0\1\2\3\r\n\r\n",
         b"GET / HTTP/9.9\r\n\r\n",
@@ -389,7 +389,7 @@ def test_a_taken_port_is_one_line(proxy: Any) -> None:
 
 
 def test_a_configuration_makes_proxies_at_start(start_proxy: Any, tmp_path: Path) -> None:
-    """The same JSON as populate takes."""
+    """`--config` creates proxies at startup from the same JSON that `/populate` takes."""
     config = tmp_path / "proxies.json"
     toxics = [{"type": "latency", "attributes": {"latency": 5}}]
     proxies = [{"name": "redis", "listen": "127.0.0.1:0", "upstream": "127.0.0.1:6379", "toxics": toxics}]
@@ -417,7 +417,7 @@ def test_a_wire_is_given_by_hand(start_proxy: Any, tmp_path: Path, monkeypatch: 
 
 @pytest.mark.parametrize("text", ["", "{}", '[{"name": "x"}]', '[{"name": "x", "upstream": "nonsense"}]'])
 def test_a_bad_configuration_is_one_line(tmp_path: Path, text: str) -> None:
-    """And exit 2."""
+    """A bad configuration gives one error line and exit code 2."""
     config = tmp_path / "proxies.json"
     config.write_text(text)
     result = run("--port", "0", "--config", str(config))
@@ -449,7 +449,7 @@ def test_the_seed_decides_toxicity(start_proxy: Any) -> None:
 
 
 def test_two_servers_are_told_apart(proxy: Any, start_proxy: Any) -> None:
-    """The client keeps each server's address to itself."""
+    """Each client keeps its own server address."""
     other = start_proxy()
     other.populate([("only:here", "127.0.0.1:0", "127.0.0.1:9")])
     assert "only:here" in other.proxies()
@@ -457,7 +457,7 @@ def test_two_servers_are_told_apart(proxy: Any, start_proxy: Any) -> None:
 
 
 def test_a_silent_server_is_an_error() -> None:
-    """Nobody there: one line that says so."""
+    """Calling a server that is not running raises an error that says so."""
     with socket.create_server(("127.0.0.1", 0)) as spare:
         port = spare.getsockname()[1]
     with pytest.raises(ProxyError, match="is it running"):
@@ -494,8 +494,8 @@ def test_it_prints_where_it_listens_and_what_it_does(start_proxy: Any, tmp_path:
             assert proxy.lines.readline() == f"app:redis: bitflip_upstream {expected}\n"
 
 
-def test_nobody_has_to_read_what_it_prints(start_proxy: Any) -> None:
-    """A full pipe holds up neither the API nor the end."""
+def test_unread_output_blocks_nothing(start_proxy: Any) -> None:
+    """A full output pipe blocks neither the API nor shutdown."""
     proxy = start_proxy("--verbose")
     proxy.populate([("a:b", "127.0.0.1:0", "127.0.0.1:9")])
     for number in range(3):
@@ -540,7 +540,7 @@ def test_impossible_queries_are_the_clients_mistake(proxy: Any) -> None:
 
 @pytest.mark.slow
 def test_running_out_of_descriptors_passes(start_proxy: Any) -> None:
-    """When the API's clients that took them all have left, others are answered, though nobody reads stderr."""
+    """The API recovers when the clients that used up all descriptors disconnect, even if stderr is not read."""
     proxy = start_proxy()
     used = len(list(Path(f"/proc/{proxy.process.pid}/fd").iterdir()))
     resource.prlimit(proxy.process.pid, resource.RLIMIT_NOFILE, (used + 20, used + 20))

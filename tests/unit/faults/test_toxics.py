@@ -143,7 +143,7 @@ def test_slow_close_delays_only_the_close(link: Link) -> None:
 
 
 def test_slow_close_keeps_its_time(link: Link) -> None:
-    """300 ms."""
+    """`slow_close` delays the close by the configured 300 ms."""
     link.add("slow_close", delay=300)
     client, server = link.connect()
     start = time.monotonic()
@@ -164,7 +164,7 @@ def test_timeout_drops_data_and_closes(link: Link) -> None:
 
 @pytest.mark.parametrize("before", [0, 60_000])
 def test_a_changed_timeout_closes_live_connections_in_its_time(link: Link, before: int) -> None:
-    """Counted from the change."""
+    """An updated timeout applies to open connections, counted from the update."""
     link.add("timeout", timeout=before)
     client, server = link.connect()
     client.sendall(b"lost")
@@ -174,8 +174,8 @@ def test_a_changed_timeout_closes_live_connections_in_its_time(link: Link, befor
     assert 0.09 <= time.monotonic() - start < 5
 
 
-def test_a_time_of_centuries_holds_up_nobody_else(link: Link) -> None:
-    """The longest delay there can be leaves the other direction, and the API, alone."""
+def test_the_longest_delay_blocks_nothing_else(link: Link) -> None:
+    """The longest possible delay affects neither the other direction nor the API."""
     link.add("latency", latency=2**63 - 1)
     client, server = link.connect()
     client.sendall(b"never")
@@ -221,7 +221,7 @@ def test_limit_data_passes_that_many_and_closes(link: Link) -> None:
 
 
 def test_toxics_in_a_row_all_act(link: Link) -> None:
-    """Latency and then a limit."""
+    """A latency toxic and a data limit on the same stream both take effect."""
     link.add("latency", latency=60)
     link.add("limit_data", bytes=4)
     client, server = link.connect()
@@ -231,8 +231,8 @@ def test_toxics_in_a_row_all_act(link: Link) -> None:
     assert 0.06 <= time.monotonic() - start < 3
 
 
-def test_a_toxic_of_toxicity_zero_acts_on_nobody(link: Link) -> None:
-    """And one of 1 on everybody."""
+def test_a_toxic_of_toxicity_zero_has_no_effect(link: Link) -> None:
+    """A toxic with toxicity 0 lets data through."""
     body = {"type": "timeout", "stream": "upstream", "toxicity": 0.0, "attributes": {"timeout": 0}}
     link.api.call("POST", "/proxies/t-link/toxics", body)
     client, server = link.connect()
@@ -241,7 +241,7 @@ def test_a_toxic_of_toxicity_zero_acts_on_nobody(link: Link) -> None:
 
 
 def test_disabling_closes_live_connections(link: Link) -> None:
-    """Both ends see the end."""
+    """Disabling a proxy closes both ends of its open connections."""
     client, server = link.connect()
     link.api.call("POST", "/proxies/t-link", {"enabled": False})
     assert client.recv(1) == b""

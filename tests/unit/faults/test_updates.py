@@ -48,7 +48,7 @@ def ended(sock: socket.socket) -> bool:
 
 
 def test_a_changed_offset_is_where_a_live_connection_is_hit(upstream: Any, proxy: Any) -> None:
-    """And nowhere else; the receipt says so."""
+    """After an update, an open connection is hit only at the new offset, as the receipt says."""
     proxy.add_toxic(upstream.name, "bitflip", {"offset": 4, "bit": 0})
     client, server = upstream.connect()
     client.sendall(b"@@")
@@ -96,7 +96,7 @@ def test_a_changed_ordinal_is_counted_from_the_change(upstream: Any, proxy: Any)
 def test_an_aim_that_can_never_or_only_hit_is_refused(
     upstream: Any, proxy: Any, attributes: dict[str, Any], why: str
 ) -> None:
-    """With the range."""
+    """An out-of-range aim is refused, and the error gives the valid range."""
     aim = {"wire": "framed", "message": "frame", "field": "payload"}
     with pytest.raises(ProxyError, match=why):
         proxy.add_toxic(upstream.name, "bitflip", {**aim, **attributes})

@@ -71,7 +71,7 @@ STARTED = b">\0\0\0\x09\0\x03\0\0\0"
     ],
 )
 def test_arguments_and_replies_of_redis_are_data(conversation, found):
-    """A status, an option or a program is not: a flip there is a syntax error, whoever checks the data."""
+    """Redis arguments and replies are data; statuses, options and scripts are not, as a flip breaks the syntax."""
     assert dict(values("resp", *conversation)) == found
 
 
@@ -114,7 +114,7 @@ def test_restores_begin_with_settings():
 
 
 def test_in_an_unknown_protocol_digits_and_text_are_data():
-    """In binary data, short runs are chance."""
+    """In an unknown protocol, digits and text are data, but short runs in binary data are ignored as chance."""
     assert values("turns", b">\x03\x00price\x009.99 7\x00ab\x00") == [
         ("text", "price"),
         ("numbers", "9.99"),
@@ -169,7 +169,7 @@ def gzip_file(data):
     [(gzip.compress, gzip.decompress), (gzip_file, gzip.decompress), (zlib.compress, zlib.decompress)],
 )
 def test_bits_of_compressed_data_that_nobody_reads_are_not_flipped(pack, unpack):
-    """Such a flip has no effect, whoever checks the data."""
+    """Bits that decompression ignores are not flipped, since such a flip has no effect."""
     packed = pack(b"19.99" * 20)
     (value,) = values_in("http1", body(packed))
     assert list(plausible_bits(body(packed), value))
@@ -180,8 +180,8 @@ def test_bits_of_compressed_data_that_nobody_reads_are_not_flipped(pack, unpack)
             unpack(damaged)
 
 
-def test_a_wire_needs_to_say_nothing():
-    """Its payload is data then."""
+def test_the_payload_is_data_by_default():
+    """If a wire does not describe its values, its payload is data."""
 
     line = Whole("line", "line", Direction.UP, b"SET 19.99", (Field("value", 4, 5),))
     assert [one.name for one in About().values(line)] == ["value"]
@@ -204,7 +204,7 @@ def test_text_that_only_resembles_a_form_or_xml_is_one_value(text):
 
 @pytest.mark.parametrize("text", ["яблоки", "苹果"])
 def test_letters_of_any_script_have_plausible_flips(text):
-    """They stay letters, in valid UTF-8."""
+    """Plausible flips of letters in any script produce letters in valid UTF-8."""
     (message,) = heard("resp", command(b"SET", b"a", text.encode()))
     assert {one.decode().isalpha() for one in message.flipped("value")} == {True}
 

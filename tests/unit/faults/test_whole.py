@@ -62,7 +62,7 @@ def test_truncate_cuts_a_body_under_its_right_length(upstream: Any, proxy: Any) 
 
 
 def test_a_body_that_is_short_already_is_missed(upstream: Any, proxy: Any) -> None:
-    """It passes unchanged, without a receipt."""
+    """A body that is already short enough passes unchanged, without a receipt."""
     proxy.add_toxic(upstream.name, "truncate", {"wire": "http1", "message": "request", "bytes": 3})
     client, server = upstream.connect()
     client.sendall(request("/b/k", b"abc"))
@@ -70,8 +70,8 @@ def test_a_body_that_is_short_already_is_missed(upstream: Any, proxy: Any) -> No
     assert proxy.receipts(upstream.name) == []
 
 
-def test_duplicate_says_a_reply_twice(upstream: Any, proxy: Any) -> None:
-    """The same bytes again, right behind."""
+def test_duplicate_sends_a_reply_twice(upstream: Any, proxy: Any) -> None:
+    """`duplicate` sends the same reply again directly after the original."""
     proxy.add_toxic(upstream.name, "duplicate", REPLY, stream="downstream")
     client, server = upstream.connect()
     first = exchange(client, server, request("/b/k"), reply(b"one"))
@@ -118,7 +118,7 @@ def test_drop_header_loses_its_whole_line(upstream: Any, proxy: Any) -> None:
 
 
 def test_a_chunked_body_is_cut_at_the_byte_that_was_named(upstream: Any, proxy: Any) -> None:
-    """Chunk sizes are no bytes of the body: five are left of two chunks of four, and the connection ends."""
+    """Truncation counts body bytes, not chunk sizes: five bytes of two four-byte chunks arrive, then the end."""
     proxy.add_toxic(upstream.name, "truncate", {**REPLY, "bytes": 5}, stream="downstream")
     client, server = upstream.connect()
     client.sendall(request("/b/k"))
@@ -194,6 +194,6 @@ def test_a_control_of_a_whole_message_changes_nothing(upstream: Any, proxy: Any,
 
 
 def test_a_whole_message_has_no_offset(upstream: Any, proxy: Any) -> None:
-    """Such an aim is refused."""
+    """A toxic for whole messages cannot be aimed at an offset."""
     with pytest.raises(ProxyError, match="aimed by wire and message"):
         proxy.add_toxic(upstream.name, "swap", {"offset": 3})

@@ -54,7 +54,7 @@ SAMPLES = {
 
 @pytest.mark.parametrize("name", sorted(SAMPLES))
 def test_every_wire_reads_its_sample_however_it_is_cut_and_damaged(name: str) -> None:
-    """And has declared all that it finds in it."""
+    """Every wire reads its sample however it is cut or damaged, and declares everything it finds there."""
     check_wire(find_wire(name), *SAMPLES[name])
 
 
@@ -115,7 +115,7 @@ def test_resp_reads_commands_that_end_in_a_line_feed_alone() -> None:
     ],
 )
 def test_resp_is_lost_where_it_would_have_to_guess(text: bytes, why: str) -> None:
-    """With the reason."""
+    """`resp` raises UnreadableError with a reason instead of guessing."""
     with pytest.raises(UnreadableError, match=why):
         Connection(find_wire("resp")).up.feed(text)
 
@@ -164,13 +164,13 @@ def test_resp_counts_values_that_are_missing() -> None:
 
 @pytest.mark.parametrize("silent", [b"\r\n", b"\n", b"  \r\n", b"*0\r\n", b"*-1\r\n"])
 def test_resp_knows_lines_without_a_reply(silent: bytes) -> None:
-    """They are no commands, so the next reply belongs to the next command."""
+    """Lines that get no reply are not commands, so the next reply belongs to the next command."""
     command, reply = read_messages(find_wire("resp"), silent + words(b"GET", b"a"), b"$1\r\nx\r\n")
     assert (command.identity, reply.identity) == ("GET a", "GET a")
 
 
 def test_resp_says_why_replies_have_no_identity() -> None:
-    """However the command is spelled."""
+    """After CLIENT REPLY, in any spelling, replies have no identity and carry the reason."""
     connection = Connection(find_wire("resp"))
     connection.up.feed(words(b"client", b"reply", b"skip") + words(b"GET", b"a") + words(b"GET", b"b"))
     (reply,) = connection.down.feed(b"$1\r\nx\r\n")

@@ -87,7 +87,7 @@ def verdicts(done):
 
 @pytest.mark.slow
 def test_a_value_is_followed_to_where_nobody_notices_a_change(shop):
-    """Straybit chooses the value, and finds the hops."""
+    """`straybit follow` chooses a value, finds its hops, and reports those where a change goes unnoticed."""
     with shop() as run:
         done = run()
     assert done.returncode == 0, done.stderr
@@ -96,7 +96,7 @@ def test_a_value_is_followed_to_where_nobody_notices_a_change(shop):
 
 
 @pytest.mark.slow
-def test_who_notices_is_told_apart(shop, tmp_path):
+def test_a_server_checksum_protects_a_hop_and_a_test_does_not(shop, tmp_path):
     """A server with a checksum protects a hop; a test that knows the right value does not."""
     with shop(checks=True) as run:
         protected = run("--json", EXACT="yes")
@@ -134,8 +134,8 @@ def test_who_notices_is_told_apart(shop, tmp_path):
         (["--reset", "db"], ["true"], "'db' is not SERVICE=TEXT"),
     ],
 )
-def test_what_cannot_be_followed_is_told_in_one_line(shop, options, command, message):
-    """With exit code 2."""
+def test_what_cannot_be_followed_is_reported_in_one_line(shop, options, command, message):
+    """A value that cannot be followed gives one error line and exit code 2."""
     with shop() as run:
         done = run(*options, command=command)
     assert (done.returncode, done.stdout) == (2, "")
@@ -143,7 +143,7 @@ def test_what_cannot_be_followed_is_told_in_one_line(shop, options, command, mes
 
 
 def test_servers_elsewhere_need_a_permission(tmp_path):
-    """0.0.0.0 leads to this test's server, but is no address of loopback. An earlier report does not stay."""
+    """A non-loopback address needs permission (0.0.0.0 reaches this test's server), and old reports are removed."""
     (tmp_path / "report.html").write_text("all is well")
     with served() as url:
         env = {"URL": url.replace("127.0.0.1", "0.0.0.0"), "DOCKER_HOST": f"unix://{tmp_path}/none"}

@@ -55,7 +55,7 @@ def test_two_flips_prove_a_hole(hits, verdict):
     ],
 )
 def test_the_first_line_is_the_answer(verdicts, answer):
-    """It counts what production would miss."""
+    """The headline counts the hops on which production would miss a change."""
     assert headline(Way("19.99", tuple(map(hop, verdicts)))) == answer
 
 
@@ -77,13 +77,13 @@ def test_protection_must_be_seen_again(now, is_lost):
 
 
 def test_a_way_without_a_verdict_has_its_own_reason():
-    """It need not be encryption."""
+    """A way without a verdict reports its actual reason, which need not be encryption."""
     way = Way("19.99", (hop(UNSEEN, noticed_by="the message did not come again"),))
     assert headline(way) == "No verdict on the way of 19.99: the message did not come again."
 
 
 def test_text_of_the_application_stays_text():
-    """In the picture and on the page."""
+    """Text from the application is escaped in the picture and on the page."""
     way = Way("<b>&", (hop(NOTICED, "a<i>", message="GET /<script>", noticed_by="web: <img src=x>"),))
     for page in (way_svg(way), way_html(way, "straybit follow -- '<u>'", 12)):
         assert re.findall("<(b|i|u|img|script)>", page) == []

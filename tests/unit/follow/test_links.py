@@ -46,7 +46,7 @@ def test_a_setting_names_the_server_and_its_port(settings, port):
     ],
 )
 def test_other_texts_with_the_same_word_are_no_links(settings):
-    """Only addresses count."""
+    """A setting that mentions a service is a link only if it is an address."""
     assert found(settings, expose=["99"]) == []
 
 
@@ -66,7 +66,7 @@ def test_reasons_never_show_a_password():
 
 
 def test_services_without_a_common_network_do_not_call_each_other():
-    """Whatever their settings say."""
+    """Services without a common network have no link, whatever their settings say."""
     application = model(web={"environment": {"DB_URL": "http://db"}}, db={"networks": {"other": None}})
     assert find_links(application) == {}
 
@@ -89,7 +89,7 @@ def test_hosts_that_are_no_services_are_outside():
 
 
 def test_a_reason_shows_only_the_address_in_a_command():
-    """Any option may be a password."""
+    """A reason quotes only the address from a command, since any option may be a password."""
     application = model(web={"command": ["run", "-a", "hunter2", "db:6379"]}, db={})
     assert [*find_links(application).values()] == ["command: db:6379"]
 

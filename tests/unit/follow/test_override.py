@@ -24,7 +24,7 @@ def bodies(file, proxy="straybit-web"):
 
 
 def test_a_caller_gets_another_address_for_each_name_of_its_callee():
-    """So it need not be configured anew."""
+    """Every name of a callee resolves to the caller's proxy, so the caller needs no new configuration."""
     db = {"networks": {"default": {"aliases": ["store"]}}, "container_name": "shop-db"}
     file, found = merged({"web": service(), "db": db}, ComposeLink("web", "db", 5432))
     assert file["services"]["web"] == {"links": ["straybit-web:db", "straybit-web:shop-db", "straybit-web:store"]}
@@ -33,7 +33,7 @@ def test_a_caller_gets_another_address_for_each_name_of_its_callee():
 
 
 def test_ports_that_nobody_watches_pass_through():
-    """A name is taken over with all its ports."""
+    """The proxy takes over a name with all its ports, including those that are not watched."""
     file, _ = merged(
         {"web": service(), "mq": service(expose=["15672"])},
         ComposeLink("web", "mq", 5672),
@@ -43,7 +43,7 @@ def test_ports_that_nobody_watches_pass_through():
 
 
 def test_callees_with_the_same_port_get_a_proxy_each():
-    """Nobody could tell which of them a caller means."""
+    """Callees with the same port get separate proxies, since one proxy could not tell them apart."""
     file, found = merged(
         {"web": service(), "a": service(), "b": service()}, ComposeLink("web", "a", 80), ComposeLink("web", "b", 80)
     )
@@ -74,7 +74,7 @@ def test_a_service_that_keeps_data_is_left_alone_unless_it_calls_another_one():
 
 
 def test_a_service_in_the_network_of_another_one_gets_its_links_there():
-    """Compose refuses `links` beside `network_mode`."""
+    """Links go on the service that owns the network, because Compose refuses `links` with `network_mode`."""
     services = {"vpn": service(), "web": {"network_mode": "service:vpn"}, "db": service()}
     file, found = merged(services, ComposeLink("web", "db", 5432))
     assert (found.changed, file["services"]["vpn"]["links"]) == (("vpn", "web"), ["straybit-vpn:db"])

@@ -38,7 +38,7 @@ def test_every_flip_of_a_spelling_leaves_the_value_that_a_reader_gets(message, n
 
 @pytest.mark.parametrize("message", [b"119.99", b"19.995", b"x19.99.1", b"019.99", b"nothing"])
 def test_a_part_of_another_number_is_not_the_value(message):
-    """`19.99` isn't in `119.99`."""
+    """A value is not found inside another number, such as `19.99` in `119.99`."""
     assert list(find_value("19.99", message)) == []
 
 
@@ -56,13 +56,13 @@ def test_a_part_of_another_number_is_not_the_value(message):
     ],
 )
 def test_a_plausible_value_is_of_the_same_kind(value, other, expected):
-    """Nobody would see at a glance that it is damaged."""
+    """A plausible value is of the same kind as the original, so it does not look damaged."""
     assert is_like(value, other) is expected
 
 
 @given(st.text(min_size=2, max_size=20))
 def test_any_text_is_found_in_json(text):
-    """Also if it needs escapes."""
+    """Any text is found in JSON, even if it needs escapes."""
     assert next(find_value(text, json.dumps({"name": text}).encode()), None) is not None
 
 

@@ -24,7 +24,7 @@ def test_everything_but_ids_and_times_is_compared(text, is_usual):
 
 
 def test_lines_in_another_order_are_not_taken_for_ids():
-    """Both amounts are still compared."""
+    """Lines that only change their order are not mistaken for ids, so both amounts are still compared."""
     usual = UsualLines("1999\n2450", "2450\n1999", is_reset=True)
     assert usual.count("2450\n9999") != usual.lines
 

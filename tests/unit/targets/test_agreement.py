@@ -35,14 +35,14 @@ def test_without_storage_all_are_gossip():
     assert not any(flip.control for spec in specs for flip in spec.parsed())
 
 
-def test_a_link_that_is_not_there_is_nobodys():
-    """Neither kind; the stage says so when it is played."""
+def test_an_unknown_link_is_not_served():
+    """A flip on an unknown link does not count as served; the stage reports it when it is played."""
     (spec, *_) = chosen(50, nodes=3, seed=1)
     assert not is_served(type(spec)(id="x", flips=("1/lb-9:storage-1/up/request/0/body/1",)))
 
 
 def test_seeds_draw_other_bits():
-    """And the same one the same."""
+    """The same seed draws the same bits, and another seed draws different ones."""
     assert chosen(40, nodes=3, seed=1, served=True) == chosen(40, nodes=3, seed=1, served=True)
     other = chosen(40, nodes=3, seed=2, served=True)
     assert chosen(40, nodes=3, seed=1, served=True) != other
@@ -99,7 +99,7 @@ def test_flips_that_end_alike_are_counted_by_outcome():
 
 
 def test_flips_that_all_end_alike_prove_little():
-    """More than six of ten that end in one outcome are said; nothing that counts is no agreement."""
+    """A result is lopsided if over 60% of flips have one outcome, and agreement is 0 if no flip counts."""
     five = {f"a-{n}": ("MASKED", "MASKED") for n in range(3)} | {f"a-{n}": ("SPREAD", "SPREAD") for n in (3, 4)}
     assert compared(**five)[0].lopsided == ""
     assert compared(**five, b=("MASKED", "MASKED"))[0].lopsided == "4 of 6 flips ended MASKED"

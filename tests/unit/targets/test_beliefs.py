@@ -16,13 +16,13 @@ def wrong(**changes):
 
 
 def test_what_the_owner_said_is_right():
-    """Nothing is wrong in a view that holds what was originated, or less of it."""
+    """A view is correct if it holds what the owner announced, or an older version."""
     assert wrong() == ()
     assert wrong(version=0) == ()
 
 
 def test_load_is_not_compared():
-    """Load differs from moment to moment and is no state to be wrong."""
+    """Load is not compared, because it changes all the time."""
     assert wrong(load=65535) == ()
 
 
@@ -41,7 +41,7 @@ def test_an_owner_that_repeats_a_foreign_value_is_wrong_too():
 
 
 def test_a_member_that_nobody_started_is_wrong():
-    """A ghost, as a flipped owner name makes it, is a wrong value of its own, and hides none of the others."""
+    """An unknown member, as created by a flipped owner name, is a wrong value and hides no other."""
     views = {"a": {"ghost": ENTRY, "b": msgspec.structs.replace(ENTRY, version=8)}}
     assert wrong_values(views, {"b": TRUTH}) == (Wrong("a", "b", "version", 8), Wrong("a", "ghost", "owner", 0))
 
@@ -55,12 +55,12 @@ def test_a_member_that_nobody_started_is_wrong():
     ],
 )
 def test_a_wrong_value_in_words(wrong, text):
-    """Addresses read as people write them."""
+    """A wrong value is formatted readably, with addresses in their usual notation."""
     assert str(wrong) == text
 
 
 def test_what_an_owner_said_earlier_is_outdated_and_not_wrong():
-    """Each status counts for the generation it was said in: one that left is not gone when it has returned."""
+    """A status applies to its own generation only, so an earlier one is outdated rather than wrong."""
     oracle = Oracle(0.5)
     for said in (Originated(10, 1, 100, 7), Originated(10, 254, 100, 8), Originated(10, 1, 101, 9)):
         oracle.hear("b", said, at=1.0)
@@ -72,7 +72,7 @@ def test_what_an_owner_said_earlier_is_outdated_and_not_wrong():
 
 
 def test_an_owner_that_fell_silent_may_have_counted_on():
-    """One heartbeat for each interval since it was heard is not held against anybody; more are."""
+    """A silent owner is allowed one more heartbeat for each interval since it last answered, and no more."""
     oracle = Oracle(0.5)
     oracle.hear("b", Originated(10, 1, 100, 7), at=1.0)
     assert oracle.allowing({"b"}, at=2.1)["b"].heartbeats == 7

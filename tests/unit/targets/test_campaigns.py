@@ -65,7 +65,7 @@ def test_a_flip_that_was_detected_can_be_to_blame():
 
 
 def test_the_last_flip_that_does_the_damage_alone_is_to_blame():
-    """Each suspect is watched until the moment at which the damage was seen. Controls are no suspects."""
+    """Suspects, excluding controls, are replayed newest first, each up to the time when the damage was seen."""
     found, repeated, _ = attribute(played("MASKED", "MASKED", "masked", "MASKED", "CRASH"), t0="CRASH", t1="HANG")
     assert found == [("1", "HANG"), ("4", "MASKED")]
     assert repeated == [("4", 0.0), ("3", 6.0), ("1", 12.0)]

@@ -117,7 +117,7 @@ def test_a_closed_cluster_has_no_threads(make):
     [(True, None, "keep data"), (False, True, "keep data"), (True, False, "remove data")],
 )
 def test_data_is_kept_on_request(recorder, make, spec, asked, end):
-    """The last word has whoever closes the cluster."""
+    """The `keep` argument of `close` overrides the one in the spec."""
     make(Spec(topology=SMALL, keep=spec)).close(keep=asked)
     assert recorder.calls[-1] == end
 
@@ -148,7 +148,7 @@ def test_unknown_names_are_refused_with_those_there_are(make):
 
 
 def test_what_runs_is_asked_of_the_backend(recorder, make):
-    """A paused balancer is out of service; the proxy has a process too, though it is no service."""
+    """A paused balancer is out of service, and the proxy has a process although it is not a service."""
     with make() as cluster:
         recorder.paused = {"lb-1", "gossip-2"}
         assert cluster.endpoints() == {"lb-2": "http://lb-2"}
@@ -159,7 +159,7 @@ def test_what_runs_is_asked_of_the_backend(recorder, make):
 
 @pytest.mark.parametrize("ends", ["kill", "pause", "terminate"])
 def test_what_a_service_said_before_it_ended_is_remembered(recorder, make, ends):
-    """Otherwise its last words, which others still repeat, would count as damage."""
+    """A service's last announcement is remembered, so it does not count as damage when others repeat it."""
     last_words = Originated(address=7, status=1, generation=2, heartbeats=3, earlier=frozenset({(2, 1)}))
     cluster = make()
     cluster.observers.gaps = Counter()
@@ -186,7 +186,7 @@ def test_a_service_that_is_away_disagrees_unless_that_is_tolerated(recorder, mak
 
 @pytest.mark.parametrize("answers_again", [True, False])
 def test_an_owner_is_asked_again_before_a_value_counts_as_wrong(make, answers_again):
-    """It may have said something new while the others were asked, even if it no longer answers."""
+    """An owner is asked again, even if it no longer answers, since it may have announced a new value meanwhile."""
     cluster, asked = make(), Counter()
     cluster.observers.gaps = Counter()
     owner = cluster.topology.service("gossip-2")
@@ -206,7 +206,7 @@ def test_an_owner_is_asked_again_before_a_value_counts_as_wrong(make, answers_ag
 
 
 def test_a_service_that_does_not_answer_is_a_reason_to_begin_no_trial(make):
-    """Nobody knows then what it believes."""
+    """A service that does not answer is a reason for doubt, because its state is unknown."""
 
     class Proxy:
         def doubts(self):
@@ -218,7 +218,7 @@ def test_a_service_that_does_not_answer_is_a_reason_to_begin_no_trial(make):
 
 
 def test_a_service_that_was_silent_before_it_was_paused_believed_nothing_wrong(make):
-    """What a paused service believes is what it last said."""
+    """A paused service is judged by its last answer, so one that never answered holds nothing wrong."""
     cluster = make()
     silence(cluster)
     cluster.pause("gossip-1")
@@ -226,7 +226,7 @@ def test_a_service_that_was_silent_before_it_was_paused_believed_nothing_wrong(m
 
 
 def test_a_proxy_that_does_not_answer_is_a_reason_to_begin_no_trial(make):
-    """Nobody knows then which toxics are left."""
+    """A proxy that does not answer is a reason for doubt, because toxics may be left on it."""
 
     class Gone:
         def doubts(self):
@@ -242,6 +242,6 @@ def test_a_stall_is_as_long_as_most_of_a_timeout(make):
 
 
 def test_a_second_proxy_in_front_is_known(make):
-    """Then nobody can tell from the first whether a caller received a reply."""
+    """A cluster knows if a second proxy is in front, which hides whether a caller received a reply."""
     with make() as alone, make(network=SimpleNamespace()) as both:
         assert (alone.fronted, both.fronted) == (False, True)

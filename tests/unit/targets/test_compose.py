@@ -62,12 +62,12 @@ def test_nothing_is_published_beyond_loopback():
 
 
 def test_a_cluster_of_gossip_alone_has_no_storage():
-    """Other topologies make other files."""
+    """The compose file of a gossip-only topology has only the proxies and the gossip nodes."""
     assert services(compose_yaml(Topology.gossip_only(3))) == ["toxiproxy", "proxy", "gossip-1", "gossip-2", "gossip-3"]
 
 
 def test_more_services_than_a_network_holds_are_refused():
-    """The limit is told with what to do instead; one fewer is fine."""
+    """More than 200 services are refused with advice, and exactly 200 are accepted."""
     with pytest.raises(ValueError, match="201 services are more than the 200 .* run them as processes"):
         Layout(Topology.gossip_only(201))
     assert Layout(Topology.gossip_only(200)).address("gossip-200") == "10.208.0.210"

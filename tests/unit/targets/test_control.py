@@ -185,7 +185,7 @@ def test_hung_node_is_silent():
     ids=["text", "empty", "number", "long"],
 )
 def test_a_refusal_by_something_else_is_quoted(body, reason):
-    """Whatever listens there may not answer in JSON."""
+    """A refusal from another server is quoted, even if it is not JSON."""
     with socket.create_server(("127.0.0.1", 0)) as server, ThreadPoolExecutor(1) as pool:
         asked = pool.submit(Control("gossip-1", server.getsockname(), TOKEN).healthz)
         connection, _ = server.accept()
@@ -233,8 +233,8 @@ def test_frames_begin_with_the_first(control, node):
     assert [frame.seq for frame in control.frames().frames] == [0]
 
 
-def test_rubbish_is_said(control, node, monkeypatch):
-    """An answer of another shape is an error that says so."""
+def test_a_malformed_reply_is_reported(control, node, monkeypatch):
+    """A reply of the wrong shape raises an error that calls it unreadable."""
     monkeypatch.setattr(node, "view", lambda: {"name": 7})
     with pytest.raises(ControlError, match="unreadable reply"):
         control.view()

@@ -61,5 +61,5 @@ def test_a_request_is_known_by_its_name(changed, shows):
 
 
 def test_the_first_line_counts():
-    """However the lines come."""
+    """The earliest log line counts, in whatever order the lines arrive."""
     assert request_felt(receipt(), [line(t=12.0), line(t=11.0), line(t=13.0)]) == 11.0

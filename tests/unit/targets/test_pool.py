@@ -43,7 +43,7 @@ def two():
 
 
 def test_a_clean_system_is_used_again(two):
-    """It is started once."""
+    """A clean system is started once and then reused."""
     assert two.get("a") is two.get("a")
     assert (two.started, two.stopped) == (["a"], [])
 
@@ -67,7 +67,7 @@ def test_a_forgotten_system_is_replaced(two):
 
 
 def test_a_full_pool_stops_its_oldest_system(two):
-    """At most `size` systems run."""
+    """A pool that already runs `size` systems stops the oldest."""
     for key in ("a", "b", "c"):
         two.get(key)
     assert two.stopped == ["a"]

@@ -61,15 +61,15 @@ def test_slow_probes_that_find_nothing_wrong_are_steady(probed):
         wait_steady(NOBODY, budget_s=0, every_s=0.001)
 
 
-def test_what_is_missing_is_said(probed):
-    """Who gives up says within which budget and what was missing."""
+def test_what_is_missing_is_reported(probed):
+    """NotSteadyError gives the budget and what was missing."""
     probed(("a is held", "b is held", "c is held", "d is held"))
     with pytest.raises(NotSteadyError, match=r"not steady within 0.05 s: a is held; b is held; c is held and 1 more"):
         wait_steady(NOBODY, budget_s=0.05, every_s=0.001)
 
 
-def test_three_lines_are_said_in_full():
-    """Only what goes beyond them is counted."""
+def test_three_lines_are_reported_in_full():
+    """Up to three reasons are shown in full, and only further ones are counted."""
     assert str(NotSteadyError(1.5, ("a", "b", "c"))) == "not steady within 1.5 s: a; b; c"
 
 
@@ -127,8 +127,8 @@ def behind(balancer):
         ({"get": Reply(True, body=b"other")}, ("a get through lb-1 returned a different body than was written",)),
     ],
 )
-def test_what_goes_wrong_with_a_request_is_said(replies, lines):
-    """A probe writes a value and compares what it reads with it."""
+def test_what_goes_wrong_with_a_request_is_reported(replies, lines):
+    """A probe writes a value, reads it back, and reports what went wrong."""
     assert steady.probe_steady(behind(Balancer(**replies))) == lines
 
 

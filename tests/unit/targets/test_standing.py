@@ -49,15 +49,15 @@ def door():
         made.shutdown()
 
 
-def test_a_card_is_for_its_owners_eyes_and_comes_back(tmp_path):
-    """What is written is read again, and nobody else may read the token."""
+def test_a_card_is_private_and_can_be_read_back(tmp_path):
+    """A card is read back unchanged, and only its owner may read the file with the token."""
     write_card(tmp_path, CARD)
     assert read_card(tmp_path) == CARD
     assert (tmp_path / "cluster.json").stat().st_mode & 0o077 == 0
 
 
-def test_no_cluster_is_said_in_one_line(tmp_path):
-    """No folder, or a damaged card, or a keeper that is gone."""
+def test_no_cluster_is_reported_in_one_line(tmp_path):
+    """A missing folder, a damaged card and a dead keeper each raise NoClusterError."""
     with pytest.raises(NoClusterError, match="`straybit cluster up` starts one"):
         read_card(tmp_path / "nowhere")
     (tmp_path / "cluster.json").write_text("{")
@@ -70,7 +70,7 @@ def test_no_cluster_is_said_in_one_line(tmp_path):
 
 
 def test_a_card_of_another_straybit_is_refused_and_kept(tmp_path):
-    """Its cluster may run, so it is no empty folder to start another in, and `down` does not forget it."""
+    """A card with another schema is refused and kept by every command, since its cluster may still be running."""
     old = msgspec.json.encode(msgspec.structs.replace(CARD, schema=1))
     (tmp_path / "cluster.json").write_bytes(old)
     for call in (read_card, end, lambda folder: start(CARD.wanted, folder)):
@@ -118,7 +118,7 @@ def test_the_door_opens_to_its_token_and_its_calls_alone(door, line, why):
 
 
 def test_end_is_answered_when_everything_is_gone(door):
-    """The keeper is told that it is over; the caller waits for the end, and hears what is left."""
+    """`end` waits until the keeper has finished, and reports what is left."""
     card, _, made = door
     with ThreadPoolExecutor() as pool:
         ending = pool.submit(ask, card, "end")
@@ -155,7 +155,7 @@ def test_alarms_are_read_from_the_ends_of_logs(tmp_path):
 
 
 def test_a_keeper_says_where_all_is_and_what_it_could_not_end(tmp_path, monkeypatch):
-    """Its card has Toxiproxy and run, it knows control ports, and who waits for the end hears what is left."""
+    """A keeper publishes Toxiproxy, the run and the control ports, and reports what it could not remove."""
     cluster = SimpleNamespace(
         topology=Topology.gossip_only(2),
         control=lambda _: SimpleNamespace(token="secret", address=("127.0.0.1", 3)),

@@ -109,8 +109,8 @@ def test_the_record_is_whole():
     )
 
 
-def test_spread_is_told_with_depth_reach_and_whether_it_sticks():
-    """Two hops from the receiver in a cluster of three, still there after a restart of everybody, and no half-life."""
+def test_spread_is_reported_with_depth_reach_and_whether_it_sticks():
+    """A flipped version spreads to both other nodes, survives a restart of all nodes, and has no half-life."""
     trial = stepped(STATE + "gossip-3.version/62")
     assert (trial.sticky, trial.survives_restart, trial.half_life) == (True, True, None)
     assert trial.blast_radius == len(trial.reached) == 2
@@ -137,15 +137,15 @@ def test_damage_has_as_many_rounds_as_asked_to_spread(rounds, outcome):
 
 
 def test_what_heals_has_a_half_life():
-    """An address bit from 1 to 0 loses the tie: the owner's own word comes round, and nothing sticks."""
+    """An address bit flipped from 1 to 0 loses the tie to the owner's value, so the damage heals."""
     trial = stepped(STATE + "gossip-1.address/0")
     assert trial.outcome in DANGEROUS
     assert not trial.sticky
     assert trial.half_life >= 1
 
 
-def test_an_address_bit_takes_requests_with_it():
-    """Whoever believes it sends its request legs where nobody is."""
+def test_a_wrong_address_loses_requests():
+    """A node that believes a wrong address loses the requests that it sends there."""
     hurt, fine = stepped(STATE + "gossip-3.address/20"), stepped(STATE + "gossip-3.version/62")
     assert (hurt.requests, fine.requests, fine.requests_lost) == (6, 6, 0)
     assert hurt.requests_lost >= 2
@@ -217,7 +217,7 @@ def test_cores_and_whole_node_programs_agree(monkeypatch):
 
 
 def test_the_seed_decides_who_talks_to_whom():
-    """And in which order."""
+    """The seed decides which nodes talk to each other, and in which order."""
     stages = [Told(4), Told(4)]
     for seed, stage in enumerate(stages):
         play_steps(stage, TrialSpec(id="t1", flips=(STATE + "load/3",), setup=Setup(nodes=4, seed=seed)))
@@ -225,7 +225,7 @@ def test_the_seed_decides_who_talks_to_whom():
 
 
 def test_a_backend_that_does_not_exist_is_refused():
-    """With those there are."""
+    """The error for an unknown backend lists the available ones."""
     with pytest.raises(BackendError, match="^there is no backend 'paper'; choose from "):
         stepped(STATE + "magic/0", backend="paper")
 
@@ -245,7 +245,7 @@ def test_the_replay_line_of_a_trial_without_aftershock_says_so():
 
 
 def test_a_trial_that_the_host_failed_is_played_again_at_most_twice():
-    """Every try is told; the one that counts is the last."""
+    """A trial that the host failed is retried at most twice; all attempts are returned, and the last counts."""
     spec = TrialSpec(id="t1", flips=(STATE + "gossip-3.version/62",))
     attempts = retried(spec, lambda number: play_steps(Failing() if number < 2 else CoreMembers(), spec))
     assert [str(trial.outcome) for trial in attempts] == ["INVALID", "INVALID", "SPREAD"]
@@ -269,7 +269,7 @@ def test_a_trial_that_the_host_failed_is_played_again_at_most_twice():
     ],
 )
 def test_what_becomes_of_the_nodes_is_the_outcome(monkeypatch, method, answer, outcome, local, why):
-    """Nobody believes anything wrong, and yet a node hangs, is gone, or marks a healthy one as failed."""
+    """A node that hangs, dies or marks a healthy node as failed decides the outcome, even without wrong values."""
     usual = getattr(CoreMembers, method)
     monkeypatch.setattr(CoreMembers, method, lambda self: answer if self.proxy.receipts() else usual(self))
     trial = stepped(STATE + "gossip-1.load/3")
@@ -378,7 +378,7 @@ def test_a_golden_run_that_is_not_steady_stops_a_campaign(monkeypatch):
 
 @pytest.mark.parametrize("nodes", [2, 3, 6])
 def test_the_script_leaves_nobody_out(nodes):
-    """Everybody is introduced, everybody has a turn in each ring, everybody is called as a request would."""
+    """Every member takes part in each ring, and every member is called by a request leg."""
     members = [f"gossip-{n}" for n in range(1, nodes + 1)]
     for number in range(5):
         pairs = script.ring(members, 3, number)
@@ -413,7 +413,7 @@ def test_what_needs_all_of_it_stays_as_it_is():
 
 
 def test_an_invalid_trial_is_not_shrunk():
-    """There is no outcome to keep."""
+    """Shrinking an invalid trial is refused, since there is no outcome to preserve."""
     spec = TrialSpec(id="t1", flips=("1/gossip-1:gossip-2/up/state/9/gossip-3.version/62",))
     with pytest.raises(ValueError, match="shrinking it proves nothing"):
         shrink(spec, lambda one: play_steps(CoreMembers(), one))
@@ -456,7 +456,7 @@ def _played(specs):
 
 
 def test_a_disagreement_is_listed_with_both_records(samples_of_two):
-    """And INVALID is no agreement, even with another INVALID."""
+    """A disagreement is listed with both records, and two INVALID trials do not count as agreement."""
     specs, first, second = samples_of_two
     found = agreement(specs, {"sim": first, "process": second})
     assert (found.overall.flips, found.overall.same, found.invalid) == (3, 2, 1)
@@ -477,7 +477,7 @@ def samples_of_two():
 
 
 def test_a_closed_player_leaves_no_cluster_running():
-    """Whatever it kept for the next trial is stopped."""
+    """Closing a player stops the clusters that it kept for the next trial."""
     player = Player()
     cluster = player.clusters.cluster(wanted_cluster("sim", Topology.gossip_only(2), "none", 0))
     player.close()

@@ -14,8 +14,8 @@ def view(**entries) -> View:
     return View("gossip-1", 0.0, "running", {**GOOD, **{k.replace("_", "-"): v for k, v in entries.items()}})
 
 
-def test_true_view_has_none():
-    """Load and older versions are no disagreement."""
+def test_a_correct_view_has_no_disagreements():
+    """Load and older versions do not count as disagreements."""
     assert disagreements(view(), TRUTH) == ()
 
 
@@ -34,7 +34,7 @@ def test_value_nobody_originated_is_named(entry, said):
 
 
 def test_missing_and_strange_members_are_named():
-    """A member that is missing, and one that nobody knows, are disagreements."""
+    """A missing member and an unknown member are both disagreements."""
     stranger = View("gossip-1", 0.0, "running", {"gossip-1": GOOD["gossip-1"], "gossip-x": GOOD["gossip-2"]})
     lines = disagreements(stranger, TRUTH)
     assert "gossip-1's view lacks gossip-2" in lines
@@ -47,7 +47,7 @@ def test_a_version_from_the_future_is_named():
 
 
 def test_what_an_owner_no_longer_says_is_named():
-    """A view is compared with what the owner says now; what it said earlier is outdated."""
+    """A view is compared with the owner's current values, so earlier ones are reported as outdated."""
     returned = {**TRUTH, "gossip-2": Originated(2, 1, 8, 4, frozenset({(7, 1), (7, 254)}))}
     (line,) = disagreements(view(), returned)
     assert "gossip-2.generation = 7" in line

@@ -54,7 +54,7 @@ def test_endpoints_are_the_client_links():
 
 
 def test_nodes_start_silent_with_their_own_folders():
-    """Every node starts held, with a log and a data folder that it shares with nobody."""
+    """Every node starts held, with its own log and data folder."""
     _, nodes = wired(Topology())
     assert all(node.held for node in nodes.values())
     assert len({node.log for node in nodes.values()} | {node.data_dir for node in nodes.values()}) == 2 * len(nodes)

@@ -77,7 +77,7 @@ def test_every_flip_gets_what_is_left():
 
 
 def test_the_receiver_of_a_reply_is_the_caller():
-    """A message that goes down is refused by whoever asked."""
+    """Only the caller's notice counts for a flipped reply."""
     down = receipt(crc=None, direction=Direction.DOWN)
     assert found([down], [notice("crc 00000001")]) == {0: []}
     assert found([down], [notice("crc 00000001", service="a")]) == {0: [notice("crc 00000001", service="a")]}
@@ -104,7 +104,7 @@ def test_requests_are_named_by_their_target():
 
 
 def test_frames_are_named_by_their_checksum():
-    """A refusal and a frame that nobody could read, each with the defence that noticed; the record says the same."""
+    """Refusals and parse errors name the frame by its checksum, as receipts do, along with the defence."""
     refused = notice_of(Observation(10.5, "b", "refused", {"defence": "gossip-crc", "crc": 7}))
     assert refused == notice(*names_of(receipt()))
     assert notice_of(Observation(10.5, "b", "parse-error", {"crc": 7})) == notice("crc 00000007", by="parse")

@@ -9,7 +9,7 @@ from straybit.trial.budgets import BUDGETS, budgets_with, parse_budget
     ("text", "value"), [("recovered=5s", 5.0), ("detected=800ms", 0.8), ("staged=20", 20.0), ("detected=0.5s", 0.5)]
 )
 def test_a_budget_has_a_name_and_seconds(text, value):
-    """Seconds are the default unit; milliseconds can be said."""
+    """A budget is in seconds by default, and may be given in milliseconds."""
     assert parse_budget(text) == (text.split("=")[0], value)
 
 

@@ -25,7 +25,7 @@ def system(cluster):
 
 
 def test_the_traffic_of_a_test_may_have_checks_of_its_own(cluster):
-    """So none is refused as unknown."""
+    """A system with custom traffic lists no checks, so no check is refused as unknown."""
     assert "client:checksum" in ClusterSystem(cluster).checks
     assert ClusterSystem(cluster, traffic=SimpleNamespace()).checks == ()
 
@@ -39,8 +39,8 @@ def test_only_what_is_wrong_is_state(cluster, system):
     assert system.state() == {"gossip-1": {}, "gossip-2": wrong, "gossip-3": None}
 
 
-def test_a_notice_is_told_once(cluster, system):
-    """Lines that are no refusals are not told at all."""
+def test_a_notice_is_reported_once(cluster, system):
+    """Each refusal is returned once, and other log lines are ignored."""
     cluster.log("started")
     cluster.log("refused", defence="value-bounds", crc=7)
     cluster.log("parse-error", crc=8)
@@ -55,8 +55,8 @@ def test_a_notice_is_told_once(cluster, system):
     assert [notice.by for notice in system.notices()] == ["gossip-crc"]  # a line that was just written counts
 
 
-def test_what_an_earlier_trial_was_told_is_not_told_again(cluster, system):
-    """Each trial has a copy of the system, and reads the logs from where they are when it begins."""
+def test_notices_of_an_earlier_trial_are_not_repeated(cluster, system):
+    """Each trial has its own copy of the system, which only reads log lines written after it began."""
     for crc in (7, 8):
         trial = system.apart()
         trial.prepare([FLIP])
@@ -76,7 +76,7 @@ def test_a_member_shows_which_frames_it_read(cluster, system, direction, receive
 
 
 def test_a_request_is_read_when_a_log_says_so(cluster):
-    """Storage nodes list no frames."""
+    """A request counts as read once it is logged, since storage nodes list no frames."""
     cluster.topology = Topology()
     system = ClusterSystem(cluster)
     receipt = receipt_of(proxy="lb-1:gossip-2", identity="PUT /b/k")
@@ -108,7 +108,7 @@ def test_lines_that_were_lost_before_are_no_gap(cluster):
 
 
 def test_lines_of_a_node_that_did_not_answer_before_are_a_gap(cluster):
-    """Nobody knows when it lost them."""
+    """Lost log lines are a gap if the node did not answer before the trial, since their time is unknown."""
     system, cluster.dead = ClusterSystem(cluster), {"gossip-1"}
     system.prepare([FLIP])
     cluster.dead, cluster.unwritten = set(), 1

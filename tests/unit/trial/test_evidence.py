@@ -66,7 +66,7 @@ def begun(shop):
 
 
 def test_only_receipts_of_this_trial_count(shop):
-    """In their order, whatever else the proxy has changed."""
+    """Only this trial's receipts are collected, in order."""
     found = begun(shop)
     shop.book = [receipt_of(3), receipt_of(1, toxic="earlier"), receipt_of(2, sent=11.0)]
     found.refresh()
@@ -97,7 +97,7 @@ def test_a_toxic_that_changes_no_message_is_felt_when_it_acts(shop):
 
 
 def test_damage_elsewhere_explains_a_notice_of_damage(shop):
-    """Another link's flipped message was refused. That says nothing of the one of this trial that nobody refused."""
+    """A refusal of another link's flipped message does not count as a detection in this trial."""
     shop.book.append(receipt_of(1, crc="00000008"))
     found = begun(shop)
     shop.book.append(receipt_of(2, toxic="other", proxy="a:c", crc="00000009"))
@@ -290,7 +290,7 @@ def test_what_a_client_notices_of_one_request_is_not_about_another(wire):
 
 
 def test_services_that_ended(shop):
-    """Before the trial is not in it; by the host's doing is no crash; after the end nothing counts any more."""
+    """Only exits during the trial count, and one that the host caused is not a crash."""
     shop.ended = [Exit(1.0, "a", 1)]
     found = begun(shop)
     shop.ended += [Exit(12.1, "b", 1), Exit(12.2, "c", -9, "killed for memory")]

@@ -89,8 +89,8 @@ def test_a_bit_flip_is_of_the_first_message_unless_it_says_otherwise():
     assert str(flip) == "1/gossip-1:gossip-2/up/state/0/version/62"
 
 
-def test_a_toxic_is_told_to_the_proxy_with_its_attributes():
-    """Numbers are numbers again, and the wire is that of the link."""
+def test_a_toxic_is_sent_to_the_proxy_with_its_attributes():
+    """A toxic is sent with numeric attributes as numbers, and with the wire of its link."""
     fault = Toxic("setbyte", "lb-1:storage-2", message="request", identity="PUT /a b/*", field="body", byte=1, value=7)
     assert Flip.parse(str(fault)) == fault
     request = toxic_of(fault, TOPOLOGY)
@@ -99,8 +99,8 @@ def test_a_toxic_is_told_to_the_proxy_with_its_attributes():
     assert request.attributes == aim
 
 
-def test_a_flip_is_told_to_the_proxy_as_it_was_aimed():
-    """Repair and identity only where they were asked for."""
+def test_a_flip_is_sent_to_the_proxy_as_it_was_aimed():
+    """`repair` and `identity` are sent to the proxy only if they were given."""
     flip = {"message": "request", "field": "body", "bit": 3}
     usual = {"wire": "http1", "message": "request", "ordinal": 0, "field": "body", "bits": [3]}
     assert toxic_of(BitFlip("lb-1:storage-2", **flip), TOPOLOGY).attributes == usual
@@ -128,13 +128,13 @@ def test_a_bit_flip_is_a_flip():
     ],
 )
 def test_a_bit_flip_that_cannot_be_written_is_refused(changes, says):
-    """What has no flip id is no flip."""
+    """A BitFlip that cannot be written as a flip id is refused."""
     with pytest.raises(FlipIdError, match=says):
         BitFlip("a:b", **{"message": "state", "field": "version", "bit": 1, **changes})
 
 
 def test_a_number_of_thousands_of_digits_is_refused():
-    """In one line that does not repeat it."""
+    """A huge number in a flip id is refused in one short line that does not repeat it."""
     with pytest.raises(FlipIdError, match="a number of 5000 digits in a flip id is too long: at most 20") as refused:
         Flip.parse(f"1/gossip-1:gossip-2/up/state/0/version/{'9' * 5000}")
     assert len(str(refused.value)) < 100
@@ -169,7 +169,7 @@ def test_a_number_of_thousands_of_digits_is_refused():
         ),
     ],
 )
-def test_the_proxy_is_told_in_its_own_words(text, kind, stream, attributes):
+def test_a_flip_becomes_one_toxic(text, kind, stream, attributes):
     """A flip becomes one toxic on its link's proxy."""
     toxic = toxic_of(Flip.parse(text), TOPOLOGY)
     assert (toxic.link, toxic.kind, toxic.stream) == (text.split("/")[1], kind, stream)
@@ -177,8 +177,8 @@ def test_the_proxy_is_told_in_its_own_words(text, kind, stream, attributes):
 
 
 @pytest.mark.parametrize(("count", "is_listed"), [(0, False), (1, True), (12, True), (13, False)])
-def test_an_unknown_caller_is_told_the_links_if_they_are_few(count, is_listed):
-    """A long list would hide the error."""
+def test_the_error_for_an_unknown_caller_lists_the_links_if_they_are_few(count, is_listed):
+    """The error lists the links only if there are few, since a long list would hide it."""
     known = {f"web:db-{number}": "postgres" for number in range(count)}
     links = SimpleNamespace(wires=lambda caller=None: {} if caller else known)
     with pytest.raises(FlipIdError, match="there are web:db-0" if is_listed else "names them"):

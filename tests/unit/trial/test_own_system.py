@@ -50,7 +50,7 @@ def after_the_flip(shop, before, after):
 
 @pytest.mark.parametrize(("looks", "outcome"), [(3, "MASKED"), (10_000, "HANG")])
 def test_a_service_that_is_late_holds_nothing_wrong(shop, looks, outcome):
-    """But it has to catch up."""
+    """A service that lags holds nothing wrong, but the trial is HANG if it never catches up."""
     count = itertools.count()
     shop.state = lambda: {"till": Late() if shop.backend.proxy.book and next(count) < looks else {"price": 5}}
     with trial(shop) as one:
@@ -126,7 +126,7 @@ def test_a_service_has_a_limited_time_to_answer_again(shop, steady, silent_s, ou
     ],
 )
 def test_a_service_that_a_test_paused_does_not_hang(shop, after, outcome, why, amiss):
-    """Its silence is not the flip's doing and hides no other damage, but nobody knows what it holds."""
+    """A service that the test paused is not a hang and hides no other damage, but its state is unknown."""
     shop.backend.gone = ("till is not in service",)
     fine = {"till": {"price": 5}, "stock": {"apples": 3}}
     shop.state = after_the_flip(shop, fine, fine | after)
@@ -199,7 +199,7 @@ def test_how_long_a_system_has_to_be_steady_is_its_own_business(shop):
 
 @pytest.mark.parametrize("method", ["drive", "reread", "state", "steady"])
 def test_a_client_that_does_not_expect_a_crash_does_not_hide_it(shop, method):
-    """The exception comes from the crash, also if the news of it takes longer; a busy machine is no excuse."""
+    """A client's exception does not hide the crash behind it, even if the exit is seen late on a busy machine."""
     shop.backend.taken, shop.backend.full_s, shop.backend.late_s = 0.9, 9.0, 1.5
 
     def fail(*_):
@@ -295,7 +295,7 @@ def test_a_crash_is_no_doubt_whatever_an_earlier_trial_left(shop):
 
 
 def test_a_service_that_crashes_when_it_starts_again_is_not_waited_for(shop):
-    """What it stored is damaged."""
+    """A service that crashes on its damaged data after a restart ends the trial as CRASH without a wait."""
     clock = shop.backend.clock
 
     def restart():
@@ -336,7 +336,7 @@ def test_a_busy_machine_is_no_excuse_if_nothing_was_late(shop):
 
 
 def test_a_trial_that_ended_before_its_flip_left_nothing_behind(shop):
-    """Whoever plays the phases by hand may stop early."""
+    """A trial that is driven by hand and stopped before its flip is INVALID, without sticky damage."""
     one = trial(shop)
     one.begin()
     one.revert()
@@ -353,7 +353,7 @@ def test_a_paused_service_needs_no_excuse(shop):
 
 
 def test_damage_may_have_spread_to_a_paused_service(shop):
-    """The receiver holds a wrong value, and nobody knows what the other one holds."""
+    """If the receiver holds a wrong value and another service is paused, containment cannot be confirmed."""
     shop.backend.gone = ("till is not in service",)
     shop.state = after_the_flip(shop, {"till": {}, "gossip-2": {"price": 5}}, {"till": None, "gossip-2": {"price": 7}})
     with trial(shop) as one:
@@ -375,7 +375,7 @@ def test_all_links_with_a_flip_have_traffic_while_a_trial_is_watched(shop):
 
 
 def test_an_earlier_flip_that_nobody_noticed_is_a_suspect(shop):
-    """Two trials of a test run on the same system, and the damage of the first may be late."""
+    """A failure names an earlier unnoticed flip on the same system, whose damage may have appeared late."""
     with trial(shop):
         pass
     shop.drive = lambda _: shop.backend.proxy.flow() or shop.backend.ended.append("till") or []
@@ -384,8 +384,8 @@ def test_an_earlier_flip_that_nobody_noticed_is_a_suspect(shop):
             pass
 
 
-def test_what_came_instead_of_the_message_is_said(shop):
-    """If the system knows."""
+def test_what_came_instead_of_the_message_is_reported(shop):
+    """If the message never came, the error says what came instead, provided that the system knows."""
     shop.drive, shop.came = lambda link: [], lambda link: f"3 digests over {link}"
     with pytest.raises(InvalidTrial, match="3 digests over gossip-1:gossip-2"), trial(shop):
         pass
@@ -486,7 +486,7 @@ def test_after_a_restart_a_service_is_compared_once_it_answers(shop, later, outc
 
 
 def test_a_state_that_is_kept_and_changed_is_compared(shop):
-    """The same dictionary, with another price in it, is no proof that the price is the same."""
+    """A change is found even if `state` returns the same dictionary, modified in place."""
     state = {"till": {"price": 5}}
 
     def drive(_):
@@ -500,7 +500,7 @@ def test_a_state_that_is_kept_and_changed_is_compared(shop):
 
 
 def test_a_stall_can_change_the_values_of_an_unknown_system(shop):
-    """Servers that take each other for failed elect another leader: nobody knows whether the flip did that."""
+    """Damage during a stall makes the trial invalid, since the stall may have caused it, say by an election."""
     shop.backend.late_s = 1.5
     shop.state = after_the_flip(shop, {"till": {"epoch": 3}}, {"till": {"epoch": 4}})
     with pytest.raises(InvalidTrial, match=r"stalled for 1\.\d\d s, .* which may have caused the damage"):
@@ -509,7 +509,7 @@ def test_a_stall_can_change_the_values_of_an_unknown_system(shop):
 
 
 def test_without_a_state_nobody_knows_whether_damage_spread(shop):
-    """The expectation has no verdict, and the record says what was not compared."""
+    """Without `state`, `expect_contained` has no verdict, and the record says what was not compared."""
     with trial(shop) as one:
         one.expect_outcome("MASKED")
     assert "the system has no state() to compare" in one.record.why
@@ -556,7 +556,7 @@ def test_a_restart_does_not_excuse_a_service_that_hung(shop):
 
 
 def test_a_check_that_the_system_does_not_have_is_a_mistake(shop):
-    """Where a system lists its checks, a misspelt name is no flip that went unnoticed."""
+    """If a system lists its checks, a misspelt name raises an error instead of counting as an unnoticed flip."""
     shop.checks = ("audit", "price-crc")
     with trial(shop) as one, pytest.raises(UnknownCheckError, match="there is no check 'price-crx'.*price-crc"):
         one.expect_detected(by="price-crx", within_s=1)

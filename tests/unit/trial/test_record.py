@@ -126,7 +126,7 @@ def test_times_count_from_the_run_and_phases_from_the_flip():
 
 
 def test_what_never_happened_has_no_time():
-    """A flip that was not sent, one that nobody was shown to read, and a trial that was never reverted."""
+    """A phase has no time if the flip was not sent, not shown to be read, or not reverted."""
     unsent = record(sent=None, receipts=(), felt={})
     assert (unsent.at_s, unsent.phases) == (None, TrialPhases())
     assert record(felt={}, course={"reverted": None}).phases == TrialPhases(recovered_s=0.5)

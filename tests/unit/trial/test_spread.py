@@ -31,7 +31,7 @@ def test_each_adoption_names_its_source_and_its_distance():
 
 
 def test_between_two_looks_the_nearest_holder_is_named():
-    """Where several exchanges lie between two looks nobody knows the path."""
+    """If several exchanges happen between two looks, the path is unknown and the nearest holder is the source."""
     found = spread()
     found.look(state(2))
     found.look(state(2, 3, 4))
@@ -42,7 +42,7 @@ def test_between_two_looks_the_nearest_holder_is_named():
 
 
 def test_a_value_that_changes_while_it_is_wrong_is_no_news():
-    """An owner that raises a poisoned version further infects nobody anew; one that was healed does."""
+    """A wrong value that changes is not a new adoption, but a relapse after healing is."""
     found = spread()
     for at, look in enumerate([state(2), state(2, value="6"), state(), state(2)]):
         found.look(look, at=at)
@@ -67,7 +67,7 @@ def test_the_half_life_counts_from_the_peak():
 
 
 def test_services_of_one_machine_are_damaged_as_one():
-    """A storage node that got the message is no other receiver than the gossip node beside it."""
+    """A storage node and the gossip node on the same machine count as one receiver."""
     found = spread("storage-2", server=lambda name: name.replace("storage", "gossip"))
     found.look(state(2))
     assert (found.reached, found.adopted) == ((), True)
@@ -89,8 +89,8 @@ def test_damage_is_what_differs_from_the_golden_state(before, now, texts):
     assert [str(one) for one in differences(before, now)] == texts
 
 
-def test_the_example_is_of_somebody_who_was_told():
-    """Damage beyond the receiver says more."""
+def test_the_example_prefers_damage_beyond_the_receiver():
+    """The example shows damage beyond the receiver, which is more informative."""
     found = spread()
     found.look(state(2, 3))
     assert found.example() == str(Damage("gossip-3", "gossip-9.address", "5"))
@@ -105,7 +105,7 @@ def test_a_relapse_of_everybody_is_an_adoption_too():
 
 
 def test_the_receiver_comes_first_in_a_look():
-    """Whoever holds the value at the same look has it from the receiver, and nobody is its own source."""
+    """Within one look, the receiver is listed first and is the source of the other holders."""
     found = spread()
     found.look(state(1, 2))
     assert [(a.holder, a.source, a.hops) for a in found.adoptions] == [

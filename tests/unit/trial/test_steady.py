@@ -33,8 +33,8 @@ def test_a_system_that_fails_in_between_starts_again():
 
 
 @pytest.mark.parametrize(("ill", "came_back"), [([(0, 99)], False), ([(0, 1), (2, 3), (4, 99)], True)])
-def test_the_last_failure_is_told(ill, came_back):
-    """And whether the system worked at times."""
+def test_the_last_failure_is_reported(ill, came_back):
+    """NotSteadyError gives the last failure, and whether the system worked at times."""
     with pytest.raises(NotSteadyError, match="not steady within 3 s: ill after") as error:
         wait(ill, budget_s=3, for_s=2)
     assert error.value.came_back is came_back
@@ -42,5 +42,5 @@ def test_the_last_failure_is_told(ill, came_back):
 
 
 def test_a_system_is_not_said_to_work_at_times_unless_it_did():
-    """By those who raise the error themselves, too."""
+    """`came_back` is false by default, also for code that raises the error itself."""
     assert not NotSteadyError(1.0, ("ill",)).came_back

@@ -26,7 +26,7 @@ def test_what_is_required_is_named(call, error, says):
 
 
 def test_everything_else_may_be_left_out():
-    """No state that could spread, no notices, no word on whether a message was read."""
+    """By default a system has no state and no notices, and cannot tell whether a message was read."""
     shop = Shop()
     shop.steady = lambda: ("closed",)
     assert shop.prepare(()) == ("closed",)

@@ -40,7 +40,7 @@ def refuse(cluster, *crcs, by="gossip-crc"):
 
 
 def test_a_refused_flip_is_detected(cluster):
-    """Delivered, felt, named by a defence, nobody believes it, steady again: DETECTED, with every time."""
+    """A flip that a defence refuses, with no damage and a recovery, is DETECTED and has its times recorded."""
     refuse(cluster)
     with trial(cluster) as one:
         one.expect_detected(by="gossip-crc", within_s=1)
@@ -55,13 +55,13 @@ def test_a_refused_flip_is_detected(cluster):
 
 
 def test_a_misspelt_outcome_is_one_line(cluster):
-    """Which lists all of them."""
+    """The error for a misspelt outcome suggests the right one and lists all outcomes."""
     with pytest.raises(UnknownCheckError, match="^there is no outcome 'DETECTD'; did you mean 'DETECTED'[?] There are"):
         trial(cluster).expect_outcome("DETECTD")
 
 
 def test_a_flip_nobody_notices_is_masked(cluster):
-    """Nothing differs and nobody noticed."""
+    """A flip that changes nothing and goes unnoticed is MASKED."""
     with trial(cluster) as one:
         one.expect_outcome(Outcome.MASKED)
     with pytest.raises(TrialFailed, match=r"^The corrupted message had no effect \(MASKED\)"):
@@ -83,7 +83,7 @@ def test_the_receipt_of_an_earlier_trial_is_not_taken_for_this_one(cluster):
 
 
 def test_a_flip_that_is_not_acknowledged_is_invalid(cluster):
-    """Sent is not delivered."""
+    """A flip that was sent but never acknowledged makes the trial INVALID."""
     cluster.proxy.acknowledges = False
     one = trial(cluster)
     with pytest.raises(InvalidTrial, match="its receiver never acknowledged it"), one:
@@ -106,7 +106,7 @@ def test_a_link_that_speaks_another_protocol_is_the_reason(cluster):
 
 
 def test_a_flip_that_is_delivered_too_late_is_invalid(cluster):
-    """A message that passes right before the toxic is removed is changed, and nobody watches what it does.
+    """A flip that happens just before its toxic is removed makes the trial INVALID: its effect is not observed.
 
     So nothing waits for a detection either.
     """
@@ -132,7 +132,7 @@ def test_one_of_two_flips_that_is_not_acknowledged_is_invalid(cluster):
 
 
 def test_a_flip_that_nobody_read_is_invalid(cluster):
-    """A kernel may acknowledge what its process never reads; a member would list the frame."""
+    """A flip that the kernel acknowledged but the member never read makes the trial INVALID."""
     cluster.deaf = True
     one = trial(cluster)
     with pytest.raises(InvalidTrial, match="gossip-2 acknowledged the flipped message and never read it"), one:
@@ -150,7 +150,7 @@ def test_damage_spreads_from_when_the_message_is_read(cluster):
 
 
 def test_a_cluster_gets_time_to_become_steady(cluster):
-    """What is amiss for less than the budget before the flip is no reason for doubt."""
+    """A problem that clears within the budget before the flip does not invalidate the trial."""
     ready_at = cluster.clock.now() + 0.2
     cluster.doubts = lambda: ("gossip-3 starts",) * (cluster.clock.now() < ready_at)
     with trial(cluster) as one:
@@ -177,14 +177,14 @@ def test_a_refusal_from_before_the_trial_does_not_count(cluster):
 
 
 def test_lost_log_lines_are_lost_evidence(cluster):
-    """Somebody may have noticed, and the line that said so could not be written."""
+    """Lost log lines make the trial INVALID, since one of them may have reported a detection."""
     cluster.after_flow = lambda: setattr(cluster, "unwritten", 2)
     with pytest.raises(InvalidTrial, match="2 log lines are missing"), trial(cluster, FLIP):
         pass
 
 
 def test_a_host_that_stood_still_may_have_missed_everything(cluster):
-    """While nobody looks, a wrong value can come and go: that nothing was seen is no proof then."""
+    """A stalled host makes the trial INVALID, since a wrong value could have come and gone unseen."""
     cluster.late_s = 1.5
     one = trial(cluster)
     with pytest.raises(InvalidTrial, match="in which a wrong value could come and go unseen"), one:
@@ -211,7 +211,7 @@ def test_every_flip_of_a_trial_must_be_noticed(cluster):
 
 
 def test_a_detection_by_somebody_else_is_named(cluster):
-    """The message says who noticed instead."""
+    """If another check noticed the flip, the failure message names it."""
     refuse(cluster, by="value-bounds")
     with pytest.raises(TrialFailed, match="gossip-crc did not notice within 0.05 s; value-bounds did"):
         with trial(cluster) as one:
@@ -220,7 +220,7 @@ def test_a_detection_by_somebody_else_is_named(cluster):
 
 @pytest.mark.parametrize("ask", ["detected", "recovered"])
 def test_what_is_late_while_the_host_stood_still_is_no_verdict(cluster, ask):
-    """Nobody knows whose delay it was; what does not take time is a failure all the same."""
+    """After a host stall, a missed deadline has no verdict, but an expectation without a deadline still fails."""
     cluster.late_s = 1.5
     cluster.missing = ("gossip-3's view is wrong",)
     cluster.believe("gossip-3")
@@ -241,7 +241,7 @@ def test_what_is_late_while_the_host_stood_still_is_no_verdict(cluster, ask):
     [(0.0, TrialFailed, ""), (4.0, InvalidTrial, "INVALID: the processors were .* 4 s; ")],
 )
 def test_a_detection_is_waited_for_and_timed(cluster, full_s, error, reason):
-    """Noticed a second after the flip: in time for whoever gives it a second, and late otherwise, if not excused."""
+    """A detection after one second meets that deadline and misses a shorter one, unless the host excuses it."""
     cluster.full_s = full_s
 
     def look(kind=None, since=0):
@@ -296,7 +296,7 @@ def test_a_parse_error_is_luck(cluster):
 
 
 def test_damage_at_the_receiver_is_silent(cluster):
-    """Believed by the one who got it, by nobody else, and nobody noticed."""
+    """Unnoticed damage that stays at the receiver is SILENT."""
     cluster.after_flow = lambda: cluster.believe("gossip-2")
     with trial(cluster) as one:
         one.expect_outcome("SILENT")
@@ -305,7 +305,7 @@ def test_damage_at_the_receiver_is_silent(cluster):
 
 
 def test_damage_that_somebody_noticed_is_noticed(cluster):
-    """Believed although it was refused somewhere."""
+    """Damage that a node believes although it was refused somewhere is NOTICED."""
     refuse(cluster)
     cluster.believe("gossip-2")
     with trial(cluster) as one:
@@ -343,7 +343,7 @@ def test_a_dangerous_outcome_fails_unless_it_is_expected(cluster):
 
 @pytest.mark.parametrize("accepts", [TrialFailed, AssertionError])
 def test_a_trial_that_proved_nothing_is_no_failure(cluster, accepts):
-    """Whoever expects an expectation to fail does not accept a flip that never arrived; only INVALID by name does."""
+    """A flip that never arrived does not satisfy an expected failure; only expecting INVALID accepts it."""
     cluster.proxy.acknowledges = False
     with pytest.raises(InvalidTrial):
         with pytest.raises(accepts), trial(cluster) as one:
@@ -372,7 +372,7 @@ def test_a_passing_belief_counts(cluster):
 
 
 def test_damage_that_stays_is_sticky(cluster):
-    """Not steady again, and still believed."""
+    """Damage is sticky if a node still believes it and the cluster does not become steady again."""
     cluster.missing = ("gossip-3's view is wrong", "another", "a third", "a fourth")
     cluster.believe("gossip-3")
     with trial(cluster) as one:
@@ -403,7 +403,7 @@ def test_damage_that_ones_own_probe_does_not_see_is_no_recovery(cluster, heals):
 
 
 def test_a_receiver_that_dies_is_a_crash(cluster):
-    """A process that ends by itself makes the trial CRASH, and its silence is no error of the harness."""
+    """A receiver that exits by itself makes the trial CRASH, and its silence is not a harness error."""
 
     def die():
         cluster.dead.add("gossip-2")
@@ -437,7 +437,7 @@ DOWN = BitFlip("gossip-1:gossip-2", message="state", field="version", bit=62, di
 
 @pytest.mark.parametrize("fronted", [False, True])
 def test_behind_toxiproxy_a_reply_is_delivered_when_it_is_felt(cluster, fronted):
-    """What goes down is acknowledged by the proxy in front: there only the receiver's word counts, and is enough."""
+    """Behind Toxiproxy, which acknowledges replies itself, a reply is delivered only once the receiver reads it."""
     cluster.fronted = fronted
     with trial(cluster, DOWN) as heard:
         heard.expect_outcome("MASKED")
@@ -522,7 +522,7 @@ def test_a_recovery_is_timed(cluster, believes, takes_s, outcome, why):
 
 
 def test_a_restore_has_a_budget_of_its_own(cluster):
-    """Whoever restores the system says since when, and whether damage was sticky before."""
+    """The caller that restores a system gives the start time, the budget, and whether the damage was sticky."""
     start = cluster.clock.now() - 5
     one = trial(cluster, start=start, budgets={"recovered": 9, "staged": 3})
     one.begin()
@@ -542,7 +542,7 @@ def test_a_restore_has_a_budget_of_its_own(cluster):
 
 
 def test_nothing_is_known_before_the_end(cluster):
-    """Inside the block nobody can say yet that damage is contained, or that the cluster recovered."""
+    """`expect_contained` and `expect_recovered` fail if they are called inside the `with` block."""
     with trial(cluster) as one:
         asks = [one.expect_contained, lambda: one.expect_recovered(within_s=1)]
         for ask in asks:
@@ -734,7 +734,7 @@ def test_ones_own_probe_does_not_hide_earlier_damage(cluster):
 
 
 def test_a_node_that_starts_again_has_lost_no_lines(cluster):
-    """It counts them from 0."""
+    """A restarted node resets its count of lost lines to 0, which is not a gap."""
     cluster.unwritten = 2
     cluster.after_flow = lambda: setattr(cluster, "unwritten", 0)
     with trial(cluster) as one:
@@ -767,7 +767,7 @@ def test_what_recovers_late_on_a_busy_host_is_no_verdict(cluster):
 
 @pytest.mark.parametrize("takes_s", [1.5, 2.3])
 def test_only_what_comes_in_the_end_can_be_late_because_of_full_processors(cluster, takes_s):
-    """Whoever is not back after twice the budget has failed, however busy the machine is."""
+    """Busy processors excuse a late recovery, but not a system that is still down after twice the budget."""
     cluster.full_s = 4.0
     one = trial(cluster, budgets={"recovered": 1})
     remove = cluster.proxy.remove_toxic
