@@ -93,7 +93,7 @@ def _one(backend: str, count: int, defences: str, nodes: int, *, repair: bool, o
 
 
 def _controls(backend: str, count: int, trials: int, nodes: int) -> dict[str, object]:
-    """So many trials that change nothing, with every defence on: what they raise is a false alarm."""
+    """Run control trials with every defence on; any detection in them is a false alarm."""
     setup = Setup(nodes=nodes, defences=tuple(sorted(parse_defences("all"))), aftershock=False)
     bits = [f for f in census(record_message(AIMED, setup), setup).flips if not f.endswith("/control")]
     flips = [str(msgspec.structs.replace(Flip.parse(bits[n % len(bits)]), control=True)) for n in range(trials)]

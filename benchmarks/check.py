@@ -77,7 +77,7 @@ def _flips_per_second(url: str) -> float:
 
 
 def _ratio(ours: tuple[str, int], theirs: tuple[str, int]) -> float:
-    """How much longer the same commands take; rounds alternate, so that other load falls on both."""
+    """Return how much longer the same commands take; rounds alternate, so other load affects both equally."""
     clients = [redis.Redis(*address) for address in (ours, theirs)]
     return median(_seconds(lambda: _talk(clients[0])) / _seconds(lambda: _talk(clients[1])) for _ in range(ROUNDS))
 

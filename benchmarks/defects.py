@@ -1,4 +1,4 @@
-"""Small defects that can be planted in Python source: each changes one thing, and the module still compiles. Pure.
+"""Small defects to plant in Python source: each changes one thing, and the module still compiles. No I/O.
 
 What only people read is left alone: annotations, docstrings, f-strings, what an exception is raised with,
 and arguments that explain a record. So is how long something waits, since tests do not time.
@@ -121,7 +121,7 @@ class _Planter(ast.NodeVisitor):
         self.generic_visit(node)
 
     def visit_JoinedStr(self, _: ast.JoinedStr) -> None:
-        """Words."""
+        """Skip f-strings, which are only text for people."""
 
     def visit_AnnAssign(self, node: ast.AnnAssign) -> None:
         self._all([node.value] if node.value and not _waits(ast.unparse(node.target)) else [])
@@ -270,7 +270,7 @@ class _Planter(ast.NodeVisitor):
 
 
 def _waits(name: str) -> bool:
-    """Whether this is how long something takes or waits."""
+    """Return whether this is a duration or a timeout."""
     return name.lower().endswith(("_s", "timeout"))
 
 

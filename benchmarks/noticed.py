@@ -1,4 +1,4 @@
-"""Whether any test notices a defect in the code it tests.
+"""Find out whether any test notices a defect in the code it tests.
 
 How it works: one process imports the packages and collects the tests. It runs each test once under coverage,
 to learn which lines the test reaches. For each defect it forks. The child replaces the code of the changed function
@@ -145,14 +145,14 @@ class Runner:
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtestloop(self, session: pytest.Session) -> bool:
-        """Map and try."""
+        """Map the tests to lines, then try the defects."""
         self._watched.stop()
         self._on_import = self._lines(self._watched)
         self._items = {item.nodeid: item for item in session.items}
         for each in gc.get_objects():
             if type(each) is FunctionType:
                 self._functions[each.__code__].append(each)
-        gc.freeze()  # or every fork copies what its collector visits
+        gc.freeze()  # otherwise every fork copies the pages that its garbage collector visits
         self._update_map()
         for job, exit_code in self._in_forks(self._attempts()):
             self._tell(job.subject, exit_code != 0, len(job.arguments[0]))
@@ -204,7 +204,7 @@ class Runner:
         return {name: data.contexts_by_lineno(path) for name, path in paths.items()}
 
     def _update_map(self) -> None:
-        """Read what is kept, and run the tests of files of which nothing is kept, or something else than now."""
+        """Load the stored map, and run the test files whose entry is missing or outdated."""
         files = {file: self._kept / f"{file.replace('/', '.')}.json" for file in map(_file, self._items)}
 
         def missing() -> Iterator[Job]:

@@ -130,7 +130,7 @@ class Bench:
 
 @contextlib.contextmanager
 def running(command: list[str], output: int = subprocess.PIPE) -> Iterator[subprocess.Popen[str]]:
-    """A process that is gone afterwards; one that nobody reads from needs another `output` than a pipe."""
+    """Run a process and stop it afterwards; if its output is not read, `output` must not be a pipe."""
     process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=output, stderr=subprocess.DEVNULL, text=True)
     try:
         yield process
@@ -143,13 +143,13 @@ def running(command: list[str], output: int = subprocess.PIPE) -> Iterator[subpr
 
 
 def free_port() -> int:
-    """A port that nobody has now."""
+    """Return a port that is currently unused."""
     with socket.create_server(("127.0.0.1", 0)) as spare:
         return int(spare.getsockname()[1])
 
 
 def wait_for(port: int) -> None:
-    """Until somebody listens."""
+    """Wait until the port accepts connections."""
     deadline = time.monotonic() + 10
     while time.monotonic() < deadline:
         with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port)):
@@ -206,7 +206,7 @@ def throughput(bench: Bench, count: int) -> dict[str, dict[str, list[float]]]:
 
 
 def pin(bench: Bench, cpus: set[int]) -> None:
-    """Every process of the run, and each of its threads, on these CPUs."""
+    """Pin every process of the run, and each of its threads, to these CPUs."""
     for pid in bench.pids.values():
         for task in Path(f"/proc/{pid}/task").iterdir():
             with contextlib.suppress(OSError):
@@ -361,7 +361,7 @@ def added(figures: dict[str, list[float]]) -> dict[str, list[float]]:
 
 
 def report(results: dict[str, Any]) -> list[dict[str, Any]]:
-    """One row for each work; printed, and answered."""
+    """Print and return one row for each workload."""
     rows = []
     works = {**results["throughput"], "rtt": added(results.get("rtt", {}))}
     print(f"{'work':46} {'goal':>7} {'ours/toxiproxy':>22} {'haproxy/toxiproxy':>18} {'ours/direct':>12} {'CPU':>19}")
@@ -383,7 +383,7 @@ def report(results: dict[str, Any]) -> list[dict[str, Any]]:
 
 
 def small_figures(results: dict[str, Any], key: str) -> tuple[list[float], float | None]:
-    """Ours, as many samples as were taken, and Toxiproxy's one where it was measured."""
+    """Return all of our samples, and Toxiproxy's single sample where it was measured."""
     if key in ("crowd", "disturbed"):
         middle = statistics.median(results[key]["alone"])
         return [sample / middle for sample in results[key]["beside"]], None
@@ -392,7 +392,7 @@ def small_figures(results: dict[str, Any], key: str) -> tuple[list[float], float
 
 
 def report_small(results: dict[str, Any]) -> list[dict[str, Any]]:
-    """One row for each of what is the better the smaller; printed, and answered."""
+    """Print and return one row for each figure for which smaller is better."""
     rows = []
     print(f"{'what':46} {'goal':>7} {'ours':>22} {'toxiproxy':>18}")
     for key, (title, limit) in SMALL.items():
@@ -420,7 +420,7 @@ def report_declared(found: dict[str, dict[str, list[float]]]) -> None:
 
 
 def measure(options: argparse.Namespace) -> dict[str, Any]:
-    """Everything."""
+    """Run all measurements."""
     with contextlib.ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="straybit-bench-")))
         bench = Bench(stack, folder)

@@ -68,7 +68,7 @@ def main() -> None:
 
 
 def _measure(servers: dict[str, Callable[[int], list[str]]]) -> dict[str, Any]:
-    """Medians of rounds in which the servers take turns, so that what else the machine does falls on all alike."""
+    """Return medians over rounds in which the servers take turns, so that other load affects all equally."""
     found: dict[str, list[float]] = {}
     idle_mb = 0.0
     for _ in range(ROUNDS):

@@ -33,13 +33,13 @@ MESSAGE = Aimed("gossip-1:gossip-2", Direction.UP, "state")
 
 
 class Rows:
-    """The table, and whether it says that something is wrong."""
+    """The table, and whether any row reports a defect."""
 
     def __init__(self) -> None:
         self.wrong = False
 
     def add(self, what: str, goal: str, measured: str, *, ok: bool | None = None) -> None:
-        """Print one row; `ok` False is a defect and no matter of speed."""
+        """Print one row; a false `ok` means a defect, not slowness."""
         self.wrong = self.wrong or ok is False
         print(f"| {what} | {goal} | {measured}{' (WRONG)' if ok is False else ''} |", flush=True)
 
@@ -119,7 +119,7 @@ class _Pausing(ClusterMembers):
 
 
 def controls(rows: Rows, count: int) -> None:
-    """Control trials with every defence on, over seeds and both directions: whoever notices anything is wrong."""
+    """Run control trials with every defence on, over seeds and both directions; any detection is a false alarm."""
     alarms: list[str] = []
     began = time.process_time()
     for seed in range(4):

@@ -57,7 +57,7 @@ def main() -> None:
 
 
 def in_containers() -> dict[str, object]:
-    """The same start in containers, beside it; a line that says why not where there is no engine."""
+    """Measure the same start in containers, or print why not if there is no engine."""
     up, down = [], []
     try:
         with DockerBackend() as backend:

@@ -46,12 +46,12 @@ class Case(msgspec.Struct, frozen=True):
 
     @property
     def word(self) -> str:
-        """As `--twice-for` takes it."""
+        """Return the name by which `--twice-for` selects this case."""
         return f"{self.scenario}/{self.defences}"
 
 
 def cases(names: Iterable[str]) -> list[Case]:
-    """What is played of these scenarios."""
+    """Return the cases to play for these scenarios."""
     return [
         Case(name, defences)
         for name in names
@@ -89,7 +89,7 @@ def _told(trial: Trial) -> dict[str, object]:
 
 
 def differences(first: RunResult, second: RunResult) -> list[str]:
-    """What two runs of one seed tell differently, a line for each trial and key."""
+    """Describe the differences between two runs of one seed, one line for each trial and key."""
     one, two = told(first), told(second)
     lines = [f"trial {name} is in one of them only" for name in sorted(one.keys() ^ two.keys())]
     return lines + [
@@ -120,7 +120,7 @@ class Size(msgspec.Struct, frozen=True):
 
 
 def play(case: Case, seed: int, backend: ClusterBackend, folder: Path, size: Size) -> RunResult:
-    """One run; one in which the machine stalled is no verdict and is played again, at most twice. All are kept."""
+    """Play one run, and retry at most twice if the machine stalled. All runs are kept."""
     settings = Settings(
         defences=parse_defences(case.defences),
         backend=backend.name,
@@ -139,7 +139,7 @@ def play(case: Case, seed: int, backend: ClusterBackend, folder: Path, size: Siz
 
 
 def played(case: Case, seed: int, backend: ClusterBackend, out: Path, *, size: Size, twice: bool) -> bool:
-    """Play one seed, say in a line how it went, and answer whether it held, both times and alike."""
+    """Play one seed, print the result in one line, and return whether it held, identically if played twice."""
     began = time.monotonic()
     folder = out / f"{case.scenario}-{case.defences}-{seed}"
     result = play(case, seed, backend, folder, size)

@@ -74,7 +74,7 @@ def test_unmodified_clients_can_use_it(by_hand):
 @pytest.mark.fetched
 @pytest.mark.skipif(CLIENTS is None, reason="say make s3-clients, and with STRAYBIT_S3_CLIENTS where they are")
 def test_aws_s3_can_use_it(by_hand, tmp_path):
-    """The command line that the file's own head shows, and a folder there and back."""
+    """The `aws s3` command from the file's header can upload a folder and download it again."""
     endpoint = f"http://{published(by_hand, 'toxiproxy', 20_000)}"
     environment = {"PATH": os.environ["PATH"], "HOME": str(tmp_path), **KEYS}
 

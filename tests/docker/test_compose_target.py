@@ -30,7 +30,7 @@ def shown(shop):
 
 
 def test_the_trials_of_the_example_pass_three_times_in_a_row(shop, things, tmp_path):
-    """On the running application, which is as it was afterwards."""
+    """The example's trials pass three times on the running application, and leave it unchanged."""
     before = shown(shop)
     words = [sys.executable, "-m", "pytest", "--keep-duplicates", *["test_shop.py"] * 3, "--durations=0"]
     words += ["--reruns=2", "--only-rerun=InvalidTrial", f"--straybit-report={tmp_path}"]
@@ -54,7 +54,7 @@ class TestOnOneApplication:
         return shop / "compose.yaml"
 
     def test_a_wrong_price_is_stored_and_its_place_is_named(self, cluster):
-        """Nothing protects the way to the database."""
+        """A flipped price on the unprotected link to the database is stored, and the record says where."""
         with cluster.trial(BitFlip("worker:db", value="19.99")) as trial:
             trial.expect_outcome("SILENT")
         (receipt,) = trial.record.receipts
@@ -72,7 +72,7 @@ class TestOnOneApplication:
         trial.expect_recovered(within_s=10)
 
     def test_controls_on_two_proxies_report_nothing(self, cluster):
-        """One is aimed at a field of the protocol that was recognised."""
+        """Controls on two proxies, one aimed at a field of a recognised protocol, are MASKED."""
         by_field = BitFlip("web:queue", message="command", identity="LPUSH *", field="arg2", bit=0, control=True)
         with cluster.trial(by_field, BitFlip("worker:db", value="19.99", control=True)) as trial:
             trial.expect_outcome("MASKED")
@@ -86,7 +86,7 @@ class TestOnOneApplication:
 
     @pytest.mark.proof
     def test_the_application_works_again_after_its_database_was_killed(self, cluster):
-        """The worker loses its connection, and ends with the next order."""
+        """Killing the database ends the trial as CRASH: the worker loses its connection and exits at the next order."""
         with cluster.trial(Toxic("noop", "web:queue")) as trial:
             with cluster.fault(Kill("db")):
                 assert cluster.steady() == ["db is exited"]
@@ -110,7 +110,7 @@ class TestOnOneApplication:
 
 @pytest.mark.proof
 def test_a_function_can_send_the_traffic(shop, monkeypatch):
-    """It says what is wrong with an answer."""
+    """A traffic function can drive a trial and report a wrong answer."""
     monkeypatch.syspath_prepend(shop)
     order = importlib.import_module("order")
 
@@ -126,7 +126,7 @@ def test_a_function_can_send_the_traffic(shop, monkeypatch):
 
 @pytest.mark.proof
 def test_commands_take_a_compose_file(shop, straybit, tmp_path):
-    """A replay, whose report names the message, and a campaign."""
+    """`replay`, whose report names the message, and `campaign` accept a compose file."""
     file = shop / "compose.yaml"
     done = straybit("replay", BitFlip("web:queue", value="19.99"), "--target", file, "--out", tmp_path / "one")
     assert "outcome DETECTED: noticed by worker" in done.stdout, done.stderr
@@ -166,7 +166,7 @@ def test_faults_are_undone_if_the_run_is_killed(shop, things, number):
 
 @pytest.mark.proof
 def test_an_application_that_is_down_is_started_and_removed(engine, tmp_path, monkeypatch):
-    """It has replicas, an alias on an internal network, and a service in the network of another one."""
+    """An application that is down is started and removed, even with replicas, aliases and shared networks."""
     monkeypatch.setenv("COMPOSE_PROJECT_NAME", "straybit-odd")
     idle = {"image": "redis:7-alpine", "command": "sleep 300", "init": True, "environment": {"URL": "redis://store"}}
     services = {

@@ -79,7 +79,7 @@ def test_what_goes_down_is_delivered_only_when_it_was_felt(gossip):
 
 
 def test_killed_for_memory_is_invalid_and_never_a_hang(backend, engine):
-    """A container that the kernel kills for memory is an exit of the host's doing, and proves nothing of the flip."""
+    """A container that the kernel kills for memory counts as the host's fault, and makes the trial INVALID."""
     with backend.start(Topology.gossip_only(3), defences=parse_defences("2008")) as cluster:
         trial = cluster.trial(FLIP)
         trial.begin()
@@ -95,7 +95,7 @@ def test_killed_for_memory_is_invalid_and_never_a_hang(backend, engine):
 
 
 def test_a_container_that_somebody_else_kills_proves_nothing(backend, engine):
-    """An exit with its signal, at once, and the trial is INVALID: the flip did not do that."""
+    """A container killed from outside is reported at once with its signal, and makes the trial INVALID."""
     with backend.start(Topology.gossip_only(3), defences=parse_defences("2008")) as cluster:
         trial = cluster.trial(FLIP)
         trial.begin()
@@ -108,7 +108,7 @@ def test_a_container_that_somebody_else_kills_proves_nothing(backend, engine):
 
 
 def test_logs_come_whole_over_restarts(gossip, until):
-    """What a container writes stands in the logs' folder, once, in order, also when it was started again."""
+    """A container's output appears in the log folder once and in order, even across restarts."""
     gossip.restart("gossip-2")
     log = gossip.logs / "gossip-2.ndjson"
 

@@ -22,7 +22,7 @@ GOSSIP = Topology.gossip_only(2)
 
 
 class Forwarder:
-    """A socket that leads to the engine until it is cut: an engine that dies, as far as anybody can see."""
+    """A socket that forwards to the engine until it is cut, which looks like an engine that died."""
 
     def __init__(self, path, target):
         self.listener = socket.socket(socket.AF_UNIX)
@@ -55,7 +55,7 @@ class Forwarder:
             sink.shutdown(socket.SHUT_WR)
 
     def cut(self):
-        """From now on nobody is there."""
+        """Stop forwarding, as if the engine were gone."""
         with contextlib.suppress(OSError):
             self.listener.shutdown(socket.SHUT_RDWR)
         self.listener.close()

@@ -40,7 +40,7 @@ def containers(env):
 
 
 def free_port():
-    """A port that nobody uses now."""
+    """Return a port that is currently unused."""
     with socket.create_server(("127.0.0.1", 0)) as server:
         return server.getsockname()[1]
 
@@ -88,7 +88,7 @@ WAY = [("test", "web"), ("web", "queue"), ("queue", "worker"), ("worker", "queue
     ],
 )
 def test_each_hop_gets_the_verdict_that_its_checksums_deserve(application, tmp_path, mode, noticed):
-    """A CRC, the checksum of compressed data, or none; and the application is as it was."""
+    """Only hops with a CRC or a compression checksum count as noticed, and the application is restored."""
     env = application(mode)
     before = containers(env)
     found = hops(follow(env, "--json", "--out", str(tmp_path)))
@@ -100,7 +100,7 @@ def test_each_hop_gets_the_verdict_that_its_checksums_deserve(application, tmp_p
 
 @pytest.mark.proof
 def test_runs_without_a_changed_bit_report_nothing(application, monkeypatch):
-    """Everything else is done as usual, at least 20 times."""
+    """At least 20 control runs, which change no bit, find every hop harmless."""
     for name, value in application("plain").items():
         monkeypatch.setenv(name, value)
     monkeypatch.chdir(APPLICATION)
@@ -112,7 +112,7 @@ def test_runs_without_a_changed_bit_report_nothing(application, monkeypatch):
 
 @pytest.mark.proof
 def test_a_state_that_does_not_show_the_value_does_not_make_a_hop_harmless(application, tmp_path):
-    """The test never reads what is stored."""
+    """Hops count as unnoticed if neither the test nor the state shows the stored value."""
     env = application("plain")
     test = ["curl", "-sf", "--json", '{"price": 19.99}', f"http://127.0.0.1:{env['PORT']}/orders"]
     found = hops(follow(env, "--state", "queue=redis-cli dbsize", "--json", "--out", str(tmp_path), test=test))
@@ -121,7 +121,7 @@ def test_a_state_that_does_not_show_the_value_does_not_make_a_hop_harmless(appli
 
 @pytest.mark.proof
 def test_what_is_encrypted_is_called_so(application, tmp_path):
-    """The other hops are judged as usual."""
+    """An encrypted hop is reported as such, and the other hops are judged as usual."""
     found = hops(follow(application("tls"), "--json", "--out", str(tmp_path)))
     assert found == [
         ("test", "web", "unnoticed"),
@@ -169,7 +169,7 @@ def refusal(env, *options, **how):
 
 
 def test_an_application_that_would_come_back_changed_is_refused(shop):
-    """Its services would be created again without the checksum."""
+    """An application is refused if its services would be recreated with different settings."""
     assert "runs with another SEAL" in refusal({**os.environ, "SEAL": "no"}, folder=shop)
 
 
@@ -203,7 +203,7 @@ def test_a_bad_application_is_refused_and_leaves_nothing(engine, tmp_path, setti
 
 @pytest.mark.proof
 def test_a_server_outside_the_application_is_refused(application, engine):
-    """No setting names it: the worker only connects to it."""
+    """A server outside the application is refused, even if no setting names it."""
     env = application("plain")
     network = f"{env['COMPOSE_PROJECT_NAME']}_default"
     other = engine.api.create_container("redis:7-alpine", name=network, host_config={"NetworkMode": network})
@@ -218,7 +218,7 @@ def test_a_server_outside_the_application_is_refused(application, engine):
 
 @pytest.mark.proof
 def test_a_stopped_application_is_stopped_again_and_can_be_started(application):
-    """Its containers do not keep the links to the proxies."""
+    """A stopped application is stopped again afterwards, and restarts without links to the proxies."""
     env = application("plain")
     compose("stop", env=env)
     assert "does not pass without a flip" in refusal(env, test=["false"])
@@ -229,7 +229,7 @@ def test_a_stopped_application_is_stopped_again_and_can_be_started(application):
 
 @pytest.mark.proof
 def test_tests_that_allow_no_answer_are_refused_and_the_application_stays(application, tmp_path):
-    """One fails every other time, one uses no link between services, and one sends no value."""
+    """A test that is flaky, uses no link or sends no value is refused, and the application is unchanged."""
     env = application("plain")
     compose("stop", "worker", env=env)
     before = containers(env)

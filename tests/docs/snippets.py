@@ -38,18 +38,18 @@ class Block:
 
     @property
     def file(self) -> str:
-        """The file that it is, if its first line names one."""
+        """Return the file name from the block's first line, if it has one."""
         named = FILE.match(self.code)
         return named["name"] if named and self.language != "sh" else ""
 
     @property
     def exit_code(self) -> int:
-        """With which it ends."""
+        """Return the expected exit code."""
         return int(self.comment["code"] or 0) if self.comment else 0
 
     @property
     def runs(self) -> bool:
-        """Whether nothing in the page says otherwise."""
+        """Return whether the block is run, which it is unless the page says otherwise."""
         return not (self.comment and self.comment["why"])
 
 

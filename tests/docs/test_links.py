@@ -9,7 +9,7 @@ from pages import PAGES, ROOT, anchors, links
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(ROOT)))
 def test_every_link_of_a_page_leads_somewhere(page):
-    """To a file of the tree, and to a heading that it has."""
+    """Every relative link points to an existing file and heading."""
     broken = []
     for link in links(page):
         if re.match(r"[a-z]+:", link):
@@ -22,7 +22,7 @@ def test_every_link_of_a_page_leads_somewhere(page):
 
 
 def test_every_page_that_code_mentions_exists():
-    """As `docs/NAME.md`, in a docstring, a message or a script."""
+    """Every `docs/NAME.md` that a docstring, message or script mentions exists."""
     mentions = subprocess.run(
         ["git", "grep", "-noE", r"\bdocs/[a-z0-9_/.-]+\.(md|json|png)", "--", ":!*.md", ":!tests/docs"],
         cwd=ROOT,

@@ -56,7 +56,7 @@ def test_a_recipe_is_valid(file, schema, tmp_path):
 
 @pytest.mark.parametrize(("file", "commands"), [("github-actions", github), ("gitlab-ci", gitlab)])
 def test_the_commands_of_a_recipe_work(file, commands, tmp_path, monkeypatch):
-    """In a project with one test, they leave the summary, the report and the baseline that the recipe keeps."""
+    """A recipe's commands produce the summary, the report and the baseline in a project with one test."""
     monkeypatch.setenv("GITHUB_STEP_SUMMARY", str(tmp_path / "step-summary.md"))
     monkeypatch.setenv("PYTEST_ADDOPTS", "--straybit-flips=20")
     (tmp_path / "requirements.txt").write_text("redis\n")

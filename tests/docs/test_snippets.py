@@ -77,12 +77,12 @@ def test_a_section_does_what_it_says(blocks, tmp_path):
 
 
 def test_every_block_of_the_readme_is_run():
-    """None is left out by a comment."""
+    """No code block of the README is marked as not run."""
     assert all(block.runs for blocks in sections(README).values() for block in blocks)
 
 
 def test_the_readmes_example_is_short_and_the_one_in_examples():
-    """CI runs the one in examples/ with containers, too."""
+    """The README's example has at most ten lines and matches the one in examples/, which CI runs in containers."""
     (example,) = (block.code for block in sections(README)["Test it with pytest"] if block.language == "python")
     assert len(example.splitlines()) <= 10
     assert example.split("def ")[1] in (ROOT / "examples" / "test_gossip.py").read_text()

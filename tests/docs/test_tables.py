@@ -28,7 +28,7 @@ def test_each_table_is_on_a_page(name):
 
 
 def test_the_endings_of_a_check_are_explained_as_in_its_report():
-    """In the same words and order, since the first row that applies decides."""
+    """docs/check.md lists the endings in the report's words and order, since the first matching row decides."""
     (table,) = re.findall(r"^\| result \| meaning .*\n\|[-|]+\n((?:\|.*\n)+)", (DOCS / "check.md").read_text(), re.M)
     rows = [line.split(" | ")[:2] for line in table.splitlines()]
     assert rows == [[f"| {name}", meaning] for name, meaning in ENDINGS.items()]

@@ -31,7 +31,7 @@ def call(*command, folder):
 
 
 def size_mb(folder):
-    """Of all files in it."""
+    """Return the total size of the files in the folder."""
     return sum(path.lstat().st_size for path in folder.rglob("*") if path.is_file()) / 1e6
 
 
@@ -66,6 +66,6 @@ def test_the_plugin_works(installed, tmp_path):
 
 
 def test_the_types_are_found(installed):
-    """Each package says that it has them."""
+    """Each installed package has a `py.typed` marker."""
     (site,) = (installed.parent / "lib").glob("python*/site-packages")
     assert all((site / name / "py.typed").exists() for name in ("straybit", "straybit_faults", "straybit_nodes"))

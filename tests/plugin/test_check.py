@@ -194,7 +194,7 @@ def test_wrong_data_that_no_test_reads_is_found_in_the_state(check, pytester, se
 
 
 def test_a_test_that_flips_bits_itself_is_not_repeated(check):
-    """Its calls to the proxy of `straybit_link` would be flipped and counted as well."""
+    """A test that uses `straybit_link` is not repeated, since its calls to the proxy would be flipped too."""
     damage = """
     def test_damage(shop, straybit_link):
         link = straybit_link(os.environ["REDIS_URL"])
@@ -208,7 +208,7 @@ def test_a_test_that_flips_bits_itself_is_not_repeated(check):
 
 
 def test_a_fixture_says_where_the_state_is(check):
-    """It may depend on other fixtures, such as a folder of the test's own."""
+    """The `straybit_state` fixture locates the state, and may depend on other fixtures such as `tmp_path`."""
     reader = """
     import pytest
 
@@ -243,7 +243,7 @@ def test_a_finding_can_be_repeated_with_its_command(check, pytester):
 
 
 def test_removing_a_checksum_fails_the_baseline(check):
-    """Renaming the test or its keys doesn't, and neither do other values that have no checksum."""
+    """Removing a checksum fails the baseline; renaming tests or keys, or adding unprotected values, does not."""
     other = """
     def test_remark():
         client = redis.Redis.from_url(os.environ["REDIS_URL"], decode_responses=True, socket_timeout=1)
@@ -262,7 +262,7 @@ def test_removing_a_checksum_fails_the_baseline(check):
 
 
 def test_new_data_without_a_checksum_leaves_the_baseline_green(check):
-    """Even if its key looks like that of the data which has one."""
+    """New unprotected data does not fail the baseline, even if its key resembles that of protected data."""
     option = "--straybit-baseline=baseline.json"
     assert check(SEALED, option, flips=40).ret == 0
     remark = """
@@ -275,7 +275,7 @@ def test_new_data_without_a_checksum_leaves_the_baseline_green(check):
 
 
 def test_a_baseline_whose_values_are_gone_gives_no_verdict(check):
-    """An empty comparison would be green for ever."""
+    """A baseline whose values are all gone gives no verdict, since an empty comparison would always pass."""
     check(SEALED, "--straybit-baseline=baseline.json", flips=40)
     result = check(SHOP.replace("set(", "lpush(").replace("get(", "lpop("), "--straybit-baseline=baseline.json")
     assert result.ret == 2
@@ -283,7 +283,7 @@ def test_a_baseline_whose_values_are_gone_gives_no_verdict(check):
 
 
 def test_without_a_check_there_is_no_baseline(check, pytester):
-    """A file without values would make a gate that cannot fail."""
+    """No baseline is written if no value is protected, since such a gate could never fail."""
     result = check(SHOP, "--straybit-baseline=baseline.json")
     assert result.ret == 0
     result.stdout.fnmatch_lines(["ok: no baseline was written: no value is protected yet"])
@@ -315,7 +315,7 @@ def test_a_state_that_cannot_be_read_is_one_line(check):
 
 
 def test_a_control_changes_nothing_and_has_no_effect(check):
-    """Everything else happens as with a flip."""
+    """Control repetitions, which only omit the flip itself, all pass."""
     result = check(SHOP, "--straybit-control=yes", flips=int(os.environ.get("STRAYBIT_CONTROLS", "40")))
     total = next(line for line in result.stdout.lines if line.startswith("total"))
     flips, *others, passed, _ = total.split()[1:]
@@ -379,7 +379,7 @@ def test_a_repetition_that_hangs_or_dies_ends_alone(check, pytester, server, rea
 
 
 def test_a_test_that_a_flip_broke_for_good_is_dropped(check, server):
-    """Not even a new process helps; the others go on, and the report says so."""
+    """A test that fails even in a new process after a flip is dropped and reported, and the others continue."""
     with redis.Redis.from_url(server.connection_url) as client:
         client.flushdb()
     result = check(
@@ -404,7 +404,7 @@ def test_a_test_that_a_flip_broke_for_good_is_dropped(check, server):
 
 
 def test_only_links_to_the_named_servers_are_flipped_on(check, server, tls):
-    """The tests use both; a server that none uses is one clear line."""
+    """`--straybit-link` limits flips to the named server, and an unused server is a one-line error."""
     both = (
         SHOP
         + """
@@ -420,7 +420,7 @@ def test_only_links_to_the_named_servers_are_flipped_on(check, server, tls):
 
 
 def test_a_limit_counts_protected_values(check):
-    """Of four, the order is protected as it is stored and returned; its two keys aren't."""
+    """`--straybit-fail-under` counts values: the stored and returned order are protected, its two keys are not."""
     result = check(SEALED, "--straybit-fail-under=60", flips=40)
     assert result.ret == 1
     result.stdout.fnmatch_lines(["FAILED: at least 60% of the values are protected: 2 of 4 are, which is 50%; *"])
@@ -533,7 +533,7 @@ def test_a_wrong_option_is_one_clear_line(check, option, says):
 
 
 def test_an_option_of_the_check_needs_it(pytester):
-    """On the command line; a configuration file is for all runs."""
+    """A check option needs `--straybit-check` on the command line, but not in a configuration file."""
     pytester.makepyfile("def test_alone(): pass")
     pytester.makeini("[pytest]\nstraybit_time = 5s\naddopts = --straybit-seed=1 --straybit-may-damage=db")
     assert pytester.runpytest_subprocess().ret == 0
@@ -543,7 +543,7 @@ def test_an_option_of_the_check_needs_it(pytester):
 
 
 def test_other_programs_are_followed_through_an_environment_variable(check):
-    """A subprocess knows nothing of this process's sockets."""
+    """A subprocess, whose sockets are not redirected, is checked through an environment variable."""
     result = check(
         """
         import subprocess, sys

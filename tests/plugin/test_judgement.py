@@ -111,7 +111,7 @@ def weights(pytester, monkeypatch, server):
 
 
 def test_each_style_of_test_gives_the_same_verdict(weights):
-    """Whatever catches the exception of a checksum, and whatever compares a value that has none."""
+    """The verdict does not depend on how a test catches a checksum error or compares an unprotected value."""
     head = "import time\nimport jsonschema, pytest\nfrom click.testing import CliRunner\nfrom parcels import *\n"
     tests = "".join(TEST.format(style=style, code=indent(dedent(code), "    ")) for style, code in STYLES.items())
     data = weights(parcels=PRODUCT, test_parcels=head + tests)

@@ -30,7 +30,7 @@ def client(link):
 
 
 def test_the_named_bit_is_flipped_and_no_other(link, client):
-    """In the message that is named, whatever else is sent."""
+    """Only the chosen bit of the named message is flipped, whatever else is sent."""
     with link.flip("SET order:*", field="arg2", bit=1):
         client.set("name", "19.99")
         client.set("order:7", "19.99")
@@ -39,7 +39,7 @@ def test_the_named_bit_is_flipped_and_no_other(link, client):
 
 
 def test_a_reply_can_be_flipped(link, client):
-    """It has the identity of its request."""
+    """A reply can be flipped by naming the identity of its request."""
     client.set("order:7", "19.99")
     with link.flip("GET order:*", field="value", bit=1, reply=True):
         assert client.get("order:7") == "39.99"
@@ -86,7 +86,7 @@ def test_a_flip_that_its_message_has_no_room_for_is_invalid(link, client, field,
     ],
 )
 def test_a_link_to_nowhere_is_refused(straybit_link, server, error, says):
-    """Otherwise the client would report a lost connection."""
+    """A link to an unreachable server is refused, instead of showing up as a lost connection in the client."""
     with pytest.raises(error, match=says):
         straybit_link(server)
 
@@ -124,7 +124,7 @@ WIRE = Framed(
 
 
 def test_a_wire_that_a_test_adds_reaches_the_proxy(pytester):
-    """Also if the proxy of an earlier test is running already, and if the server speaks first."""
+    """A wire added by a test reaches a proxy that is already running, even if the server speaks first."""
     pytester.makepyfile(counted_wire=COUNTED)
     pytester.makepyfile("""
         import socket, threading

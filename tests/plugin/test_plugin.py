@@ -166,8 +166,8 @@ def test_a_dangerous_outcome_fails_a_test_that_asks_for_nothing(run):
     )
 
 
-def test_a_flip_that_cannot_be_is_one_clear_line(run):
-    """An unknown link, message, field or bit is refused before anything is armed, and names what there is."""
+def test_an_invalid_flip_is_one_clear_line(run):
+    """An unknown link, message, field or bit is refused before arming, and the error lists the valid ones."""
     result = run(
         """
         import pytest
@@ -264,7 +264,7 @@ def test_a_report_that_cannot_be_written_is_one_line(run, pytester):
 
 
 def test_fixtures_can_be_overridden(run):
-    """Defences, budgets, size, workload and steady probe are a user's to say."""
+    """Users can override the defences, budgets, size, workload and steady probe."""
     result = run(
         """
         import pytest
@@ -337,8 +337,8 @@ def test_a_probe_that_says_no_makes_the_trial_invalid(run):
         ("budgets=lunch=5s", "straybit_budgets: budget 'lunch=5s' is not NAME=SECONDS*"),
     ],
 )
-def test_a_setting_that_cannot_be_is_one_clear_line(run, option, says):
-    """A cluster that cannot be had is an error without a traceback, and one line that plays the test again."""
+def test_an_invalid_setting_is_one_clear_line(run, option, says):
+    """An invalid cluster setting is an error without a traceback, with one line that repeats the test."""
     result = run(DETECTED, f"--straybit-{option}")
     result.assert_outcomes(errors=1)
     result.stdout.fnmatch_lines([says])
@@ -444,8 +444,8 @@ def test_the_line_is_of_the_trial_that_failed(run, pytester):
         assert f'<property name="straybit" value="{said}"' in junit
 
 
-def test_ini_twins(run, pytester):
-    """Every option can stand in the ini file; the command line wins."""
+def test_options_can_be_set_in_the_ini_file(run, pytester):
+    """Options can be set in the ini file, and the command line overrides them."""
     pytester.makeini("[pytest]\nstraybit_seed = 5\nstraybit_defences = none\n")
     source = """
         def test_settings(straybit_seed, straybit_defences, straybit_systems):
@@ -511,7 +511,7 @@ def test_workers_reach_the_same_verdicts(run, pytester):
 
 
 def test_flips_that_may_not_have_been_read_are_counted(run):
-    """A kernel's acknowledgement is less than a reader: the run says how many trials rest on it."""
+    """The summary counts flips that were acknowledged by the kernel but may not have been read."""
     source = """
         import msgspec, pytest
         from straybit import BitFlip
@@ -552,7 +552,7 @@ SKIPS = """
 
 
 def test_a_skipped_test_fails_the_run_if_that_is_forbidden(run, pytester):
-    """With its reason; tests that have nothing to do with straybit may be skipped."""
+    """`--straybit-forbid-skip` fails skipped straybit tests with their reason, and allows other skips."""
     run(SKIPS).assert_outcomes(skipped=3, xfailed=1)
     result = run(SKIPS, "--straybit-forbid-skip")
     result.assert_outcomes(failed=1, errors=1, skipped=1, xfailed=1)

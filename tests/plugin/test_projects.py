@@ -54,7 +54,7 @@ def test_a_connection_for_the_whole_program_is_opened_anew_after_damage(check):
 
 
 def test_an_event_loop_that_pytest_still_needs_is_left_alone(check):
-    """A copied process would share its selector, so that pytest would wait for ever at the end."""
+    """The check does not fork with a live event loop, whose shared selector would hang pytest at exit."""
     text = check(
         "--straybit-flips=5",
         conftest="""
@@ -130,7 +130,7 @@ def test_other_libraries_may_replace_python_s_sockets(check, conftest):
 
 
 def test_a_simulated_cluster_runs_under_gevent(pytester):
-    """There, each greenlet has an identity of its own, like a thread."""
+    """A simulated cluster works when each greenlet has its own thread id, as under gevent."""
     pytester.makeconftest(
         """
         import greenlet, threading

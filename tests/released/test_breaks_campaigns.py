@@ -33,7 +33,7 @@ def folder(straybit, pytester):
 
 
 def test_a_database_is_enough(folder, straybit):
-    """To repeat a trial, to draw the map again, and to continue without losing a trial."""
+    """A database alone is enough to replay a trial, redraw the map, and resume without losing a trial."""
     known = read_campaign(folder).trials()
     assert straybit("replay", known[0].id, "--run", "c").ret == 0
     straybit("campaign", "--rebuild", "c").stdout.no_fnmatch_line("*trials in*")
@@ -55,7 +55,7 @@ def test_a_database_without_a_plan_is_no_campaign(straybit, pytester):
 
 
 def test_replay_takes_the_words_that_named_the_default(straybit):
-    """`--scenario single` and `--target reference`, the only ones there were."""
+    """`replay` still accepts `--scenario single` and `--target reference`, the only values that 0.1 had."""
     words = ("--scenario", "single", "--target", "reference", "--gossip-only", "3", "--backend", "sim")
     result = straybit("replay", FLIP, *words, "--stepped")
     assert result.ret == 0
@@ -64,7 +64,7 @@ def test_replay_takes_the_words_that_named_the_default(straybit):
 
 
 def test_a_large_campaign_needs_a_limit(straybit):
-    """56,408 bits are tried for as long as asked for."""
+    """A campaign of 56,408 bits is refused without a limit, and stops at the limit that is given."""
     words = ("campaign", "--census", "gossip-1:gossip-2/state", "--nodes", "150", "--rounds", "0", "--no-aftershock")
     straybit(*words, "--out", "a").stderr.fnmatch_lines(["Error: 56,408 flips are too many * without a limit*--time*"])
     straybit(*words, "--out", "b", "--stop-at", "DETECTED").stdout.fnmatch_lines(["stopped: 1 DETECTED, as asked for*"])

@@ -113,7 +113,7 @@ def test_traffic_needs_no_answers(methods):
 
 
 def test_todays_traffic_is_left_alone():
-    """Nothing stands between a trial and a workload that can read again."""
+    """Traffic that already has `reread` is used as it is, without an adapter."""
     own = type("Own", (), {"step": lambda _: (), "reread": lambda _: ()})()
     assert today(own) is own
     assert today(None) is None

@@ -14,7 +14,7 @@ def required(protocol):
 
 
 def test_protocols_ask_for_nothing_new():
-    """Somebody's class has what 0.2 asked for, and no more; new methods are looked up with a default."""
+    """The protocols require only what 0.2 required; newer methods are optional."""
     assert required(Wire) == {"name", "kinds", "identity", "open", "reseal", "fields"}
     assert required(Parser) == {"read"}
     assert required(Traffic) == {"step", "reread"}
@@ -34,7 +34,7 @@ class Shop(System):
 
 
 def test_a_system_needs_two_methods():
-    """Every other one has a default, also behind the guard that calls it in a trial."""
+    """A system needs only `steady` and `drive`; the other methods have defaults, also behind the guard."""
     methods = {name: one for name, one in vars(System).items() if inspect.isfunction(one)}
     assert {name for name, one in methods.items() if "NotImplementedError" in inspect.getsource(one)} == {
         "steady",

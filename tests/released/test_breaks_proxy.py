@@ -7,7 +7,7 @@ from straybit_faults.proxy.address import is_safe_name
 
 @pytest.mark.parametrize("server", ["127.0.0.1", "::1"])
 def test_a_server_on_loopback_answers_to_names_that_no_web_page_has(server):
-    """Containers call each other by such names."""
+    """A server on loopback accepts host names without a dot, which containers use to call each other."""
     assert is_safe_name("toxiproxy", server)
     assert is_safe_name("my_app-proxy-1", server)
     assert not is_safe_name("evil.example", server)

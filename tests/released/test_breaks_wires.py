@@ -108,7 +108,7 @@ WIRE = Wire()
 
 @pytest.fixture(autouse=True)
 def _forget_wires(monkeypatch):
-    """Leave the wires of these tests to no other test."""
+    """Keep the wires of these tests from leaking into other tests."""
     monkeypatch.setattr(registry, "_given", {})
     monkeypatch.setattr(registry, "_places", {})
     yield
@@ -189,7 +189,7 @@ def _feed(reader, data):
 
 
 def test_a_wire_that_cannot_load_does_not_stop_the_list(monkeypatch, capsys):
-    """It is named, and the others are listed."""
+    """A wire that cannot be loaded is reported, and the others are still listed."""
     from importlib.metadata import EntryPoint
 
     from click.testing import CliRunner

@@ -1,4 +1,4 @@
-"""Shops that take a wrong price without a word. It does damage later, each time in another way."""
+"""Shops that silently accept a wrong price, which causes a different kind of damage later in each."""
 
 import socket
 import sys

@@ -54,7 +54,7 @@ def test_the_bits_of_a_message_to_ones_own_server(straybit, tmp_path):
 
 
 def test_a_message_that_never_comes(straybit, tmp_path, monkeypatch):
-    """What did come is named, before any trial."""
+    """If the message never comes, the campaign stops before any trial and says what came instead."""
     monkeypatch.setattr("straybit.targets.campaigns.CAME_S", 0.5)
     ended = straybit("campaign", "price:PRICE", "--census", "client:server/push", "--out", tmp_path / "none")
     assert ended.exit_code == 2
@@ -74,7 +74,7 @@ def test_a_recording_begins_with_new_connections_and_leaves_no_toxic():
 
 
 def test_a_recording_sends_traffic_until_the_message_has_come(monkeypatch):
-    """The first two rounds do not send it."""
+    """A recording keeps sending traffic until the message appears, here in the third round."""
     with start_target(find_target("price:PRICE")) as system:
         rounds, drive = iter([False, False, True]), system.drive
         monkeypatch.setattr(system, "drive", lambda link: drive(link) if next(rounds) else ())
@@ -83,7 +83,7 @@ def test_a_recording_sends_traffic_until_the_message_has_come(monkeypatch):
 
 
 def test_a_recording_ignores_other_links_that_are_observed():
-    """A message of the same kind came there first."""
+    """A recording ignores an earlier message of the same kind on another link."""
     with start_target(find_target("price:PRICE")) as system, socket.create_server(("127.0.0.1", 0)) as server:
         address = system.backend.link("client:other", server.getsockname(), "resp")
         system.backend.proxy.add_toxic("client:other", "observe", {}, stream="upstream")
@@ -132,7 +132,7 @@ def test_late_damage_is_blamed_on_the_flip_that_did_it(monkeypatch):
 
 @pytest.mark.slow
 def test_a_campaign_restarts_servers_to_find_latent_damage():
-    """As its help says; without the aftershock, the same bit seems harmless."""
+    """A campaign finds latent damage by restarting servers; without the aftershock the bit seems harmless."""
     flip = str(BitFlip("client:till", message="data", field="payload", bit=1))
     with closing(Player()) as player:
         found = [

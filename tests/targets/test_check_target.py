@@ -63,7 +63,7 @@ def test_a_target_that_would_miss_an_effect_causes_a_warning(changes, why):
 
 
 class TwoLinks:
-    """Of which only the first is used."""
+    """A target with two links, of which only the first is used."""
 
     def start(self, backend):
         system = PRICE.start(backend)

@@ -1,4 +1,4 @@
-"""Whatever is wrong with a target, one line names it, the method and what to do; nothing that it started stays."""
+"""Errors in a target are reported in one line with its name, the method and advice; no process is left."""
 
 import re
 import shlex
@@ -78,7 +78,7 @@ def late(*_):
     ],
 )
 def test_a_target_that_does_not_start(monkeypatch, target, says):
-    """It fails, is of the wrong kind, hangs, asks for what is not there, or never becomes steady."""
+    """A target that fails, has the wrong type, hangs, is misconfigured or is never steady raises TargetError."""
     monkeypatch.setattr("straybit.targets.start.START_S", 3.0)
     with pytest.raises(TargetError, match=says), start_target(target):
         pass
@@ -103,7 +103,7 @@ def test_a_system_that_answers_wrongly_in_a_trial(monkeypatch, method, answer, s
 
 
 def test_one_trial_at_a_time():
-    """Each answer is given once: two trials that ask beside each other would both miss something."""
+    """A second concurrent trial is refused, since each answer is returned only once."""
     with start_target(shop()) as system:
         first = Trial(system, FLIP)
         first.begin()
@@ -115,7 +115,7 @@ def test_one_trial_at_a_time():
 
 
 def test_a_flip_on_a_link_that_is_not_there():
-    """The links there are come with the error."""
+    """The error for a flip on an unknown link lists the existing links."""
     with (
         start_target(shop()) as system,
         pytest.raises(ValueError, match="there is no link client:till; client has client:shop"),
@@ -139,7 +139,7 @@ def test_a_service_that_dies_at_the_start_shows_its_last_output():
 
 
 def test_a_system_that_never_becomes_steady_is_closed():
-    """What it opened itself does not stay open, and an error in `close` does not hide what was wrong."""
+    """A system that never becomes steady is closed, and an error in `close` does not hide the cause."""
     closed = []
     target = shop(steady=lambda _: ["no"], close=lambda _: closed.append(1) or 1 / 0, start=crash)
     with pytest.raises(TargetError, match="Shop is not steady: no"), start_target(target):
@@ -165,7 +165,7 @@ def test_a_service_that_has_died_makes_the_next_trial_invalid():
 
 
 def test_a_job_that_is_done_is_no_dead_service():
-    """A command may prepare something and end."""
+    """A setup command that exits successfully does not count as a dead service."""
 
     def start(self, backend):
         backend.run("migrate", ["true"])
@@ -194,7 +194,7 @@ def test_processes_that_a_service_started_end_with_it(tmp_path):
 
 @pytest.mark.slow
 def test_a_system_is_used_again_unless_something_is_wrong_with_it():
-    """A toxic or a paused service that a test left behind, and damage that a trial found."""
+    """A system is reused unless a test left a toxic or a paused service, or a trial found damage."""
     target = shop()
     with closing(Pool()) as pool:
 
@@ -221,7 +221,7 @@ def test_a_system_is_used_again_unless_something_is_wrong_with_it():
     ],
 )
 def test_a_client_that_cannot_tell_right_from_wrong(monkeypatch, client, says):
-    """It prints something else each time, or hangs."""
+    """A client whose output varies, or that hangs, is reported before the trial."""
     monkeypatch.setattr("straybit.targets.command.CLIENT_S", 0.5)
     command = Command(server=shlex.join([*SERVER, "{port}"]), client="true", wire="raw")
     with start_target(command) as system:
@@ -231,7 +231,7 @@ def test_a_client_that_cannot_tell_right_from_wrong(monkeypatch, client, says):
 
 @pytest.mark.slow
 def test_a_client_that_hangs_leaves_no_process_behind(monkeypatch, tmp_path):
-    """Neither does the shell that runs it, as many clients are scripts."""
+    """A client that hangs is killed together with its shell and children, since many clients are scripts."""
     monkeypatch.setattr("straybit.targets.command.CLIENT_S", 1.0)
     command = Command(server=shlex.join([*SERVER, "{port}"]), client="true", wire="raw")
     script = f"sleep 60 & echo $! >{shlex.quote(str(tmp_path / 'pid'))}; wait"
@@ -275,7 +275,7 @@ def test_a_target_that_cannot_be_found(name, says):
 
 
 def test_services_can_share_a_machine():
-    """Damage to one of them then counts as damage to the same machine."""
+    """Services can be assigned to one machine, so that their damage counts as that machine's."""
 
     def start(self, backend):
         Shop.start(self, backend)

@@ -99,7 +99,7 @@ class TestCommand:
 
     @pytest.mark.slow
     def test_a_bit_that_the_value_does_not_have(self, cluster):
-        """Only the message itself shows how long it is."""
+        """A bit beyond the value makes the trial invalid, since only the message shows the value's length."""
         flip = BitFlip("client:server", message="command", identity="SET price", field="arg2", bit=999)
         with pytest.raises(InvalidTrial, match=r"arg2 has bits 0\.\.39, not 999"), cluster.trial(flip):
             pass
@@ -115,5 +115,5 @@ def test_the_protocol_of_a_command_is_recognised():
 
 
 def test_braces_of_json_stay():
-    """Only the names that a target knows are replaced."""
+    """Only known placeholders are replaced, so the braces of JSON are kept."""
     assert filled(['{"price": 5}', "{host}:{port}"], host="h", port=1) == ['{"price": 5}', "h:1"]

@@ -91,7 +91,7 @@ def test_the_harness_imports_downwards():
 
 
 def test_an_import_upwards_is_found():
-    """The check itself sees an engine that knows its target."""
+    """The check finds an engine that imports its target."""
     source = "from straybit.targets.reference.cluster import Cluster\nfrom straybit_nodes.topology import Topology"
     found = upwards("straybit.trial.trial", source, modules_of("straybit"))
     assert found == {
@@ -101,7 +101,7 @@ def test_an_import_upwards_is_found():
 
 
 def test_a_stray_import_is_found():
-    """The check itself sees an arrow that runs backwards, also inside a function."""
+    """The check finds an import against the design, even inside a function."""
     assert strays("straybit_faults", "def f():\n    from straybit_nodes import topology") == {"straybit_nodes.topology"}
     assert strays("straybit_nodes", "from straybit_faults.flip import Flip") == {"straybit_faults.flip.Flip"}
     assert strays("straybit_nodes", "from straybit_faults.wire import Field") == set()
@@ -139,7 +139,7 @@ def test_no_modules_import_each_other_in_a_circle(package):
 
 
 def test_a_circle_is_found(tmp_path):
-    """The check itself sees an import for types only."""
+    """The check finds a cycle through an import for types only."""
     (tmp_path / "one.py").write_text("if TYPE_CHECKING:\n    from two import Two")
     (tmp_path / "two.py").write_text("import one")
     assert len(circular({name: tmp_path / f"{name}.py" for name in ("one", "two")})) == 3

@@ -47,7 +47,7 @@ class Lines:
 
 
 def test_a_sound_wire_passes() -> None:
-    """And its messages can be compared with what was sent."""
+    """A sound wire passes, and its messages can be compared with what was sent."""
     check_wire(Lines(lines), SAMPLE)
     assert read_messages(Lines(lines), SAMPLE) == [
         ReadMessage("line", None, {"name": b"set", "value": b"19.99"}),
@@ -93,6 +93,6 @@ def test_a_message_in_the_wrong_direction_is_found() -> None:
 
 
 def test_a_sample_that_cannot_be_read_is_an_error() -> None:
-    """Rather than a wire that passes because it found nothing."""
+    """An unreadable sample is an error, so that a wire cannot pass by finding nothing."""
     with pytest.raises(UnreadableError, match="a line without a value"):
         check_wire(Lines(lines), b"set\n")

@@ -127,7 +127,7 @@ def containers(engine, exits, tmp_path):
 
 
 def soon(check):
-    """Waits until it is so; polls, as what happens does so on another thread."""
+    """Poll until the condition holds, since it changes on another thread."""
     waiting = threading.Event()
     for _ in range(1000):
         if check():
@@ -137,7 +137,7 @@ def soon(check):
 
 
 def test_a_log_that_ends_before_its_container_makes_no_verdict(engine, containers, exits, monkeypatch):
-    """What a node noticed is read from its log, so that without it a flip would seem unnoticed."""
+    """A log that ends early is a host failure, since a flip would seem unnoticed without the log."""
     monkeypatch.setattr(containers_module, "GONE_S", 0.05)
     engine.api.streams[-1].write(error=OSError("connection reset"))
     assert soon(lambda: exits)
@@ -177,8 +177,8 @@ def test_a_log_continues_after_a_restart_without_repeating_lines(engine, tmp_pat
 @pytest.mark.parametrize(
     ("looked", "host"), [(True, "killed for memory"), (False, "somebody else ended it with SIGKILL")]
 )
-def test_an_end_by_kill_is_looked_at_for_want_of_memory(engine, containers, exits, looked, host):
-    """Some engines tell of the end before they tell of the memory, or of the end alone."""
+def test_a_killed_container_is_checked_for_out_of_memory(engine, containers, exits, looked, host):
+    """A killed container is checked for an OOM kill, which some engines report late or not at all."""
     engine.api.state = {"Running": False, "ExitCode": 137, "OOMKilled": looked}
     containers._event("die", NAME, {"exitCode": "137"}, float("inf"))
     assert [exit.host for exit in exits] == [host]
@@ -271,7 +271,7 @@ tun0\t0000DA0A\t00000000\t0001\t0\t0\t0\t0000FEFF\t0\t0\t0
 
 
 def test_the_hosts_own_routes_are_left_alone(monkeypatch, tmp_path):
-    """A network that the host reaches, as behind a VPN, is taken last; what the engine has is never taken."""
+    """Subnets that the host routes, as behind a VPN, are chosen last, and the engine's own are never chosen."""
     table = tmp_path / "route"
     table.write_text(ROUTES)
     monkeypatch.setattr(subnets, "ROUTES", table)

@@ -1,4 +1,4 @@
-"""What the doctor says of engines: one that will do, and each way in which one will not, with what to do."""
+"""The doctor's findings for a suitable engine, and its advice for each kind of unsuitable one."""
 
 import os
 import sys
@@ -18,7 +18,7 @@ ABROAD = "6.10.14-linuxkit"
 
 @pytest.fixture
 def engine(tmp_path, monkeypatch):
-    """An engine of ours on the path and in the SDK, with images in it, of which a test says what it says of itself."""
+    """A fake engine with images, on the path and in the SDK; each test sets the information that it reports."""
     script = tmp_path / "docker"
     monkeypatch.setenv("PATH", str(tmp_path))
     monkeypatch.setenv("DOCKER_HOST", "unix:///somewhere.sock")
@@ -35,7 +35,7 @@ def engine(tmp_path, monkeypatch):
 
 
 class Api:
-    """As much of the SDK's client as is asked."""
+    """The part of the SDK's client that the doctor uses."""
 
     def __init__(self, info, api):
         self.info = lambda: info
@@ -58,7 +58,7 @@ class Api:
 
 
 def missing():
-    """What the doctor finds amiss: for each what it saw and what helps."""
+    """Return the problems that the doctor finds, each with what it saw and its advice."""
     return {found.what: f"{found.seen}; {found.help}" for found in examine() if not found.ok}
 
 
@@ -112,7 +112,7 @@ def test_what_is_left_on_another_kernel_can_be_removed(engine, monkeypatch, caps
 
 @pytest.mark.parametrize("limits", [{"MemoryLimit": True}, {"PidsLimit": True}, {}])
 def test_an_engine_without_root_needs_limits(engine, limits):
-    """Without both controllers a container's bounds are none."""
+    """A rootless engine needs the memory and pids controllers, without which containers have no limits."""
     engine(SecurityOptions=["name=seccomp", "name=rootless"], **limits)
     help_ = "delegate the cgroup controllers memory and pids to your user, or run it as root"
     assert missing() == {"rootless": f"the engine runs without root; {help_}"}

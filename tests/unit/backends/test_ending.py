@@ -1,4 +1,4 @@
-"""Everything is let go of, also when a part of the ending fails."""
+"""All resources are released, even if part of the cleanup fails."""
 
 import signal
 from contextlib import closing
@@ -65,7 +65,7 @@ class FakeForkServer:
         self.closed = True
 
 
-def test_one_that_cannot_be_killed_does_not_keep_the_others(tmp_path, monkeypatch):
+def test_a_process_that_cannot_be_killed_does_not_stop_cleanup(tmp_path, monkeypatch):
     """Every process is tried, and the error names the one that is left."""
     monkeypatch.setattr("straybit.backends.processes.processes.GRACE_S", 0.01)
     monkeypatch.setattr("straybit.backends.processes.processes.GONE_S", 0.01)
@@ -98,8 +98,8 @@ class Broken:
         raise BackendError("gossip-1 did not end")
 
 
-def test_a_backend_ends_its_fork_server_whatever_a_cluster_says(monkeypatch):
-    """Closing goes on behind a cluster that cannot be closed."""
+def test_a_backend_stops_its_fork_server_even_if_a_cluster_fails_to_close(monkeypatch):
+    """The backend closes its fork server even if a cluster cannot be closed."""
     fork_server = FakeForkServer()
     monkeypatch.setattr(process_module, "ForkServer", lambda *_, **__: fork_server)
     backend = ProcessBackend()
@@ -123,7 +123,7 @@ def test_clusters_close_their_backends_even_if_a_cluster_cannot_be_closed(monkey
 
 
 class Services:
-    """A cluster's, in whose ending somebody presses Ctrl-C again and again; or that cannot be ended."""
+    """A cluster's services whose shutdown is interrupted by Ctrl-C repeatedly, or fails."""
 
     def __init__(self, error=None):
         self.error = error
@@ -155,7 +155,7 @@ def cluster_of(services, tmp_path, run="straybit-1"):
 
 
 def test_an_interrupt_comes_when_a_cluster_has_been_taken_down(tmp_path):
-    """Ctrl-C, again and again, does not leave containers behind."""
+    """Repeated Ctrl-C is deferred until the cluster has been stopped and cleaned up."""
     services = Services()
     with pytest.raises(KeyboardInterrupt):
         cluster_of(services, tmp_path).close()

@@ -1,4 +1,4 @@
-"""What is said where the engine, the compose plugin or an image is missing: one line, with what to do."""
+"""A missing engine, compose plugin or image is reported in one line, with advice."""
 
 import hashlib
 import json
@@ -56,7 +56,7 @@ def test_no_permission_has_its_own_message(monkeypatch):
     ["docker: compose is not a docker command.", "unknown flag: --short\n\nTo get more help with docker, read on"],
 )
 def test_no_compose_plugin_is_one_line(client, said):
-    """What to install; a client's own words about a plugin that it does not know are its whole help."""
+    """A missing compose plugin is one line that says what to install, instead of the client's whole help text."""
     client(said)
     with pytest.raises(
         EngineError, match=r"^no working Docker Compose plugin was found; install it, version 2.24 or newer$"
@@ -65,7 +65,7 @@ def test_no_compose_plugin_is_one_line(client, said):
 
 
 def test_no_client_is_one_line(monkeypatch, tmp_path):
-    """Without a docker client there is nothing to ask."""
+    """A missing docker client is reported in one line, with advice."""
     monkeypatch.setenv("PATH", str(tmp_path))
     with pytest.raises(
         EngineError, match="no docker client on the path; install Docker, or run with --backend process"
@@ -98,7 +98,7 @@ def test_a_compose_error_is_reported_with_advice(client, tmp_path, said, told):
     assert "\n" not in str(caught.value)
 
 
-def test_no_permission_within_a_container_is_no_matter_of_the_socket(client, tmp_path):
+def test_a_permission_error_in_a_container_gets_no_socket_advice(client, tmp_path):
     """A file that a container may not open gets no advice about groups."""
     client("exec: /entry.sh: permission denied")
     with pytest.raises(EngineError, match="failed: exec: /entry.sh: permission denied$"):
@@ -114,7 +114,7 @@ def test_a_recent_compose_plugin_is_accepted(client, version):
 
 @pytest.mark.parametrize("version", ["2.23.3", "v2.3.4", "1.29.2"])
 def test_an_old_compose_plugin_is_refused_with_both_versions(client, version):
-    """It would take our file for a mistake."""
+    """An old compose plugin, which would reject our file, is refused with its version and the minimum."""
     client(does=f"echo {version}")
     with pytest.raises(EngineError, match=f"plugin is version {version}, and 2.24 is the oldest that will do; install"):
         compose_version()
@@ -136,7 +136,7 @@ wait
 
 
 def test_compose_is_ended_with_all_it_started_before_an_interrupt_goes_on(client, tmp_path):
-    """The client's plugin is a child process, which would go on by itself."""
+    """An interrupt first stops compose's child processes, which would otherwise keep running."""
     os.mkfifo(tmp_path / "begun")
     client(does=WITH_A_CHILD.format(folder=tmp_path))
     children = []
@@ -155,7 +155,7 @@ def test_compose_is_ended_with_all_it_started_before_an_interrupt_goes_on(client
 
 @pytest.mark.slow
 def test_compose_that_will_not_stop_is_killed_with_its_children(client, tmp_path):
-    """Nothing is left when its time is over."""
+    """A compose command that ignores SIGINT is killed with its children when its time is up."""
     client(does=f"trap '' INT; sleep 60 & echo $! >{tmp_path}/child; echo $$ >{tmp_path}/self; wait; wait; sleep 60")
     with pytest.raises(EngineError, match="not finished within 1 s"):
         ask_docker(["compose", "up"], budget_s=1.0)
@@ -236,7 +236,7 @@ def certificates(folder):
 
 
 def told(client, tmp_path):
-    """What the docker client is told of DOCKER_HOST and DOCKER_CONTEXT."""
+    """Return the DOCKER_HOST and DOCKER_CONTEXT that the docker client receives."""
     client(does='echo "${DOCKER_HOST-none} ${DOCKER_CONTEXT-none}"')
     return ask_docker(["compose", "ps"]).strip()
 
@@ -274,7 +274,7 @@ def test_certificates_are_shown_to_the_engine(config, monkeypatch):
 
 
 def test_a_host_that_is_named_goes_before_any_context(config, client, tmp_path, monkeypatch):
-    """DOCKER_HOST, without certificates unless they are asked for."""
+    """DOCKER_HOST overrides any context, and uses no certificates unless TLS is requested."""
     monkeypatch.setenv("DOCKER_HOST", "tcp://there:2375")
     monkeypatch.setenv("DOCKER_CONTEXT", "away")
     monkeypatch.setenv("DOCKER_CERT_PATH", str(certificates(tmp_path / "certificates")))
@@ -284,7 +284,7 @@ def test_a_host_that_is_named_goes_before_any_context(config, client, tmp_path, 
 
 @pytest.mark.parametrize(("variable", "verify"), [("DOCKER_TLS_VERIFY", True), ("DOCKER_TLS", False)])
 def test_a_hosts_certificates_are_used(config, tmp_path, monkeypatch, variable, verify):
-    """DOCKER_TLS_VERIFY looks whose they are, DOCKER_TLS does not; both show ours."""
+    """Both TLS variables send the client certificate, but only DOCKER_TLS_VERIFY verifies the server."""
     folder = certificates(tmp_path / "certificates")
     monkeypatch.setenv("DOCKER_HOST", "tcp://there:2376")
     monkeypatch.setenv("DOCKER_CERT_PATH", str(folder))
@@ -294,7 +294,7 @@ def test_a_hosts_certificates_are_used(config, tmp_path, monkeypatch, variable, 
 
 
 def test_certificates_that_are_missing_are_one_line(config, monkeypatch):
-    """It says where they were looked for."""
+    """The error for missing certificates says where they were looked for."""
     monkeypatch.setenv("DOCKER_HOST", "tcp://there:2376")
     monkeypatch.setenv("DOCKER_TLS_VERIFY", "1")
     with pytest.raises(EngineError, match=f"^TLS needs ca.pem, cert.pem and key.pem in {config} .DOCKER_CERT_PATH"):

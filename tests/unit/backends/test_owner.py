@@ -1,4 +1,4 @@
-"""Whose containers they are: a process that is alive, a dead one, or nobody this machine knows."""
+"""The owner of containers: a live process, a dead one, or one that is unknown on this machine."""
 
 import os
 import signal
@@ -13,7 +13,7 @@ from straybit.backends.containers.owner import is_alive, this_owner
 
 
 def label(**changed):
-    """This process's own, with other words in some of its places."""
+    """Return this process's label, with some parts replaced."""
     words = dict(zip(("host", "pid", "start", "boot", "namespace"), this_owner().split("/"), strict=True))
     return "/".join({**words, **{name: str(word) for name, word in changed.items()}}.values())
 
@@ -32,8 +32,8 @@ def test_an_owner_whose_process_has_ended_is_dead():
     assert is_alive(label(pid=process.pid, start=1)) is False
 
 
-def test_one_that_has_ended_and_was_not_waited_for_is_dead():
-    """A zombie keeps number and start, and owns nothing."""
+def test_a_zombie_is_dead():
+    """A zombie counts as dead, although it keeps its pid and start time."""
     with subprocess.Popen(["sleep", "60"]) as process:
         start = Path(f"/proc/{process.pid}/stat").read_text().rpartition(")")[2].split()[19]
         owner = label(pid=process.pid, start=start)

@@ -10,7 +10,7 @@ from straybit.backends.threads import HeldBack, Workers
 
 
 def test_answers_come_in_order_and_several_are_under_way_at_a_time():
-    """Four that wait for each other all come back."""
+    """Four items run concurrently, and their results are returned in order."""
     meet = threading.Barrier(4, timeout=30)
     with Workers(4, "workers") as workers:
         assert workers.each(lambda n: (meet.wait(), n)[1], [3, 1, 2, 0]) == [3, 1, 2, 0]
@@ -18,7 +18,7 @@ def test_answers_come_in_order_and_several_are_under_way_at_a_time():
 
 
 def test_the_first_error_is_raised_once_all_have_ended():
-    """In the items' order, and not in the order of time."""
+    """After all items have ended, the error of the first item is raised, not the earliest error."""
     last, done = threading.Event(), []
 
     def work(n):
@@ -35,7 +35,7 @@ def test_the_first_error_is_raised_once_all_have_ended():
 
 
 def test_an_interrupt_while_work_is_handed_out_comes_after_that(monkeypatch):
-    """Where it would leave a pool's lock taken; all the work is still done, and closing does not hang."""
+    """An interrupt during submission, which would leave a lock held, is deferred; all work still runs."""
     submit, done = ThreadPoolExecutor.submit, threading.Semaphore(0)
 
     def interrupted(self, *args):
@@ -52,7 +52,7 @@ def test_an_interrupt_while_work_is_handed_out_comes_after_that(monkeypatch):
 
 
 def test_an_interrupt_while_waiting_comes_at_once():
-    """Before what is under way has ended."""
+    """An interrupt during the wait is raised before the running work has ended."""
     go = threading.Event()
 
     def work(_):
@@ -100,8 +100,8 @@ def test_termination_signals_are_deferred_until_the_block_ends(number):
     assert (held, heard) == ([], [number])
 
 
-def test_one_that_raises_at_the_exit_keeps_no_other_from_being_heard():
-    """Ctrl-C and then SIGTERM, as when a job is cancelled; both handlers are the usual ones again."""
+def test_a_deferred_signal_that_raises_does_not_suppress_others():
+    """After Ctrl-C and SIGTERM, as when a job is cancelled, both are delivered and both handlers are restored."""
     heard = []
     usual = signal.signal(signal.SIGTERM, lambda *_: heard.append(signal.getsignal(signal.SIGINT)))
     ctrl_c = signal.getsignal(signal.SIGINT)
@@ -123,15 +123,15 @@ def hold(*numbers, error=None):
             raise error
 
 
-def test_an_error_stands_behind_the_interrupt_that_was_held_back():
-    """What went wrong in taking something down is not forgotten."""
+def test_a_cleanup_error_is_the_context_of_a_deferred_interrupt():
+    """An error during cleanup becomes the context of the deferred KeyboardInterrupt."""
     error = ValueError("it would not go")
     with pytest.raises(KeyboardInterrupt) as caught:
         hold(signal.SIGINT, error=error)
     assert caught.value.__context__ is error
 
 
-def test_what_the_kernel_answers_is_left_to_it():
-    """A process that SIGTERM ends is ended by it, held back or not."""
+def test_default_signal_actions_are_not_deferred():
+    """SIGTERM keeps its default action if it has no handler."""
     with HeldBack():
         assert signal.getsignal(signal.SIGTERM) is signal.SIG_DFL

@@ -1,4 +1,4 @@
-"""Logins are never flipped, also in protocols that nobody knows."""
+"""Logins are never flipped, even in unknown protocols."""
 
 from check_samples import exchange, reply, sent
 

@@ -39,7 +39,7 @@ KEYS = {"AWS_ACCESS_KEY_ID": "a", "AWS_SECRET_ACCESS_KEY": "b", "AWS_DEFAULT_REG
 
 
 class Once(CheckSession):
-    """Believes each effect at once, to measure more flips in the same time."""
+    """Accepts each effect without confirming it, to measure more flips in the same time."""
 
     def _happens_again(self, *_: object) -> bool:
         return True
@@ -94,7 +94,7 @@ def run(command: Sequence[str], server: servers.Address, **options: object) -> N
 
 
 def test_dumps_of_postgresql_are_wrong_without_any_error(measure):
-    """So is what a restore stores. Neither the protocol nor the file has a checksum."""
+    """pg_dump can silently write a wrong dump, since neither the protocol nor the file has a checksum."""
     options = ["-h", "{host}", "-p", "{port}", "-U", "tester"]
     psql = [servers.program("psql", "postgresql"), *options, "-v", "ON_ERROR_STOP=1", "-q", "postgres"]
     with servers.postgres() as server:

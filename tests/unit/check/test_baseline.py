@@ -18,7 +18,7 @@ from straybit.journal.head import describe_run
 
 
 def judged(*names, kind="GET order:*", check="a checksum", link="127.0.0.1:6379"):
-    """Values in which a check noticed every flip, or with `check=""` nobody."""
+    """Return values in which a check noticed every flip, or with `check=""` none."""
     ending = Ending.NOTICED if check else Ending.PASSED
     shots = [msgspec.structs.replace(shot(kind=kind, value=name), link=link) for name in names]
     return judge_values([repetition(ending, of=one, check=check) for one in shots])
@@ -32,14 +32,14 @@ def kept(tmp_path):
 
 
 def test_a_value_is_found_again_after_refactorings(kept):
-    """Neither the port nor the key is part of it."""
+    """A baseline value is still found after its port and key have changed."""
     moved = judged("price", "item", kind="GET purchase:*", link="127.0.0.1:7000")
     assert compare(kept, moved) == compare(kept, judged("price", "item"))
     assert compare(kept, moved).lost == compare(kept, moved).missing == ()
 
 
 def test_a_value_that_lets_damage_through_is_lost(kept):
-    """Others of the same name in other messages don't hide it."""
+    """A value that lost its protection is reported, even if a protected one elsewhere has the same name."""
     now = (*judged("price", check=""), *judged("item"), *judged("price", kind="GET cart:*"))
     assert [one.name for one in compare(kept, now).lost] == ["price"]
 
@@ -63,7 +63,7 @@ def test_a_file_that_keeps_flips_is_read_as_the_values_that_hold_them(tmp_path):
 
 
 def test_any_other_file_is_one_clear_error(tmp_path):
-    """It names the file, and says what to do."""
+    """An unreadable baseline raises an error that names the file and says what to do."""
     (tmp_path / "a.json").write_text("[]")
     with pytest.raises(ValueError, match=r"a\.json cannot be read: .*; delete it to make a new one"):
         read_baseline(tmp_path / "a.json")
@@ -71,7 +71,7 @@ def test_any_other_file_is_one_clear_error(tmp_path):
 
 
 def test_a_value_that_was_not_flipped_in_time_is_named_and_gives_no_verdict(kept, tmp_path):
-    """Its checksum may be gone. The files for CI agree with the exit code."""
+    """A baseline value that was never flipped may have lost its checksum, so CI files report no verdict."""
     sent = reply("GET order:1", b'{"price": 19.99, "item": "apples"}')
     targets = record("t", [(Exchange((sent,)), 0.1)] * 3).targets
     result = Result(seed=0, targets=targets, repetitions=(judged("item")[0].example,))

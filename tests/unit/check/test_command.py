@@ -33,13 +33,13 @@ def runner(code, **options):
     ],
 )
 def test_a_run_is_compared_with_unharmed_runs(output, what, notices):
-    """The exit code first, then error messages, then the output."""
+    """A run is compared by exit code first, then by error messages, then by output."""
     failure = compare(MODEL, output)
     assert (failure and failure.what, failure and failure.notices) == (what, notices)
 
 
 def test_a_usual_warning_that_quotes_the_damage_is_no_error_message():
-    """Otherwise every flip would count as noticed."""
+    """A usual warning that quotes the damaged value is not an error, or every flip would count as noticed."""
     usual = UsualOutput.of([Output(0, "apples", ("warning: apples are old", ""))])
     assert compare(usual, Output(0, "arples", ("warning: arples are old", ""))).silent
 
@@ -76,7 +76,7 @@ def test_an_error_is_no_wrong_data_although_the_runner_of_tests_is_unknown(line,
 
 
 def test_only_the_exit_code_of_tests_matters():
-    """They print how long they took; and they compare results, which production does not."""
+    """Only the exit code of tests is compared, and a failed comparison in a test does not count as noticed."""
     assert compare(MODEL, Output(0, "ok  \tshop\t0.213s"), is_test=True) is None
     failure = compare(MODEL, Output(1, "--- FAIL: TestPrice (0.00s)\n    shop_test.go:4: got 3, want 1"), is_test=True)
     assert (failure.what, failure.notices) == ("TestPrice failed: got 3, want 1", False)
@@ -103,7 +103,7 @@ def test_the_suggested_pattern_removes_what_changes_and_little_else(was, now, pa
 
 
 def test_what_changes_is_ignored_and_the_rest_is_compared():
-    """A number that is another one in each run, next to one that a flip may change."""
+    """A number that varies between runs is ignored, while a value next to it is still compared."""
     noisy = runner("import os, sys; print('done in', os.getpid(), 'ms:', sys.stdin.read() or 19.99)")
     for _ in range(4):
         noisy.prepare("it")
@@ -137,7 +137,7 @@ def test_output_beyond_what_is_kept_is_compared_as_well(monkeypatch):
 
 
 def test_a_folder_that_a_flip_closed_is_emptied_as_well(tmp_path):
-    """A mode is one number on the wire."""
+    """The output folder is emptied even if a flipped mode made a subfolder inaccessible."""
     out = tmp_path / "out"
     one = runner(f"import os; os.makedirs({str(out / 'a' / 'b')!r}); os.chmod({str(out / 'a')!r}, 0)", folder=out)
     for _ in range(2):
@@ -146,7 +146,7 @@ def test_a_folder_that_a_flip_closed_is_emptied_as_well(tmp_path):
 
 
 def test_what_a_link_in_the_folder_leads_to_is_left_alone(tmp_path):
-    """The command may copy links to anywhere."""
+    """Emptying the folder removes symbolic links without touching their targets."""
     (tmp_path / "other").mkdir(mode=0o755)
     (tmp_path / "other" / "file").touch()
     one = runner("", folder=tmp_path / "out")
@@ -159,7 +159,7 @@ def test_what_a_link_in_the_folder_leads_to_is_left_alone(tmp_path):
 
 
 def test_a_command_that_goes_on_is_killed_with_all_it_started(monkeypatch):
-    """Also a child that holds the output open; but first, its connections are closed."""
+    """A command that does not end has its connections closed, and is then killed with its children."""
     cut = []
     monkeypatch.setattr("straybit.check.command.GRACE_S", 0)
     slow = runner("import signal, subprocess; subprocess.Popen(['sleep', '1000']); signal.pause()", patience_s=0.1)

@@ -16,7 +16,7 @@ def evidence(flip, seen, unharmed):
 
 
 def test_nothing_new_is_no_evidence():
-    """Not even an error, a closed connection or a repeated request, if unharmed runs have the same."""
+    """An error, a closed connection or a repeated request is not evidence if unharmed runs have it too."""
     run = exchange(*ASKED, *ASKED, reply("INCR name", b"-ERR value is not an integer\r\n"), closed=[(0, "client")])
     assert evidence(shot(), run, [run]) == ()
 
@@ -41,14 +41,14 @@ def test_an_http_status_that_is_an_error(status, is_error):
 
 
 def test_the_connection_of_the_flipped_message_was_lost():
-    """Other connections may end at any time."""
+    """Only the loss of the flipped message's connection is evidence, since others may end at any time."""
     unharmed = [exchange(*ASKED)]
     assert evidence(shot(), exchange(*ASKED, closed=[(0, "client")]), unharmed) == ("the client closed the connection",)
     assert evidence(shot(), exchange(*ASKED, closed=[(1, "client")]), unharmed) == ()
 
 
 def test_who_closes_first_after_the_last_message_is_chance():
-    """Unless the connection carried less than usual, or was reset."""
+    """Which side closes first is not evidence, unless the connection carried less than usual or was reset."""
     unharmed = [exchange(*ASKED, closed=[(0, "server")])]
     assert evidence(shot(), exchange(*ASKED, closed=[(0, "client")]), unharmed) == ()
     assert evidence(shot(), exchange(*ASKED, closed=[(0, "reset")]), unharmed)
@@ -67,7 +67,7 @@ def test_a_client_need_not_wait_for_the_last_bytes_of_an_unknown_protocol():
 
 
 def test_a_server_that_closes_after_its_last_reply_may_do_so_after_the_test():
-    """Then unharmed runs did not see it; but a connection that ended early was lost."""
+    """A close after the last reply is not evidence, since unharmed runs may miss it, but an early close is."""
     closed = exchange(*ASKED, closed=[(0, "server")])
     assert evidence(shot(), closed, [exchange(*ASKED)]) == ()
     nothing = exchange(ASKED[0], reply("GET order:7", b"$-1\r\n"), closed=[(0, "server")])
@@ -100,7 +100,7 @@ def test_a_stream_in_more_pieces_than_before_was_not_sent_again():
 
 
 def test_a_request_that_is_another_one_in_each_run_was_not_sent_again():
-    """Such as one with a timestamp: no unharmed run has the very same."""
+    """A request that differs in each run, such as one with a timestamp, is a retry only if it is sent twice."""
     flip = shot("SET now", direction=Direction.UP)
     runs = [exchange(sent("SET now", b"1")), exchange(sent("SET now", b"2"))]
     assert evidence(flip, exchange(sent("SET now", b"3")), runs) == ()

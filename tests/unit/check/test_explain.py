@@ -51,7 +51,7 @@ def recoded(data):
     ],
 )
 def test_a_function_that_believes_the_damage_computes_the_original_checksum(functions, checksum):
-    """Also if the data was parsed and written again. Otherwise, it sees the damage and does its work."""
+    """A function that believes the damage returns the original checksum, even for re-encoded data."""
     watch, damage = digests.WATCH, damage_in(DATA, PRICE, 1)
     watch.begin(None)
     original, damaged = checksum(DATA[9:]), checksum(DAMAGED[9:])
@@ -92,7 +92,7 @@ def observed(*, wire=(), failure=FAILED, answer=DATA, noted=None, **seen):
 
 
 def told(first, *others):
-    """What these runs tell, in the order in which the flip is repeated."""
+    """Return the conclusion from these runs, given in the order in which the flip is repeated."""
     rest = iter(others)
     return explain(first, lambda _: next(rest), listed=0, usual=lambda: ())
 
@@ -114,7 +114,7 @@ def test_a_checksum_that_was_never_sent_is_no_check():
 
 
 def test_words_that_always_differ_prove_nothing():
-    """Such as a time in a message."""
+    """Text that differs in every run, such as a time, is not evidence of a check."""
     first, second, third = (observed(texts=(f"at {second}",), noted=BELIEVED, reached=True) for second in range(3))
     first = observed(texts=first.texts, reached=True)
     found = told(first, second, third)
@@ -140,7 +140,7 @@ def test_a_test_that_compares_has_noticed_nothing():
 
 
 def test_checks_that_are_not_in_checksum_functions_of_the_process():
-    """An exception that the project lists, and a server that accepts the damage once its checksum fits."""
+    """An exception that the project lists is a check, and so is a server that verifies the checksum."""
     assert told(observed(listed=1)).check == LISTED
     noted = Digests(of_original=frozenset([bytes.fromhex("00112233445566778899aabbccddeeff")]))
     digest = b64encode(*noted.of_original)

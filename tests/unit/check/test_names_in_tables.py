@@ -6,7 +6,7 @@ from straybit.check.terminal import NAME, shorten
 
 
 def test_shortened_names_stay_distinguishable():
-    """A request and its reply, or two files in the same folder."""
+    """Shortened names still distinguish a request from its reply, and two files in one folder."""
     folder = "GET /reports/2026/december/orders/of/all/customers"
     names = ["PING", f"{folder}/a.csv", f"{folder}/a.csv (reply)", f"{folder}/b.csv (reply)"]
     short = shorten(names)

@@ -45,12 +45,12 @@ def test_a_command_that_reports_success_has_not_noticed_a_wrong_result(evidence,
     ],
 )
 def test_a_test_that_knows_the_right_value_notices_nothing_for_the_product(failure, expected):
-    """An error of the driver is something else."""
+    """A test's failed comparison does not count as noticed, but a driver's error does."""
     assert ending(is_test=True, failure=failure) is expected
 
 
 def test_a_flip_that_changes_no_result_of_a_command_lets_nothing_through():
-    """That is only known if what the command leaves behind is compared. Tests compare only a part."""
+    """A flip without effect is harmless only if a command's whole result is compared; tests compare only a part."""
 
     def found(**known):
         evidence = seen_from_outside(FlipEvidence(delivered=True), WRONG, **known)

@@ -98,7 +98,7 @@ def test_urls_state_and_advice(till):
 
 
 def test_a_link_knows_the_usual_messages(till, monkeypatch):
-    """So a test names neither the wire nor the kind of message."""
+    """A link finds the wire and the usual kind of message by itself."""
     monkeypatch.setattr("straybit.check.fixture.is_down", lambda *_: False)
 
     link = OwnLink(Sealed(), "till://127.0.0.1/", [], wire=None, seed=1)

@@ -17,7 +17,7 @@ def kept(*messages, found):
 
 
 def test_data_is_what_reappears():
-    """Neither the questions to the server, nor what the command does not use."""
+    """Only values that reappear in the result are data, not requests or unused answers."""
     asked = sent("GET price", b"price"), reply("GET price", b"19.99"), reply("GET other", b"12.34")
     assert kept(*asked, found="price: 19.99") == {("GET price", "down")}
 
@@ -28,7 +28,7 @@ def test_data_may_also_be_sent():
 
 
 def test_encrypted_data_is_in_the_largest_messages():
-    """Nothing of it reappears. Tests, of which nothing is compared, have no such data."""
+    """If no data reappears, the largest messages are taken as encrypted data, except for tests."""
     listed, pack = reply("GET keys", b"some keys"), reply("GET pack", b"Zm9v" * 100)
     assert kept(sent("GET pack"), listed, pack, found="text") == {("GET pack", "down")}
     recording = record("it", [(exchange(listed, pack), 0.1)] * 3)

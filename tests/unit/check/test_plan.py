@@ -27,7 +27,7 @@ def test_the_same_seed_gives_the_same_flips():
 
 
 def test_each_value_is_flipped_once_before_any_is_flipped_again():
-    """So a short run says something about all of them."""
+    """Every value is flipped once before any is repeated, so a short run covers all of them."""
     assert {shot.value for shot in islice(draw(ORDERS, 3), 4)} == {"price", "item", "n", "value"}
 
 

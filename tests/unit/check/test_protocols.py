@@ -26,7 +26,7 @@ pytestmark = [pytest.mark.fetched, pytest.mark.timeout(300)]
 
 
 class Watched(OwnLink):
-    """A link that also tells what it carried, and what was flipped there."""
+    """A link that also reports what it carried and what was flipped."""
 
     def __init__(self, links: ProxyLinks, url: str) -> None:
         self.flipped: list[str] = []
@@ -168,7 +168,7 @@ def test_a_flip_changes_another_account(links, mariadb):
 
 
 def test_mysql_with_the_client_in_c(links, mariadb):
-    """It asks for more details about columns, and for several results at once."""
+    """MariaDB's C client is understood, including extra column details and multiple results."""
     link = Watched(links, mariadb)
     command = [servers.program("mariadb", "mariadb-client"), f"-h{link.host}", f"-P{link.port}", "-uroot", "-Dshop"]
     both = "SELECT owner FROM account; SELECT balance FROM account WHERE id = 8"

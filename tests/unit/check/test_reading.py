@@ -15,7 +15,7 @@ def passages(proxy, at):
 
 
 def test_connections_that_ended_before_a_run_are_not_read():
-    """That would take as long as reading those of the run. Here, it would fail: their wire does not exist."""
+    """Connections that ended before the run are skipped to save time; here, reading them would fail."""
     reader = TrafficReader({"old": "nothing", "new": "resp"})
     seen = reader.read([*passages("old", 0), *passages("new", 10)], since=5)
     assert [message.link for message in seen.messages] == ["new"]

@@ -13,7 +13,7 @@ def kinds(*runs):
 
 
 def test_numbers_and_ids_are_written_as_a_star():
-    """A kind is what a person would group by."""
+    """Numbers and ids become a star, so that messages are grouped as a person would group them."""
     assert generalise("GET order:7") == "GET order:*"
     assert (
         generalise("PUT /v1/bucket/3f0e9a52-1b7c-4c1e-9d62-0a1b2c3d4e5f.json?part=2") == "PUT /v1/bucket/*.json?part=*"
@@ -43,7 +43,7 @@ def test_ordinals_count_among_equals_as_the_proxy_counts():
 
 
 def test_connection_setup_is_never_flipped():
-    """Nor are its replies: one bit of `SELECT 1` leads to another database."""
+    """Setup commands and their replies are not flipped, since one bit of `SELECT 1` selects another database."""
     run = exchange(sent("SELECT 1"), reply("SELECT 1"), sent("AUTH ann"), sent("GET a"), reply("GET a"))
     found = record("test", [(run, 0.1)] * 3)
     assert [target.sent.identity for target in found.targets] == ["GET a", "GET a"]

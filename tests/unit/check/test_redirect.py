@@ -44,7 +44,7 @@ def test_methods_that_a_plugin_restored_are_replaced_again(redirect, listening):
 
 
 def test_another_class_of_sockets_keeps_its_own_methods(redirect, listening, monkeypatch):
-    """As gevent brings one. Its methods get the new address, and are there again at the end."""
+    """A replacement socket class, like gevent's, is redirected through its own methods and then restored."""
     asked = []
 
     class Green(socket.socket):

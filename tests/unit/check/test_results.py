@@ -49,13 +49,13 @@ def test_coverage_is_the_share_of_protected_values():
 
 
 def test_a_value_is_the_same_whichever_test_sends_it():
-    """Otherwise each new test would change the figure."""
+    """A value counts once however many tests send it, so new tests do not change the figure."""
     tests = [noticed("id", test="test_a"), repetition(of=shot(value="id", test="test_b"))]
     assert [(one.verdict, one.flips) for one in coverage_of(tests).values] == [(Protection.THROUGH, 2)]
 
 
-def test_of_a_command_whatever_refuses_every_flip_is_a_check():
-    """It knows no right values. Four flips may be chance."""
+def test_a_value_is_protected_if_a_command_refuses_every_flip():
+    """A value is protected if a command, which knows no right values, refuses five flips; four may be chance."""
     refused = repetition(Ending.NOTICED, failure=Failure(what="exit code 1", notices=True), is_impartial=True)
     assert [coverage_of([refused] * count).total.protected for count in (4, 5)] == [0, 1]
 
@@ -78,14 +78,14 @@ def test_a_control_reports_no_findings():
 
 
 def test_with_several_servers_each_row_names_its_own():
-    """By the port alone if it is on this machine, so that it fits into the table."""
+    """With several servers, each row names its server, by the port alone if it is local."""
     other = repetition(of=msgspec.structs.replace(shot(), link="db:5432"))
     names = [row.name for row in coverage_of([repetition(), other]).rows]
     assert names == ["GET order:* (reply) at :6379", "GET order:* (reply) at db:5432"]
 
 
 def test_kinds_that_go_unnoticed_most_come_first():
-    """As in a coverage report that is sorted by what is missing."""
+    """Kinds with the most unnoticed flips come first, as in a coverage report sorted by misses."""
     silent, masked = repetition(Ending.RETURNED, of=shot("GET z")), repetition(of=shot("GET m"))
     rows = coverage_of([noticed(kind="GET a"), silent, masked, silent]).rows
     assert [row.name for row in rows] == ["GET z (reply)", "GET m (reply)", "GET a (reply)"]
@@ -128,7 +128,7 @@ def test_a_change_in_binary_data_is_reported_as_the_value():
 
 
 def test_findings_read_as_one_would_tell_a_colleague():
-    """The value, the test, and who noticed."""
+    """A finding is one sentence with the value, the test, and who noticed."""
     assert sentence(repetition()) == "GET order:7 returned 39.99 instead of 19.99, and test_invoice passed"
     kind = ChangedValue(about="GET order:7", before="$", after=",", cls=FieldClass.TYPE)
     assert sentence(repetition(change=kind)).startswith("GET order:7 returned value ',' instead of '$', and")
@@ -138,7 +138,7 @@ def test_findings_read_as_one_would_tell_a_colleague():
 
 @pytest.mark.parametrize(("wires", "is_hinted"), [(["http1"], True), (["http1", "resp"], False)])
 def test_traffic_behind_an_http_server_is_not_forgotten(wires, is_hinted):
-    """Only a variable leads it through the proxy."""
+    """For HTTP traffic, a note explains that the traffic behind the server needs `--straybit-through`."""
     targets = tuple(Candidate(test="t", kind="GET /", ordinal=0, sent=reply("GET /", wire=wire)) for wire in wires)
     text = " ".join(notes(Result(seed=0, targets=targets, repetitions=())))
     assert ("--straybit-through=VARIABLE" in text) == is_hinted

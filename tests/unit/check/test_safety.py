@@ -139,7 +139,7 @@ def test_links_to_random_ports_have_the_same_name_in_every_run(network, listenin
 
 
 def test_people_read_what_a_random_port_is():
-    """`any` is only for flip ids, which are the same in every run."""
+    """A random port is displayed as such; `any` appears only in flip ids, which must be stable."""
     assert [*map(display_name, ["127.0.0.1:6379", "127.0.0.1:any", "db:any2"])] == [
         "127.0.0.1:6379",
         "127.0.0.1 (random port)",

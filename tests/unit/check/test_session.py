@@ -1,4 +1,4 @@
-"""Repetitions must not suffer from one another."""
+"""Repetitions must not affect one another."""
 
 import time
 
@@ -154,7 +154,7 @@ def test_a_test_that_hangs_while_it_is_recorded_costs_only_itself():
 
 
 def test_controls_end_if_no_value_has_a_plausible_bit():
-    """Otherwise the search for the first one would go on for ever."""
+    """A control run ends, instead of searching for ever, if no value has a plausible bit."""
     session = recorded(Runner, shot())
     session.control = True
     session.recordings[TEST] = record(TEST, [(exchange(reply("GET a", b"?")), 0.1)] * 3)

@@ -35,7 +35,7 @@ def test_a_limit_is_a_percentage_or_a_share(read, text, share):
 
 
 def test_workers_share_the_flips(read):
-    """Their number does not change how many there are."""
+    """Workers split the flips, so the total does not depend on their number."""
     assert [read(worker, flips="20").flips for worker in ("gw0", "gw1", "gw2")] == [7, 7, 6]
     assert read(flips="20").flips == 20
 

@@ -32,7 +32,7 @@ def valkey():
 
 
 def test_redis_field_by_field(valkey):
-    """Every type, in facts so small that one that changes hides no other."""
+    """Every Redis type is read as small facts, so that one change does not hide another."""
     options = valkey.connection_pool.connection_kwargs
     facts = source_of(f"redis://{options['host']}:{options['port']}/0")()
     assert facts["price"] == "19.99"
@@ -45,7 +45,7 @@ def test_redis_field_by_field(valkey):
 
 
 def test_a_folder_with_names_contents_and_modes(tmp_path):
-    """What `rsync` and `git clone` may get wrong without saying so."""
+    """A folder's state includes names, contents and modes, which `rsync` and `git clone` may silently get wrong."""
     folder = tmp_path / "out"
     (folder / "sub").mkdir(parents=True)
     (folder / "sub" / "a.txt").write_text("hello")
@@ -101,7 +101,7 @@ def test_a_missing_client_library_is_named(monkeypatch):
 
 @pytest.mark.fetched
 def test_postgres_by_table_key_and_column():
-    """Only what was committed; a table without a primary key has numbered rows."""
+    """PostgreSQL's committed rows are read by table, key and column, and numbered if there is no primary key."""
     with servers.postgres() as (host, port):
         url = f"postgresql://tester@{host}:{port}/postgres"
         sql = """CREATE TABLE account (id int PRIMARY KEY, owner text, balance numeric); CREATE TABLE "Log" (line text);
@@ -138,7 +138,7 @@ def test_a_server_may_be_called_valkey(monkeypatch, url):
 
 @pytest.mark.fetched
 def test_what_a_test_wrote_in_an_open_transaction_is_read_there():
-    """Many fixtures roll it back, and no other connection ever sees it."""
+    """Uncommitted rows are read through the test's own connection, since many fixtures roll them back."""
     psycopg = pytest.importorskip("psycopg")
     with servers.postgres() as (host, port):
         url = f"postgresql://tester@{host}:{port}/postgres"

@@ -21,7 +21,7 @@ def dump(token, data=DUMP):
 
 
 def test_a_line_that_varies_hides_no_damage_in_others():
-    """Neither tabs nor the size of the file matter."""
+    """A line that varies hides no damage in other lines, even in a large file with tabs."""
     before = expect([dump("aX3"), dump("b77q"), dump("9")])
     assert differences(before, dump("Z")) == ()
     assert differences(before, dump("Z", DUMP.replace("\t17.99", "\t07.99"))) == (
@@ -32,13 +32,13 @@ def test_a_line_that_varies_hides_no_damage_in_others():
 
 @pytest.mark.parametrize("lost", ["\torder\t18.99"[:1], "17.99\n", "\\unrestrict {}\n"])
 def test_a_missing_part_is_found_next_to_one_that_varies(lost):
-    """Such as a line end, which joins two lines."""
+    """A missing part, such as a line end, is found next to a part that varies."""
     before = expect([dump("a"), dump("b")])
     assert differences(before, dump("c", DUMP.replace(lost, "", 1)))
 
 
 def test_a_value_next_to_a_time():
-    """Most applications store both in one JSON object."""
+    """A value is compared even if a time in the same JSON object varies."""
 
     def order(total, at):
         return {"order:7": json.dumps({"total": total, "at": at})}
@@ -81,7 +81,7 @@ def snapshot(at, price=b"19.99"):
 
 
 def test_a_binary_file_with_a_time():
-    """Also when a byte of the time changes that was the same in all unharmed runs."""
+    """A time in a binary file is ignored, even in bytes that were the same in all unharmed runs."""
     before = expect([snapshot(1766563200), snapshot(1766563201)])
     assert differences(before, snapshot(1766599999)) == ()
     assert differences(before, snapshot(1766563201, b"39.99"))
@@ -99,7 +99,7 @@ def test_lines_are_compared_although_their_number_or_order_varies(runs):
 
 
 def test_a_missing_line_end_at_the_end_is_a_difference():
-    """It must not hide the differences in other facts either."""
+    """A missing final line end is a difference, and hides no other differences."""
     assert len(differences(expect([{"a": "1\n", "b": "2"}] * 2), {"a": "1", "b": "3"})) == 2
 
 

@@ -61,7 +61,7 @@ def run(words):
 
 
 def test_a_command_that_prints_wrong_data_is_found_out(command):
-    """A table, and the finding in words."""
+    """A command that prints wrong data gets a table and a finding in words."""
     done = run(command())
     assert done.returncode == 0, done.stderr
     assert re.search(r"^GET price \(reply\) ", done.stdout, re.MULTILINE)
@@ -70,7 +70,7 @@ def test_a_command_that_prints_wrong_data_is_found_out(command):
 
 @pytest.mark.slow
 def test_a_finding_fails_a_limit_and_can_be_repeated(command):
-    """The report has the command for that."""
+    """A finding fails `--fail-under`, and the report has a command that repeats it."""
     assert run(command("--fail-under=100")).returncode == 1
     summary = Path("straybit-out/check/summary.md").read_text()
     flip = re.search(r"straybit check '?(--repeat=[^\s']+)", summary)[1]
@@ -102,7 +102,7 @@ def test_a_single_flip_is_too_few_for_a_limit(command):
 
 
 def test_the_command_that_repeats_a_flip_keeps_what_belongs_to_the_command(monkeypatch):
-    """It may have an option of the same name."""
+    """The repeat command keeps the checked command's own options, even one with the same name."""
     monkeypatch.setattr(sys, "argv", ["straybit", "check", "--repeat=x", "--to=a:1", "--", "test", "--repeat=3"])
     assert cli_check._arguments() == ("--to=a:1", "--", "test", "--repeat=3")
 
@@ -141,7 +141,7 @@ def test_a_server_is_named_by_an_environment_variable(server, tmp_path, monkeypa
 
 @pytest.mark.slow
 def test_ctrl_c_keeps_what_is_known(command, tmp_path):
-    """The table and the report, and exit code 2."""
+    """After Ctrl-C, the results so far are reported and the exit code is 2."""
     fifo = tmp_path / "runs"
     os.mkfifo(fifo)
     words = command("--flips=100000", also=f"(open({str(fifo)!r}, 'w').write('x') and '',)")
@@ -187,7 +187,7 @@ def test_what_cannot_be_checked_is_one_line(words, says, monkeypatch):
 
 
 def test_no_earlier_report_is_left_without_a_verdict(tmp_path):
-    """CI would publish it as the result of this run."""
+    """A run without a verdict removes the earlier report, which CI would otherwise publish."""
     (tmp_path / "junit.xml").touch()
     words = [f"--to=127.0.0.1:{free_port()}", f"--out={tmp_path}", "--", "false", "{port}"]
     assert CliRunner().invoke(cli_check.command, words).exit_code == 2

@@ -44,7 +44,7 @@ class RunningProxy(ProxyServer):
         super().__init__(host, int(port))
 
     def stop(self) -> str:
-        """End it and answer what it complained about."""
+        """Stop the process and return its error output."""
         self.process.terminate()
         _, errors = self.process.communicate(timeout=10)
         assert self.process.returncode == 0, errors
@@ -65,7 +65,7 @@ class LocalProxy(ProxyServer):
         self.api.start()
 
     def stop(self) -> None:
-        """As a process ends, without waiting for bytes."""
+        """Stop as a process would, without draining bytes."""
         self.loop.submit(self.loop.stop)
         self.thread.join(10)
         self.api.stop()
@@ -75,7 +75,7 @@ class LocalProxy(ProxyServer):
 
 @pytest.fixture
 def local_proxy() -> Iterator[Callable[..., LocalProxy]]:
-    """Makes them; whatever was made is ended."""
+    """Create local proxies, and stop them after the test."""
     made: list[LocalProxy] = []
 
     def make(**options: float) -> LocalProxy:
@@ -127,7 +127,7 @@ def proxy() -> Iterator[RunningProxy]:
 
 @pytest.fixture
 def start_proxy() -> Iterator[type[RunningProxy]]:
-    """The class itself, for a process of one's own; whatever is started is ended."""
+    """Start proxies in their own processes, and stop them after the test."""
     started: list[RunningProxy] = []
 
     class Started(RunningProxy):

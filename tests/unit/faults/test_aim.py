@@ -157,7 +157,7 @@ class Timer:
 
 
 class Sink:
-    """What an editor believes to be a stream: keeps the bytes that come out."""
+    """A stand-in for an editor's stream that collects the output."""
 
     def __init__(self, direction: Direction) -> None:
         self.direction = direction
@@ -257,7 +257,7 @@ def test_a_flip_by_field_changes_that_bit_and_no_other(case: Any) -> None:
 @QUICK
 @given(aimed())
 def test_a_control_changes_nothing_and_leaves_a_receipt(case: Any) -> None:
-    """The same match with mask 0: all bytes as they were, and a receipt that says so."""
+    """A control (mask 0) changes no byte and leaves a receipt that marks it as a control."""
     script, pieces, spot, name, bit = case
     way = Direction(spot.direction)
     aim = {"wire": "http1", "message": spot.kind, "ordinal": spot.ordinal, "field": name}
@@ -329,7 +329,7 @@ def sealed(body: bytes) -> bytes:
 @QUICK
 @given(st.data())
 def test_repair_makes_the_checksum_right_again(data: st.DataObject) -> None:
-    """Damage from before the checksum was made: the body differs, and the checksum fits it, whatever the cuts."""
+    """With `repair`, the checksum matches the damaged body however the stream is cut."""
     frames = {Direction.UP: pieces_of(data, sealed(b"@bc") + sealed(b"def")), Direction.DOWN: []}
     aim = {"wire": "summed", "message": "frame", "field": "body", "bit": 0, "using": SUMMED}
     out, (receipt,) = edit(frames, "bitflip", Direction.UP, **aim, repair=True)
@@ -379,7 +379,7 @@ class Broken:
 
 
 def test_a_wire_that_fails_harms_no_byte() -> None:
-    """Its mistake is as if it were lost: bytes pass unchanged."""
+    """If a wire's parser fails, the bytes pass unchanged."""
     pieces = {Direction.UP: [b"some", b"thing"], Direction.DOWN: [b"else"]}
     aim = {"wire": "broken", "message": "m", "field": "f", "bit": 0, "using": Broken()}
     out, receipts = edit(pieces, "bitflip", Direction.UP, **aim)
@@ -388,7 +388,7 @@ def test_a_wire_that_fails_harms_no_byte() -> None:
 
 
 def test_a_receipt_carries_the_checksum_of_a_message_that_was_held() -> None:
-    """A message that came whole is known whole: its CRC32C is of the bytes as they went on."""
+    """The receipt of a message that arrived whole has the CRC32C of the bytes that were forwarded."""
     request = b"PUT /b/k HTTP/1.1\r\nContent-Length: 5\r\n\r\nhello"
     pieces = {Direction.UP: [request], Direction.DOWN: []}
     out, (receipt,) = edit(

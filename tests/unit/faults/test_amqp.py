@@ -44,7 +44,7 @@ def test_header_and_bodies_have_the_name_of_their_message() -> None:
 
 
 def test_a_price_in_json_is_a_value() -> None:
-    """And so is the routing key, whose damage makes messages disappear."""
+    """A price in a JSON body is a value, and so is the routing key, whose damage makes messages disappear."""
     head, _, body = heard("amqp", PROTOCOL, b">" + publish(b"order.7", b'{"price": 19.99}'))[1:]
     assert body.values == {"price": b"19.99"}
     assert b"39.99" in body.flipped("price")
@@ -52,7 +52,7 @@ def test_a_price_in_json_is_a_value() -> None:
 
 
 def test_channels_interleave() -> None:
-    """The last message on the connection may belong to somebody else, and each direction has its own."""
+    """Frames are assigned to messages per channel and per direction."""
     one, two = publish(b"a", b"1", channel=1), publish(b"b", b"2", channel=2)
     cut = one.index(b"\2\0\1")
     mixed = heard("amqp", PROTOCOL, b">" + one[:cut] + two + one[cut:])
@@ -83,7 +83,7 @@ def closed(code: int) -> bytes:
 
 
 def test_errors() -> None:
-    """That a queue does not exist is an answer if the client only asked for that."""
+    """A missing queue is an answer to a passive declare; other failures are errors."""
     declare = [b">" + method(50, 10, b"\0\0", text(b"orders"), bytes([passive]), bytes(4)) for passive in (0, 1)]
     for asked, error in zip(declare, ("404", ""), strict=True):
         *_, answer = heard("amqp", PROTOCOL, asked, closed(404))
@@ -101,13 +101,13 @@ def test_names_that_the_server_invents_are_left_out() -> None:
 
 
 def test_a_text_of_255_bytes() -> None:
-    """All bits of its length are set, which means no value elsewhere."""
+    """A text of 255 bytes is read, although a length with all bits set means "no value" elsewhere."""
     head, *_ = heard("amqp", PROTOCOL, b">" + publish(b"k" * 255, b"x"))[1:]
     assert head.texts["routing_key"] == b"k" * 255
 
 
 def test_the_wire_is_sound() -> None:
-    """However the stream is cut or damaged, and it is recognised."""
+    """The wire passes `check_wire` however the stream is cut or damaged, and is recognised."""
     talk = (PROTOCOL, b">" + publish(b"order.7", b"19.99", properties=b"\x80\0" + text(b"a/b")), closed(404))
     check_wire(find_wire("amqp"), *sides(*talk, b"<" + frame(8, 0, b"")))
     assert recognise_wire(PROTOCOL[1:]) == "amqp"

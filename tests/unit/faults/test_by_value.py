@@ -25,7 +25,7 @@ POST = b"POST /orders HTTP/1.1\r\n"
     ],
 )
 def test_the_receipt_names_the_message_and_the_field(proxy, wire, pieces, named):
-    """If a wire reads the link; also among other messages, and if the message began earlier."""
+    """If a wire reads the link, the receipt names the message and field, even if the message began earlier."""
     with socket.create_server(("127.0.0.1", 0)) as listener:
         name = f"by-value:{wire}"
         address = proxy.create(name, "{}:{}".format(*listener.getsockname()), wire=wire).address

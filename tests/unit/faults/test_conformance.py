@@ -36,7 +36,7 @@ def expected_of(api: Any, what: str) -> Any:
 
 
 def proxy_of(name: str = "t-one", **fields: Any) -> dict[str, Any]:
-    """A proxy that nobody will use."""
+    """Return what this server is expected to do where the two servers differ."""
     return {"name": name, "listen": "127.0.0.1:0", "upstream": "127.0.0.1:9", **fields}
 
 
@@ -57,7 +57,7 @@ def test_version(api: Any) -> None:
 
 
 def test_a_proxy_comes_and_goes(api: Any) -> None:
-    """Created, listed, shown, deleted, with the defaults filled in."""
+    """A proxy can be created, listed, shown and deleted, with the defaults filled in."""
     reply = api.call("POST", "/proxies", proxy_of())
     assert reply.status == 201
     listen = reply.json["listen"]
@@ -88,7 +88,7 @@ def test_localhost_is_answered_as_an_address(api: Any) -> None:
 
 
 def test_addresses_are_answered_as_they_were_written(api: Any) -> None:
-    """The upstream always, `listen` until the proxy listens; and an update takes the same text for the same."""
+    """`upstream` is returned as written, and so is `listen` until the proxy listens; equal text is no change."""
     written = {"listen": "localhost:43999", "upstream": "localhost:3306"}
     made = api.call("POST", "/proxies", proxy_of(enabled=False, **written)).json
     assert {key: made[key] for key in written} == written
@@ -104,7 +104,7 @@ def test_addresses_are_answered_as_they_were_written(api: Any) -> None:
 
 
 def test_keys_and_streams_in_any_case(api: Any) -> None:
-    """As Go reads JSON; the stream is answered as it was spelled."""
+    """Keys and streams are case-insensitive, as in Go, and the stream is returned as it was spelled."""
     body = {"Name": "t-one", "LISTEN": "127.0.0.1:0", "UpStream": "127.0.0.1:9"}
     assert api.call("POST", "/proxies", body).status == 201
     made = api.call("POST", "/proxies/t-one/toxics", {"Type": "latency", "stream": "UpStream"})
@@ -182,7 +182,7 @@ def test_a_missing_field_is_refused(api: Any, body: Any, text: str) -> None:
 @pytest.mark.parametrize("path", ["/proxies", "/proxies/t-one", "/proxies/t-one/toxics"])
 @pytest.mark.parametrize("body", ["{", "nonsense", '{"name": 3}', ""])
 def test_a_bad_body_is_refused(api: Any, path: str, body: str) -> None:
-    """400 with the reason behind a fixed beginning."""
+    """A bad body gives status 400, with the reason after a fixed prefix."""
     api.call("POST", "/proxies", proxy_of())
     if body == '{"name": 3}' and path == "/proxies/t-one":
         body = '{"listen": 3}'
@@ -221,7 +221,7 @@ def test_a_proxy_is_updated(api: Any, method: str) -> None:
 
 
 def test_a_toxic_comes_changes_and_goes(api: Any) -> None:
-    """Defaults on creation (200, not 201), attributes merged key by key, 204 at the end."""
+    """A toxic is created with defaults (200, not 201), updated key by key, and deleted with 204."""
     api.call("POST", "/proxies", proxy_of())
     made = api.call("POST", "/proxies/t-one/toxics", {"type": "latency", "attributes": {"latency": 10, "odd": 1}})
     expected = {
@@ -257,7 +257,7 @@ def test_a_toxic_comes_changes_and_goes(api: Any) -> None:
     ],
 )
 def test_every_toxic_has_its_attributes(api: Any, kind: str, attributes: Any) -> None:
-    """All seven and the hidden one, with zeros for what was left out."""
+    """All seven toxics and the hidden one return their attributes, with zeros for those left out."""
     api.call("POST", "/proxies", proxy_of())
     reply = api.call("POST", "/proxies/t-one/toxics", {"type": kind, "stream": "upstream"})
     assert (reply.status, reply.json["attributes"], reply.json["name"]) == (200, attributes, f"{kind}_upstream")
@@ -290,8 +290,8 @@ def test_an_invalid_toxic_is_refused(api: Any, body: Any, expected: Any) -> None
 
 
 @pytest.mark.parametrize("latency", [1.5, "10", True, [1]])
-def test_an_integer_must_be_one(api: Any, latency: Any) -> None:
-    """Numbers that are integers must be JSON integers."""
+def test_an_integer_attribute_must_be_a_json_integer(api: Any, latency: Any) -> None:
+    """An integer attribute must be a JSON integer."""
     api.call("POST", "/proxies", proxy_of())
     reply = api.call("POST", "/proxies/t-one/toxics", {"type": "latency", "attributes": {"latency": latency}})
     status, text = error(reply)
@@ -318,7 +318,7 @@ def test_a_toxics_name_is_unique_over_both_streams(api: Any) -> None:
 
 
 def test_unknown_proxies_have_no_toxics(api: Any) -> None:
-    """404 on each call below a proxy that is not there."""
+    """Every toxic call on an unknown proxy gives status 404."""
     for method, path in (
         ("GET", "/proxies/t-x/toxics"),
         ("POST", "/proxies/t-x/toxics"),
@@ -351,7 +351,7 @@ def test_populate_creates_keeps_and_replaces(api: Any) -> None:
     ],
 )
 def test_populate_checks_before_it_creates(api: Any, bodies: Any, text: str) -> None:
-    """JSON with the error, and nothing made."""
+    """An invalid `/populate` returns a JSON error and creates nothing."""
     reply = api.call("POST", "/populate", bodies)
     assert reply.headers["Content-Type"].startswith("application/json")
     assert (reply.status, reply.json["error"], reply.json["status"]) == (400, text, 400)
@@ -360,7 +360,7 @@ def test_populate_checks_before_it_creates(api: Any, bodies: Any, text: str) -> 
 
 
 def test_populate_answers_what_it_made_before_an_error(api: Any) -> None:
-    """A port that is taken: those before it exist."""
+    """If a port is taken, `/populate` returns the proxies that it created before the error."""
     with socket.create_server(("127.0.0.1", 0)) as busy:
         taken = f"127.0.0.1:{busy.getsockname()[1]}"
         reply = api.call("POST", "/populate", [proxy_of("t-a"), proxy_of("t-b", listen=taken)])
@@ -370,7 +370,7 @@ def test_populate_answers_what_it_made_before_an_error(api: Any) -> None:
 
 
 def test_toxics_in_create_and_populate(api: Any) -> None:
-    """Ours arms them before the first connection."""
+    """Our server adds toxics given on creation, before the first connection."""
     toxics = [{"type": "latency"}]
     made = api.call("POST", "/proxies", proxy_of("t-a", toxics=toxics)).json
     assert [toxic["name"] for toxic in made["toxics"]] == expected_of(api, "toxics in create")
@@ -389,7 +389,7 @@ def test_reset_enables_all_and_removes_toxics(api: Any) -> None:
 
 @pytest.mark.parametrize("path", ["/nothing", "/proxies/", "/proxies/t-one/", "/"])
 def test_unknown_paths(api: Any, path: str) -> None:
-    """Plain text, as Go's servers have it; a trailing slash is another path."""
+    """An unknown path, including one with a trailing slash, gives a plain-text 404 as in Go."""
     reply = api.call("GET", path)
     assert (reply.status, reply.text) == (404, "404 page not found\n")
 
@@ -403,13 +403,13 @@ def test_wrong_methods(api: Any, method: str, path: str) -> None:
 
 @pytest.mark.parametrize("path", ["/version", "/proxies"])
 def test_browsers_are_refused(api: Any, path: str) -> None:
-    """403: a web page must not reach the API by rebinding DNS."""
+    """Browsers get status 403, so that a web page cannot reach the API by DNS rebinding."""
     reply = api.call("GET", path, User_Agent="Mozilla/5.0 (X11)")
     assert (reply.status, reply.text) == (403, "User agent not allowed\n")
 
 
 def test_metrics_count_bytes(api: Any) -> None:
-    """Prometheus' text, and when the counters move."""
+    """`/metrics` reports byte counts in Prometheus' text format, at each server's usual time."""
     with socket.create_server(("127.0.0.1", 0)) as listener:
         upstream = f"127.0.0.1:{listener.getsockname()[1]}"
         made = api.call("POST", "/proxies", proxy_of("t-metrics", upstream=upstream)).json

@@ -45,7 +45,7 @@ class UdpLink:
         return sock
 
     def close(self) -> None:
-        """Everything."""
+        """Close everything."""
         self.proxy.delete(self.name)
         for sock in self.sockets:
             sock.close()
@@ -80,7 +80,7 @@ def test_datagrams_pass_both_ways_with_their_borders(udp: UdpLink) -> None:
 
 
 def test_a_flip_hits_the_datagram_it_is_aimed_at(udp: UdpLink) -> None:
-    """By ordinal and bit, with a receipt that becomes delivered."""
+    """A datagram is flipped by ordinal and bit, and its receipt becomes delivered."""
     udp.proxy.add_toxic(udp.name, "bitflip", {**ALL, "field": "payload", "ordinal": 1, "bit": 8}, name="aimed")
     client = udp.client()
     for text in (b"aaa", b"bbb", b"ccc"):
@@ -110,7 +110,7 @@ def test_loss_is_drawn_and_the_same_again(udp: UdpLink) -> None:
 
 
 def test_duplicates_are_datagrams_of_their_own(udp: UdpLink) -> None:
-    """Twice the same, not one twice as long."""
+    """A duplicate arrives as a second datagram, not as one of twice the length."""
     udp.proxy.add_toxic(udp.name, "duplicate", {**ALL, "ordinal": 0})
     client = udp.client()
     client.send(b"twice")
@@ -138,7 +138,7 @@ def test_a_reordered_datagram_without_a_successor_still_arrives(udp: UdpLink) ->
 
 
 def test_delay_is_each_datagrams_own(udp: UdpLink) -> None:
-    """A minute for one direction holds up nothing in the other; 300 ms are 300 ms."""
+    """Latency applies to each datagram for the configured time, and only in its own direction."""
     udp.proxy.add_toxic(udp.name, "latency", {"latency": 60_000}, stream="downstream")
     client = udp.client()
     client.send(b"up")
@@ -151,7 +151,7 @@ def test_delay_is_each_datagrams_own(udp: UdpLink) -> None:
 
 
 def test_one_datagram_is_delayed(udp: UdpLink) -> None:
-    """The one that is aimed at, with a receipt; those behind it pass meanwhile."""
+    """Only the chosen datagram is delayed, with a receipt, and later ones overtake it."""
     udp.proxy.add_toxic(udp.name, "delay", {**ALL, "ordinal": 1, "delay": 200})
     client = udp.client()
     start = time.monotonic()
@@ -164,7 +164,7 @@ def test_one_datagram_is_delayed(udp: UdpLink) -> None:
 
 
 def test_fields_of_other_wires_are_found_in_datagrams(udp: UdpLink) -> None:
-    """A frame in a datagram is a frame."""
+    """A field of a framed wire can be flipped inside a datagram."""
     udp.proxy.add_toxic(udp.name, "bitflip", {"wire": "framed", "message": "frame", "field": "payload", "bit": 0})
     client = udp.client()
     client.send(b"\0\0\0\3@bc")

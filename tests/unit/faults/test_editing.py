@@ -182,7 +182,7 @@ def check(messages: list[bytes], link: Link, passed: list[tuple[int, int]]) -> N
         if any(receipt.toxic.startswith(WHOLE) or (receipt.flip or "").endswith("/repair") for receipt in receipts):
             sent, ended = replayed(message, start, receipts)
             assert out[at : at + len(sent)] == sent
-            receipts = receipts if sent else []  # of nothing, nothing can be delivered
+            receipts = receipts if sent else []  # a message that was not sent cannot be delivered
             at += len(sent)
         else:
             changes: dict[int, list[tuple[int, int]]] = {}
@@ -230,7 +230,7 @@ def test_every_byte_is_the_original_or_what_a_receipt_says(data: bytes) -> None:
 
 
 def test_a_byte_that_no_receipt_explains_is_found() -> None:
-    """The check itself: one bit more than the receipts say, or a receipt that is missing."""
+    """The helper `check` fails on an extra flipped bit and on a missing receipt."""
     link = Link(find_wire("http1"))
     link.add("bitflip", {**HTTP, "field": "body", "bit": 0})
     message = request(Choices(b"\1\1\5\1"))
@@ -268,7 +268,7 @@ def test_toxics_of_one_message_act_on_what_the_one_before_left() -> None:
 
 
 def test_one_that_cannot_act_leaves_the_message_to_the_others() -> None:
-    """It says so, and does not wait for the next message."""
+    """A toxic that cannot act reports a miss instead of waiting for the next message, and the others still act."""
     out, receipts, missed = passed_on(("drop_header", {"name": "X-A"}), ("truncate", {"bytes": 99}))
     assert out == ONE.replace(b"X-A: 1\r\n", b"") + TWO
     assert (receipts, missed) == (["drop_header-0"], ["truncate-1"])
@@ -292,7 +292,7 @@ def test_a_flip_behind_a_stale_message_hits_that() -> None:
 
 
 def test_two_repaired_flips_share_one_checksum() -> None:
-    """Both are in the frame that a receiver takes for good; the next one keeps its own."""
+    """Two repaired flips in one frame give one valid checksum, and the next frame is unchanged."""
     link = Link(SUMMED)
     for bit in (0, 9):
         link.add("bitflip", {"wire": "summed", **FRAME, "field": "payload", "bit": bit, "repair": True})

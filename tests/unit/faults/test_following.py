@@ -1,4 +1,4 @@
-"""Toxics on connections that are open: each hits the message it names, or it is said that it cannot."""
+"""Toxics on open connections: each hits the message it names, or reports that it cannot."""
 
 from __future__ import annotations
 
@@ -142,7 +142,7 @@ def test_toxics_come_and_go_under_requests(open_link: Any, wire: str, declared: 
 
 @pytest.mark.parametrize("size", [1_000, 60_000, 200_000])
 def test_a_body_that_is_under_way_arrives(open_link: Any, size: int) -> None:
-    """Though a toxic is added in its middle, and it looks like a request from there on."""
+    """A body arrives unchanged if a toxic is added in its middle, even if the rest looks like a request."""
     link = open_link()
     half = put(b"x" * size)[: -size // 2]
     assert link.up(half) == half
@@ -152,7 +152,7 @@ def test_a_body_that_is_under_way_arrives(open_link: Any, size: int) -> None:
 
 
 def test_a_reply_to_head_has_no_body(open_link: Any) -> None:
-    """Also if the toxic was added while it was on its way: the next reply's body is hit, not its head."""
+    """A reply to HEAD has no body, even if the toxic is added meanwhile, so the next reply's body is hit."""
     for wire in (None, "http1"):
         link = open_link(wire)
         link.up(b"HEAD /k HTTP/1.1\r\nHost: x\r\n\r\n")
@@ -236,7 +236,7 @@ def test_bytes_that_a_wire_cannot_place_are_let_go(open_link: Any) -> None:
 
 
 def test_a_command_typed_by_hand_is_not_held_back(open_link: Any) -> None:
-    """`PING` and a line feed, as Redis takes it."""
+    """An inline `PING` that ends in a line feed, as Redis accepts it, is read without delay."""
     link = open_link("resp")
     link.flip({"wire": "resp", "message": "command", "ordinal": 1, "field": "name", "bit": 0})
     assert link.up(b"PING\n") == b"PING\n"
@@ -269,7 +269,7 @@ def test_reading_goes_on_after_a_message_that_came_late(open_link: Any) -> None:
 
 @pytest.mark.parametrize("wire", ["auto", None])
 def test_a_long_url_is_recognised(open_link: Any, wire: str | None) -> None:
-    """On an open connection, though its first line is longer than the bytes that are looked at, or than a segment."""
+    """A request is recognised on an open connection even if its first line exceeds the lookahead or a segment."""
     link = open_link(wire)
     request = b"GET /%b HTTP/1.1\r\nHost: x\r\n\r\n" % (b"q" * 3_000)
     link.up(request)
@@ -295,7 +295,7 @@ def test_a_reply_to_an_earlier_request_gets_no_wrong_name(open_link: Any) -> Non
 
 
 def test_the_reason_outlives_the_connection(open_link: Any) -> None:
-    """It is there when a client wants to know why nothing was flipped; a new toxic starts without it."""
+    """A toxic keeps its reason for not flipping after the connection ends, and a new toxic starts without one."""
     link = open_link("http1")
     link.flip(BODY)
     assert link.up(HELLO) == HELLO

@@ -1,4 +1,4 @@
-"""Protocols by declaration: what each word of it means, and three protocols that nobody here wrote."""
+"""Declared protocols: what each part of a declaration means, and three third-party protocols."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ MYDB = Framed(
 
 
 def test_a_frame_has_a_length_a_kind_parts_and_a_checksum() -> None:
-    """A little-endian length that counts all, a kind by a byte, a checksum that can be made again."""
+    """A frame can have an inclusive little-endian length, a kind byte, and a checksum that can be recomputed."""
     frame = bytearray(b"\1\x0a\0\0\0\0\0abc")
     assert MYDB.reseal(frame)
     zeroed = bytes(frame[:3]) + bytes(4) + bytes(frame[7:])
@@ -99,24 +99,24 @@ def test_only_what_places_fields_is_held_back() -> None:
     ],
 )
 def test_a_frame_that_contradicts_its_declaration_is_lost(parts: tuple[Part, ...], frame: bytes, why: str) -> None:
-    """No field is placed where it might be."""
+    """A frame that contradicts its declaration is unreadable, and no field is guessed."""
     assert why in lost(Framed("x", Frames(parts=(Part("length", 4), *parts))), frame)
 
 
-def test_lengths_and_types_that_cannot_be_are_lost() -> None:
-    """Beyond the largest frame there is nothing to read on from."""
+def test_invalid_lengths_and_types_are_unreadable() -> None:
+    """A length beyond the largest frame, or an unknown type, makes the stream unreadable."""
     assert "16777216" in lost(WIRE, b"\xff\xff\xff\xff????")
     assert "type of a message" in lost(Framed("x", Frames(kinds=Kinds(4, {b"a": Kind("a")}))), b"\0\0\0\1b")
 
 
 def test_a_part_that_refers_to_nothing_is_refused() -> None:
-    """When the wire is declared, not when the first frame comes."""
+    """A reference to an unknown part is refused when the wire is declared, not at the first frame."""
     with pytest.raises(ValueError, match="refers to 'sise'"):
         Framed("x", Frames(parts=(number("size", 4), Part("value", "sise"))))
 
 
 def test_fields_have_a_limit() -> None:
-    """The frame behind one with too many is read as ever."""
+    """The number of fields per frame is limited, and the next frame is read normally."""
     wire = Framed("x", Frames(parts=(Part("length", 4), Repeat(None, (Part("a{}", 1),)))))
     many, few = Connection(wire).up.feed((2 * MAX_FIELDS).to_bytes(4, "big") + bytes(2 * MAX_FIELDS) + b"\0\0\0\1x")
     assert isinstance(many, Message)
@@ -171,7 +171,7 @@ BUS = Framed(
 
 
 def test_the_cluster_bus_of_valkey() -> None:
-    """A signature, a type deeper in the frame, fields far apart, and as many sections as a field says."""
+    """Valkey's cluster bus can be declared: a signature, a late type, distant fields and counted sections."""
     sections = b"".join(name * 40 + bytes(64) for name in (b"a", b"b"))
     head = struct.pack(">4sIHHHH3Q40s", b"RCmb", 2256 + len(sections), 1, 7000, 1, 2, 9, 3, 0, b"f" * 40)
     frame = head + bytes(2256 - len(head)) + sections
@@ -219,7 +219,7 @@ def test_a_length_with_all_bits_set_is_a_length_or_no_value() -> None:
 
 
 def test_bit_0_of_a_number_is_its_least_significant_in_both_byte_orders() -> None:
-    """Of the number 1, it is the bit that is set."""
+    """Bit 0 of the number 1 is its set bit in both byte orders."""
     for little, data in ((True, b"\4\0\0\0\1\0\0\0"), (False, b"\0\0\0\4\0\0\0\1")):
         wire = Framed("ordered", Frames(little=little, parts=(number("length", 4), number("price", 4))))
         (message,) = Connection(wire).up.feed(data)

@@ -34,7 +34,7 @@ def read(up: bytes, down: bytes = b"") -> list[Message | Part]:
     ],
 )
 def test_what_cannot_be_read_is_refused_at_once(up: bytes, why: str) -> None:
-    """With the reason, and however it was cut: no byte waits for an end of the head that never comes."""
+    """Unreadable input is refused at once with a reason, instead of waiting for the end of the head."""
     parser = Connection(find_wire("http1")).up
     with pytest.raises(UnreadableError, match=why):
         _ = [parser.feed(piece) for piece in (up[:7], up[7:])]
@@ -119,7 +119,7 @@ def test_what_may_be_a_body_or_a_request_is_neither() -> None:
 
 
 def test_both_sides_stop_after_an_upgrade() -> None:
-    """Though what the client types next may look like a request."""
+    """After an upgrade neither side is parsed, even if the client's next bytes look like a request."""
     connection = Connection(find_wire("http1"))
     connection.up.feed(b"POST /containers/1/attach HTTP/1.1\r\nUpgrade: tcp\r\n\r\n")
     with pytest.raises(UnreadableError, match="upgrade"):

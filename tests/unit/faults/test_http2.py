@@ -48,7 +48,7 @@ ORDER = (
 
 
 def test_fields_of_a_call_are_values() -> None:
-    """They only have numbers; a flip never changes where a number ends."""
+    """Protobuf fields are values named by number, and a flip never changes where a varint ends."""
     *_, head, data = heard("http2", *HELLO, call(Encoder(), 1), b">" + frame(0, 1, grpc(ORDER), 1))
     assert head.identity == data.identity == "/shop.Orders/Place"
     assert set(data.values) == {"field.1", "field.2", "field.3", "field.4.1"}
@@ -109,7 +109,7 @@ def test_http_without_grpc(status: str, error: str) -> None:
 
 
 def test_headers_are_found_where_they_are() -> None:
-    """Even if there is padding, a priority, or a long value."""
+    """Headers are located correctly despite padding, a priority or a long value."""
     names = [(":method", "GET"), (":path", "/" + "a" * 200), ("x-user", "eve"), ("x-user", "eve")]
     block = Encoder().encode(names, huffman=False)
     sent = frame(1, 1, b"\3" + bytes(5) + block + bytes(3), 0x04 | 0x08 | 0x20)

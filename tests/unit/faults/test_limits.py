@@ -126,7 +126,7 @@ def test_a_slow_name_server_blocks_nothing(local_proxy: Make, monkeypatch: pytes
 
 
 def test_events_and_receipts_are_kept_up_to_a_number(local_proxy: Make, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The newest stay, and a gap in the numbers says that others went."""
+    """Only the newest events and receipts are kept, and a gap in the numbers shows that others were dropped."""
     monkeypatch.setattr(events.Log, "most", 5)
     proxy = local_proxy()
     with socket.create_server(("127.0.0.1", 0)) as far:
@@ -188,7 +188,7 @@ class UdpLink:
 
 
 def test_the_flow_that_was_silent_longest_makes_room(local_proxy: Make, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Silent in both directions: one that only downloads stays."""
+    """The flow that was idle longest in both directions is evicted, and one that only downloads is kept."""
     monkeypatch.setattr(datagram, "MAX_FLOWS", 2)
     with ExitStack() as stack:
         link = UdpLink(local_proxy(), stack)
@@ -226,10 +226,10 @@ def test_a_silent_flow_is_forgotten_behind_one_that_downloads(
         ("delay", {"wire": "datagram", "message": "datagram", "every": 1, "delay": 300}, [b"2", b"3", b"0", b"1"]),
     ],
 )
-def test_so_many_datagrams_wait(
+def test_the_number_of_waiting_datagrams_is_limited(
     local_proxy: Make, monkeypatch: pytest.MonkeyPatch, kind: str, attributes: dict[str, Any], arrive: list[bytes]
 ) -> None:
-    """Those beyond are lost to `latency`, and not delayed by `delay`; an event says so."""
+    """Beyond the limit, `latency` drops datagrams and `delay` passes them at once, and an event reports it."""
     monkeypatch.setattr(datagram, "MAX_WAITING", 2)
     with ExitStack() as stack:
         link = UdpLink(local_proxy(), stack)

@@ -1,4 +1,4 @@
-"""What a link does to bytes, beside what its toxics ask for: nothing."""
+"""A link leaves bytes unchanged, except as its toxics specify."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def read_all(sock: socket.socket) -> bytes:
 
 
 def fill(sock: socket.socket) -> int:
-    """Send until nothing goes any more; answers how much went."""
+    """Send until the socket blocks, and return the number of bytes sent."""
     sent = 0
     filler = bytes(1_000_000)
     while True:
@@ -43,7 +43,7 @@ def fill(sock: socket.socket) -> int:
 
 
 def test_bytes_pass_unchanged_both_ways_and_large(upstream: Any) -> None:
-    """More than any buffer holds, in both directions at once, byte for byte."""
+    """More data than any buffer holds passes unchanged in both directions at once."""
     client, server = upstream.connect()
     data = os.urandom(8_000_000)
     senders = [
@@ -95,7 +95,7 @@ def test_a_half_close_lets_the_reply_through(upstream: Any) -> None:
 
 
 def test_a_reset_is_passed_on(upstream: Any) -> None:
-    """A server that resets looks like one to the client."""
+    """A reset by the server reaches the client as a reset."""
     client, server = upstream.connect()
     client.sendall(b"x")
     server.recv(1)
@@ -137,7 +137,7 @@ def test_flips_far_into_a_large_stream_hit_their_byte(upstream: Any, proxy: Any)
 
 
 def test_reset_peer_resets_connections_that_are_open(upstream: Any, proxy: Any) -> None:
-    """RST to both ends, not an end."""
+    """`reset_peer` sends RST to both ends of an open connection."""
     client, server = upstream.connect()
     proxy.add_toxic(upstream.name, "reset_peer", {"timeout": 0})
     client.sendall(b"x")
@@ -147,7 +147,7 @@ def test_reset_peer_resets_connections_that_are_open(upstream: Any, proxy: Any) 
 
 
 def test_a_name_that_cannot_be_resolved_ends_the_connection(proxy: Any) -> None:
-    """At once, and the event says why."""
+    """An upstream name that cannot be resolved ends the connection at once, and an event gives the reason."""
     address = proxy.populate([("client:lost", "127.0.0.1:0", "no-such-host.invalid:9")])["client:lost"]
     with socket.create_connection(address, timeout=10) as client, contextlib.suppress(ConnectionResetError):
         assert client.recv(1) == b""
@@ -204,7 +204,7 @@ def test_localhost_may_be_of_version_six(proxy: Any) -> None:
 
 
 def test_latency_delays_data_on_a_live_connection_and_removal_lets_it_go(upstream: Any, proxy: Any) -> None:
-    """100 ms are 100 ms; what waits when the toxic goes arrives at once."""
+    """Latency delays data by the configured time, and removing the toxic releases waiting data at once."""
     client, server = upstream.connect()
     proxy.add_toxic(upstream.name, "latency", {"latency": 100})
     start = time.monotonic()

@@ -40,7 +40,7 @@ def taken(one: Matcher, count: int = 10) -> list[int]:
     ],
 )
 def test_ordinals(attributes: Any, ordinals: list[int]) -> None:
-    """Aims by ordinal, every n-th, so many, until, and drawn."""
+    """Messages can be selected by ordinal, interval, count, end, or random draw."""
     assert taken(matcher(**attributes)) == ordinals
 
 
@@ -65,7 +65,7 @@ def test_an_owner_counts_messages_that_carry_its_entry() -> None:
 
 
 def test_guard_bits_are_drawn_only_when_asked_for() -> None:
-    """Without classes payload alone is hit; with them, they alone."""
+    """By default only payload is hit; with `classes`, only fields of those classes are."""
     fields = (Field("kind", 0, 1, FieldClass.TYPE), Field("body", 1, 9), Field("sum", 10, 4, FieldClass.CHECKSUM))
     message = Message("m", 14, fields)
 

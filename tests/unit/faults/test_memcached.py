@@ -34,7 +34,7 @@ def test_replies_belong_to_their_commands() -> None:
 
 
 def test_keys_and_values_are_data() -> None:
-    """And so is the time after which a value expires, but no flag and no size."""
+    """Keys, values and expiry times are data, but flags and sizes are not."""
     asked, _, _, answer, *_ = heard("memcached", *TALK)
     assert asked.values == {"key": b"order:7", "exptime": b"60", "value": b"19.99"}
     assert answer.values == {"key": b"order:7", "value": b"19.99"}
@@ -60,7 +60,7 @@ def test_commands_without_a_reply(quiet: bytes) -> None:
     ],
 )
 def test_errors_and_answers(reply: bytes, code: str) -> None:
-    """That a key does not exist is an answer."""
+    """Failures are errors, but a missing key is an answer."""
     assert heard("memcached", b">touch a 0\r\n", b"<" + reply + b"\r\n")[-1].error == code
 
 
@@ -90,7 +90,7 @@ def test_the_wire_is_sound() -> None:
 
 
 def test_it_is_recognised() -> None:
-    """Except for the binary protocol, which is another one."""
+    """The text protocol is recognised, and the binary protocol is not."""
     assert recognise_wire(TALK[0][1:]) == "memcached"
     assert recognise_wire(b"version\r\n") == "memcached"
     assert recognise_wire(b"\x80\0\0\1\0\0\0\0") is None

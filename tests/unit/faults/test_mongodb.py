@@ -52,7 +52,7 @@ def reply(to: int, **members: object) -> bytes:
 
 
 def test_documents_are_data() -> None:
-    """Sessions and generated ids are not: they differ between runs."""
+    """Documents are data, but sessions and generated ids, which differ between runs, are not."""
     asked, answer = heard("mongodb", b">" + INSERT, reply(7, n=1, ok=1.0))
     assert asked.identity == answer.identity == "insert shop.orders"
     assert set(asked.values) == {"price", "paid", "lines.name", "lines.n"}
@@ -89,7 +89,7 @@ def test_streamed_replies_refer_to_the_previous_reply() -> None:
     ],
 )
 def test_errors(members: dict[str, object], code: str) -> None:
-    """Some of them hide in a reply that is `ok`."""
+    """Errors are found, including those inside a reply that is `ok`."""
     assert heard("mongodb", b">" + INSERT, reply(7, **members))[-1].error == code
 
 
@@ -101,7 +101,7 @@ def test_a_checksum_at_the_end_is_no_document() -> None:
 
 
 def test_the_wire_is_sound() -> None:
-    """However the stream is cut or damaged, and the first question of older drivers is read as well."""
+    """The wire passes `check_wire`, and also reads the first query of older drivers."""
     content = bytes(4) + b"admin.$cmd\0" + bytes(8) + document(ismaster=1)
     question = struct.pack("<iiii", 16 + len(content), 1, 0, 2004) + content
     (one,) = heard("mongodb", b">" + question)

@@ -74,7 +74,7 @@ def test_rows_that_begin_like_another_message() -> None:
 
 
 def test_descriptions_are_counted() -> None:
-    """Whether the server marks their end or not."""
+    """Column descriptions are counted, whether or not the server marks their end."""
     for ends in (True, False):
         for rows in ((), (ROW,)):
             found = kinds(SELECT, result(*rows, ends=ends), query(b"DO 1"), b"<" + OK)
@@ -84,7 +84,7 @@ def test_descriptions_are_counted() -> None:
 
 
 def test_the_number_of_a_packet_begins_again_after_255() -> None:
-    """In the middle of a result, where it does not mean a new command."""
+    """A packet number that wraps after 255 within a result does not start a new command."""
     found = kinds(SELECT, result(*[ROW] * 300))
     assert found.count("row") == 300
 
@@ -184,7 +184,7 @@ def test_the_wire_is_sound() -> None:
 
 
 def test_the_server_speaks_first() -> None:
-    """So its greeting tells the protocol, even if it only says why it refuses the client."""
+    """The server's greeting identifies the protocol, even if it only refuses the client."""
     assert recognise_wire(b"", GREETING[1:]) == "mysql"
     assert recognise_wire(b"", packet(0, b"\xff\x10\x04Too many connections")) == "mysql"
     assert recognise_wire(b"", b"SSH-2.0-OpenSSH\r\n") is None

@@ -31,7 +31,7 @@ def test_an_answer_has_the_name_of_its_request() -> None:
 
 
 def test_headers() -> None:
-    """Each has a value of its own."""
+    """Each header is a separate value."""
     text = b"NATS/1.0\r\nowner: bob\r\n\r\n"
     sent = heard("nats", *HELLO, b">HPUB a %d %d\r\n%s19.99\r\n" % (len(text), len(text) + 5, text))[-1]
     assert sent.values == {"subject": b"a", "headers.owner": b"bob", "payload": b"19.99"}

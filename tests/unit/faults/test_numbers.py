@@ -40,7 +40,7 @@ def test_a_price_changes_visibly():
 
 
 def test_no_value():
-    """MySQL has a mark for it, which no flip may produce."""
+    """MySQL's NULL marker has no plausible flips, and no flip produces it."""
     assert read_number(b"\xfb", Form.LENENC) is None
     assert not [*plausible_bits_of(b"\xfb", Form.LENENC)]
     assert None not in flipped(b"\xfa", Form.LENENC, little=True)

@@ -80,7 +80,7 @@ class Talk:
 
 @pytest.mark.parametrize("wire", CONVERSATIONS)
 def test_a_flip_hits_the_message_that_its_receipt_names(wire: str) -> None:
-    """However the bytes are cut, whenever the toxic is added, and wherever the connection ends."""
+    """A flip hits the message in its receipt for any cuts, time of arming, and end of the connection."""
     for seed in range(EXAMPLES):
         try:
             play(wire, Choices(random.Random(seed).randbytes(600)))

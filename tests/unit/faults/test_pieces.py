@@ -35,7 +35,7 @@ def http2(draw):
 
 @pytest.mark.parametrize("make", [amqp, http2])
 def test_a_toxic_that_comes_later_finds_the_same_messages(make):
-    """Whenever it is added, and however the stream is cut into reads."""
+    """A toxic that is added later finds the same messages, however the stream is cut into reads."""
     wire, left_out = find_wire(make.__name__), 0
     for seed in range(60):
         draw = random.Random(seed)

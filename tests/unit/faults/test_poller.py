@@ -53,7 +53,7 @@ def ends(server: Server) -> Iterator[tuple[socket.socket, socket.socket]]:
 
 
 def test_a_refused_upstream_ends_the_client(server: Server) -> None:
-    """The client has sent nothing that could fail."""
+    """A refused upstream closes the client's connection, even if the client has sent nothing."""
     with socket.create_server(("127.0.0.1", 0)) as gone:
         upstream = f"127.0.0.1:{gone.getsockname()[1]}"
     listen = call(server, lambda: server.create(ProxyBody(name="a:b", upstream=upstream)).listen)
@@ -63,7 +63,7 @@ def test_a_refused_upstream_ends_the_client(server: Server) -> None:
 
 
 def test_large_data_meets_a_slow_reader(ends: Any) -> None:
-    """Back-pressure, the end of one half, and then the reply."""
+    """Large data reaches a slow reader under back-pressure, and a reply still passes after the half-close."""
     client, far = ends
     data = os.urandom(4_000_000)
     thread = threading.Thread(target=lambda: (client.sendall(data), client.shutdown(socket.SHUT_WR)))
@@ -78,7 +78,7 @@ def test_large_data_meets_a_slow_reader(ends: Any) -> None:
 
 
 def test_a_stalled_reader_costs_no_time(ends: Any) -> None:
-    """A level that is not wanted is not watched: the loop sleeps."""
+    """The loop sleeps while a reader is stalled, since unwanted events are not watched."""
     client, far = ends
     client.settimeout(0.1)
     with pytest.raises(TimeoutError):

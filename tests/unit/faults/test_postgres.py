@@ -39,7 +39,7 @@ def said(events: Iterable[Message | Part]) -> list[tuple[str, str | None]]:
 
 
 def test_a_simple_query_names_all_that_answers_it() -> None:
-    """Columns by their names; one that appears twice, or cannot stand in a flip id, by its number."""
+    """Replies are named after their query; columns by name, or by number if it is repeated or unfit for an id."""
     connection = Connection(WIRE)
     assert said(connection.up.feed(STARTUP + packet(b"Q", b"select * from account where id = 7\0"))) == [
         ("startup", "STARTUP"),
@@ -127,13 +127,13 @@ def test_a_wire_that_joins_later_reads_from_the_next_message() -> None:
     [b"GET / HTTP/1.1\r\n", packet(b"?"), packet(b"B", b"\0\0", 0, 2, b"\0\0\0\1", b"7"), b"\0\0\0\x08\0\2\0\0"],
 )
 def test_what_is_not_the_protocol_is_lost(stream: bytes) -> None:
-    """Another protocol, an unknown type, a value that is not there, protocol 2."""
+    """Another protocol, an unknown type, a missing value and protocol version 2 are unreadable."""
     with pytest.raises(UnreadableError):
         Connection(WIRE).up.feed(stream)
 
 
 def test_a_large_value_is_not_held_back() -> None:
-    """Neither the last column of a row nor a long statement."""
+    """Neither a large last column nor a long statement is held back."""
     connection = Connection(WIRE)
     start = packet(b"D", 1)[:5] + b"\0\1"
     start = b"D" + (4 + 2 + 4 + 9_000_000).to_bytes(4, "big") + b"\0\1" + (9_000_000).to_bytes(4, "big")
@@ -173,7 +173,7 @@ def test_statements_that_are_never_closed_are_forgotten() -> None:
     ],
 )
 def test_a_statement_without_its_details(sql: bytes, name: str) -> None:
-    """The verb and the table, whatever the values are."""
+    """A statement is abridged to its verb and table, whatever its values are."""
     assert abridged(sql) == name
 
 
@@ -269,7 +269,7 @@ def test_changes_that_are_sent_before_their_transaction_ends() -> None:
 
 
 def test_a_replica_gets_the_log() -> None:
-    """In pieces, with their places. What other plugins than pgoutput send is read in the same way."""
+    """WAL is read in pieces with their positions, and so is the output of plugins other than pgoutput."""
     for sql in (b"START_REPLICATION 0/1000000 TIMELINE 1\0", b"START_REPLICATION SLOT s LOGICAL 0/0\0"):
         connection = Connection(WIRE)
         connection.up.feed(packet(b"Q", sql))

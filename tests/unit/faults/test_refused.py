@@ -43,7 +43,7 @@ GOSSIP = {"wire": "gossip", "message": "state", "field": "version", "bit": 0}
 def test_what_could_never_match_is_refused(
     upstream: Any, proxy: Any, stream: str, attributes: dict[str, Any], says: str
 ) -> None:
-    """With the names there are, and nothing is armed; an update to the same is refused, too."""
+    """A toxic that could never match is refused with the valid names, and nothing is added."""
     with pytest.raises(ProxyError) as refused:
         proxy.add_toxic(upstream.name, "bitflip", attributes, stream=stream)
     assert "bad request body: " in str(refused.value)
@@ -64,8 +64,10 @@ def test_what_could_never_match_is_refused(
         ("loss", {"wire": "raw", "message": "stream"}, "loss needs whole messages"),
     ],
 )
-def test_every_toxic_is_held_to_it(upstream: Any, proxy: Any, kind: str, attributes: dict[str, Any], says: str) -> None:
-    """Bytes, headers, and messages that never end."""
+def test_every_kind_of_toxic_is_validated(
+    upstream: Any, proxy: Any, kind: str, attributes: dict[str, Any], says: str
+) -> None:
+    """Toxics for bytes, headers and unending messages are validated too."""
     with pytest.raises(ProxyError, match=re.escape(says)):
         proxy.add_toxic(upstream.name, kind, attributes)
 
@@ -96,7 +98,7 @@ def test_a_link_that_speaks_something_else(proxy: Any) -> None:
     ],
 )
 def test_what_can_match_is_let_through(upstream: Any, proxy: Any, stream: str, attributes: dict[str, Any]) -> None:
-    """Open-ended names, owners, and messages that travel both ways."""
+    """Toxics with open-ended names, owners, or messages that travel both ways are accepted."""
     proxy.add_toxic(upstream.name, "bitflip", attributes, stream=stream)
 
 
@@ -106,8 +108,8 @@ def test_a_toxic_for_no_connection_is_refused(upstream: Any, proxy: Any) -> None
         proxy.add_toxic(upstream.name, "bitflip", REQUEST, connections=[])
 
 
-def test_an_update_is_held_to_the_same(upstream: Any, proxy: Any) -> None:
-    """And a toxic whose update is refused stays as it was."""
+def test_an_update_is_validated_too(upstream: Any, proxy: Any) -> None:
+    """An invalid update is refused, and the toxic stays as it was."""
     proxy.add_toxic(upstream.name, "bitflip", REQUEST)
     with pytest.raises(ProxyError, match="did you mean 'body'"):
         proxy.update_toxic(upstream.name, "bitflip_upstream", attributes={"field": "boddy"})
@@ -116,7 +118,7 @@ def test_an_update_is_held_to_the_same(upstream: Any, proxy: Any) -> None:
 
 
 def test_a_toxic_says_how_many_messages_it_matched(upstream: Any, proxy: Any) -> None:
-    """Those it is aimed at, hit or not; other kinds and other identities do not count."""
+    """`matched` counts the messages that a toxic is aimed at, hit or not, and no other kinds or identities."""
 
     def matched() -> int | None:
         return proxy.proxies()[upstream.name].toxics[0].matched

@@ -132,7 +132,7 @@ def test_a_toxic_can_be_limited_to_connections(upstream: Any, proxy: Any) -> Non
 
 
 def test_events_say_what_happened_and_can_be_read_on(upstream: Any, proxy: Any) -> None:
-    """What a toxic did, what it could not do, and nothing twice."""
+    """Events report once each what a toxic did and could not do, and can be read from a given number on."""
     start = len(events(proxy)) and events(proxy)[-1]["seq"] + 1
     aim = {"wire": "http1", "message": "request"}
     proxy.add_toxic(upstream.name, "bitflip", {**aim, "field": "body", "bit": 0, "count": 2})
@@ -181,7 +181,7 @@ def test_receipts_by_query(upstream: Any, proxy: Any) -> None:
 
 
 def test_removing_a_toxic_tells_what_passed_until_then(upstream: Any, proxy: Any) -> None:
-    """In one call: the bytes as they were sent, and the receipt of the change, which was delivered."""
+    """One call removes a toxic and returns the bytes as they were sent, with the delivered receipt."""
     client, server = upstream.connect()
     for stream in ("upstream", "downstream"):
         proxy.add_toxic(upstream.name, "observe", {}, stream=stream)
@@ -301,7 +301,7 @@ def test_slow_requests_wait_alone(proxy: Any) -> None:
 
 
 def test_many_calls_at_once_are_all_answered(upstream: Any, proxy: Any) -> None:
-    """Hundreds of calls, and data goes on meanwhile."""
+    """Hundreds of concurrent calls are answered while data keeps flowing."""
     client, server = upstream.connect()
     with ThreadPoolExecutor(16) as pool:
         calls = [pool.submit(requests.get, url(proxy, "/proxies"), timeout=30) for _ in range(300)]
@@ -380,7 +380,7 @@ def run(*options: str) -> subprocess.CompletedProcess[str]:
 
 
 def test_a_taken_port_is_one_line(proxy: Any) -> None:
-    """What, why, what to do; exit 2."""
+    """A port that is in use gives one error line with the reason and advice, and exit code 2."""
     result = run("--port", str(proxy.port))
     assert result.returncode == 2
     expected = f"the proxy's API cannot listen on 127.0.0.1:{proxy.port}: address already in use; choose another"
@@ -400,7 +400,7 @@ def test_a_configuration_makes_proxies_at_start(start_proxy: Any, tmp_path: Path
 
 @pytest.mark.slow
 def test_a_wire_is_given_by_hand(start_proxy: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Module and attribute, and toxics find it by its name."""
+    """`--wire MODULE:ATTRIBUTE` loads a wire that toxics can use by its name."""
     text = 'from straybit_faults.wires.framed import *\nWIRE = Framed("mine", Frames(parts=(Part("all"),)))\n'
     (tmp_path / "my_wire.py").write_text(text)
     before = os.environ.get("PYTHONPATH")
@@ -441,7 +441,7 @@ def hits(proxy: ProxyServer) -> list[bool]:
 
 
 def test_the_seed_decides_toxicity(start_proxy: Any) -> None:
-    """The same seed, the same connections; another, others; and half of them, more or less."""
+    """The same seed selects the same connections, another seed selects others, and about half are selected."""
     one, same, other = (hits(start_proxy("--seed", seed)) for seed in ("5", "5", "6"))
     assert one == same
     assert one != other
@@ -465,7 +465,7 @@ def test_a_silent_server_is_an_error() -> None:
 
 
 def test_the_environments_proxy_is_passed_by_on_loopback_alone(proxy: Any, dead_http_proxy: int) -> None:
-    """HTTP_PROXY is not asked for a server on this machine; for one elsewhere it is, as it always was."""
+    """HTTP_PROXY is ignored for a server on this machine, and still used for other servers."""
     assert proxy.version() == "2.12.0"
     with pytest.raises(ProxyError, match=rf"HTTPConnectionPool\(host='127.0.0.1', port={dead_http_proxy}\)"):
         ProxyServer("toxiproxy.invalid", 8474).version()
@@ -475,7 +475,7 @@ def test_the_environments_proxy_is_passed_by_on_loopback_alone(proxy: Any, dead_
 
 
 def test_it_prints_where_it_listens_and_what_it_does(start_proxy: Any, tmp_path: Path) -> None:
-    """Each proxy of its configuration, and with --verbose each connection and flip; nothing a terminal would obey."""
+    """The proxy prints each listener, and with --verbose each connection and flip, without control characters."""
     with socket.create_server(("127.0.0.1", 0)) as far:
         flip = {"wire": "resp", "message": "command", "field": "arg2", "bit": 0}
         toxics = [{"type": "bitflip", "stream": "upstream", "attributes": flip}]
@@ -532,7 +532,7 @@ def test_only_known_names_reach_the_api(start_proxy: Any) -> None:
 
 
 def test_impossible_queries_are_the_clients_mistake(proxy: Any) -> None:
-    """Numbers of thousands of digits, and misspelt names, which would otherwise answer with everything."""
+    """Huge numbers and misspelt parameters, which would otherwise return everything, give status 400."""
     for query in ({"since": "9" * 5000}, {"since": "9" * 30}, {"since": "-1"}, {"sinc": "1"}):
         for path in ("/events", "/receipts", "/traffic"):
             assert requests.get(url(proxy, path), params=query, timeout=5).status_code == 400

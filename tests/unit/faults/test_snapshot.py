@@ -20,7 +20,7 @@ def values(snapshot):
 
 
 def test_keys_and_values_are_data():
-    """What the server says about itself is not: it differs in each snapshot."""
+    """Keys and values are data, but the server's metadata, which differs in each snapshot, is not."""
     found = values(ABOUT + DATA + b"\xff" + bytes(8))
     assert [text for name, text in found if name == "key"] == [b"order:7", b"sold", b"cart", b"rank", b"q"]
     assert [text for name, text in found if name == "value"] == [
@@ -30,7 +30,7 @@ def test_keys_and_values_are_data():
 
 
 def test_what_is_unknown_ends_the_list():
-    """A type of a later version, or a snapshot of which the end is missing."""
+    """Reading stops at a type from a later version, or where the snapshot is truncated."""
     assert values(ABOUT + b"\x00\x01a\x01b\x63\x01c") == [("key", b"a"), ("value", b"b"), ("key", b"c")]
     assert values(ABOUT + b"\x00\x01a\x01b\x00\x05c") == [("key", b"a"), ("value", b"b")]
     assert values(b"19.99") == []

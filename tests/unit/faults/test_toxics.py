@@ -54,7 +54,7 @@ class Link:
         return self.client, self.server
 
     def close(self) -> None:
-        """Everything."""
+        """Close everything."""
         for sock in (self.client, self.server, self.listener):
             sock.close()
 

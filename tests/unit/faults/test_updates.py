@@ -1,4 +1,4 @@
-"""Updates of toxics, as connections that live already feel them."""
+"""How updates of toxics affect open connections."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from straybit_faults.client import ProxyError
 
 
 def test_a_changed_reset_comes_in_its_time(upstream: Any, proxy: Any) -> None:
-    """For a connection that waits for its reset already; another toxic's update does not put it off."""
+    """An updated `reset_peer` applies to a waiting connection, and another toxic's update does not delay it."""
     proxy.add_toxic(upstream.name, "reset_peer", {"timeout": 60_000})
     proxy.add_toxic(upstream.name, "latency", {"latency": 0}, stream="downstream")
     client, server = upstream.connect()
@@ -63,7 +63,7 @@ def test_a_changed_offset_is_where_a_live_connection_is_hit(upstream: Any, proxy
 
 
 def test_a_changed_ordinal_is_counted_from_the_change(upstream: Any, proxy: Any) -> None:
-    """A toxic that has hit hits again; an update that changes nothing does not aim anew."""
+    """A changed ordinal rearms a toxic that has already hit, and an update that changes nothing does not."""
     aim = {"wire": "framed", "message": "frame", "field": "payload", "bit": 0}
     proxy.add_toxic(upstream.name, "bitflip", {**aim, "ordinal": 0})
     client, server = upstream.connect()

@@ -1,4 +1,4 @@
-"""Which bytes of a message are data, and which of their bits can flip without anybody noticing from their form."""
+"""Which bytes of a message are data, and which of their bits can flip without breaking the format."""
 
 import gzip
 import io
@@ -76,7 +76,7 @@ def test_arguments_and_replies_of_redis_are_data(conversation, found):
 
 
 def test_bodies_and_queries_of_http_are_data():
-    """Headers, and the signature of a URL, are not."""
+    """HTTP bodies and queries are data, but headers and URL signatures are not."""
     post = b'>POST /orders?shop=berlin&X-Amz-Date=2026 HTTP/1.1\r\nContent-Length: 15\r\n\r\n{"price":19.99}'
     assert values("http1", post) == [("shop", "berlin"), ("price", "19.99")]
 
@@ -91,12 +91,12 @@ def test_bodies_and_queries_of_http_are_data():
     ],
 )
 def test_literals_of_a_statement_are_data(sql, found):
-    """Keywords and names of columns are not."""
+    """The literals of a statement are data, but keywords and column names are not."""
     assert dict(values("postgres", STARTED, statement(sql))) == found
 
 
 def test_queries_about_the_catalogue_are_no_data():
-    """Drivers send them to learn about types."""
+    """Catalogue queries, which drivers send to learn about types, count as setup."""
     about = about_wire("postgres")
     asked, plain = (read("postgres", STARTED, statement(b"SELECT 1 FROM " + name)) for name in (b"pg_type", b"account"))
     assert about.is_setup(asked)
@@ -136,7 +136,7 @@ DOCUMENT = {
 
 @pytest.mark.parametrize("text", [json.dumps(DOCUMENT), json.dumps(DOCUMENT, ensure_ascii=False, indent=1)])
 def test_a_plausible_flip_leaves_the_form_of_json(text):
-    """The same members and types, and another value."""
+    """A plausible flip changes a JSON value, and keeps the members and types."""
     whole = body(text.encode())
     find = values_in("http1", whole)
     flips = [(one.name, bit) for one in find for bit in plausible_bits(whole, one)]
@@ -151,7 +151,7 @@ def test_a_plausible_flip_leaves_the_form_of_json(text):
 
 
 def test_every_bit_of_binary_data_is_plausible():
-    """Up to a limit, so that a large upload costs no more than a small one."""
+    """Every bit of binary data is plausible, up to a limit that keeps large uploads cheap."""
     (value,) = values_in("http1", body(b"\0\xff" * LARGEST))
     assert list(plausible_bits(body(b"\0\xff" * LARGEST), value)) == list(range(8 * LARGEST))
 
@@ -198,7 +198,7 @@ def test_every_reader_of_stored_state_exists():
 
 @pytest.mark.parametrize("text", ["YXBwbGU=", "<3 apples", '<item price="19.99"/>'])
 def test_text_that_only_resembles_a_form_or_xml_is_one_value(text):
-    """Otherwise it would never be flipped, and the report would not miss it."""
+    """Text that only resembles a form or XML is one value; otherwise it would silently never be flipped."""
     assert values("resp", command(b"SET", b"a", text.encode()))[1:] == [("value", text)]
 
 

@@ -80,8 +80,8 @@ def test_duplicate_sends_a_reply_twice(upstream: Any, proxy: Any) -> None:
     assert proxy.receipts(upstream.name)[0].flip == f"1/{upstream.name}/down/reply/0/duplicate"
 
 
-def test_stale_says_an_older_reply_again(upstream: Any, proxy: Any) -> None:
-    """The second reply is the first one, though it was another connection's."""
+def test_stale_repeats_an_older_reply(upstream: Any, proxy: Any) -> None:
+    """`stale` replaces the second reply with the first, even across connections."""
     proxy.add_toxic(upstream.name, "stale", {**REPLY, "ordinal": 1}, stream="downstream")
     one, two = upstream.connect(), upstream.connect()
     assert exchange(*one, request("/b/1"), reply(b"old")) == reply(b"old")
@@ -164,7 +164,7 @@ def test_a_body_without_a_known_end_is_held_up_to_a_limit(upstream: Any, proxy: 
 
 
 def test_a_message_outlives_a_toxic_that_is_removed_while_it_is_held(upstream: Any, proxy: Any) -> None:
-    """Half of it was there: it goes on unchanged."""
+    """A half-received message is forwarded unchanged if its toxic is removed."""
     aim = {"wire": "http1", "message": "request", "ordinal": 1}
     proxy.add_toxic(upstream.name, "duplicate", aim, name="twice")
     client, server = upstream.connect()
@@ -178,7 +178,7 @@ def test_a_message_outlives_a_toxic_that_is_removed_while_it_is_held(upstream: A
 
 @pytest.mark.parametrize("kind", ["truncate", "duplicate", "stale", "swap"])
 def test_a_control_of_a_whole_message_changes_nothing(upstream: Any, proxy: Any, kind: str) -> None:
-    """The same match, the same bytes, and a receipt that says so."""
+    """A control matches the same message, changes no byte, and leaves a receipt that marks it as a control."""
     aim = {**REPLY, "ordinal": 1, "control": True}
     proxy.add_toxic(upstream.name, kind, aim, stream="downstream")
     one, two, three = (upstream.connect() for _ in range(3))

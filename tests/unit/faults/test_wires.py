@@ -69,7 +69,7 @@ def test_a_wire_tells_its_kinds_and_fields(name: str) -> None:
 
 
 def test_resp_names_commands_and_replies() -> None:
-    """Arguments, nested replies, pushes and words typed by hand."""
+    """`resp` names the fields of arguments, nested replies, pushes and inline commands."""
     found = read_messages(find_wire("resp"), *SAMPLES["resp"])
     assert [(one.kind, one.fields) for one in found] == [
         ("command", {"count": b"3", "name": b"SET", "arg1": b"k", "arg2": b"hello"}),
@@ -97,7 +97,7 @@ def test_resp_lets_a_large_last_value_pass() -> None:
 
 
 def test_resp_reads_commands_that_end_in_a_line_feed_alone() -> None:
-    """As netcat, telnet and health checks send them, and Redis takes them."""
+    """`resp` reads commands that end in a bare line feed, as netcat, telnet and health checks send them."""
     (command,) = Connection(find_wire("resp")).up.feed(b"SET k v\n")
     assert isinstance(command, Message)
     assert (command.size, command.identity) == (8, "SET k")
@@ -124,7 +124,7 @@ def test_resp_is_lost_where_it_would_have_to_guess(text: bytes, why: str) -> Non
     ("name", "opening"), [(name, SAMPLES[name][0]) for name in ("http1", "resp", "postgres", "tls")]
 )
 def test_a_protocol_is_recognised_by_what_a_caller_sends_first(name: str, opening: bytes) -> None:
-    """Each of the shipped ones, and no other wire takes its bytes for its own."""
+    """Each shipped protocol is recognised from its first bytes, and no other wire claims them."""
     assert recognise_wire(opening) == name
 
 
@@ -140,12 +140,12 @@ def test_a_protocol_is_recognised_by_what_a_caller_sends_first(name: str, openin
     ],
 )
 def test_a_protocol_without_a_wire_is_not_recognised(opening: bytes) -> None:
-    """Mail, SSH, Kafka, and what only looks like one at first."""
+    """Mail, SSH, Kafka and near misses of known protocols are not recognised."""
     assert recognise_wire(opening) is None
 
 
 def test_a_wire_that_does_not_load_is_no_obstacle(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The others are asked all the same."""
+    """A wire that cannot be loaded does not keep the others from recognising a protocol."""
     monkeypatch.setattr("straybit_faults.wires.registry.wire_names", lambda: ["absent", "resp"])
     assert recognise_wire(SAMPLES["resp"][0]) == "resp"
 

@@ -38,7 +38,7 @@ def hop(verdict=UNNOTICED, sender="web", receiver="queue", **rest):
     ],
 )
 def test_two_flips_prove_a_hole(hits, verdict):
-    """One may be an accident; those that were not delivered say nothing."""
+    """A hole needs two flips, since one may be an accident; undelivered flips do not count."""
     assert weigh_flips(Counter(hits)) is verdict
 
 
@@ -60,7 +60,7 @@ def test_the_first_line_is_the_answer(verdicts, answer):
 
 
 def test_a_hop_that_lost_its_check_is_found_by_its_ends_and_message():
-    """Others may be new, or open all the time."""
+    """Only hops that lost their protection are reported, not new hops or those that never had any."""
     before = Way("19.99", (hop(NOTICED), hop(UNNOTICED, "queue", "worker")))
     now = Way("20.99", (hop(TEST), hop(UNNOTICED, "queue", "worker"), hop(UNNOTICED, "worker", "db")))
     assert lost_protection(before, now) == [before.hops[0]]
@@ -91,7 +91,7 @@ def test_text_of_the_application_stays_text():
 
 
 def test_the_picture_in_the_documentation_is_what_straybit_draws():
-    """From the way that it found in examples/shop."""
+    """The documentation's picture is what straybit draws from the way it found in examples/shop."""
     way = msgspec.json.decode((Path(__file__).parent / "shop.json").read_bytes(), type=Way)
     assert way_svg(way) == (DOCS / "follow.svg").read_text()
     assert "4 of its 6 hops" in next(lines(way))

@@ -31,7 +31,7 @@ def found(settings, **callee):
     ],
 )
 def test_a_setting_names_the_server_and_its_port(settings, port):
-    """In a URL, as a host with its port beside it, or in a list."""
+    """A setting can name a server in a URL, as a host with a separate port, or in a list."""
     assert found(settings, expose=["99"]) == [port]
 
 
@@ -51,14 +51,14 @@ def test_other_texts_with_the_same_word_are_no_links(settings):
 
 
 def test_a_dependency_is_a_link_if_the_port_is_known():
-    """From the image, since the compose file says nothing of it."""
+    """`depends_on` is a link only if the image declares a port, since the compose file has none."""
     application = model(web={"depends_on": {"db": {}}}, db={})
     assert find_links(application) == {}
     assert find_links(application, {"db": [5432]}) == {ComposeLink("web", "db", 5432): "depends_on"}
 
 
 def test_reasons_never_show_a_password():
-    """Also if the setting is too long to show as a whole."""
+    """A reason never shows a password, even if the setting is too long to show in full."""
     url = "postgresql://me:hunter2@db:5432/" + 80 * "x"
     (reason,) = find_links(model(web={"environment": {"DATABASE_URL": url}}, db={})).values()
     assert "hunter2" not in reason
@@ -82,7 +82,7 @@ def test_connections_of_a_container_are_those_that_it_opened():
 
 
 def test_hosts_that_are_no_services_are_outside():
-    """Files and the container's own address are not."""
+    """Hosts that are not services count as outside, but files and the container's own address do not."""
     settings = {"A": "mysql://me:x@db/a", "B": "mysql://me:x@far.invalid/a", "MAIL_HOST": "mail.invalid"}
     settings |= {"C": "sqlite:///a.db", "D": "http://localhost:80", "HOST": "0.0.0.0"}
     assert outside_hosts(model(web={"environment": settings}, db={})).keys() == {"far.invalid", "mail.invalid"}
@@ -106,6 +106,6 @@ def test_a_reason_shows_only_the_address_in_a_command():
     ],
 )
 def test_secrets_are_masked(line, shown):
-    """Those of the settings, and those that a line names itself."""
+    """Secrets are masked, both those from the settings and those that a line itself names."""
     secrets = Secrets({"DB_PASSWORD": "hunter2", "URL": "mysql://me:p%40ss@db", "PWD": "/home"}.items())
     assert secrets.mask(line) == shown

@@ -53,7 +53,7 @@ def test_callees_with_the_same_port_get_a_proxy_each():
 
 
 def test_published_ports_move_to_the_proxy_as_the_callers_of_the_test():
-    """Others stay: the test can't know them, or they carry datagrams."""
+    """Fixed TCP ports move to the proxy; ports that the test cannot know and UDP ports stay."""
     fixed = {"target": 8000, "published": "80", "host_ip": "127.0.0.1", "protocol": "tcp"}
     others = [{"target": 53, "published": "53", "protocol": "udp"}, {"target": 9000, "protocol": "tcp"}]
     file, _ = merged({"web": service(ports=[fixed, *others]), "db": service()}, ComposeLink("web", "db", 5432))

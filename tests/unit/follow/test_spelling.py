@@ -67,7 +67,7 @@ def test_any_text_is_found_in_json(text):
 
 
 def test_an_upload_is_found_by_a_part_of_it():
-    """Wherever that is; a flip there changes a byte."""
+    """An upload is found by an excerpt at any position, and a flip there changes a byte."""
     body = random.Random(1).randbytes(1_024)
     upload = Excerpt.of(body)
     ((at, spelling),) = find_value(upload, b"head" + body[300:])

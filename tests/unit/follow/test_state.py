@@ -40,6 +40,6 @@ def test_lines_in_another_order_are_not_taken_for_ids():
     ],
 )
 def test_other_differences_are_refused(before, after, is_reset):
-    """So is a line of which nothing would be compared."""
+    """Other differences are refused, and so is a line of which nothing would be compared."""
     with pytest.raises(ValueError, match="prints something else"):
         UsualLines(before, after, is_reset=is_reset)

@@ -13,7 +13,7 @@ from straybit.trial.flips import check_flip
 
 
 def test_half_are_in_requests_and_half_undefended():
-    """Where storage takes part: every field of every group as often as the next, and each flip can be."""
+    """With storage, half of the flips are in requests, half are undefended, and all are valid and evenly spread."""
     specs = chosen(200, nodes=4, seed=1, served=True)
     assert {spec.setup.nodes for spec in specs} == {4}
     assert len({spec.id for spec in specs}) == len(specs) == 200
@@ -29,7 +29,7 @@ def test_half_are_in_requests_and_half_undefended():
 
 
 def test_without_storage_all_are_gossip():
-    """What the simulator plays. Controls would always agree, and so prove nothing."""
+    """Without storage all flips are in gossip, and none is a control, which would always agree."""
     specs = chosen(50, nodes=3, seed=1)
     assert not any(map(is_served, specs))
     assert not any(flip.control for spec in specs for flip in spec.parsed())
@@ -57,7 +57,7 @@ def test_too_few_are_refused():
 
 
 def test_the_groups_are_all_there_is():
-    """Their shares make one, and fields of requests are whole bytes."""
+    """The shares of the groups add up to 1, and fields of requests are whole bytes."""
     assert sum(group.share for group in MIX) == pytest.approx(1)
     assert all(bits % 8 == 0 for _, bits, _ in SERVED_MIX)
 
@@ -83,7 +83,7 @@ def compared(**ends):
 
 
 def test_flips_that_end_alike_are_counted_by_outcome():
-    """What was INVALID anywhere is in no rate; each flip that did not end alike comes with both records."""
+    """INVALID trials are left out of the rates, and each disagreement comes with both records."""
     found, played = compared(**ENDS)
     assert (found.backends, found.nodes, found.seed) == (("sim", "process"), 3, 4)
     assert (found.overall.name, found.overall.flips, found.overall.same, found.share) == ("overall", 4, 3, 0.75)

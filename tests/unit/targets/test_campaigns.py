@@ -1,4 +1,4 @@
-"""Whose damage it is, if several flips went through the same system of a user."""
+"""Which flip caused the damage, if several went through the same user-defined system."""
 
 import pytest
 
@@ -40,13 +40,13 @@ def attribute(trials, **alone):
     "ends", [("MASKED", "MASKED"), ("MASKED", "INVALID"), ("masked", "CRASH"), ("DETECTED", "DETECTED"), ("CRASH",)]
 )
 def test_what_is_not_in_doubt_is_not_repeated(ends):
-    """There was no effect, or nothing else that could have had it."""
+    """Nothing is repeated if there was no effect, or no other possible cause."""
     assert attribute(played(*ends)) == ([], [], ())
 
 
 @pytest.mark.parametrize("alone", ["CRASH", "SILENT"])
 def test_an_effect_that_a_flip_has_alone_is_its_own(alone):
-    """On a new system, it is at least as bad."""
+    """An effect is attributed to a flip that is at least as bad on a new system."""
     found, repeated, _ = attribute(played("MASKED", "CRASH"), t1=alone)
     assert (found, repeated) == ([("1", alone)], [("1", 0.0)])
 

@@ -1,4 +1,4 @@
-"""What a reference cluster does for its users whatever runs its services: here, nothing does."""
+"""The behaviour of a reference cluster that does not depend on a backend, tested without one."""
 
 import threading
 from collections import Counter
@@ -88,7 +88,7 @@ def silence(cluster):
 
 
 def test_closing_stops_the_services_and_then_removes_their_data(recorder, make):
-    """Once, however often it is closed; whatever was kept for the cluster is closed with it."""
+    """Closing stops the services, closes what was kept and removes the data, only once."""
     with make() as cluster:
         made = [cluster.keep("a client", lambda: recorder.named("the client")) for _ in range(2)]
         assert made[0] is made[1]
@@ -137,7 +137,7 @@ def test_a_cluster_that_cannot_be_stopped_says_what_may_be_left(recorder, make, 
 
 
 def test_unknown_names_are_refused_with_those_there_are(make):
-    """Both for control ports and for balancers."""
+    """Unknown names are refused for control ports and balancers, and the error lists the balancers."""
     with make() as cluster:
         assert cluster.endpoint("lb-2") == "http://lb-2"
         with pytest.raises(ValueError, match=r"'gossip-1' is no balancer of this cluster; it has lb-1, lb-2"):

@@ -24,7 +24,7 @@ def test_the_file_at_the_top_is_what_the_topology_says():
 
 
 def test_every_service_has_a_container_of_its_own():
-    """Toxiproxy, the proxy, and each storage node, gossip node and balancer; no other."""
+    """Toxiproxy, the proxy, and each storage node, gossip node and balancer have one container each."""
     assert services(compose_yaml()) == ["toxiproxy", "proxy", *(s.name for s in Topology().services())]
 
 

@@ -142,7 +142,7 @@ def test_refusal_is_one_line_with_its_reason(control):
 
 
 def test_the_environments_proxy_is_passed_by(control, dead_http_proxy):
-    """HTTP_PROXY is for other machines: a control port is on this one."""
+    """HTTP_PROXY is ignored, since a control port is on this machine."""
     assert control.healthz().name == "gossip-1"
 
 
@@ -209,7 +209,7 @@ def test_a_node_that_ends_without_an_answer_is_silent():
 
 @pytest.mark.parametrize("end", [Control.close, lambda control: control.move(("127.0.0.1", 1))], ids=["close", "move"])
 def test_closed_connections_are_ended(end):
-    """A kept one would keep the node's side open, too."""
+    """Closing the client closes its connections, which would otherwise stay open on the node's side."""
     with socket.create_server(("127.0.0.1", 0)) as server:
         control = Control("gossip-1", server.getsockname(), TOKEN)
         with ThreadPoolExecutor(1) as pool:

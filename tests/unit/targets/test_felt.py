@@ -10,7 +10,7 @@ from straybit.targets.reference.felt import felt, request_felt
 
 
 def receipt(sent=10.0):
-    """As much of a receipt as counts here."""
+    """Return a receipt with only the fields that matter here."""
     return SimpleNamespace(crc="00000007", sent=sent, proxy="lb-1:storage-2", identity="PUT /b/k")
 
 
@@ -30,7 +30,7 @@ def line(kind="request", source="lb-1", coordinator="storage-2", target="/b/k", 
     ],
 )
 def test_a_frame_is_known_by_its_checksum(frames, at):
-    """The first one of that checksum that was read since the change was sent."""
+    """A frame is felt when the first frame with its checksum is read after the change was sent."""
     read = [Frame(seq=0, t=t, sender="gossip-1", kind="state", crc=crc) for t, crc in frames]
     assert felt(receipt(), read) == at
     assert felt(receipt(sent=None), read) is None

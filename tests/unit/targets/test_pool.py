@@ -58,7 +58,7 @@ def test_a_system_that_is_not_clean_is_replaced(two):
 
 
 def test_a_forgotten_system_is_replaced(two):
-    """Even if it seems clean. It runs until then."""
+    """A forgotten system keeps running until it is next requested, and is then replaced even if it seems clean."""
     old = two.get("a")
     two.pool.forget("a")
     assert two.stopped == []

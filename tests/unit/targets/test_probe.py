@@ -1,4 +1,4 @@
-"""Steady is a row of good probes with its spacing kept; one bad probe starts the row again."""
+"""A system is steady after a series of evenly spaced good probes; a bad probe restarts the series."""
 
 import itertools
 import time
@@ -133,7 +133,7 @@ def test_what_goes_wrong_with_a_request_is_reported(replies, lines):
 
 
 def test_each_probe_writes_a_new_value_into_one_bucket():
-    """Else a balancer that serves old values would look well; one that is not asked for is left alone."""
+    """Each probe writes a new value, so stale reads are noticed, and skips balancers that were not asked for."""
     balancer = Balancer()
     cluster = behind(balancer)
     assert steady.probe_steady(cluster) == steady.probe_steady(cluster, ["lb-1"]) == ()

@@ -64,7 +64,7 @@ def test_a_line_is_short_where_nothing_is_unusual():
 
 
 def test_a_cluster_that_no_option_stands_for_has_no_line():
-    """Better no command than one that plays something else."""
+    """There is no replay line for a topology that the options cannot express."""
     odd = Topology((Region("mars", 3, 1), Region("us", 5, 2)))
     assert Settings(topology=odd).replay_command(FLIPS) == Settings(topology=odd).run_command("june-2008") == ""
 

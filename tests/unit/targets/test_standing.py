@@ -107,7 +107,7 @@ def test_services_are_steered_through_the_keeper(door):
         (json.dumps({"token": "secret", "call": "close", "names": []}).encode() + b"\n", "there is no call"),
     ],
 )
-def test_the_door_opens_to_its_token_and_its_calls_alone(door, line, why):
+def test_the_keeper_accepts_only_its_token_and_known_calls(door, line, why):
     """Rubbish, a wrong token and a call that is not offered are answered with an error, and nothing is done."""
     card, calls, made = door
     with socket.create_connection(card.keeper, 5) as caller:
@@ -131,7 +131,7 @@ def test_end_is_answered_when_everything_is_gone(door):
 
 
 def test_a_keeper_that_hangs_is_named(monkeypatch):
-    """Its process id and what it did not answer, so that somebody can end it by hand."""
+    """The error for a keeper that hangs gives its process id and the call, so that it can be stopped by hand."""
     monkeypatch.setattr("straybit.targets.reference.standing.remote.ANSWER_S", 0.05)
     with socket.create_server(("127.0.0.1", 0)) as server:
         card = msgspec.structs.replace(CARD, keeper=server.getsockname(), run="straybit-1")
@@ -140,7 +140,7 @@ def test_a_keeper_that_hangs_is_named(monkeypatch):
 
 
 def test_alarms_are_read_from_the_ends_of_logs(tmp_path):
-    """Each name and culprit once, with who raised it and how long ago; other lines and broken ones are passed over."""
+    """Each alarm is listed once per name and culprit, with its sources and age; other lines are skipped."""
     alarm = {"service": "x", "event": "alarm", "defence": "gossip-alarm", "culprit": "gossip-3"}
     for name, times in (("gossip-1", (5.0, 8.0)), ("gossip-2", (6.0,))):
         lines = [json.dumps({**alarm, "t": t}) for t in times]

@@ -30,7 +30,7 @@ STATE = "1/gossip-1:gossip-2/up/state/0/"
 
 
 def test_a_trial_is_the_same_twice_to_the_last_key():
-    """Times, crc and all, also after another trial."""
+    """A repeated trial has an identical record, including times and crc, even after another trial."""
     flip = STATE + "gossip-3.address/20"
     first = stepped(flip)
     stepped(STATE + "gossip-1.version/63")
@@ -51,8 +51,8 @@ def test_a_trial_is_the_same_twice_to_the_last_key():
         ("gossip-3.version/62/control", "none", "MASKED", ()),
     ],
 )
-def test_what_a_flip_comes_to(flip, defences, outcome, by):
-    """Undefended, with the checksum of 2008, past it, and stopped by the owner's digest."""
+def test_the_outcome_depends_on_the_defences(flip, defences, outcome, by):
+    """The outcome differs without defences, with the 2008 checksum, past it, and with the owner's digest."""
     trial = stepped(STATE + flip, defences=defences)
     assert (trial.outcome, trial.detected_by) == (outcome, by)
 
@@ -61,7 +61,7 @@ AGAIN = "--stepped --gossip-only 3 --defences {} --backend sim --seed 0 --rounds
 
 
 def test_the_record_is_whole():
-    """Each key of a trial that spread and of one that was refused, as the journal gets them."""
+    """The records of a trial that spread and of one that was refused have every key that the journal needs."""
     flip = STATE + "gossip-3.address/20"
     trial = stepped(flip)
     assert trial == Trial(
@@ -132,7 +132,7 @@ def test_damage_that_waits_on_a_disk_is_latent():
 
 @pytest.mark.parametrize(("rounds", "outcome"), [(0, "SILENT"), (3, "SPREAD")])
 def test_damage_has_as_many_rounds_as_asked_to_spread(rounds, outcome):
-    """Without any, the next heartbeat of the owner replaces the wrong address before anyone else has it."""
+    """With zero rounds, the owner's next heartbeat replaces the wrong address before it can spread."""
     assert stepped(STATE + "gossip-1.address/3", nodes=5, rounds=rounds).outcome == outcome
 
 
@@ -151,8 +151,8 @@ def test_a_wrong_address_loses_requests():
     assert hurt.requests_lost >= 2
 
 
-def test_luck_is_no_catch():
-    """What only a parser stumbled over is marked."""
+def test_a_parse_error_is_marked_as_luck():
+    """A flip that only a parser noticed is marked as luck."""
     assert stepped(STATE + "magic/0").by_luck
     assert not stepped(STATE + "magic/0", defences="2008").by_luck
 
@@ -165,7 +165,7 @@ def test_flips_that_undo_each_other_prove_nothing():
 
 
 def test_a_message_that_never_came_is_invalid_and_says_what_did():
-    """Neither green nor red, however often it is tried."""
+    """A flip whose message never comes is INVALID on every attempt, and the reason says what came."""
     spec = TrialSpec(id="t1", flips=("1/gossip-1:gossip-2/up/state/3/gossip-3.version/62",))
     attempts = retried(spec, lambda _: play_steps(CoreMembers(), spec))
     assert [trial.outcome for trial in attempts] == [Outcome.INVALID] * ATTEMPTS
@@ -231,7 +231,7 @@ def test_a_backend_that_does_not_exist_is_refused():
 
 
 def test_a_flip_on_another_target_is_played_there(monkeypatch):
-    """The reference cluster has no part in it."""
+    """A flip on another target is played there, without the reference cluster."""
     player, record = Player(), Trial(id="t1", outcome=Outcome.MASKED)
     monkeypatch.setattr(player._on_targets, "play", lambda _: record)
     spec = TrialSpec(id="t1", flips=("1/client:till/up/request/0/body/1",), setup=Setup(target="shop:Shop"))
@@ -239,7 +239,7 @@ def test_a_flip_on_another_target_is_played_there(monkeypatch):
 
 
 def test_the_replay_line_of_a_trial_without_aftershock_says_so():
-    """Or the replay would find damage that the trial never looked for."""
+    """The replay line keeps `--no-aftershock`, so it does not find damage that the trial never looked for."""
     flip = STATE + "gossip-1.load/3"
     assert [stepped(flip, aftershock=on).replay.endswith(" --no-aftershock") for on in (True, False)] == [False, True]
 
@@ -277,7 +277,7 @@ def test_what_becomes_of_the_nodes_is_the_outcome(monkeypatch, method, answer, o
 
 
 class Deaf(CoreMembers):
-    """A stage whose first exchange with a flip in wait does not even begin, as on a host that stands still."""
+    """A stage whose first exchange after arming a flip never starts, as on a stalled host."""
 
     waiting = heard = False
 
@@ -293,7 +293,7 @@ class Deaf(CoreMembers):
 
 
 def test_an_exchange_that_carried_nothing_is_the_hosts_failure():
-    """No flip was in it that could have stopped it; so it is tried again."""
+    """An exchange that carried no message cannot have been stopped by the flip, so the trial is retried."""
     spec = TrialSpec(id="t1", flips=(STATE + "gossip-3.version/62",))
     attempts = retried(spec, lambda number: play_steps(CoreMembers() if number else Deaf(), spec))
     assert [str(trial.outcome) for trial in attempts] == ["INVALID", "SPREAD"]
@@ -342,7 +342,7 @@ RESTART = "kill1 start1 1>2 1>3 kill2 start2 2>3 2>4 kill3 start3 3>4 3>1 kill4 
 
 @pytest.mark.parametrize(("flip", "end"), [("gossip-1.load/3", BAD_DAY), ("gossip-3.version/62", RESTART)])
 def test_every_trial_plays_the_same_steps(flip, end):
-    """Step by step as docs/campaigns.md has it: nothing seen, and a bad day follows; damage that sticks, a restart."""
+    """Trials follow the steps in docs/campaigns.md: a bad day if nothing was seen, a restart if damage sticks."""
     stage = Told(4)
     play_steps(stage, TrialSpec(id="t1", flips=(STATE + flip,), setup=Setup(nodes=4)))
     assert stage.calls == f"{SCRIPT} {end}".split()
@@ -356,7 +356,7 @@ def test_a_recording_is_what_a_trial_carries():
 
 
 def test_a_recording_of_what_never_comes_says_what_does():
-    """Before a campaign begins, not after a thousand INVALID trials."""
+    """Recording a message that never comes fails before the campaign starts, and lists what does come."""
     with pytest.raises(NeverCameError, match="what came on that link, in that direction: digest/0, state/0"):
         record_message(Aimed.parse("gossip-1:gossip-2/place"), Setup())
     with pytest.raises(FlipIdError, match="there is no link gossip-1:gossip-9"):
@@ -405,8 +405,8 @@ def test_a_trial_shrinks_to_the_least_that_ends_the_same():
     assert found.trial.outcome is Outcome.SPREAD
 
 
-def test_what_needs_all_of_it_stays_as_it_is():
-    """A trial that nothing smaller equals is its own smallest."""
+def test_a_minimal_trial_is_not_shrunk():
+    """A trial that cannot be made smaller is returned unchanged."""
     spec = TrialSpec(id="t1", flips=(STATE + "magic/0",), setup=Setup(nodes=2, rounds=0, aftershock=False))
     found = shrink(spec, lambda one: play_steps(CoreMembers(one.setup.nodes), one))
     assert found.spec == spec
@@ -423,7 +423,7 @@ def test_an_invalid_trial_is_not_shrunk():
     ("flip", "defences", "fails"), [("gossip-3.version/62", "none", True), ("magic/0", "2008", False)]
 )
 def test_the_test_it_prints_runs_as_it_is(flip, defences, fails, pytester):
-    """At most 15 lines; red while the trial ends dangerously, green where it holds a good end fast."""
+    """The printed test has at most 15 lines, fails for a dangerous outcome, and passes for a good one."""
     names = () if defences == "none" else ("gossip-crc",)
     spec = TrialSpec(id="t1", flips=(STATE + flip,), setup=Setup(defences=names))
     text = paste(shrink(spec, lambda one: play_steps(CoreMembers(one.setup.nodes, defences=names), one)))
@@ -438,7 +438,7 @@ def test_the_test_it_prints_runs_as_it_is(flip, defences, fails, pytester):
 
 
 def test_the_flips_of_an_agreement_are_spread_as_the_rules_ask():
-    """As many as asked for, half of them undefended, no outcome above 60%, the same for the same seed."""
+    """The sample has the requested size, is half undefended, has no outcome above 60%, and is reproducible."""
     specs = chosen(60, nodes=3, seed=0)
     assert len(specs) == len({(spec.flips, spec.setup) for spec in specs}) == 60
     assert sum(not spec.setup.defences for spec in specs) == 30

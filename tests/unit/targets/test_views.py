@@ -1,4 +1,4 @@
-"""What a view has against what was originated, in words."""
+"""Disagreements between a view and the originated values, as text."""
 
 import pytest
 

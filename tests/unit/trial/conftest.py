@@ -1,4 +1,4 @@
-"""A cluster of thin air: what a trial asks of one, answered by fields that a test sets. Waiting takes no time."""
+"""A fake cluster that answers a trial from fields that a test sets. Waiting takes no time."""
 
 import itertools
 from types import SimpleNamespace
@@ -18,7 +18,7 @@ CRC = 0x1234ABCD
 
 
 def receipt_of(seq=0, **changed):
-    """The proxy's word on a changed message from a to b, sent at 12 and acknowledged at 12.1."""
+    """Return a receipt for a changed message from a to b, sent at 12 and acknowledged at 12.1."""
     unknown = dict.fromkeys(("identity", "field", "field_bit"))
     facts = {"seq": seq, "toxic": "t", "proxy": "a:b", "link": "a:b", "direction": "up", "connection": 0, "offset": 9}
     facts |= {"message": "state", "ordinal": 0, "field_bits": (), "byte_bit": 0, "before": 0, "after": 1, "bytes": ()}
@@ -27,7 +27,7 @@ def receipt_of(seq=0, **changed):
 
 
 class FakeClock(LiveClock):
-    """Time passes only while somebody waits."""
+    """A clock that only advances during waits."""
 
     def __init__(self):
         self.at = 1000.0
@@ -261,5 +261,5 @@ class FakeCluster:
 
 @pytest.fixture
 def cluster():
-    """A cluster of thin air."""
+    """A fake cluster."""
     return FakeCluster()

@@ -12,7 +12,7 @@ from straybit_faults.wire import Direction
 
 
 def receipt(seq=0, *, crc="00000007", identity=None, sent=10.0, link="a:b", direction=Direction.UP):
-    """As much of a receipt as counts here."""
+    """Return a receipt with only the fields that matter here."""
     return SimpleNamespace(seq=seq, crc=crc, identity=identity, sent=sent, proxy=link, direction=direction)
 
 
@@ -38,7 +38,7 @@ def test_a_notice_belongs_to_the_message_it_names():
 
 
 def test_a_notice_from_before_the_flip_was_sent_is_not_about_it():
-    """Neither by name nor for want of another explanation."""
+    """A notice from before the flip is not attributed to it, by name or by elimination."""
     assert found([receipt()], [notice("crc 00000007", 9.9), notice("crc 00000001", 9.9)]) == {0: []}
 
 
@@ -70,7 +70,7 @@ def test_what_happens_at_the_same_instant_counts():
 
 
 def test_every_flip_gets_what_is_left():
-    """One that was noticed by name, or never sent, keeps no notice from those behind it."""
+    """A flip that was noticed by name or never sent leaves the unnamed notices to later flips."""
     unsent, named, nameless = receipt(sent=None), receipt(1), receipt(2, crc=None)
     notices = [notice("crc 00000007"), notice("crc 00000001")]
     assert found([unsent, named, nameless], notices) == {0: [], 1: notices[:1], 2: notices[1:]}

@@ -18,7 +18,7 @@ LINK = str(FLIP.link)
 
 @pytest.fixture
 def system(cluster):
-    """Of that cluster, ready for a trial."""
+    """The system of that cluster, ready for a trial."""
     found = ClusterSystem(cluster)
     assert [*found.prepare([FLIP])] == []
     return found
@@ -31,7 +31,7 @@ def test_the_traffic_of_a_test_may_have_checks_of_its_own(cluster):
 
 
 def test_only_what_is_wrong_is_state(cluster, system):
-    """Nothing while nothing is wrong; who does not answer holds nothing that anybody knows."""
+    """The state holds only wrong values, and is unknown for a service that does not answer."""
     assert system.state() == system.golden() == {"gossip-1": {}, "gossip-2": {}, "gossip-3": {}}
     cluster.believe("gossip-2")
     cluster.dead = {"gossip-3"}
@@ -66,7 +66,7 @@ def test_notices_of_an_earlier_trial_are_not_repeated(cluster, system):
 
 @pytest.mark.parametrize(("direction", "receiver"), [("up", "gossip-2"), ("down", "gossip-1")])
 def test_a_member_shows_which_frames_it_read(cluster, system, direction, receiver):
-    """It read the message, or did not, or does not answer: then it has not shown it."""
+    """A member shows when it read a frame; one that has not read it or does not answer shows nothing."""
     receipt = receipt_of(proxy=LINK, crc=f"{CRC:08x}", direction=direction)
     assert system.felt(receipt) == math.inf
     cluster.proxy.book.append(receipt)
@@ -96,7 +96,7 @@ def test_what_came_instead_is_counted(cluster, system):
 
 
 def test_lines_that_were_lost_before_are_no_gap(cluster):
-    """Only what is missing since the trial was prepared is."""
+    """Only log lines that were lost after the trial was prepared count as a gap."""
     cluster.unwritten = 3
     system = ClusterSystem(cluster)
     system.prepare([FLIP])
@@ -116,7 +116,7 @@ def test_lines_of_a_node_that_did_not_answer_before_are_a_gap(cluster):
 
 
 def test_the_aftershock_restarts_everybody(cluster, system):
-    """One after another, with a look after each."""
+    """The aftershock restarts all nodes one at a time, with a look after each."""
     restarted = []
     cluster.restart = restarted.append
     assert [(step, len(restarted)) for step in system.aftershock()] == [(None, 1), (None, 2), (None, 3)]
@@ -124,7 +124,7 @@ def test_the_aftershock_restarts_everybody(cluster, system):
 
 
 def test_a_trial_with_traffic_of_its_own_cannot_be_replayed(cluster, system):
-    """No command has it; any other trial has a line."""
+    """A trial with custom traffic or a custom probe has no replay command, and other trials have one."""
     cluster.backend = "sim"
     cluster.spec = SimpleNamespace(defences=frozenset(), seed=4, topology=Topology())
     line = f"straybit replay {FLIP} --defences none --backend sim --seed 4"

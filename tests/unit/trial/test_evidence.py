@@ -1,4 +1,4 @@
-"""What is collected of a trial, from a system that says what a test wants: all that its flips did, and nothing else."""
+"""The evidence of a trial on a scripted system: all effects of its flips, and nothing else."""
 
 import math
 from types import SimpleNamespace
@@ -78,7 +78,7 @@ def test_only_receipts_of_this_trial_count(shop):
 
 
 def test_what_is_read_at_the_last_moment_counts(shop):
-    """So does a refusal at that moment; anything later does not."""
+    """A read or a refusal at the last moment counts, and a later refusal does not."""
     found = begun(shop)
     shop.read_at, shop.now = 12.6, 12.5
     shop.told = [REFUSED, Notice(by="value-bounds", service="b", at=12.6, about="crc 00000007")]
@@ -107,7 +107,7 @@ def test_damage_elsewhere_explains_a_notice_of_damage(shop):
 
 
 def test_what_was_read_was_delivered(shop):
-    """A receiver that closes at once acknowledges nothing; one of two that is missing is missing."""
+    """A message that was read counts as delivered without an acknowledgement, but every message must be."""
     shop.book = [receipt_of(delivered=None), receipt_of(1, delivered=12.2)]
     found = begun(shop)
     assert not found.delivered
@@ -122,7 +122,7 @@ def test_what_was_read_was_delivered(shop):
     [(12.3, {0: 12.3}, (), set()), (None, {}, ("b",), set()), (math.inf, {}, ("b",), {"b"})],
 )
 def test_whether_a_receiver_read_the_message(shop, read_at, felt, unread, deaf):
-    """It shows when, cannot show it, or would have shown it and did not."""
+    """A receiver shows when it read the message, cannot show it, or could have shown it and did not."""
     shop.read_at = read_at
     found = begun(shop)
     assert found.all_felt() is bool(felt)
@@ -130,7 +130,7 @@ def test_whether_a_receiver_read_the_message(shop, read_at, felt, unread, deaf):
 
 
 def test_a_refusal_by_the_receiver_shows_that_it_read(shop):
-    """The first one; somebody else's does not."""
+    """The receiver's first refusal shows that it read the message, and another service's refusal does not."""
     found = begun(shop)
     shop.told = [Notice(by="entry-digest", service="c", at=12.2, about="crc 00000007")]
     assert not found.all_felt()
@@ -140,7 +140,7 @@ def test_a_refusal_by_the_receiver_shows_that_it_read(shop):
 
 
 def test_a_reply_shows_that_its_request_was_read():
-    """The client's own request over the flipped link, answered since the change."""
+    """An answer to the client's own request on the flipped link, after the change, shows that it was read."""
     shop = Shop("http1")
     shop.book = [receipt_of(identity="GET /k")]
     found = begun(shop)
@@ -231,7 +231,7 @@ def test_a_notice_that_another_trials_receipt_explains_is_not_ours(shop):
 
 @pytest.mark.parametrize(("wire", "about"), [("http1", "/k"), ("http1", "/other"), ("resp", "/other")])
 def test_what_a_client_notices(wire, about):
-    """It counts, whatever the client calls the request."""
+    """A client's notice counts as a detection, whatever the client calls the request."""
     shop = Shop(wire)
     shop.book = [receipt_of(identity="PUT /k")]
     found = begun(shop)
@@ -271,7 +271,7 @@ def test_a_message_that_another_trial_changed_explains_what_a_client_noticed(sho
 
 
 def test_only_requests_after_the_flip_are_lost_by_it(shop):
-    """Neither is a client that had to be killed before."""
+    """Only requests that were lost or hung after the flip are attributed to it."""
     shop.answers = [Answer(request=f"GET /{at}", lost=True, hung=True, at=at) for at in (11.0, 12.5)]
     found = begun(shop)
     found.drive("a:b")

@@ -1,4 +1,4 @@
-"""What can be asked for: a flip is checked against the cluster, and told to the proxy in the API's words."""
+"""Flips are checked against the cluster, and translated into requests to the proxy's API."""
 
 from types import SimpleNamespace
 
@@ -28,8 +28,8 @@ TOPOLOGY = Topology()
         "3/client:lb-3/down/toxic/timeout",
     ],
 )
-def test_what_can_be_is_let_through(text):
-    """Fields of gossip and of HTTP, owners, offsets and whole-message faults."""
+def test_valid_flips_are_accepted(text):
+    """Flips of gossip and HTTP fields, owners, offsets and whole messages are accepted."""
     check_flip(Flip.parse(text), TOPOLOGY)
 
 
@@ -76,8 +76,8 @@ def test_what_can_be_is_let_through(text):
         ("3/client:lb-1/up/toxic/setbyte/value=9", "toxic setbyte: aim by offset, by wire and message, or by content"),
     ],
 )
-def test_what_cannot_be_is_refused_with_what_there_is(text, says):
-    """One line that names the part that is wrong and what would be right."""
+def test_invalid_flips_are_refused_with_the_valid_choices(text, says):
+    """An invalid flip is refused in one line that names the wrong part and the valid choices."""
     with pytest.raises(FlipIdError) as refused:
         check_flip(Flip.parse(text), TOPOLOGY)
     assert str(refused.value).startswith(says)
@@ -109,7 +109,7 @@ def test_a_flip_is_sent_to_the_proxy_as_it_was_aimed():
 
 
 def test_a_bit_flip_is_a_flip():
-    """The noun that tests use gives the flip that its id names."""
+    """A BitFlip equals the Flip that is parsed from its id."""
     flip = BitFlip("a:b", message="state", field="version", bit=[3, 4], ordinal=2, direction="down", repair=True)
     assert str(flip) == "1/a:b/down/state/2/version/3+4/repair"
     assert flip == Flip.parse(str(flip))

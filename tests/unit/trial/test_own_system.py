@@ -1,4 +1,4 @@
-"""A system of a user's own, on a cluster of thin air: whatever it cannot show is not taken for proof."""
+"""A user-defined system on a fake cluster: what it cannot show does not count as proof."""
 
 import itertools
 import time
@@ -19,7 +19,7 @@ BUDGETS = {"detected": 0.1, "recovered": 0.1}
 
 
 class Shop(System):
-    """Two services; a test replaces what they tell."""
+    """Two services, whose methods a test replaces."""
 
     def __init__(self, cluster):
         self.backend = cluster
@@ -94,7 +94,7 @@ def test_a_service_that_was_silent_before_the_flip_proves_nothing(shop):
 
 @pytest.mark.parametrize("after", [{"till": None}, {}])
 def test_a_service_that_falls_silent_hangs(shop, after):
-    """Although `steady`, which may ask somebody else, finds nothing wrong."""
+    """A service that stops answering makes the trial HANG, even if `steady` only asks other services."""
     shop.state = after_the_flip(shop, {"till": {"price": 5}}, after)
     with trial(shop) as one:
         one.expect_outcome("HANG")
@@ -188,8 +188,8 @@ def test_a_system_that_fails_again_and_again_has_not_recovered(shop):
         one.expect_recovered(within_s=5)
 
 
-def test_how_long_a_system_has_to_be_steady_is_its_own_business(shop):
-    """One that fails every ten seconds needs more time than others."""
+def test_a_system_sets_how_long_it_must_be_steady(shop):
+    """A system can require a longer steady period, so that failures every ten seconds are seen."""
     clock = shop.backend.clock
     shop.steady = lambda: ["no price can be read"] if shop.backend.proxy.book and clock.now() % 10 < 1 else []
     shop.steady_s = 12.0
@@ -234,7 +234,7 @@ ENDS = {
 
 @pytest.mark.parametrize(("outcome", "reports"), ENDS.items())
 def test_what_a_system_reports_decides_the_outcome(shop, outcome, reports):
-    """As the table in docs/verdicts.md says; it has a row for each."""
+    """What a system reports decides the outcome, as in the table in docs/verdicts.md."""
     state, book = {"till": {"price": 5}, "stock": {"apples": 3}}, shop.backend.proxy.book
 
     def drive(_):
@@ -284,7 +284,7 @@ def test_damage_that_two_trials_may_have_done_is_no_verdict(shop):
 
 
 def test_a_crash_is_no_doubt_whatever_an_earlier_trial_left(shop):
-    """Old damage that is still there takes nothing away from it."""
+    """A crash is CRASH even if damage from an earlier trial is still there."""
     shop.reread = lambda: [Answer(request="the total", wrong="is 7")] if shop.backend.proxy.book else []
     with trial(shop) as first:
         first.expect_outcome("SILENT")
@@ -329,7 +329,7 @@ def test_a_trial_can_be_watched_for_longer(shop, seconds, outcome):
 
 
 def test_a_busy_machine_is_no_excuse_if_nothing_was_late(shop):
-    """All that had to happen did happen in time."""
+    """A busy machine does not invalidate a trial in which everything happened in time."""
     shop.backend.taken, shop.backend.full_s = 0.9, 9.0
     with trial(shop) as one:
         one.expect_outcome("MASKED")
@@ -345,7 +345,7 @@ def test_a_trial_that_ended_before_its_flip_left_nothing_behind(shop):
 
 
 def test_a_paused_service_needs_no_excuse(shop):
-    """That it does not answer is the test's doing, however busy the machine is."""
+    """A service that the test paused does not invalidate the trial, however busy the machine is."""
     shop.backend.taken, shop.backend.gone = 0.9, ("till is not in service",)
     shop.state = lambda: {"stock": {"apples": 3}}
     with trial(shop) as one:
@@ -417,7 +417,7 @@ def test_a_gap_in_the_evidence_outlives_a_restart(shop):
 
 @pytest.mark.parametrize("stays", [False, True])
 def test_sticky_damage_may_survive_a_restart(shop, stays):
-    """The service that holds the wrong price is restarted: is it still there?"""
+    """The record says whether a wrong value survives a restart of the service that holds it."""
     state = {"till": {"price": 5}}
 
     def drive(_):
@@ -542,7 +542,7 @@ def test_on_a_stepped_system_nothing_is_waited_for(shop, silent, outcome):
 
 
 def test_a_restart_does_not_excuse_a_service_that_hung(shop):
-    """That it answers again afterwards changes nothing."""
+    """A service that hung makes the trial HANG, even if it answers again after a restart."""
     state = {"till": {"price": 5}}
 
     def change(price):
@@ -579,7 +579,7 @@ def test_an_error_in_a_trial_does_not_keep_the_next_from_running(shop):
 
 
 def test_a_trial_is_played_once(shop):
-    """Played again, it would be judged by the first flip's receipt."""
+    """A trial cannot be played twice, since it would be judged by the first flip's receipt."""
     with trial(shop) as one:
         pass
     with pytest.raises(InvalidTrial, match="this trial has already run; create a new one"), one:
@@ -587,7 +587,7 @@ def test_a_trial_is_played_once(shop):
 
 
 def test_a_notice_of_another_clock_is_an_error(shop):
-    """It would count as later than the trial, and the flip as unnoticed."""
+    """A notice with a time from another clock is an error, since the flip would otherwise seem unnoticed."""
     shop.notices = lambda: [Notice(by="audit", service="till", at=time.time())]
     with pytest.raises(InvalidTrial, match="notices: .* is in the future"):
         with trial(shop):

@@ -133,7 +133,7 @@ def test_what_never_happened_has_no_time():
 
 
 def test_whom_the_damage_reached():
-    """Servers that hold it and links over which it was served, but not the damaged reply itself."""
+    """Damage reaches the servers that hold it and the links that served it, excluding the flipped reply itself."""
     flipped = Answer(request="GET /flipped", wrong="was another", link="a:b")
     found = record(receipts=(receipt_of(identity="GET /flipped"),), believes="c", answers=[flipped], reread=(WRONG,))
     assert (found.reached, found.blast_radius) == (("c", "client:a"), 2)

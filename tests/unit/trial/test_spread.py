@@ -6,7 +6,7 @@ from straybit.trial.spread import Damage, Spread, differences
 
 
 def spread(*receivers, **options):
-    """Of nodes that hold nothing wrong at first."""
+    """Return the spread among nodes that hold nothing wrong at first."""
     return Spread({f"gossip-{n}": {} for n in range(1, 7)}, receivers or ["gossip-2"], **options)
 
 
@@ -50,7 +50,7 @@ def test_a_value_that_changes_while_it_is_wrong_is_no_news():
 
 
 def test_one_that_was_healed_can_be_infected_again():
-    """While another stays wrong all the time."""
+    """A healed node can adopt the wrong value again while another node holds it throughout."""
     found = spread()
     for at, look in enumerate([state(2, 3), state(2), state(2, 3)]):
         found.look(look, at=at)
@@ -85,7 +85,7 @@ def test_services_of_one_machine_are_damaged_as_one():
     ],
 )
 def test_damage_is_what_differs_from_the_golden_state(before, now, texts):
-    """In words; a service that does not answer, or was not there before, cannot be compared."""
+    """Differences from the golden state are given as text; silent and new services are not compared."""
     assert [str(one) for one in differences(before, now)] == texts
 
 
@@ -122,7 +122,7 @@ def test_a_holder_without_any_known_source_is_one_hop_away():
 
 
 def test_an_exchange_of_others_is_no_source():
-    """Only a partner in the last exchange is one."""
+    """An exchange between other nodes does not determine a holder's source."""
     found = spread()
     found.look(state(1, 2, 4, 5), ("gossip-1", "gossip-4"))
     assert found.adoptions[-1].source == "gossip-2"

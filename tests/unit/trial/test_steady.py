@@ -21,7 +21,7 @@ def wait(ill, **how):
 
 
 def test_a_few_good_probes_in_a_row_are_enough():
-    """Unless it has to be steady for longer."""
+    """A few good probes in a row are enough, unless a longer steady period is required."""
     assert wait([], budget_s=1) == (0.0, 0.4, 5)
     assert wait([(0, 0.3)], budget_s=1) == (0.3, 0.7, 5)
     assert wait([(0, 0.5)], budget_s=1, every_s=0.25, for_s=2) == (0.5, 2.5, 9)

@@ -1,4 +1,4 @@
-"""What a system of a user's own claims as long as it says nothing: nothing."""
+"""The defaults of a user-defined system, which claim nothing."""
 
 from types import SimpleNamespace
 
@@ -67,5 +67,5 @@ def test_damage_has_a_second_to_spread(look_s, total_s):
 
 
 def test_an_answer_is_about_what_was_asked_for():
-    """The request without its method, where it has one."""
+    """`about` is the request without its method, if it has one."""
     assert (Answer(request="GET /a/b").about, Answer(request="SELECT").about) == ("/a/b", "SELECT")

@@ -1,4 +1,4 @@
-"""What a trial makes of what it sees: every phase, every outcome, and nothing green without proof."""
+"""How a trial judges what it sees: every phase, every outcome, and no pass without proof."""
 
 import re
 
@@ -141,7 +141,7 @@ def test_a_flip_that_nobody_read_is_invalid(cluster):
 
 
 def test_damage_spreads_from_when_the_message_is_read(cluster):
-    """A receiver may be slow to read it; only then begins the time in which the damage is watched."""
+    """The time for watching damage starts when the message is read, however slow the receiver is."""
     cluster.travel_s = 4.0
     with trial(cluster, budgets={"detected": 5}) as one:
         one.expect_outcome("MASKED")
@@ -165,7 +165,7 @@ def test_a_frame_from_before_the_flip_is_not_the_flipped_one(cluster):
 
 
 def test_a_refusal_from_before_the_trial_does_not_count(cluster):
-    """Even when its line is collected late, and names the same checksum."""
+    """A refusal from before the trial is ignored, even if it is collected late and names the same checksum."""
 
     def late():
         line = Observation(t=0.0, source="gossip-2", kind="refused", fields={"defence": "gossip-crc", "crc": CRC})
@@ -324,7 +324,7 @@ def test_damage_elsewhere_is_spread(cluster):
 
 
 def test_a_dangerous_outcome_fails_unless_it_is_expected(cluster):
-    """A test that asks for nothing is not green while a server believes the damage; one that names it is."""
+    """A dangerous outcome fails a test that expects nothing, and passes one that expects that outcome."""
     cluster.after_flow = lambda: cluster.believe("gossip-3")
     with pytest.raises(TrialFailed, match=r'\(SPREAD\).\ngossip-3 holds .*\n.*call trial.expect_outcome\("SPREAD"\)'):
         with trial(cluster) as one:
@@ -356,7 +356,7 @@ def test_a_trial_that_proved_nothing_is_no_failure(cluster, accepts):
 
 
 def test_a_passing_belief_counts(cluster):
-    """What was believed during the quiet time and is gone afterwards was believed all the same."""
+    """A wrong value that was believed during the quiet time counts, even if it is gone afterwards."""
     views = cluster.views
     looks = []
 
@@ -448,7 +448,7 @@ def test_behind_toxiproxy_a_reply_is_delivered_when_it_is_felt(cluster, fronted)
 
 
 def test_what_goes_up_behind_toxiproxy_is_acknowledged_by_its_receiver(cluster):
-    """Up, straybit's proxy has the callee itself before it, and believes its kernel."""
+    """For a request behind Toxiproxy, the callee's own acknowledgement proves delivery."""
     cluster.fronted = cluster.deaf = True
     one = trial(cluster)
     one.begin()
@@ -487,7 +487,7 @@ def test_a_receiver_that_freezes_is_a_hang(cluster):
     ],
 )
 def test_a_recovery_is_timed(cluster, believes, takes_s, outcome, why):
-    """From the revert on; over budget is DEGRADED. Twice the budget is measured, unless the system is damaged."""
+    """Recovery is timed from the revert, for twice the budget unless there is damage; over budget is DEGRADED."""
     if believes:
         cluster.after_flow = lambda: cluster.believe("gossip-2")
     one = trial(cluster, budgets={"recovered": 1})
@@ -582,8 +582,8 @@ def test_a_toxic_whose_proxy_answered_too_late_does_not_stay(cluster):
     assert cluster.proxy.armed == {}
 
 
-def test_one_toxic_that_will_not_go_does_not_keep_the_others(cluster):
-    """Every toxic is asked to go, and the refusal is raised at the end."""
+def test_one_toxic_that_cannot_be_removed_does_not_keep_the_others(cluster):
+    """Every toxic is removed if possible, and the error is raised at the end."""
     one = trial(cluster, FLIP, OTHER)
     one.begin()
     cluster.proxy.armed.pop(next(iter(cluster.proxy.armed)))
@@ -611,15 +611,15 @@ def test_an_error_between_two_phases_leaves_nothing_behind(cluster, gone):
 
 
 def test_a_control_is_a_control(cluster):
-    """Its record says so, and a detection in it is still a detection."""
+    """A trial with only a control flip is recorded as a control, and is MASKED."""
     control = BitFlip("gossip-1:gossip-2", message="state", field="version", bit=62, control=True)
     with trial(cluster, control) as one:
         pass
     assert (one.record.kind, one.record.outcome) == ("control", Outcome.MASKED)
 
 
-def test_a_trial_needs_flips_that_can_be(cluster):
-    """No flip is a mistake, not a trial that always passes; so are one flip twice, and a link that does not exist."""
+def test_a_trial_needs_valid_flips(cluster):
+    """A trial without a flip, with the same flip twice, or with an unknown link raises ValueError."""
     nowhere = BitFlip("gossip-1:gossip-9", message="state", field="version", bit=62)
     for flips, says in (
         ((), "a trial needs a flip"),
@@ -651,7 +651,7 @@ def test_ones_own_traffic_is_used(cluster):
     assert (mine.steps, mine.reads) == (2, 2)
 
 
-def test_whoever_sends_the_traffic_can_ask_what_is_missing(cluster):
+def test_the_caller_that_sends_the_traffic_can_ask_what_is_unsent(cluster):
     """Without traffic of its own, a trial waits for that of its caller."""
     one = trial(cluster, FLIP, OTHER, drive=False)
     one.begin()
@@ -669,7 +669,7 @@ def test_whoever_sends_the_traffic_can_ask_what_is_missing(cluster):
 
 
 def test_a_client_that_notices_is_a_detection(cluster):
-    """By name, in time, and of the very object whose request was changed."""
+    """A client's notice about the changed object counts as a detection, with its name and time."""
 
     class Watchful:
         def step(self):

@@ -8,7 +8,7 @@ FLIP = BitFlip("gossip-1:gossip-2", message="state", field="version", bit=62)
 
 
 def test_each_trial_of_a_test_is_kept(cluster, monkeypatch):
-    """Its command is known before it begins: the test may be killed."""
+    """Each trial of a test is kept, and its command is known before it starts, in case the test is killed."""
     shocks = []
     monkeypatch.setattr(ClusterSystem, "aftershock", lambda _: shocks.append(trials.made) or ())
     system, told = ClusterSystem(cluster), []
