@@ -317,7 +317,7 @@ class Runner:
             if (self._project.root / package).is_dir():
                 shutil.copytree(self._project.root / package, copy / package)
         (copy / defect.path).write_bytes(defect.source)
-        Path(cache_from_source(copy / defect.path)).unlink(missing_ok=True)  # it may be as old and as long
+        Path(cache_from_source(copy / defect.path)).unlink(missing_ok=True)  # mtime and size may match
         paths = os.pathsep.join(str(copy / package) for package in PACKAGES)
         os.environ |= {"PYTHONPATH": paths, "PYTHONDONTWRITEBYTECODE": "1"}
         # collecting takes longer than most tests, so begin with the files that reach most of the module

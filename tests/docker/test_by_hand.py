@@ -137,7 +137,7 @@ def test_the_image_is_small_and_holds_no_compiler(by_hand, engine):
 
 
 def test_nothing_is_left(compose_of, things):
-    """After `down -v` no container, network or volume of it is there."""
+    """`down -v` removes every container, network and volume of the project."""
     project = f"{PROJECT}-small"
     compose = compose_of(project, Topology.gossip_only(2))
     up = compose("up", "--wait", "--no-build")

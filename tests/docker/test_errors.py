@@ -89,7 +89,7 @@ def image(engine):
 
 
 def test_an_image_that_is_missing_is_named(straybit, things):
-    """The line says which image and how to make it; the exit is 2."""
+    """A missing image gives exit code 2 and a line that names it and says how to build it."""
     before = things()
     ran = straybit("run", "july-2008", "--backend", "docker", env={"STRAYBIT_IMAGE": "straybit:none"})
     assert ran.returncode == 2
@@ -98,7 +98,7 @@ def test_an_image_that_is_missing_is_named(straybit, things):
 
 
 def test_an_image_of_another_version_is_refused(straybit, image):
-    """Nodes of another version would be another system: the line says both versions."""
+    """An image of another version, whose nodes would be a different system, is refused with both versions."""
     name = image("straybit-test:old", "LABEL straybit.version=0.0.9")
     ran = straybit("run", "july-2008", "--backend", "docker", env={"STRAYBIT_IMAGE": name})
     assert ran.returncode == 2
@@ -130,7 +130,7 @@ def test_a_container_that_ends_at_once_is_reported_with_its_last_words(image, mo
 
 
 def test_an_engine_that_dies_makes_the_trial_invalid(tmp_path, monkeypatch, engine, things, straybit):
-    """In mid-run the engine is gone: the trial is INVALID, the end says how to clean up, and sweep does it later."""
+    """If the engine dies in mid-run, the trial is INVALID, the error says how to clean up, and sweep does so."""
     forwarder = Forwarder(tmp_path / "engine.sock", engine.host.removeprefix("unix://"))
     monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/engine.sock")
     backend = DockerBackend()

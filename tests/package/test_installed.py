@@ -51,7 +51,7 @@ def installed(tmp_path_factory):
 
 
 def test_the_commands_work(installed, tmp_path):
-    """A run needs the wheel's scenarios, defences and the templates of its report."""
+    """The installed command runs a scenario, which needs the wheel's scenarios, defences and report templates."""
     assert call(installed / "straybit", "--version", folder=tmp_path).startswith("straybit, version")
     call(installed / "straybit", "run", "flip-under-latency", "--backend", "sim", "--defences", "all", folder=tmp_path)
     assert [*tmp_path.glob("straybit-out/*/report.html")]

@@ -324,7 +324,7 @@ def test_a_control_changes_nothing_and_has_no_effect(check):
 
 
 def test_ctrl_c_keeps_what_is_known(check, pytester, server):
-    """The table has the flips until then, and the exit code is pytest's own."""
+    """After Ctrl-C, the table shows the flips so far, and the exit code is pytest's own."""
     pytester.makepyfile(SHOP)
     with redis.Redis.from_url(server.connection_url) as client:
         client.config_resetstat()
@@ -350,7 +350,7 @@ def test_ctrl_c_keeps_what_is_known(check, pytester, server):
     ],
 )
 def test_a_repetition_that_hangs_or_dies_ends_alone(check, pytester, server, reaction, column):
-    """The next one runs in a new process, unless closing its connections was enough to end it."""
+    """After a repetition hangs or dies, the next runs in a new process, unless closing connections ended it."""
     link = next(link_names(*address_in(server.connection_url)))
     result = check(
         f"""
@@ -567,7 +567,7 @@ def test_nothing_is_checked_when_tests_are_only_listed(check):
 
 
 def test_without_the_option_nothing_of_it_is_imported():
-    """Having straybit installed costs other pytest runs next to nothing."""
+    """Without the option the check is not imported, so other pytest runs pay almost nothing."""
     code = "import sys, pytest; pytest.main(['--version']); print([m for m in sys.modules if 'straybit.check' in m])"
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
     assert done.stdout.splitlines()[-1] == "[]"

@@ -72,7 +72,7 @@ def test_a_flip_that_never_came_is_invalid(link, client):
     [("arg2", 99_999, r"field arg2 has bits 0\.\.39, not 99999"), ("arg3", 0, "has no field arg3")],
 )
 def test_a_flip_that_its_message_has_no_room_for_is_invalid(link, client, field, bit, says):
-    """The message was sent, so the error is about the aim."""
+    """A flip beyond the message that was sent is invalid, and the error blames the aim."""
     with pytest.raises(InvalidTrial, match=says):
         with link.flip("SET order:*", field=field, bit=bit):
             client.set("order:7", "19.99")

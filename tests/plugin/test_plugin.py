@@ -35,7 +35,7 @@ def run(pytester):
 
 
 def test_nothing_of_ours_is_imported_until_a_fixture_is_used():
-    """Having straybit installed costs every other pytest run next to nothing."""
+    """The plugin imports nothing heavy until a fixture is used, so other pytest runs pay almost nothing."""
     code = (
         "import sys, straybit.pytest_plugin as _\n"
         "heavy = {'msgspec', 'aiohttp', 'boto3', 'rich', 'tenacity', 'scipy', 'urllib3', 'click', 'docker'}\n"
@@ -138,7 +138,7 @@ def test_a_trial_that_proved_nothing_is_an_error(run):
 
 
 def test_a_dangerous_outcome_fails_a_test_that_asks_for_nothing(run):
-    """Every server believes the damage: that is red unless the test says that it expects it."""
+    """A dangerous outcome, such as SPREAD, fails a test unless the test expects it."""
     result = run(
         """
         from straybit import BitFlip
@@ -567,7 +567,7 @@ def test_a_skipped_test_fails_the_run_if_that_is_forbidden(run, pytester):
 
 
 def test_a_module_that_was_skipped_as_a_whole_counts_if_it_asks_for_a_cluster(run):
-    """Its tests were never collected, so their fixtures are read from the file."""
+    """A skipped module counts if its source uses `cluster`, since its tests were never collected."""
     skipped = "import pytest\npytest.skip('no server', allow_module_level=True)\ndef test_one({}): pass"
     result = run(skipped.format("cluster"), "--straybit-forbid-skip")
     result.stdout.fnmatch_lines(["--straybit-forbid-skip: test_*.py was skipped: no server"])

@@ -46,7 +46,7 @@ def test_a_database_is_enough(folder, straybit):
 
 
 def test_a_database_without_a_plan_is_no_campaign(straybit, pytester):
-    """A later database is a copy for other programs."""
+    """A database without a plan, which later versions write as a copy for other programs, is refused."""
     (pytester.path / "c").mkdir()
     (pytester.path / "c" / DATABASE).write_bytes(b"")
     result = straybit("campaign", "--resume", "c")

@@ -42,7 +42,7 @@ LOST_CONTROL = Trial(id="control", outcome=Outcome.INVALID, kind=TrialKind.CONTR
     ],
 )
 def test_a_stored_run_is_judged_by_the_rules_of_its_version(records, first, second):
-    """Its report can be written again, and says the same."""
+    """A stored run is judged by the rules of the version that wrote it."""
     result = fold([FIRST, *records])
     assert result.verdict is first
     assert (first is Verdict.MET) == (all(one.met for one in result.expectations) and not result.reasons)

@@ -157,7 +157,7 @@ SAMPLE = b"PUT a 5\nhello" + b"PUT b *\n3\nabc0\n" + b"GET c 0\n"
 
 
 def test_a_parser_with_feed_and_hold_is_read(coded):
-    """With the same fields, wherever the stream is cut, and the reason if it gives up."""
+    """A parser with `feed` and `hold` gives the same fields for any cuts, and a reason if it gives up."""
     short, chunked, empty = read_messages(coded, SAMPLE)
     assert (short.kind, short.identity, short.fields["key"], short.fields["body"]) == ("command", "a", b"a", b"hello")
     assert (chunked.identity, "body" in chunked.fields, empty.identity) == ("b", False, "c")
@@ -168,7 +168,7 @@ def test_a_parser_with_feed_and_hold_is_read(coded):
 
 
 def test_long_messages_are_followed_to_their_end(coded):
-    """The proxy sees only a part of them at a time."""
+    """Long messages are followed to their end, although the proxy sees only a part at a time."""
     from straybit_faults.proxy.reader import Reader
     from straybit_faults.wire import Message, Part
 

@@ -96,7 +96,7 @@ def test_a_recording_ignores_other_links_that_are_observed():
 
 @pytest.mark.slow
 def test_a_system_that_a_trial_damaged_is_not_used_again():
-    """Not every damage shows in `state`, and the next trial would be blamed for it."""
+    """A system that a trial damaged is replaced, since `state` may not show damage that would affect the next."""
     flip = BitFlip("client:server", message="reply", field="value", bit=1, direction="down")
     spec = TrialSpec(id="t1", flips=(str(flip),), setup=Setup(target="price:PRICE"))
     with closing(TargetPlayer()) as player:

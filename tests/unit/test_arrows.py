@@ -84,7 +84,7 @@ def upwards(module: str, source: str, modules: Collection[str]) -> set[str]:
 
 
 def test_the_harness_imports_downwards():
-    """A newcomer can read it from the bottom; only scenarios, commands and the reference target know its nodes."""
+    """The harness imports only lower layers, and only scenarios, commands and the reference target import nodes."""
     modules = modules_of("straybit")
     found = {line for name, path in modules.items() for line in upwards(name, path.read_text(), modules)}
     assert found == set()

@@ -23,7 +23,7 @@ def shared_names(root):
 
 
 def test_no_class_name_stands_for_two_things():
-    """Give a new class a name of its own, or a leading underscore."""
+    """Public class names are unique; give a new class its own name or a leading underscore."""
     assert {name: homes for name, homes in shared_names(ROOT).items() if len(homes) > SHARED.get(name, 1)} == {}
 
 

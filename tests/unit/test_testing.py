@@ -87,7 +87,7 @@ def test_a_defect_is_found(read: Callable[[bytes], Message | int], why: str) -> 
 
 
 def test_a_message_in_the_wrong_direction_is_found() -> None:
-    """Such a flip could never be aimed."""
+    """`check_wire` finds a message in the wrong direction, at which no flip could be aimed."""
     with pytest.raises(AssertionError, match="sends 'line' upstream only"):
         check_wire(Lines(lines), b"", SAMPLE)
 

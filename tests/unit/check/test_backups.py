@@ -104,7 +104,7 @@ def test_dumps_of_postgresql_are_wrong_without_any_error(measure):
 
 
 def test_restores_of_postgresql_store_wrong_data(measure, tmp_path):
-    """The statement that carries the data has no checksum either."""
+    """A PostgreSQL restore can store wrong data, since the statement with the data has no checksum."""
     options = ["-h", "{host}", "-p", "{port}", "-U", "tester"]
     psql = [servers.program("psql", "postgresql"), *options, "-v", "ON_ERROR_STOP=1", "-q", "postgres"]
     restore = [servers.program("pg_restore", "postgresql"), *options, "--clean", "--if-exists", "-d", "postgres"]
@@ -120,7 +120,7 @@ def test_restores_of_postgresql_store_wrong_data(measure, tmp_path):
 
 
 def test_snapshots_of_redis_are_wrong_without_any_error(measure):
-    """The checksum at the end of the file is not compared before the next start."""
+    """A Redis snapshot can be silently wrong, since its checksum is only compared at the next start."""
     with ValkeyServer(port=servers.free_port()) as server, redis.Redis.from_url(server.connection_url) as client:
         client.mset({f"balance:{number}": balance for number, _, balance in ROWS})
         client.config_set("repl-diskless-sync-delay", 0)
@@ -165,7 +165,7 @@ def test_dumps_and_restores_of_mariadb_are_wrong_without_any_error(measure, tmp_
 
 
 def test_downloads_are_wrong_without_any_error(measure, tmp_path):
-    """Neither HTTP nor these programs look at the content."""
+    """wget and curl can silently save a wrong file, since neither they nor HTTP check the content."""
     files = tmp_path / "files"
     files.mkdir()
     (files / "song.txt").write_text(TEXT)
@@ -180,7 +180,7 @@ def test_downloads_are_wrong_without_any_error(measure, tmp_path):
 
 
 def test_downloads_from_s3_are_right(measure, tmp_path):
-    """aws compares the checksum that is stored with the object."""
+    """S3 downloads are never wrong, because aws compares the checksum that is stored with the object."""
     (tmp_path / "song.txt").write_text(TEXT)
     program = os.environ.get("STRAYBIT_AWS") or servers.program("aws", "awscli")  # older ones compare nothing
     aws = [program, "--endpoint-url", "http://{host}:{port}", "s3", "cp", "--no-progress"]
@@ -192,7 +192,7 @@ def test_downloads_from_s3_are_right(measure, tmp_path):
 
 
 def test_restic_restores_what_was_saved(measure, tmp_path):
-    """Everything in its repository is encrypted and has a MAC."""
+    """restic never restores wrong data, because its repository is encrypted and has MACs."""
     (tmp_path / "song.txt").write_text(TEXT)
     restic = [servers.program("restic", "restic"), "-q", "--no-cache", "-r", "s3:http://{host}:{port}/backup/restic"]
     password = {"RESTIC_PASSWORD": "x", **KEYS}

@@ -51,7 +51,7 @@ def test_anything_that_a_quiet_command_says_is_an_error_message():
 
 
 def test_progress_is_no_error_message():
-    """Programs such as wget and mysqldump write more than errors to standard error."""
+    """Progress output on standard error, as from wget and mysqldump, is not an error message."""
     assert compare(PROGRESS, Output(0, TABLE, ("99% done", "saved 'a'"))) is None
     assert compare(PROGRESS, Output(0, TABLE, ("99% done", "Error: short read"))).notices
 
@@ -65,13 +65,13 @@ def test_progress_is_no_error_message():
     ],
 )
 def test_a_checksum_is_recognised_anywhere_on_standard_error(errors):
-    """The last line is often a summary, a version or the end of a traceback."""
+    """A checksum error is recognised on any line, since the last is often a summary, version or traceback."""
     assert compare(MODEL, Output(1, "", errors)).by_check
 
 
 @pytest.mark.parametrize(("line", "notices"), [("shop: bad seal", True), ("got 3, want 1", False), ("", False)])
 def test_an_error_is_no_wrong_data_although_the_runner_of_tests_is_unknown(line, notices):
-    """The product's own check may have ended the script."""
+    """With an unknown test runner, an error counts as noticed, since the product's check may have raised it."""
     assert compare(MODEL, Output(1, "", (line,)), is_test=True).notices is notices
 
 
@@ -95,7 +95,7 @@ def test_only_the_exit_code_of_tests_matters():
     ],
 )
 def test_the_suggested_pattern_removes_what_changes_and_little_else(was, now, pattern):
-    """It must not hide the values that the check is about, and has no tab, which a terminal shows as spaces."""
+    """The suggested pattern removes what varies but not the checked values, and has no tab, which looks like spaces."""
     (found,) = suggestions(was, now)
     one, other = (re.sub(found, "", text, flags=re.MULTILINE) for text in (was, now))
     assert one == other
@@ -189,7 +189,7 @@ def test_a_command_may_take_as_long_as_its_own_timeout(monkeypatch, tmp_path):
 
 
 def test_the_folder_is_empty_before_each_run(tmp_path):
-    """What one run leaves must not help the next."""
+    """The folder is emptied before each run, so that one run's files cannot help the next."""
     one = runner(f"open({str(tmp_path / 'out' / 'a')!r}, 'x').write('1')", folder=tmp_path / "out")
     for _ in range(2):
         one.prepare("it")

@@ -126,7 +126,7 @@ def test_a_control_has_no_effect(start, files, tmp_path):
 
 
 def test_curl_saves_a_wrong_file(start, wrong, files):
-    """Neither HTTP nor curl look at the content."""
+    """curl saves a wrong file, since neither it nor HTTP checks the content."""
     url = "http://{host}:{port}/song.txt"
     with servers.http(files) as server:
         found = wrong(start(server, [servers.program("curl", "curl"), "-sSf", "-o", "{dir}/song.txt", url]))

@@ -63,7 +63,7 @@ def test_a_byte_is_found_by_its_surroundings(data, place):
 
 @pytest.mark.parametrize("at", [100, 1000])
 def test_data_that_repeats_itself_is_searched_quickly(at, monkeypatch):
-    """Otherwise a test that hashes a large file seems to hang while a flip is watched."""
+    """Repetitive data is searched with few comparisons, so hashing a large file does not seem to hang."""
     compared = []
     compare = digests._common
     monkeypatch.setattr(digests, "_common", lambda *places: compared.append(places) or compare(*places))
@@ -88,7 +88,7 @@ def test_a_function_that_believes_the_damage_returns_the_old_checksum(name, real
 
 @pytest.mark.parametrize("wrapped", ["md5", "crc32"])
 def test_a_large_body_is_not_copied(wrapped):
-    """Neither while the damage is looked for, nor while it is undone."""
+    """A large body is not copied while the damage is searched for or undone."""
     md5 = digests._object(hashlib.md5)
     crc32 = digests._number(zlib.crc32, digests.NUMBERS["zlib.crc32"])
     body = bytes(LARGE // 2) + MESSAGE + bytes(LARGE // 2)

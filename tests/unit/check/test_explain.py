@@ -64,7 +64,7 @@ def test_a_function_that_believes_the_damage_computes_the_original_checksum(func
 
 
 def test_a_short_word_is_not_found_in_a_longer_one():
-    """Undoing `1` somewhere else would change another checksum."""
+    """A short word is not matched inside a longer one, where undoing it would change another checksum."""
     damage = damage_in(b'{"n": 1}', 6, 1)
     assert damage.after == b'{"n": 3}'
     assert find_damage(b"the number 3 is here", damage.after, damage.at) == 11
@@ -72,7 +72,7 @@ def test_a_short_word_is_not_found_in_a_longer_one():
 
 
 def test_a_watch_that_is_off_notes_nothing():
-    """All other tests run with the wrapped functions, too."""
+    """An inactive watch records nothing, although other tests also run with the wrapped functions."""
     watch = ChecksumWatch()
     watch.note(b"1234", digests.DigestOf.OTHER)
     assert watch.noted() == Digests()
@@ -107,7 +107,7 @@ def test_a_test_that_ends_differently_was_protected_by_a_checksum():
 
 
 def test_a_checksum_that_was_never_sent_is_no_check():
-    """It chooses a server, or stands in a log; the program compares it with nothing."""
+    """A checksum that was never sent, such as one for choosing a server or for a log, is not a check."""
     elsewhere = observed(failure=None, noted=BELIEVED, answer=DATA[9:])
     found = told(REFUSED, elsewhere, REFUSED)
     assert (found.check, found.raised, found.is_wrong) == ("", ("Torn",), False)

@@ -89,7 +89,7 @@ PACKAGES = {"go": "golang", "node": "nodejs", "mvn": "maven"}
 
 @pytest.mark.parametrize("command", PROJECTS)
 def test_a_failed_test_is_named(command, tmp_path):
-    """It compared the value, so the program under test let the damage through."""
+    """A failed test is named, and its failed comparison counts as damage that the program let through."""
     for name, text in PROJECTS[command].items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(text)

@@ -42,7 +42,7 @@ def test_a_row_is_found_by_its_columns():
 
 
 def test_only_some_of_many_equal_messages_are_searched_for():
-    """Each search may read the whole result, so ten times the rows would take a hundred times as long."""
+    """Only some of many equal messages are searched for, since searching for all would take quadratic time."""
     rows = [reply("COPY account", b"row %d" % number) for number in range(10 * MOST)]
     recording = record("it", [(exchange(*rows), 0.1)] * 3)
     found = "\n".join(row.data.decode() for row in rows)

@@ -64,7 +64,7 @@ def values(messages: list[Sent]) -> set[str]:
 
 
 def test_a_subscriber_stores_another_balance(links):
-    """Logical replication: one flip in an INSERT on its way, and the copy has another row than the original."""
+    """One flip in an INSERT during logical replication gives the subscriber a different row."""
     import psycopg
 
     with servers.postgres() as (host, port):

@@ -112,7 +112,7 @@ def test_connections_lead_through_the_proxy(network, listening):
 
 
 def test_a_repeated_test_reaches_only_servers_that_unharmed_runs_used(network, listening, monkeypatch):
-    """One flipped bit in an address must not lead to another server."""
+    """A repeated test can only reach known servers, so that a flipped address cannot lead to another."""
     monkeypatch.setattr(names, "EPHEMERAL", 65_536)  # so that each port has a name of its own
     known, other = listening(), listening()
     connect(known)

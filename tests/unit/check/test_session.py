@@ -99,7 +99,7 @@ def recorded(kind, bad, state=None):
 
 
 def test_an_effect_of_an_earlier_flip_is_not_taken_for_the_next_ones():
-    """The first flip spoils the connection, and only the next run of a test shows it."""
+    """An effect that only shows in the next run is not blamed on that run's flip."""
     bad, innocent = shot("GET a"), shot("GET b")
     session = recorded(Runner, bad)
     assert session.repeat(bad).ending is Ending.PASSED
@@ -120,7 +120,7 @@ def test_lasting_damage_is_not_blamed_on_the_next_flip():
 
 
 def test_data_that_stays_unreadable_after_a_flip_ends_only_that_test():
-    """It is damage like any other, and no reason to give up the whole check."""
+    """Data that stays unreadable after a flip counts as damage, and ends only that test."""
     bad = shot("SET order:7")
     session = recorded(Unreadable, bad, {"order:7": "19.99"})
     assert session.repeat(bad).ending is Ending.STORED
@@ -128,7 +128,7 @@ def test_data_that_stays_unreadable_after_a_flip_ends_only_that_test():
 
 
 def test_a_time_among_the_data_is_not_taken_for_damage():
-    """Unharmed runs may follow one another within a second; flips come later."""
+    """A stored time is recognised as varying, although unharmed runs may fall within one second."""
     links = Links()
     session = CheckSession(links, Dated(links, shot()))
     session.record([TEST])
@@ -145,7 +145,7 @@ class Late(Runner):
 
 
 def test_a_test_that_hangs_while_it_is_recorded_costs_only_itself():
-    """It may wait for a server that another test left busy."""
+    """A test that hangs during recording, perhaps on a busy server, is skipped and the others are kept."""
     links = Links()
     session = CheckSession(links, Late(links, shot("GET a")))
     session.record(["one", "late", "two"])

@@ -64,7 +64,7 @@ def test_rows_with_new_ids():
 
 
 def test_names_without_an_order_are_compared_by_value():
-    """A UUID says nothing about who was first."""
+    """Rows named by UUIDs, which have no order, are compared by value."""
     one = "6fa459ea-ee8a-3ca4-894e-db77e160355e", "16fd2706-8baf-433b-82eb-8c7fada847da"
     before = expect([dict(zip(one, "ab", strict=True)), dict(zip(one, "ba", strict=True))])
     assert before.varying == set(one)
@@ -118,7 +118,7 @@ def test_a_compressed_dump_is_compared_by_its_lines(compress, tmp_path):
 
 
 def test_a_file_that_cannot_be_compared_is_a_gap():
-    """A flip must not count as harmless because the backup is encrypted."""
+    """A file that cannot be compared, such as an encrypted backup, is a gap rather than proof of no harm."""
     assert expect([{"shop.gpg": bytes([run]) * 500} for run in (1, 2)]).has_gaps
     assert not expect([dump("a" * 70), dump("b" * 70)]).has_gaps
     assert not expect([snapshot(1766563200), snapshot(1766563201)]).has_gaps

@@ -83,7 +83,7 @@ def test_a_suite_that_passes_names_nothing():
 
 
 def test_colours_do_not_hide_a_failed_test():
-    """Maven prints them into files as well."""
+    """Colour codes, which Maven also writes to files, do not hide a failed test."""
     output = MAVEN.replace("[ERROR]", "[\x1b[1;31mERROR\x1b[m]").split("\n")
     assert first_failure(output) == FailedTest("TestPrice", "got 39.99, want 19.99", compared=True)
 
@@ -96,7 +96,7 @@ def test_colours_do_not_hide_a_failed_test():
     ],
 )
 def test_without_names_the_first_error_tells_the_reason(why, compared):
-    """Some projects only have programs that end with an exception."""
+    """If no test is named, as with a program that ends in an exception, the first error is the reason."""
     output = ["prices ok", f"  {why}", "    at Query.<anonymous> (prices.js:44:24)", "npm error code 1"]
     assert first_failure(output) == FailedTest("", why, compared=compared)
 

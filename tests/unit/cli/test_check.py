@@ -156,7 +156,7 @@ def test_ctrl_c_keeps_what_is_known(command, tmp_path):
 
 
 def test_servers_beyond_this_machine_need_permission(command):
-    """A flipped write can damage anything on them."""
+    """A server on another machine needs `--may-damage`, since a flipped write can damage anything on it."""
     done = run(command("--to=192.0.2.1:5432"))
     assert (done.returncode, done.stdout, done.stderr.count("\n")) == (2, "", 1)
     assert "allow it with --may-damage 192.0.2.1" in done.stderr

@@ -95,7 +95,7 @@ def test_errors() -> None:
 
 
 def test_names_that_the_server_invents_are_left_out() -> None:
-    """They differ in every run, and some have no digit by which a check could tell."""
+    """Names that the server generates are replaced by a star, since they vary and may have no digit."""
     found = heard("amqp", PROTOCOL, b">" + publish(b"amq.gen-JzTY_x-Qq", exchange=b""))
     assert found[1].identity == "publish amq.gen-*"
 

@@ -48,7 +48,7 @@ def test_the_receipt_names_the_message_and_the_field(proxy, wire, pieces, named)
     ],
 )
 def test_a_text_that_arrives_in_pieces_counts(proxy, pieces, bit, arrives):
-    """If its bit was sent already, the proxy says so, and does not flip the next one instead."""
+    """A text that arrives in pieces counts; if its bit was already sent, the miss is reported instead."""
     with socket.create_server(("127.0.0.1", 0)) as listener:
         address = proxy.create("in:pieces", "{}:{}".format(*listener.getsockname())).address
         proxy.add_toxic("in:pieces", "bitflip", {"text": "19.99", "bit": bit}, name="price")
@@ -60,7 +60,7 @@ def test_a_text_that_arrives_in_pieces_counts(proxy, pieces, bit, arrives):
 
 
 def test_a_fault_of_whole_messages_cannot_be_aimed_at_a_text(upstream, proxy):
-    """It needs to know where the message ends."""
+    """A fault of whole messages cannot be aimed at a text, since it must know where the message ends."""
     with pytest.raises(ProxyError, match="message"):
         proxy.add_toxic(upstream.name, "duplicate", {"text": "19.99"})
 

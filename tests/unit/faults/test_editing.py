@@ -285,7 +285,7 @@ def test_a_flip_that_never_left_has_no_receipt(kind: str, attributes: dict[str, 
 
 
 def test_a_flip_behind_a_stale_message_hits_that() -> None:
-    """Toxics act in their order: the old message goes on, with the bit flipped."""
+    """A flip after `stale` hits the old message, since toxics act in order."""
     out, receipts, missed = passed_on(("stale", {"ordinal": 1}), ("bitflip", {"field": "body", "bit": 0, "ordinal": 1}))
     assert out == ONE + ONE.replace(b"@", b"A")
     assert (receipts, missed) == (["stale-0", "bitflip-1"], [])

@@ -240,7 +240,7 @@ def test_frames_that_begin_alike_have_their_own_fields():
 
 
 def test_a_parser_is_shown_at_once_what_it_needed_for_the_last_large_message():
-    """Otherwise it would read the head of each message twice. After a small one, it gets few bytes again."""
+    """A parser gets as many bytes as the last large message needed, to avoid rereading; a small one resets that."""
     shown = []
 
     class Parser:

@@ -135,7 +135,7 @@ def test_headers_may_be_split_anywhere() -> None:
 
 
 def test_of_a_repeated_field_only_the_first_is_a_value() -> None:
-    """A flip names its field, so it could not reach the others."""
+    """Only the first of a repeated field is a value, since a flip by name could not reach the others."""
     items = member(2, 2, b"\5apple") + member(2, 2, b"\4pear")
     assert heard("http2", *HELLO, call(Encoder(), 1), b">" + frame(0, 1, grpc(items)))[-1].values == {
         "field.2": b"apple"
@@ -143,7 +143,7 @@ def test_of_a_repeated_field_only_the_first_is_a_value() -> None:
 
 
 def test_a_compressed_message_is_one_value() -> None:
-    """Compression is what the report recommends, so the next check must show whether it helped."""
+    """A compressed message is one value, so a check can show whether the recommended compression helped."""
     packed = zlib.compress(ORDER)
     data = b">" + frame(0, 1, b"\1" + grpc(packed)[1:])
     assert heard("http2", *HELLO, call(Encoder(), 1), data)[-1].values == {"body": packed}

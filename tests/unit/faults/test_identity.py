@@ -50,7 +50,7 @@ def test_a_pattern_takes_linear_time() -> None:
 @example("GET /", False)
 @example("GET /a//b/../c/./.d/ ~x+y@z%41*", False)
 def test_a_flip_id_carries_any_identity(identity: str, whole: bool) -> None:
-    """It is read back as it was, safe in a shell, and no URL library changes it."""
+    """A flip id with any identity parses back unchanged, is safe in a shell, and survives URL libraries."""
     flip = Flip.parse("1/a:b/up/request/0/" + ("swap" if whole else "body/1+2/repair/control"))
     flip = Flip(flip.link, flip.direction, type(flip.aim)(**{**_fields(flip.aim), "identity": identity}), flip.control)
     text = str(flip)

@@ -232,7 +232,7 @@ def test_a_toxic_that_changes_no_bytes_has_a_receipt_once_some_reach_it(upstream
 
 
 def test_a_receipt_repeats_the_flip_id_of_its_toxic(upstream: Any, proxy: Any) -> None:
-    """The proxy cannot name such a change by itself."""
+    """A receipt repeats the flip id given with its toxic, which the proxy could not derive itself."""
     flip = "3/a:b/up/toxic/slicer/average_size=4"
     proxy.add_toxic(upstream.name, "slicer", {"average_size": 4}, name="named", flip=flip)
     client, server = upstream.connect()
@@ -253,7 +253,7 @@ def test_timeout_is_a_black_hole_until_its_time(upstream: Any, proxy: Any) -> No
 
 
 def test_removing_a_timeout_closes_its_connections(upstream: Any, proxy: Any) -> None:
-    """Data was lost there, so the connection must not go on."""
+    """Removing a timeout closes its connections, since they have lost data."""
     client, server = upstream.connect()
     proxy.add_toxic(upstream.name, "timeout", {"timeout": 0})
     client.sendall(b"lost")
@@ -262,7 +262,7 @@ def test_removing_a_timeout_closes_its_connections(upstream: Any, proxy: Any) ->
 
 
 def test_a_receipt_becomes_delivered(upstream: Any, proxy: Any) -> None:
-    """The receiver's kernel acknowledged the byte: both times are there, in order."""
+    """A receipt gets its sent and delivered times, in order, once the receiver's kernel acknowledges the byte."""
     proxy.add_toxic(upstream.name, "bitflip", {"connection": 0, "offset": 2, "bit": 5})
     client, server = upstream.connect()
     before = time.monotonic()
@@ -288,7 +288,7 @@ def test_a_receipt_of_a_connection_that_ended_at_once_becomes_delivered(upstream
 
 
 def test_a_receipt_of_bytes_that_were_read_before_a_reset_becomes_delivered(upstream: Any, proxy: Any) -> None:
-    """Some clients close like this after each answer; the reset acknowledges nothing."""
+    """Bytes read before a reset count as delivered, although the reset acknowledges nothing."""
     proxy.add_toxic(upstream.name, "bitflip", {"offset": 0, "bit": 0}, stream="downstream")
     for number in range(1, 11):
         client, server = upstream.connect()
@@ -304,7 +304,7 @@ def test_a_receipt_of_bytes_that_were_read_before_a_reset_becomes_delivered(upst
 
 
 def test_a_receipt_is_not_delivered_to_a_receiver_that_has_left(upstream: Any, proxy: Any) -> None:
-    """Its kernel answers with a reset, as if somebody had read the bytes."""
+    """Bytes sent to a closed receiver are not delivered, although its reset looks as if they had been read."""
     proxy.add_toxic(upstream.name, "bitflip", {"offset": 0, "bit": 0}, stream="downstream")
     client, server = upstream.connect()
     client.close()

@@ -67,7 +67,7 @@ def test_a_statement_names_its_whole_answer() -> None:
 
 
 def test_rows_that_begin_like_another_message() -> None:
-    """An empty first column looks like OK, one without a value like a request for a file."""
+    """Rows are recognised even if an empty first column looks like OK, or a NULL like a file request."""
     for first in (b"\0", b"\xfb"):
         found = kinds(SELECT, result(first + text(b"19.99"), ROW), SELECT)
         assert found[-4:] == ["row", "row", "end", "query"]

@@ -28,12 +28,12 @@ def flipped(data, form, *, little):
     ],
 )
 def test_a_number_keeps_its_magnitude(data, form, values):
-    """Its highest bit and its sign stay, and so does the byte that says how long it is."""
+    """A plausible flip keeps a number's highest bit, its sign and its length byte."""
     assert flipped(data, form, little=True) == values
 
 
 def test_a_price_changes_visibly():
-    """The lowest bits of a float would change nothing that anybody sees."""
+    """A plausible flip changes a price visibly, so the lowest bits of a float are left alone."""
     found = flipped(struct.pack(">d", 19.99), Form.FLOAT, little=False)
     assert set(found) >= {17.99, 18.99, 23.99, 27.99}
     assert all(abs(one - 19.99) > 0.1 for one in found)

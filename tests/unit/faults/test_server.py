@@ -362,7 +362,7 @@ def test_sigterm_lets_bytes_arrive_and_exits_clean(start_proxy: Any) -> None:
 
 
 def test_a_killed_proxy_leaves_nothing_in_the_way(start_proxy: Any) -> None:
-    """The same ports can be had at once."""
+    """The ports of a killed proxy can be reused at once."""
     first = start_proxy()
     address = first.populate([("a:b", "127.0.0.1:0", "127.0.0.1:9")])["a:b"]
     first.process.kill()
@@ -509,7 +509,7 @@ def test_unread_output_blocks_nothing(start_proxy: Any) -> None:
 
 
 def test_only_known_names_reach_the_api(start_proxy: Any) -> None:
-    """A web page whose name was rebound to this machine has to call the API by that name."""
+    """Only known host names reach the API, which stops web pages that use DNS rebinding."""
     proxy = start_proxy("--allow-host", "Proxy.example")
 
     def status(host: str) -> int:

@@ -107,7 +107,7 @@ def test_latency_keeps_bandwidth(link: Link) -> None:
 
 
 def test_bandwidth_keeps_its_rate(link: Link) -> None:
-    """100 KB at 500 KB/s take 0.2 s, and at 10 KB/s they would take ten."""
+    """100 KB at 500 KB/s take at least about 0.2 s, and far less than the 10 s that 10 KB/s would take."""
     link.add("bandwidth", rate=500)
     client, server = link.connect()
     data = os.urandom(100_000)
@@ -131,7 +131,7 @@ def test_bandwidth_of_nothing_holds_all_until_it_is_removed(link: Link) -> None:
 
 
 def test_slow_close_delays_only_the_close(link: Link) -> None:
-    """Data passes at once, however late the end."""
+    """`slow_close` passes data at once and delays only the close."""
     link.add("slow_close", delay=60_000)
     client, server = link.connect()
     client.sendall(b"data")

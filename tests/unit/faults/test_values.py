@@ -104,7 +104,7 @@ def test_queries_about_the_catalogue_are_no_data():
 
 
 def test_restores_begin_with_settings():
-    """A sequence that a restore continues is data."""
+    """The settings at the start of a restore are setup, but continuing a sequence is data."""
     about = about_wire("postgres")
     sent = [
         read("postgres", STARTED, statement(b"SELECT pg_catalog." + call))
@@ -211,5 +211,5 @@ def test_letters_of_any_script_have_plausible_flips(text):
 
 @pytest.mark.parametrize("wire", ["nats", "memcached", "mysql", "postgres"])
 def test_a_wire_that_can_switch_to_tls_says_what_is_encrypted(wire):
-    """The advice to connect without TLS depends on it."""
+    """A wire that can switch to TLS marks encrypted messages, on which the advice to avoid TLS depends."""
     assert "application_data" in about_wire(wire).opaque

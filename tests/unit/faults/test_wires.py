@@ -193,7 +193,7 @@ def test_resp_reads_what_a_replica_stores(snapshot: bytes, asks: tuple[bytes, ..
 
 
 def test_resp_cannot_join_a_replica() -> None:
-    """It is not known where the stream of the primary is."""
+    """`resp` cannot join an open replication stream, since its position is unknown."""
     connection = Connection(find_wire("resp"))
     connection.up.feed(words(b"REPLCONF", b"ACK", b"7"))
     with pytest.raises(UnreadableError, match="open already"):

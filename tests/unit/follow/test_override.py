@@ -64,7 +64,7 @@ def test_published_ports_move_to_the_proxy_as_the_callers_of_the_test():
 
 
 def test_a_service_that_keeps_data_is_left_alone_unless_it_calls_another_one():
-    """Creating it again could lose what it keeps outside of its volumes."""
+    """A service that keeps data is not recreated, since it could lose what is outside its volumes."""
     ports = [{"target": 5432, "published": "5432", "protocol": "tcp"}]
     services = {"web": service(), "db": service(ports=ports)}
     _, found = merged(services, ComposeLink("web", "db", 5432), keepers={"db"})

@@ -103,7 +103,7 @@ def test_closing_stops_the_services_and_then_removes_their_data(recorder, make):
 
 
 def test_a_closed_cluster_has_no_threads(make):
-    """Many clusters may follow each other in one process."""
+    """Closing a cluster ends its threads, since many clusters may run in one process."""
     before = {*threading.enumerate()}
     with make() as cluster:
         cluster.side_by_side(str, ["lb-1", "lb-2"])
@@ -169,7 +169,7 @@ def test_what_a_service_said_before_it_ended_is_remembered(recorder, make, ends)
 
 
 def test_a_service_that_is_away_disagrees_unless_that_is_tolerated(recorder, make):
-    """It is not asked, so it cannot say anything wrong."""
+    """A paused service is not asked, and counts as a disagreement unless that is tolerated."""
     cluster = make()
     cluster.observers.gaps = Counter()
     entries = {m.name: Entry(m.address, 1, 0, 1, 1) for m in cluster.topology.members()}
@@ -236,7 +236,7 @@ def test_a_proxy_that_does_not_answer_is_a_reason_to_begin_no_trial(make):
 
 
 def test_a_stall_is_as_long_as_most_of_a_timeout(make):
-    """In slow motion, timeouts are longer, and so is what counts as a stall."""
+    """The stall threshold is 60% of the connect timeout, so it grows with slow motion."""
     with make() as cluster:
         assert cluster.watch_host().stall_s == pytest.approx(0.6 * cluster.spec.rules.connect_timeout_s)
 

@@ -22,7 +22,7 @@ def test_anything_else_is_refused(text):
 
 @pytest.mark.parametrize("text", ["recovered=0", "detected=0ms", "staged=0.0s"])
 def test_no_time_at_all_is_refused(text):
-    """Nothing can be done in no time, so the run would only fail."""
+    """A budget of zero is refused, since the run could only fail."""
     with pytest.raises(ValueError, match="must be more than 0"):
         parse_budget(text)
 

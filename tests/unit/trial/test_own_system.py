@@ -77,7 +77,7 @@ def test_traffic_after_the_flip_shows_what_the_next_client_gets(shop, drives, ou
 
 
 def test_an_error_in_a_log_does_not_rule_out_latent_damage(shop):
-    """The service may have used the message all the same."""
+    """An error in a log does not rule out latent damage, since the service may still have used the message."""
     prices = [5]
     shop.notices = lambda: [Notice(by="log", service="till", at=shop.backend.clock.now())]
     shop.state, shop.aftershock = lambda: {"till": {"price": prices[-1]}}, lambda: iter([prices.append(7)])
@@ -150,7 +150,7 @@ def test_a_service_that_is_killed_during_the_last_look_is_looked_at_again(shop, 
 
 
 def test_a_system_without_a_state_proves_nothing_while_a_service_is_paused(shop):
-    """It never recovers, because of the flip or because of the test."""
+    """Without a state, a trial with a paused service is invalid: the flip or the pause may prevent recovery."""
     shop.backend.gone = ("till is not in service",)
     shop.steady = after_the_flip(shop, [], ["no price can be read"])
     with pytest.raises(InvalidTrial, match="nobody knows whether there is damage: till is not in service"), trial(shop):
@@ -363,7 +363,7 @@ def test_damage_may_have_spread_to_a_paused_service(shop):
 
 
 def test_all_links_with_a_flip_have_traffic_while_a_trial_is_watched(shop):
-    """Damage may need a request to show."""
+    """Every link with a flip gets traffic during `watch`, since damage may need a request to show."""
     links, drive = [], shop.drive
     shop.drive = lambda link: links.append(link) or drive(link)
     other = BitFlip("gossip-1:gossip-3", message="state", field="version", bit=3)
@@ -408,7 +408,7 @@ def test_an_aftershock_reveals_latent_damage(shop):
 
 
 def test_a_gap_in_the_evidence_outlives_a_restart(shop):
-    """The restarted service has forgotten how many log lines it lost."""
+    """Lost log lines still invalidate the trial after a restart has reset the service's count."""
     gaps = ["till: 3 log lines could not be written"]
     shop.lost, shop.aftershock = lambda: gaps, lambda: iter([gaps.clear()])
     with pytest.raises(InvalidTrial, match="3 log lines could not be written"), trial(shop, aftershock=True):
@@ -461,7 +461,7 @@ def detection(shop):
 
 @pytest.mark.parametrize("seen", [wrong_value, lost_request, crash, no_recovery, detection])
 def test_latent_damage_is_looked_for_where_nothing_else_was_seen(shop, seen):
-    """A restart after anything that was seen would only mix up causes."""
+    """There is no aftershock if something was already seen, since a restart would mix up the causes."""
     restarted = []
     shop.aftershock = lambda: restarted.append(shop) or iter(())
     seen(shop)
@@ -611,7 +611,7 @@ def test_the_only_client_notices(cluster):
 
 
 def test_every_link_with_a_flip_is_driven(shop):
-    """Traffic over the first link alone would never carry the second flip."""
+    """Every link with a flip is driven, since traffic on one link would not carry the other flip."""
     proxy = shop.backend.proxy
 
     def drive(link):

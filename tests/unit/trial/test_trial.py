@@ -193,7 +193,7 @@ def test_a_host_that_stood_still_may_have_missed_everything(cluster):
 
 
 def test_a_cluster_in_doubt_is_invalid(cluster):
-    """What was amiss before the flip proves nothing about it."""
+    """A cluster that was not steady before the flip makes the trial INVALID."""
     cluster.doubt = ("gossip-3 is stopped",)
     one = trial(cluster)
     with pytest.raises(InvalidTrial, match="not steady before the flip: gossip-3 is stopped"), one:
@@ -569,7 +569,7 @@ def test_a_flip_that_cannot_be_armed_leaves_nothing_armed(cluster):
 
 
 def test_a_toxic_whose_proxy_answered_too_late_does_not_stay(cluster):
-    """It was added all the same, and would damage a message of the next trial."""
+    """A toxic is removed even if adding it timed out, since it would damage a message of the next trial."""
     add = cluster.proxy.add_toxic
 
     def late(*args, **named):
@@ -757,7 +757,7 @@ def test_a_failure_says_how_to_play_it_again(cluster):
 
 
 def test_what_recovers_late_on_a_busy_host_is_no_verdict(cluster):
-    """The machine, and not the flip, may be why it took so long."""
+    """A late recovery on a busy host has no verdict, since the machine may have caused the delay."""
     cluster.missing = ("put through lb-1 failed: no reply",)
     cluster.taken = 0.6
     with pytest.raises(InvalidTrial, match="took 60% of the processors, which may have delayed the recovery"):
