@@ -257,7 +257,7 @@ def test_a_wire_keeps_its_place_behind_a_large_body(open_link: Any) -> None:
 
 
 def test_reading_goes_on_after_a_message_that_came_late(open_link: Any) -> None:
-    """Its beginning had to be sent on, so it cannot be changed; the next one can."""
+    """Its beginning had to be sent on, but its body and the next message are still changed."""
     link = open_link("http1")
     link.flip({**BODY, "count": 2})
     request = put(b"@")

@@ -106,7 +106,7 @@ def test_a_reset_is_passed_on(upstream: Any) -> None:
 
 
 def test_a_dead_upstream_closes_the_client_and_leaves_others_alone(upstream: Any, proxy: Any) -> None:
-    """A refused dial ends that client's connection at once; another link goes on, and the event says why."""
+    """A refused dial ends that client's connection at once; another link goes on."""
     with socket.create_server(("127.0.0.1", 0)) as spare:
         port = spare.getsockname()[1]
     address = proxy.populate([("client:dead", "127.0.0.1:0", f"127.0.0.1:{port}")])["client:dead"]
@@ -314,7 +314,7 @@ def test_a_receipt_is_not_delivered_to_a_receiver_that_has_left(upstream: Any, p
     deadline = time.monotonic() + 10
     while not proxy.receipts(upstream.name) and time.monotonic() < deadline:
         pass
-    assert all(one.delivered is None for one in proxy.receipts(upstream.name))
+    assert [one.delivered for one in proxy.receipts(upstream.name)] == [None]
 
 
 def test_a_receipt_is_not_delivered_to_a_receiver_that_is_stuck(upstream: Any, proxy: Any) -> None:
