@@ -32,9 +32,7 @@ def gossip(kept):
 def container(engine, cluster, name):
     """The id of a service's container; the run is known by its folder's compose project."""
     found = [
-        c["Id"]
-        for c in engine.containers(f"com.docker.compose.service={name}")
-        if c["Labels"][RUN] == cluster.run
+        c["Id"] for c in engine.containers(f"com.docker.compose.service={name}") if c["Labels"][RUN] == cluster.run
     ]
     assert len(found) == 1
     return found[0]

@@ -1,6 +1,8 @@
 """The import arrows of the design: `harness` imports `faults` and `nodes`, `faults` imports neither."""
 
 import ast
+import subprocess
+import sys
 from collections.abc import Collection
 from functools import cache
 from graphlib import CycleError, TopologicalSorter
@@ -143,3 +145,10 @@ def test_a_circle_is_found(tmp_path):
     (tmp_path / "one.py").write_text("if TYPE_CHECKING:\n    from two import Two")
     (tmp_path / "two.py").write_text("import one")
     assert len(circular({name: tmp_path / f"{name}.py" for name in ("one", "two")})) == 3
+
+
+@pytest.mark.slow
+def test_commands_start_without_pytest():
+    """Importing it would add a fifth to the time that a command takes to start."""
+    script = "import sys, straybit.cli.check, straybit.cli.follow, straybit.cli.replay; print('pytest' in sys.modules)"
+    assert subprocess.check_output([sys.executable, "-c", script], text=True) == "False\n"

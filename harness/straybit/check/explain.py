@@ -28,10 +28,10 @@ import msgspec
 from straybit.check.checksums import Checksums
 from straybit.check.digests import FlippedBytes, find_damage
 from straybit.check.evidence import ANSWERED, error_in
-from straybit.check.insight import CallTrace
 from straybit.check.judge import FlipEvidence
 from straybit.check.plan import data_in
 from straybit.check.reading import Exchange, Sent
+from straybit.check.runner import CallTrace
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction
 

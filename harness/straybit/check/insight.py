@@ -21,7 +21,8 @@ from typing import Any
 import msgspec
 import pytest
 
-from straybit.check.digests import WATCH, Digests, FlippedBytes
+from straybit.check.digests import WATCH, FlippedBytes
+from straybit.check.runner import CallTrace
 
 LONGEST = 20_000
 """Number of characters of a text that are compared or searched."""
@@ -37,25 +38,6 @@ _FLOW = (StopIteration, StopAsyncIteration, GeneratorExit, BlockingIOError, Inte
 
 _ADDRESS = re.compile(r"0x[0-9a-f]{6,}")
 _WORD = re.compile(rb"[\w.+-]+")
-
-
-class CallTrace(msgspec.Struct, frozen=True, kw_only=True):
-    """What one call of a test showed from the inside.
-
-    `listed` counts the exceptions that `straybit_integrity_errors` lists, even if something caught them.
-    `errors` says where each exception was raised that pytest was told about, and `texts` what it said.
-    `is_own` means that the test itself raised all of them, by an assertion or a lookup.
-    `raised` has the exceptions that were raised in functions which the test called, and `reached` says whether one
-    of these functions returned the damaged value. Both are known only if the call was followed.
-    """
-
-    noted: Digests = Digests()
-    listed: int = 0
-    errors: tuple[str, ...] = ()
-    texts: tuple[str, ...] = ()
-    is_own: bool = True
-    raised: tuple[str, ...] = ()
-    reached: bool = False
 
 
 class TestCode(msgspec.Struct, frozen=True):

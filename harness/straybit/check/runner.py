@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Protocol
 
-from straybit.check.digests import FlippedBytes
-from straybit.check.insight import CallTrace
+import msgspec
+
+from straybit.check.digests import Digests, FlippedBytes
 from straybit.check.judge import Failure
 from straybit.check.state import StoredFacts
 
@@ -40,6 +41,25 @@ class Runner(Protocol):
 
     def renew(self) -> None:
         """Start a new process with new fixtures, because a flip left damage behind."""
+
+
+class CallTrace(msgspec.Struct, frozen=True, kw_only=True):
+    """What one call of a test showed from the inside.
+
+    `listed` counts the exceptions that `straybit_integrity_errors` lists, even if something caught them.
+    `errors` says where each exception was raised that pytest was told about, and `texts` what it said.
+    `is_own` means that the test itself raised all of them, by an assertion or a lookup.
+    `raised` has the exceptions that were raised in functions which the test called, and `reached` says whether one
+    of these functions returned the damaged value. Both are known only if the call was followed.
+    """
+
+    noted: Digests = Digests()
+    listed: int = 0
+    errors: tuple[str, ...] = ()
+    texts: tuple[str, ...] = ()
+    is_own: bool = True
+    raised: tuple[str, ...] = ()
+    reached: bool = False
 
 
 class Inside(Protocol):

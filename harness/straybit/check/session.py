@@ -41,7 +41,6 @@ from straybit.check.change import changed_value
 from straybit.check.digests import FlippedBytes, damage_in
 from straybit.check.evidence import Located, locate, wire_evidence
 from straybit.check.explain import TLS, Believer, Explanation, FlippedRun, explain, is_unread
-from straybit.check.insight import CallTrace
 from straybit.check.judge import Ending, Failure, FlipEvidence, ending_of
 from straybit.check.links import ProxyLinks
 from straybit.check.outside import seen_from_outside
@@ -50,7 +49,7 @@ from straybit.check.reading import Exchange, Sent
 from straybit.check.recording import Recording, record
 from straybit.check.repetition import Repetition
 from straybit.check.result import Result, Skipped
-from straybit.check.runner import Inside, OutOfTimeError, Runner
+from straybit.check.runner import CallTrace, Inside, OutOfTimeError, Runner
 from straybit.check.state import StateError, StoredFacts, UsualFacts, differences, expect
 from straybit.check.values import is_settled
 from straybit_faults.receipt import Receipt

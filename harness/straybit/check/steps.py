@@ -11,9 +11,10 @@ import pytest
 
 from straybit.check.digests import FlippedBytes
 from straybit.check.failures import words_of
-from straybit.check.insight import CallTrace, Insight, TestCode
+from straybit.check.insight import Insight, TestCode
 from straybit.check.judge import Failure
 from straybit.check.redirect import acknowledge, direct
+from straybit.check.runner import CallTrace
 from straybit.check.sources import Source, source_of
 from straybit.check.state import StoredFacts
 

@@ -18,11 +18,10 @@ from straybit.check import forkserver
 from straybit.check.child import ChildPlugin, Order, StepCall, serve, silence
 from straybit.check.digests import FlippedBytes
 from straybit.check.forkserver import PytestForkServer
-from straybit.check.insight import CallTrace
 from straybit.check.judge import Failure
 from straybit.check.network import NETWORK
 from straybit.check.options import SEED
-from straybit.check.runner import OutOfTimeError
+from straybit.check.runner import CallTrace, OutOfTimeError
 from straybit.check.state import StateError, StoredFacts
 from straybit.check.steps import INTERRUPT
 

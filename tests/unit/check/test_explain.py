@@ -13,8 +13,8 @@ from check_samples import exchange, reply
 from straybit.check import digests
 from straybit.check.digests import ChecksumWatch, Digests, damage_in, find_damage
 from straybit.check.explain import CHECKSUM, LISTED, SERVER, FlippedRun, explain
-from straybit.check.insight import CallTrace
 from straybit.check.judge import Failure, FlipEvidence
+from straybit.check.runner import CallTrace
 
 DATA = b'0badc0de {"id": 4021, "item": "apples", "price": 19.99}'
 PRICE = DATA.index(b"19.99")

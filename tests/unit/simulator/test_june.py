@@ -94,10 +94,11 @@ def test_june_is_met_with_the_defences_of_2008(defended):
     assert defended.false_alarms == ()
     assert {trial.phases.recovered_s for trial in defended.trials} == {0.0}
     assert all(trial.replay.startswith("straybit run june-2008 ") for trial in defended.trials)
+    check_receipts(defended)  # a test of its own could go to another worker, which would play June again
 
 
-def test_every_receipt_of_june_was_delivered_and_felt(defended):
-    """Each damaged request has its three times in their order, and the byte that the plan drew for it."""
+def check_receipts(defended):
+    """Check that each damaged request has its three times in order, and the byte that the plan drew for it."""
     plan = june_plan(Topology(), SEED)
     drawn = {write.key: 8 * plan.drawn(write).byte(write.size) for write in plan.damaged}
     trials = {t.id: t for t in defended.trials if t.kind == "fault"}
