@@ -27,26 +27,31 @@ class Row(NamedTuple):
 
 ROWS = {
     "a toxic": Row(
-        "faults/straybit_faults/toxics/mute.py",
+        "faults/straybit_faults/toxics/fill.py",
         """
-from straybit_faults.toxics.base import Toxic
+from straybit_faults.toxics.content import Change, Content
 
-class Mute(Toxic, kw_only=True):
-    "A toxic with an attribute."
-    level: int = 0
+class Fill(Content, kw_only=True):
+    "Set all bytes of a field to one value."
+    value: int = 0
+
+    def changes(self, field, draws):
+        return [Change(at, value=self.value) for at in range(field.length)]
 """,
         "faults/straybit_faults/toxics/__init__.py",
         "_CLASSES = {",
-        '    "mute": "Mute",',
+        '    "fill": "Fill",',
         """
-from straybit import Toxic
+from straybit import Flip, Toxic
 from straybit.targets.reference.backends import open_backend
 from straybit_nodes.topology import Topology
 
-with open_backend("process") as backend, backend.start(Topology()) as cluster:
-    with cluster.trial(Toxic("mute", "gossip-2:gossip-3", level=3)) as trial:
-        pass
-    assert trial.record.receipts[0].flip == "3/gossip-2:gossip-3/up/toxic/mute/level=3"
+with open_backend("process") as backend, backend.start(Topology.gossip_only(3), defences=["gossip-crc"]) as cluster:
+    for value in (0, 255):  # an address has zeros already, and 255 changes more bits than a flip id can name
+        fault = Toxic("fill", "gossip-2:gossip-3", message="state", field="address", value=value)
+        (receipt,) = cluster.trial(fault).play().receipts
+        assert (Flip.parse(receipt.flip) == fault) == bool(value)
+        assert not cluster.proxy.missed(receipt.toxic)
 print("works")
 """,
     ),

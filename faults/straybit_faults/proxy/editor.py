@@ -459,7 +459,8 @@ class Editor:
             place = offset - self.base
             step.patches -= 1
             step.last = self.out + place
-            if step.change(data, place, change, offset=offset) is None:
+            step.change(data, place, change, offset=offset)
+            if not (step.done or step.patches or step.waiting):  # none of its bytes has changed
                 self.record.missed(step, f"the byte at offset {offset} has the value {data[place]} already")
             if not step.patches and not step.waiting and step.done:
                 done.append(step)

@@ -6,7 +6,7 @@ from typing import Any, Protocol
 
 import google_crc32c
 
-from straybit_faults.flip import Aim, DataAim, FieldAim, Flip, FlipIdError, Link, OffsetAim
+from straybit_faults.flip import MAX_BITS, Aim, DataAim, FieldAim, Flip, FlipIdError, Link, OffsetAim
 from straybit_faults.proxy.application import Alteration
 from straybit_faults.proxy.events import Event, EventLog, Log
 from straybit_faults.receipt import Receipt
@@ -141,6 +141,8 @@ def _aim(application: Alteration, receipt: Receipt) -> Aim | None:
         return OffsetAim(receipt.connection, receipt.offset, _lowest(mask))
     if isinstance(toxic, Whole):
         return DataAim(kind, ordinal, toxic.fault, toxic.identity) if toxic.has_flip_id else None
+    if len(receipt.field_bits) > MAX_BITS:
+        return None
     return FieldAim(kind, ordinal, receipt.field or "", receipt.field_bits, application.is_repaired, toxic.identity)
 
 

@@ -4,10 +4,12 @@ Choose the base class by what the toxic acts on:
 
 - On timing, or on the connection: `Toxic`, whose `stage` is a `Stage` that sees bytes as they pass (`limit_data.py`).
   If it passes them on later, use a `HoldingStage`, which keeps the queue and the timer (`bandwidth.py`).
-- On bytes of a field, without changing the length: `Content`. Implement `changes` (`setbyte.py`).
+- On bytes of a field, without changing the length: `Content`. Implement `changes` (`setbyte.py`),
+  and `aimed` if the place is not random, so that one outside the field is refused when the toxic is added.
 - On a whole message, to drop, repeat, or replace it: `Whole`. Set `fault`, implement `replace` (`duplicate.py`).
 
 The last two inherit the attributes that aim at a message, and the proxy writes their receipts.
+If up to eight bits have changed, the flip id in a receipt names these bits instead of the toxic.
 Begin the module's docstring with "`NAME`: what it does", which `straybit list faults` prints.
 """
 

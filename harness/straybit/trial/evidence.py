@@ -64,7 +64,9 @@ class Collector:
         self.receipts: tuple[Receipt, ...] = ()
         self.felt: dict[int, float] = {}
         self.answers: list[Answer] = []
+        """What clients got from `drive`."""
         self.reread: tuple[Answer, ...] = ()
+        """What they got when they read again, after the fault was removed."""
         self.is_doubtful = False
         """Whether this trial may have caused damage again that clients found after an earlier one already."""
         self._old: tuple[Answer, ...] = ()
@@ -134,6 +136,7 @@ class Collector:
         return tuple(answer for answer in self._affected() if answer.hung)
 
     def _affected(self) -> list[Answer]:
+        """Return the answers of both kinds that came after the first flip was sent."""
         sent = min((r.sent for r in self.receipts if r.sent is not None), default=math.inf)
         return [answer for answer in (*self.answers, *self.reread) if (answer.at or 0.0) >= sent]
 
