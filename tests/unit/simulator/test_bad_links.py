@@ -8,6 +8,7 @@ import pytest
 from straybit import BitFlip
 from straybit.journal.records import Verdict
 from straybit.scenarios import bad_links, find_scenario
+from straybit.scenarios.run import Run
 from straybit.trial.steady import NotSteadyError
 from straybit_nodes.topology import Topology
 
@@ -90,7 +91,9 @@ def test_undefended_nobody_notices(play, toxics, name, missed):
 @pytest.mark.slow
 def test_a_flip_that_never_came_is_neither_dangerous_nor_detected(play, toxics, monkeypatch):
     """Nothing can be expected of it, and the run has no verdict."""
-    monkeypatch.setattr(bad_links, "BitFlip", lambda link, **aim: BitFlip(link, **aim, ordinal=10_000))
+    late = BitFlip(bad_links.LINK, message="state", field="version", bit=62, ordinal=10_000)
+    trial = Run.trial
+    monkeypatch.setattr(Run, "trial", lambda run, id, _, **options: trial(run, id, late, **options))
     result = play("flip-under-latency", defences="2008", topology=SMALL)
     assert (result.verdict, [each.text for each in result.expectations]) == (Verdict.NO_VERDICT, [LISTED])
 
