@@ -39,6 +39,7 @@ PATIENCE_S = 2.0
 """How long to wait for the rest of a message; after that, the bytes are passed on unchanged."""
 
 
+_TOO_LARGE = f"it cannot be held back: it has more than {MAX_HELD} bytes"
 _TOO_LATE = "it had been sent before enough of its message came to read it"
 
 
@@ -358,7 +359,7 @@ class Editor:
         if edit.start < self.base:
             return _TOO_LATE
         if edit.end is not None and edit.end - edit.start > MAX_HELD:
-            return f"it cannot be held back: it has more than {MAX_HELD} bytes"
+            return _TOO_LARGE
         for other in self.held:
             if edit.start < (other.end or edit.start + 1) and other.start < (edit.end or other.start + 1):
                 return f"the wire {other.reader.wire.name} has the same bytes changed as a whole"
@@ -368,6 +369,8 @@ class Editor:
         edit = self.open.get(reader)
         if edit is None:
             return
+        if edit.is_held and start + part.size - edit.start > MAX_HELD:
+            self._let_go(edit, _TOO_LARGE)
         run = edit.extend(start, part)
         if run is not None and not edit.is_held:
             for step in edit.steps:

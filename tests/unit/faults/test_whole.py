@@ -150,7 +150,7 @@ def test_a_body_without_a_known_end_is_held_up_to_a_limit(upstream: Any, proxy: 
     client, server = upstream.connect()
     client.sendall(request("/b/k"))
     read(server, len(request("/b/k")))
-    huge = chunked(*[bytes(65_536)] * 40)
+    huge = chunked(*[bytes(65_536)] * 32)  # just too large, so that the read that crosses the limit completes it
     sender = threading.Thread(target=server.sendall, args=(huge,))
     sender.start()
     assert read(client, len(huge)) == huge
