@@ -149,6 +149,7 @@ class Runner:
         self._watched.stop()
         self._on_import = self._lines(self._watched)
         self._items = {item.nodeid: item for item in session.items}
+        gc.unfreeze()  # `get_objects` leaves out what a conftest has frozen
         for each in gc.get_objects():
             if type(each) is FunctionType:
                 self._functions[each.__code__].append(each)
@@ -212,6 +213,7 @@ class Runner:
                 known = _REACHED.decode(kept.read_bytes()) if kept.exists() else None
                 if known is None or known.files != self._checksums(known.files):
                     kept.unlink(missing_ok=True)
+                    print(f"finding the lines that {file} reaches", file=sys.stderr)
                     tests = [test for test in self._items if _file(test) == file]
                     yield Job(self._map_tests, file, (tests, kept, "thread"), MAP_S)
 

@@ -103,6 +103,7 @@ def test_what_no_test_notices_is_found(tmp_path):
     (tmp_path / "test_toy.py").write_text(
         "from toy import above, high\n\n\ndef test_high():\n    assert high(4)\n    assert above(4)\n"
     )
+    (tmp_path / "conftest.py").write_text("import gc\n\n\ndef pytest_collection_finish():\n    gc.freeze()\n")
     path = os.pathsep.join([str(Path(mutants.__file__).parent), str(tmp_path / "harness")])
     told = subprocess.run(
         [sys.executable, "-c", SCRIPT, str(tmp_path)],
