@@ -24,14 +24,11 @@ def _text(name: str, cls: C = C.PAYLOAD) -> tuple[Part, Part]:
     return number(f"{name}.length", cls=C.LENGTH, form=Form.LENENC), Part(name, f"{name}.length", cls)
 
 
-def _expected(*kinds: Kind) -> Expected:
-    return Expected(4, {kind.name: kind for kind in kinds})
-
-
 _HEADER = (number("length", 3, C.LENGTH), number("sequence", 1, C.PROTOCOL))
 _TYPE, _REST = Part("type", 1, C.TYPE), Part("rest", cls=C.PROTOCOL)
 _ID, _SQL = Part("statement", 4, C.PROTOCOL), Part("sql")
 _STATUS, _WARNINGS = number("status", 2, C.FLAGS), number("warnings", 2, C.FLAGS)
+_AUTHENTICATION = Kind("authentication", (_REST,))
 _NAMES = [part for name in ("catalog", "schema", "table", "source", "name", "column") for part in _text(name, C.TYPE)]
 _SIZES = (Part("more", -13, C.TYPE), Part("sizes", 7, C.TYPE))
 _QUERY = Kind("query", (_TYPE, _SQL))
@@ -41,19 +38,18 @@ _OTHERS = {
     **{25: "close", 26: "reset", 27: "set_option", 28: "fetch", 31: "reset_connection"},
 }
 _COMMANDS: dict[bytes, Kind | Kinds] = {
-    **{bytes([code]): Kind(name, (_TYPE, _ID if 25 <= code <= 28 else _REST)) for code, name in _OTHERS.items()},
+    **{bytes([code]): Kind(name, (_TYPE, _ID if code in (25, 26, 28) else _REST)) for code, name in _OTHERS.items()},
     b"\x03": Kinds(5, {b"\0\1": Kind("query", (_TYPE, Part("attributes", 2, C.FLAGS), _SQL))}, _QUERY),  # MySQL 8
     b"\x16": Kind("prepare", (_TYPE, _SQL)),
     b"\x17": Kind("execute", (_TYPE, _ID, Part("options", 5, C.FLAGS), Part("values"))),
     b"\x18": Kind("send_long_data", (_TYPE, _ID, number("number", 2, C.TYPE), Part("data"))),
 }
-_CONTINUED = _expected(Kind("login", (Part("flags", 4, C.FLAGS), _REST)), Kind("data", (Part("data"),)))
-_ANSWERS = _expected(
-    Kind("greeting", (_REST,)),
-    Kind("authentication", (_REST,)),
+_VERSION = (Part("version", b"\0", C.PROTOCOL), Part("challenge", 18, C.PROTOCOL))
+_ANSWERS = (
+    Kind("greeting", (_TYPE, *_VERSION, Part("high_flags", 2, C.FLAGS), _REST)),
+    _AUTHENTICATION,
     Kind("ok", (_TYPE, *(number(one, form=Form.LENENC) for one in (COUNT, "new_id")), _STATUS, _WARNINGS, _REST)),
-    Kind("error", (_TYPE, number("code", 2, C.TYPE), Part("mark", 1, C.TYPE), Part("state", 5), _REST), error="state"),
-    Kind("columns", (number("columns", cls=C.LENGTH, form=Form.LENENC), _REST)),
+    Kind("columns", (number("columns", cls=C.LENGTH, form=Form.LENENC), Part("described", 1, C.FLAGS), _REST)),
     Kind("column", (*_NAMES, *_SIZES, _TYPE, number("flags", 1, C.FLAGS), _REST)),
     Kind("row", (Repeat(None, _text("column{}")),)),
     Kind("binary_row", (_TYPE, Part("values"))),
@@ -62,22 +58,28 @@ _ANSWERS = _expected(
     Kind("wants_file", (_TYPE, _REST)),
     Kind("text", (Part("text"),)),
 )
+_WHY = (_TYPE, number("code", 2, C.TYPE), Part("mark", 1, C.TYPE), Part("state", 5), _REST)
+# MariaDB reports the progress of a long statement as an error with the code 65535.
+_ERROR = Kinds(5, {b"\xff\xff": Kind("progress", (_TYPE, _REST))}, Kind("error", _WHY, error="state"))
 
 
 def _packets(kinds: Kinds | Expected) -> Frames:
     return Frames(length_size=3, length_adds=4, little=True, largest=LONGEST, parts=_HEADER, kinds=kinds)
 
 
-_DOWN = _packets(_ANSWERS)
+_DOWN = _packets(Expected(4, {"error": _ERROR, **{kind.name: kind for kind in _ANSWERS}}))
 _TLS = Kind("ssl_request", (_REST,), then=msgspec.structs.replace(RECORDS, otherwise=_DOWN))  # after the greeting
 _COMMAND = Kinds(4, _COMMANDS, other=Kind("command", (_TYPE, _REST)))
-_UP = _packets(Kinds(3, {b"\0": _COMMAND}, Kinds(0, {b"\x20\0\0\1": _TLS}, _CONTINUED)))  # each command is number 0
-
+_CONTINUED: dict[str, Kind | Kinds] = {
+    "login": Kinds(0, {b"\x20\0\0": _TLS}, other=Kind("login", (Part("flags", 4, C.FLAGS), _REST))),
+    "authentication": _AUTHENTICATION,
+    "data": Kind("data", (Part("data"),)),
+}
 
 _SETUP = "LOGIN SET SHOW USE ROLLBACK INIT_DB PING CHANGE_USER RESET_CONNECTION SET_OPTION QUIT"
 WIRE = Framed(
     "mysql",
-    _UP,
+    _packets(Kinds(3, {b"\0": _COMMAND}, Expected(3, _CONTINUED))),  # each command is number 0
     down=_DOWN,
     greeting=rb".{3}\0(\x0a[\d.]+[^\0]{0,60}\0|\xff..[\x20-\x7e])",
     setup={*_SETUP.split(), *TLS_SETUP},
@@ -90,7 +92,7 @@ WIRE = Framed(
     },
     about=About(
         values=data_in_sql,
-        is_setup=lambda message: b"@@" in message.data[:200] or "information_schema" in message.identity.lower(),
+        is_setup=lambda message: "@@" in message.identity or "information_schema" in message.identity.lower(),
         opaque=OPAQUE,
         schemes={"mysql": 3306, "mariadb": 3306},
         usual=("query", "row"),

@@ -28,17 +28,27 @@ def values_in_row(data: bytes, at: int, columns: Sequence[Column]) -> Iterator[F
     return _values(data, start, int.from_bytes(data[:start], "little") >> 2, at, columns)
 
 
-def params_in(data: bytes, at: int, known: Sequence[Column]) -> tuple[Sequence[Column], Iterator[Field]]:
-    """Return the types of parameters, which a client only sends the first time, and the parameters."""
-    start = (len(known) + 7) // 8
-    missing = int.from_bytes(data[:start], "little")
-    has_types = data[start : start + 1] == b"\1"
-    start += 1
-    if has_types:
-        stop = start + 2 * len(known)
-        pairs = [int.from_bytes(data[place : place + 2], "little") for place in range(start, stop, 2)]
-        known, start = [(f"param{number}", type_) for number, type_ in enumerate(pairs, 1)], stop
+def params_in(data: bytes, at: int, known: Sequence[Column], named: bool) -> tuple[Sequence[Column], Iterator[Field]]:
+    """Return the types of parameters, which a client only sends the first time, and the parameters.
+
+    If they are `named`, their number comes first, each type has a name, and query attributes may follow them.
+    """
+    count, place = _length(data, 0) if named else (len(known), 0)
+    start = place + (count + 7) // 8 + 1
+    missing = int.from_bytes(data[place : start - 1], "little")
+    if data[start - 1 : start] == b"\1":
+        types = []
+        for number in range(1, count + 1):
+            types.append((f"param{number}", int.from_bytes(data[start : start + 2], "little")))
+            start = sum(_length(data, start + 2)) if named else start + 2
+        known = types[: len(known)]
     return known, _values(data, start, missing, at, known)
+
+
+def _length(data: bytes, place: int) -> tuple[int, int]:
+    """Return the number at `place`, and where it ends."""
+    end = place + size_of(Form.LENENC, data[place : place + 1])
+    return int(read_number(data[place:end], Form.LENENC) or 0), end
 
 
 def _values(data: bytes, place: int, missing: int, at: int, columns: Sequence[Column]) -> Iterator[Field]:
@@ -48,9 +58,7 @@ def _values(data: bytes, place: int, missing: int, at: int, columns: Sequence[Co
         kind = type_ & 0xFF
         size = _SIZES.get(kind)
         if size is None:
-            head = size_of(Form.LENENC, data[place:])
-            size = int(read_number(data[place : place + head], Form.LENENC) or 0)
-            place += head
+            size, place = _length(data, place)
             yield Field(name, at + place, size, FieldClass.TYPE if kind in _TIMES else FieldClass.PAYLOAD)
         else:
             form = Form.FLOAT if kind in _FLOATS else Form.INTEGER if type_ & UNSIGNED else Form.SIGNED

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable, Sequence
 
+from straybit_faults.numbers import Form, read_number
 from straybit_faults.wire import Direction, Field, Message
 from straybit_faults.wires.framed import Expected
 from straybit_faults.wires.mysql_binary import UNSIGNED, Column, params_in, values_in_row
@@ -24,7 +25,11 @@ MAX_PIPELINED = 65_536
 LONGEST = 0xFFFFFF + 4
 """Size of the longest packet. Only rows can be that long."""
 
-_COMPRESS, _UNSIGNED, _MORE_RESULTS, _CURSOR = 0x20, 0x20, 0x08, 0x40  # flags of a login, a column and a status
+_COMPRESS, _ATTRIBUTES = 0x400_0020, 0x800_0000  # flags of a login: zlib or zstd, and query attributes
+_UNSIGNED, _MORE_RESULTS, _CURSOR = 0x20, 0x08, 0x40  # flags of a column and of a status
+
+_LATEST = b"\xff" * 4
+"""In MariaDB, the number of the statement that was prepared last."""
 
 
 class _Statement:
@@ -44,28 +49,28 @@ class MysqlSession:
     def __init__(self) -> None:
         self.known: Recent[bytes, _Statement] = Recent(MAX_STATEMENTS)
         self.waiting: Pending[tuple[str, _Statement]] = Pending(MAX_PIPELINED)
-        self.waiting.add(("login", _Statement("LOGIN")))
-        self.last = self.waiting[0][1]
-        self.has_begun = False  # whether the client has sent a command
+        self.last = _Statement("LOGIN")
+        self.flags = -1  # what both sides support
         self.definitions = 0  # number of descriptions of columns that are still to come
-        self.rows = -1  # number of rows since then, and of the end in front of them; -1 outside of a result
+        self.stage = ""  # how far the answer has come: `columns`, `rows` or `wants_file`
 
     def expect(self, _: Expected, first: int, size: int) -> str:
-        """Return the kind of a packet of `size` bytes whose content begins with the byte `first`."""
+        """Return the kind of a packet; `first` is its number if the client sent it, and otherwise its first byte."""
+        command = self.waiting[0][0] if self.waiting else "login"
+        is_login = command in ("login", "change_user")
         if self.direction is Direction.UP:
-            return "data" if self.has_begun else "login"
+            return "login" if first == 1 and not self.waiting else "authentication" if is_login else "data"
         if self.waiting.lost:
             raise ValueError(self.waiting.lost)
-        command = self.waiting[0][0] if self.waiting else ""
         kind = {0: "prepared" if command == "prepare" else "ok", 0xFB: "wants_file"}.get(first, "columns")
-        if command in ("login", "change_user") and first:
-            kind = "greeting" if first == 10 else "authentication"
-        elif first == 0xFE and size == 9:
-            kind = "end"
+        if first == 0xFE and (size == 9 or (size < LONGEST and not is_login)):
+            kind = "end" if size == 9 else "ok"
         elif self.definitions or command == "field_list":
             kind = "column"
-        elif self.rows >= 0 or command == "fetch":
-            kind = "ok" if first == 0xFE and size < LONGEST else "row" if command == "query" else "binary_row"
+        elif is_login and first:
+            kind = "greeting" if first == 10 else "authentication"
+        elif self.stage in ("columns", "rows") or command == "fetch":
+            kind = "row" if command == "query" else "binary_row"
         elif command == "statistics":
             kind = "text"
         return "error" if first == 0xFF else kind
@@ -75,6 +80,8 @@ class MysqlSession:
         kind, fields = message.kind, message.fields
         if fields[0].name == "type":  # a record of TLS
             return message
+        if self.stage == "wants_file" and self.direction is Direction.UP:  # no command, even if its number wraps to 0
+            kind, fields = "data", (*fields[:HEAD], Field("data", 4, (message.size or 0) - 4))
         words = defaultdict(bytes, {field.name: text(field) for field in fields if field.name in _WORDS})
         statement = self._answer(kind, words) if self.direction is Direction.DOWN else self._ask(kind, words)
         names = titles(tuple([name for name, _ in statement.columns])) if kind.endswith("row") else ()
@@ -84,20 +91,26 @@ class MysqlSession:
             columns = [(name, type_) for name, (_, type_) in zip(names[1::2], statement.columns, strict=True)]
             fields = (*fields[:-1], *values_in_row(words["values"], fields[-1].at, columns))
         elif kind == "execute" and statement.params:
-            statement.params, found = params_in(words["values"], fields[-1].at, statement.params)
+            named = bool(self.flags & _ATTRIBUTES)
+            statement.params, found = params_in(words["values"], fields[-1].at, statement.params, named)
             fields = (*fields[:-1], *found)
         return Message(kind, message.size, fields, statement.identity, error=message.error)
 
     def _ask(self, kind: str, words: defaultdict[str, bytes]) -> _Statement:
         """Return the statement that a command refers to."""
-        if kind in ("login", "ssl_request", "data"):
-            if _integer(words["flags"]) & _COMPRESS and not self.has_begun:
+        if kind in ("ssl_request", "authentication", "data"):
+            return self.waiting[-1][1] if self.waiting else self.last
+        if kind == "login":
+            self.flags &= _integer(words["flags"])
+            if self.flags & _COMPRESS:
                 self.waiting.lose("the connection is compressed: connect without compression")
                 raise ValueError(self.waiting.lost)
-            return self.last
-        self.has_begun = True
         name = abridged(words["sql"].replace(rb"\'", b"")) if "sql" in words else kind.upper()
         statement = self.known.get(words["statement"]) or _Statement(name)
+        if kind == "prepare":
+            self.known[_LATEST] = statement
+        elif kind == "close":
+            self.known.pop(words["statement"], None)
         if kind not in ("quit", "close", "send_long_data"):  # have no answer
             self.waiting.add((kind, statement))
         return statement
@@ -107,8 +120,13 @@ class MysqlSession:
         command, statement = self.waiting[0] if self.waiting and not self.definitions else ("", self.last)
         self.last = statement
         status = _integer(words["status"])
-        if kind == "columns":
-            self.definitions, self.rows, statement.columns = _integer(words["columns"]), 0, []
+        if kind == "greeting":
+            self.flags &= _integer(words["high_flags"]) << 16 | 0xFFFF
+        elif kind == "columns":
+            count = int(read_number(words["columns"], Form.LENENC) or 0)
+            is_known = words["described"] == b"\0"  # MariaDB does not repeat descriptions that the client has
+            self.definitions, statement.columns = (0, statement.columns[-count:]) if is_known else (count, [])
+            self.stage = kind
         elif kind == "column":
             self.definitions -= self.definitions > 0
             sign = UNSIGNED if _integer(words["flags"]) & _UNSIGNED else 0
@@ -118,17 +136,21 @@ class MysqlSession:
             statement.params = [("", 0)] * _integer(words["params"])
             self.definitions = len(statement.params) + _integer(words["columns"])
             self.waiting.popleft()
-        elif kind.endswith("row") or (kind == "end" and not self.rows and not status & _CURSOR):
-            self.rows += 1
-        elif kind in ("ok", "error", "text") or (kind == "end" and (self.rows >= 0 or command in _ENDED)):
-            self.definitions, self.rows = 0, -1
+        elif kind == "wants_file":
+            self.stage = kind
+        elif kind.endswith("row") or (kind == "end" and self.stage == "columns" and not status & _CURSOR):
+            self.stage = "rows"
+        elif kind in ("ok", "error", "text") or (kind == "end" and (self.stage or command in _ENDED)):
+            self.definitions, self.stage = 0, ""
             if self.waiting and not status & _MORE_RESULTS:
                 self.waiting.popleft()
         return statement
 
 
 _ENDED = ("field_list", "fetch", "set_option", "debug")  # commands whose answer ends with `end`, but has no `columns`
-_WORDS = frozenset({"sql", "statement", "params", "values", "columns", "name", "type", "flags", "status"})
+_WORDS = frozenset(
+    {"sql", "statement", "params", "values", "columns", "described", "name", "type", "flags", "high_flags", "status"}
+)
 
 
 def _integer(data: bytes) -> int:

@@ -17,6 +17,8 @@ _TABLE = re.compile(
 )
 _LIST = re.compile(r"\bFROM\s+unnest\b.{,100}?\bJOIN\s", re.IGNORECASE | re.DOTALL)
 """A list of ids with which a table is joined."""
+_VARIABLE = re.compile(r"@@\w")
+"""A variable of a MySQL server, which drivers ask for when they connect."""
 
 
 @lru_cache(maxsize=256)
@@ -28,6 +30,8 @@ def abridged(sql: bytes) -> str:
         text, nested = _NESTED.subn(" ", text)
     found = _TABLE.match(_LIST.sub("FROM ", text))
     first, *more = (found[1] if found else text).upper().split() or [""]
+    if found is None and first == "SELECT" and _VARIABLE.search(text):
+        return "SELECT @@..."
     if found is None:
         return f"{first} ..." if more else first
     return " ".join([first, *(["..."] if len(more) > 1 else []), *more[-1:], found[2]])
@@ -53,10 +57,16 @@ def renamed(fields: Sequence[Field], head: int, names: Sequence[str]) -> tuple[F
     return (*fields[:head], *found, *fields[head + len(found) :])
 
 
-_WITH_DATA = re.compile(rb"\s*(?:SELECT|INSERT|REPLACE|UPDATE|DELETE|MERGE|VALUES|WITH|CALL|EXECUTE)\b", re.IGNORECASE)
+_COMMENT = rb"--[^\n]*|/\*.*?(?:\*/|\Z)"
+_WITH_DATA = re.compile(
+    rb"(?>\s+|%s)*(?:SELECT|INSERT|REPLACE|UPDATE|DELETE|MERGE|VALUES|WITH|CALL|EXECUTE)\b" % _COMMENT,
+    re.IGNORECASE | re.DOTALL,
+)
 _LITERAL = re.compile(
-    rb"""(?:["`]?(\w+)["`]?\s*(?:=|<>|!=|<=?|>=?|\bI?LIKE\b)\s*)?"""  # what it is compared with, or assigned to
-    rb"""(?:'((?:[^'\\]|''|\\.)*)'(?!\s*::\s*(?:regclass|regtype))|(?<![\w$."`])(-?\d+(?:\.\d+)?)(?:e[+-]?\d+)?(?![\w."`]))""",
+    _COMMENT  # matched so that its content is skipped
+    + rb"""|(?:["`]?\b(?P<name>\w+)["`]?\s*(?:=|<>|!=|<=?|>=?|\bI?LIKE\b)\s*)?"""  # compared with, or assigned to
+    rb"""(?:'(?P<text>[^'\\]*(?:(?:''|\\.)[^'\\]*)*)(?:'|\\?\Z)(?P<table>\s*::\s*reg(?:class|type))?"""
+    rb"""|(?<![\w$."`])(?P<number>-?\d+(?:\.\d+)?)(?:e[+-]?\d+)?(?![\w."`]))""",
     re.IGNORECASE | re.DOTALL,
 )
 
@@ -86,8 +96,9 @@ def _literals(message: WholeMessage, sql: Field) -> Iterator[Value]:
     if _WITH_DATA.match(message.data, sql.at, stop):
         number, end = 0, sql.at
         for match in _LITERAL.finditer(message.data, sql.at, stop):
-            number = 1 if _NEXT_ROW.search(message.data, end, match.start()) else number + 1
-            end = match.end()
-            group = 2 if match[2] is not None else 3
-            name = match[1].decode() if match[1] else f"literal{number}"
-            yield Value(name, sql.name, match.start(group), len(match[group]))
+            group = match.lastgroup
+            if group in ("text", "number"):
+                number = 1 if _NEXT_ROW.search(message.data, end, match.start()) else number + 1
+                end = match.end()
+                name = match["name"].decode() if match["name"] else f"literal{number}"
+                yield Value(name, sql.name, match.start(group), len(match[group]))
