@@ -8,11 +8,12 @@ from hpack import Decoder, HPACKError
 from hpack.hpack import decode_integer
 
 from straybit_faults.wire import Field, FieldClass
+from straybit_faults.wires.header_names import header_class
 
 MAX_BLOCK = 1 << 20
 """Maximum number of bytes in a block of headers, and in the table of earlier ones."""
 
-_NO_DATA = frozenset({"authorization", "cookie", "content-type", "te", "grpc-status"})
+_NO_DATA = frozenset({"content-type", "te", "grpc-status"})
 
 
 class HeaderBlocks:
@@ -26,6 +27,8 @@ class HeaderBlocks:
     def read(self, piece: bytes, *, is_last: bool) -> tuple[dict[str, str], list[Field]]:
         """Return the headers of a block that ends with `piece`, and the values in that piece. Raises ValueError."""
         earlier, block = len(self._begun), self._begun + piece
+        if len(block) > MAX_BLOCK:
+            raise ValueError(f"headers of more than {MAX_BLOCK} bytes")
         self._begun = b"" if is_last else block
         try:
             found = self._decoder.decode(block, raw=True) if is_last else []
@@ -50,4 +53,4 @@ def _locate(block: memoryview, names: Iterable[str]) -> Iterator[Field]:
             at += size + length
         if length:
             is_data = name == ":path" or not (name in _NO_DATA or name.startswith(":"))
-            yield Field(f"header.{name}", at - length, length, FieldClass.PAYLOAD if is_data else FieldClass.PROTOCOL)
+            yield Field(f"header.{name}", at - length, length, header_class(name) if is_data else FieldClass.PROTOCOL)
