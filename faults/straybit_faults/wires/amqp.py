@@ -81,8 +81,9 @@ _FRAMES = Frames(
     ),
 )
 
-_GENERATED = re.compile(r"(?<=amq\.gen-)[\w-]+")
-_WORDS = frozenset({"channel", "exchange", "routing_key", "name", "rest", "code"})
+_GENERATED = re.compile(r"(?<=\.gen-)[\w-]+|(?<=amq\.rabbitmq\.reply-to\.)\S+")
+_WORDS = frozenset({"channel", "method", "exchange", "routing_key", "name", "rest"})
+_DECLARE_EXCHANGE = b"\0\x28\0\x0a"
 _VERBS = frozenset(verb for verbs in _ABOUT_NAMES.values() for verb in verbs.values())
 
 
@@ -93,8 +94,8 @@ class _Session:
 
     def __init__(self) -> None:
         self.contents: dict[tuple[Direction, bytes], str] = {}
-        self.asked: dict[bytes, tuple[str, bool]] = {}
-        """By channel: the last request, and whether it was only a question."""
+        self.asked: dict[bytes, tuple[bytes, str, bool]] = {}
+        """By channel: the method and the identity of the last request, and whether it was only a question."""
 
     def name(self, message: Message, text: Callable[[Field], bytes]) -> Message:
         """Name a message after its exchange and routing key, or after its queue."""
@@ -105,14 +106,23 @@ class _Session:
         channel, error = words.get("channel", b""), message.error
         names = [words.get(name, b"").decode(errors="backslashreplace") for name in ("exchange", "routing_key", "name")]
         identity = _GENERATED.sub("*", " ".join([kind.removesuffix("_ok"), *filter(None, names)]))
+        fields, rest = message.fields, words.get("rest", b"")
         if "routing_key" in words:
             self.contents[self.direction, channel] = identity
-        elif kind in _VERBS:
-            self.asked[channel] = identity, kind == "declare" and words["rest"][:1] == b"\1"
-        elif kind in ("method", "close") and self.direction is Direction.DOWN:
-            identity, is_question = self.asked.pop(channel, (identity, False))
-            error = "" if is_question and error == "404" else error
-        return msgspec.structs.replace(message, identity=identity, error=error)
+            if _GENERATED.search(names[1]):
+                fields = tuple(_as_address(one) if one.name == "routing_key" else one for one in fields)
+        if kind in _VERBS:
+            options = rest[1 + sum(rest[:1]) :] if words["method"] == _DECLARE_EXCHANGE else rest  # behind its type
+            self.asked[channel] = words["method"], identity, kind == "declare" and bool(sum(options[:1]) & 1)
+        elif kind in ("method", "close", "get_ok") and self.direction is Direction.DOWN:
+            method, request, is_question = self.asked.pop(channel, (b"", identity, False))
+            if kind == "method" or (kind == "close" and rest == method):  # a close names the method that failed
+                identity, error = request, "" if is_question and error == "404" else error
+        return msgspec.structs.replace(message, identity=identity, layout=fields, error=error)
+
+
+def _as_address(field: Field) -> Field:
+    return msgspec.structs.replace(field, cls=C.ADDRESS)
 
 
 WIRE = Framed(

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from straybit_faults.numbers import Form
 from straybit_faults.wire import Field, FieldClass
+from straybit_faults.wires.header_names import header_class
 
 PROPERTIES = (
     *("content_type", "content_encoding", "headers", "delivery_mode", "priority", "correlation_id", "reply_to"),
@@ -54,5 +55,5 @@ def _table(data: bytes, at: int, stop: int, owner: str) -> Iterator[Field]:
         if kind == b"F":
             yield from _table(data, at, at + size, title)
         elif kind in (b"S", b"x") or form is not None:
-            yield Field(title, at, size, number=form is not None, form=form)
+            yield Field(title, at, size, header_class(title), number=form is not None, form=form)
         at += size

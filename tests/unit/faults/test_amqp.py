@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import struct
 
+import pytest
 from talks import heard, sides
 
 from straybit.testing import check_wire
@@ -77,9 +78,9 @@ def test_headers_of_a_message_are_values() -> None:
     assert struct.pack(">i", 6) in header.flipped("headers.amount")
 
 
-def closed(code: int) -> bytes:
-    """The server closes a channel."""
-    return b"<" + method(20, 40, struct.pack(">H", code), text(b"NOT_FOUND"), bytes(4))
+def closed(code: int, cause: tuple[int, int] = (50, 10)) -> bytes:
+    """The server closes a channel, and names the method that caused it."""
+    return b"<" + method(20, 40, struct.pack(">H", code), text(b"NOT_FOUND"), struct.pack(">HH", *cause))
 
 
 def test_errors() -> None:
@@ -111,3 +112,39 @@ def test_the_wire_is_sound() -> None:
     talk = (PROTOCOL, b">" + publish(b"order.7", b"19.99", properties=b"\x80\0" + text(b"a/b")), closed(404))
     check_wire(find_wire("amqp"), *sides(*talk, b"<" + frame(8, 0, b"")))
     assert recognise_wire(PROTOCOL[1:]) == "amqp"
+
+
+@pytest.mark.parametrize(("class_", "options"), [(50, b"\x0d"), (40, text(b"topic") + b"\3")])
+def test_a_passive_declare_with_other_options(class_: int, options: bytes) -> None:
+    """A 404 answers a passive declare of a queue or an exchange, whatever other options are set."""
+    asked = b">" + method(class_, 10, b"\0\0", text(b"orders"), options, bytes(4))
+    assert heard("amqp", PROTOCOL, asked, closed(404, (class_, 10)))[-1].error == ""
+
+
+def test_an_error_belongs_to_the_method_that_it_names() -> None:
+    """The refusal of a publish is not taken for the answer to a later passive declare."""
+    asked = b">" + publish(b"a") + method(50, 10, b"\0\0", text(b"orders"), b"\1", bytes(4))
+    answer = heard("amqp", PROTOCOL, asked, closed(404, (60, 40)))[-1]
+    assert (answer.identity, answer.error) == ("close", "404")
+
+
+def test_a_message_answers_a_get() -> None:
+    """Later replies are not named after a get that was answered with a message."""
+    get = b">" + method(60, 70, b"\0\0", text(b"orders"), b"\1")
+    got = b"<" + method(60, 71, bytes(9), text(b""), text(b"orders"), bytes(4))
+    assert heard("amqp", PROTOCOL, get, got, b">" + method(90, 20), b"<" + method(90, 21))[-1].identity == "method"
+
+
+@pytest.mark.parametrize("start", ["amq.gen-", "spring.gen-", "amq.rabbitmq.reply-to."])
+def test_generated_routing_keys_are_no_data(start: str) -> None:
+    """The generated address of a reply is neither a value nor part of the identity."""
+    token = b"gXhA+q==.aL/w==" if start.endswith(".") else b"JzTY_x-Qq"
+    found = heard("amqp", PROTOCOL, b">" + publish(start.encode() + token, exchange=b""))[1]
+    assert (found.identity, found.values) == (f"publish {start}*", {})
+
+
+def test_credentials_and_traces_in_headers_are_no_data() -> None:
+    """Headers with credentials or trace ids are not flipped, so no finding shows them."""
+    table = b"".join(text(name) + b"S\0\0\0\1x" for name in (b"Authorization", b"traceparent", b"owner"))
+    properties = b"\x20\0" + struct.pack(">I", len(table)) + table
+    assert heard("amqp", PROTOCOL, b">" + publish(b"k", properties=properties))[-1].values == {"headers.owner": b"x"}
