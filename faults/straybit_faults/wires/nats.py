@@ -13,6 +13,7 @@ import msgspec
 
 from straybit_faults.about import About, Value, WholeMessage, payload
 from straybit_faults.wire import Direction, Field, FieldClass, Message
+from straybit_faults.wires.header_names import header_class
 from straybit_faults.wires.lines import LineKind, Lines
 from straybit_faults.wires.recent import Recent
 
@@ -23,8 +24,8 @@ _TO = rb"\s+(?P<subject>\S+)"
 _SIZES = rb"(?:\s+(?P<reply_to>\S+))?\s+(?P<size>\d{1,10})"
 _HEAD = rb"(?:\s+(?P<reply_to>\S+))?\s+(?P<head>\d{1,10})\s+(?P<size>\d{1,10})"
 _BOTH = (LineKind("ping", rb"PING\s*"), LineKind("pong", rb"PONG\s*"))
-_GENERATED = re.compile(r"\b[0-9A-Za-z]{20,}\b")
-"""Identifiers that clients and servers invent; some have no digit."""
+_GENERATED = re.compile(r"\b(?![A-Z]?[a-z]{2,}(?:[A-Z][a-z]{2,})*\b)[0-9A-Za-z]{20,}\b")
+"""Identifiers that clients and servers invent; some have no digit, but they are no words in camel case."""
 
 
 class _Session:
@@ -41,9 +42,9 @@ class _Session:
         if "subject" not in words:
             return msgspec.structs.replace(message, identity=message.kind)
         subject = words["subject"]
-        name = "acknowledgement" if subject.startswith("$JS.ACK.") else _GENERATED.sub("*", subject)
-        if subject in self.asked:
-            name = f"reply to {self.asked[subject]}"
+        name = f"reply to {self.asked[subject]}" if subject in self.asked else _GENERATED.sub("*", subject)
+        if subject.startswith("$JS.ACK."):
+            name = "acknowledgement"
         fields = message.fields
         if name != subject or subject.startswith("$JS."):  # generated, and no data
             fields = tuple(msgspec.structs.replace(one, cls=_CLASSES.get(one.name, one.cls)) for one in fields)
@@ -52,12 +53,20 @@ class _Session:
         error = (
             _ERROR.match(words.get("headers", "") + words.get("payload", "")) if message.kind == "delivery" else None
         )
-        code = "" if error is None else error[1] or error[2]
+        code = "" if error is None else error[error.lastindex or 0]
         return msgspec.structs.replace(message, identity=f"{message.kind} {name}", layout=fields, error=code)
 
 
-_ERROR = re.compile(r'NATS/1\.0 (503)|\{"type":"io\.nats\.jetstream\.api[^{]*"error":\{"code":(?!404)(\d+)')
-"""Nobody listens to a subject, or JetStream refuses a request; 404 answers a question."""
+_ERROR = re.compile(
+    r"NATS/1\.0 (503)"  # nobody listens to the subject
+    r"|NATS/1\.0\r\n(?:.+\r\n)*?Nats-Service-Error-Code: ?(?!404)(\d+)"
+    r'|\{"type":"io\.nats\.jetstream\.api[^{]*"error":\{"code":(?!404)(\d+)'
+    r'|\{"error":\{"code":(?!404)(\d+),"err_code"'  # a stream refuses a message
+)
+"""The refusals of the server, of services and of JetStream; 404 answers a question."""
+
+_API = re.compile(r"\$JS\.API\.(?!DIRECT\.GET\.)")
+"""Requests that manage streams and consumers. The exception reads a stored message, such as a value in a bucket."""
 
 _CLASSES = {"subject": FieldClass.ADDRESS}
 
@@ -67,14 +76,15 @@ _HEADER = re.compile(rb"\n([^\r\n:]+):[ ]?([^\r\n]+)")
 
 
 def _data(message: WholeMessage) -> Iterator[Value]:
-    """Yield the subject, the payload, and the value of each header."""
-    for value in payload(message):
+    """Yield the subject, the payload, and the value of each header of the application."""
+    for value in payload(message) if message.identity != "publish acknowledgement" else ():
         if value.field != "headers":
             yield value
             continue
         for found in _HEADER.finditer(message.data, value.at, value.at + value.length):
             name = found[1].decode(errors="backslashreplace")
-            yield Value(f"headers.{name}", "headers", found.start(2), len(found[2]))
+            if header_class(name) is FieldClass.PAYLOAD and not name.startswith("Nats-"):
+                yield Value(f"headers.{name}", "headers", found.start(2), len(found[2]))
 
 
 WIRE = Lines(
@@ -102,7 +112,7 @@ WIRE = Lines(
     classes=dict.fromkeys(("options", "sid", "reply_to", "text"), FieldClass.PROTOCOL),
     about=About(
         values=_data,
-        is_setup=lambda message: "$JS.API." in message.identity,  # creates streams and consumers
+        is_setup=lambda message: _API.search(message.identity) is not None,
         schemes={"nats": 4222},
         usual=("publish", "delivery"),
         remedy="NATS has no checksum on the wire: use TLS, or send a checksum with each message",

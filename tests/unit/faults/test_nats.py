@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import pytest
 from talks import heard, sides
 
+from straybit.check.reading import is_setup
 from straybit.testing import check_wire
 from straybit_faults.wires import find_wire, recognise_wire
 
@@ -49,9 +51,10 @@ def test_errors() -> None:
 
 
 def test_acknowledgements_have_no_numbers() -> None:
-    """The identity of an acknowledgement omits the counters and times in its subject."""
-    ack = b">PUB $JS.ACK.ORDERS.worker.1.1.1.1798115129945496409.0 0\r\n\r\n"
-    assert heard("nats", *HELLO, ack)[-1].identity == "publish acknowledgement"
+    """An acknowledgement has no data, and its identity omits the counters and times in its subject."""
+    subject = b"$JS.ACK.ORDERS.worker.1.1.1.1798115129945496409.0"
+    ack = heard("nats", *HELLO, b"<MSG orders 1 %s 1\r\n7\r\n" % subject, b">PUB %s 4\r\n+ACK\r\n" % subject)[-1]
+    assert (ack.identity, ack.values) == ("publish acknowledgement", {})
 
 
 def test_tls_begins_after_the_first_line() -> None:
@@ -64,3 +67,37 @@ def test_the_wire_is_sound() -> None:
     """The wire passes `check_wire`, and is recognised from the server's first line."""
     check_wire(find_wire("nats"), *sides(*HELLO, b">PUB a b 2\r\nxy\r\n", b"<MSG b 1 2\r\nxy\r\n+OK\r\n-ERR 'x'\r\n"))
     assert recognise_wire(b"", HELLO[0][1:]) == "nats"
+
+
+def answered(subject: bytes, payload: bytes, *headers: bytes) -> tuple[bytes, ...]:
+    """A request, and its answer."""
+    head = b"\r\n".join([b"NATS/1.0", *headers, b"", b""]) if headers else b""
+    line = b"HMSG %s 1 %d" % (INBOX, len(head)) if head else b"MSG %s 1" % INBOX
+    answer = b"<%s %d\r\n%s\r\n" % (line, len(head + payload), head + payload)
+    return (*HELLO, b">PUB %s %s 0\r\n\r\n" % (subject, INBOX), answer)
+
+
+@pytest.mark.parametrize(
+    ("answer", "code"),
+    [
+        ([b'{"error":{"code":400,"err_code":10060,"description":"no"},"stream":"ORDERS","seq":0}'], "400"),
+        ([b"", b"Nats-Service-Error: no", b"Nats-Service-Error-Code: 500"], "500"),
+        ([b'{"error":{"code":7}}'], ""),
+    ],
+)
+def test_refusals_of_streams_and_services(answer: list[bytes], code: str) -> None:
+    """The refusals of a stream and of a service are errors, but an application's own JSON is not."""
+    assert heard("nats", *answered(b"orders.new", *answer))[-1].error == code
+
+
+def test_a_value_from_a_bucket_is_data() -> None:
+    """A value that is read from a key-value bucket is data, but the server's headers and credentials are not."""
+    headers = (b"Nats-Sequence: 12", b"Authorization: Bearer abc")
+    found = heard("nats", *answered(b"$JS.API.DIRECT.GET.KV_shop.$KV.shop.price", b"19.99", *headers))[-1]
+    assert (is_setup(found), found.values) == (False, {"payload": b"19.99"})
+
+
+def test_long_words_in_a_subject_are_not_generated() -> None:
+    """A long name in camel case stays in the identity."""
+    found = heard("nats", *HELLO, b">PUB shop.OrderPaymentCompleted 0\r\n\r\n")[-1]
+    assert found.identity == "publish shop.OrderPaymentCompleted"
