@@ -21,8 +21,8 @@ from straybit_faults.wires.framed import MoreError, Session, text_of
 from straybit_faults.wires.tls import OPAQUE, SETUP
 from straybit_faults.wires.tls import WIRE as TLS
 
-MAX_LINE = 65_536
-"""Maximum number of bytes in a line."""
+MAX_LINE = 1 << 20
+"""Maximum number of bytes in a line; a request to memcached may list thousands of keys."""
 
 END = b"\r\n"
 _TLS = b"\x14\x15\x16\x17"
@@ -117,7 +117,7 @@ class LineParser:
         if self._sealed is not None:
             return self._sealed.read(data)
         stop = data.find(END, 0, MAX_LINE)
-        if stop < 0 and len(data) < MAX_LINE:
+        if stop < 0 and len(data) < MAX_LINE and not 0x80 <= data[0] < 0xC0:  # no text begins with these bytes
             return len(data) + 1
         for line, pattern in self._lines:
             found = pattern.fullmatch(data, 0, stop) if stop >= 0 else None

@@ -2,11 +2,12 @@
 
 Kinds: `command` and `login` (up), `value` and `reply` (down).
 Identity: a command with its first key, such as `set order:7`; each `value` has its own key, as in `get order:7`.
-A login looks like the first `set` of a connection, so such a `set` counts as one if its value consists of two words.
+A login looks like the first `set` of a connection, so such a `set` counts as one if its value is a name and a word.
 """
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 
 import msgspec
@@ -38,6 +39,7 @@ _DOWN = (
     LineKind("value", rb"VALUE" + _KEY + rb" (?P<flags>\d+) (?P<size>\d{1,10})(?P<cas> \d+)?"),
     LineKind("value", rb"VA (?P<size>\d{1,10})(?P<options>( .*)?)"),
     LineKind("reply", rb"(?P<status>ERROR|CLIENT_ERROR|SERVER_ERROR)(?P<text>( .*)?)", error="status"),
+    LineKind("reply", rb"(?P<status>HD|EN|NF|NS|EX)(?P<options>( .*)?)"),
     LineKind("reply", rb"(?P<value>\d+)"),
     LineKind("reply", rb"(?P<status>[A-Z_]+)(?P<text>( .*)?)"),
 )
@@ -58,7 +60,12 @@ class _Session:
         identity = self.waiting[0] if self.waiting else None
         if "key" in words:  # one of several
             return msgspec.structs.replace(message, identity=f"{(identity or 'get').split(' ')[0]} {words['key']}")
-        if self.waiting and words.get("status") != "STAT":
+        echo, status = _ECHO.search(words.get("options", "")), words.get("status")
+        if echo and not (identity or "").endswith(f" {echo[1]}"):
+            identity = f"mg {echo[1]}" if message.kind == "value" else None  # of a quiet command
+        elif identity == "mn" and status not in ("MN", "ERROR"):
+            identity = None  # of a quiet command that does not ask for its key
+        elif self.waiting and status != "STAT":
             self.waiting.popleft()
         return msgspec.structs.replace(message, identity=identity, unnamed=self.waiting.lost)
 
@@ -66,8 +73,9 @@ class _Session:
         name = words["name"]
         identity = f"{name} {words['key']}" if "key" in words else name
         value = message.fields[-1]
-        if self.is_new and name == "set" and (value.length or 0) < MAX_LOGIN and len(text(value).split(b" ")) == 2:
-            message = msgspec.structs.replace(message, kind="login")
+        if self.is_new and name == "set" and (value.length or 0) < MAX_LOGIN and _LOGIN.fullmatch(text(value)):
+            fields = tuple(msgspec.structs.replace(one, cls=FieldClass.PROTOCOL) for one in message.fields)
+            message = msgspec.structs.replace(message, kind="login", layout=fields)
         self.is_new = False
         is_quiet = "quiet" in words or (name in _META and " q" in words["options"])
         if not is_quiet and name != "quit":
@@ -76,6 +84,9 @@ class _Session:
 
 
 _WORDS = frozenset({"name", "key", "quiet", "options", "status"})
+_LOGIN = re.compile(rb"[\w.@+-]+ \S+")
+_ECHO = re.compile(r" k(\S+)")
+"""The key in the reply to a meta command. Quiet ones are not waited for, but reply to a hit or a failure."""
 _META = frozenset({"mg", "ms", "md", "ma", "mn"})
 _PROTOCOL = dict.fromkeys(("name", "status", "cas", "quiet", "options", "text"), FieldClass.PROTOCOL)
 

@@ -65,10 +65,12 @@ def test_errors_and_answers(reply: bytes, code: str) -> None:
 
 
 def test_a_login_looks_like_the_first_set() -> None:
-    """Its value is a name and a password."""
+    """Its value is a name and a password, and is no data."""
     login = b">set x 0 0 8\r\nme secre\r\n"
     assert [one.kind for one in heard("memcached", login, login)] == ["login", "command"]
+    assert heard("memcached", login)[0].values == {}
     assert heard("memcached", TALK[0])[0].kind == "command"
+    assert heard("memcached", b'>set a 0 0 16\r\n{"price": 19.99}\r\n')[0].kind == "command"
 
 
 def test_meta_commands() -> None:
@@ -90,9 +92,29 @@ def test_the_wire_is_sound() -> None:
 
 
 def test_it_is_recognised() -> None:
-    """The text protocol is recognised, and the binary protocol is not."""
+    """The text protocol is recognised, and the binary protocol is refused without waiting for a line end."""
     assert recognise_wire(TALK[0][1:]) == "memcached"
     assert recognise_wire(b"version\r\n") == "memcached"
     assert recognise_wire(b"\x80\0\0\1\0\0\0\0") is None
     with pytest.raises(UnreadableError):
-        heard("memcached", b">\x80\0\0\1\0\0\0\0\r\n")
+        heard("memcached", b">\x80\0\0\1\0\0\0\0")
+
+
+@pytest.mark.parametrize(
+    ("asked", "answer", "names"),
+    [
+        (b"mg a v k q\r\nmg b v k q\r\nmn", b"VA 1 kb\r\n7\r\nMN", ["mg b", "mn"]),
+        (b"mg a v k q\r\nmg b v k", b"VA 1 ka\r\n7\r\nEN kb", ["mg a", "mg b"]),
+        (b"md a q\r\nmn", b"EX\r\nMN", ["reply", "mn"]),
+    ],
+)
+def test_quiet_meta_commands_that_have_a_reply(asked: bytes, answer: bytes, names: list[str]) -> None:
+    """The reply to a quiet meta command is not taken for that of a later command."""
+    found = heard("memcached", b">" + asked + b"\r\nget z\r\n", b"<" + answer + b"\r\nEND\r\n")
+    assert [one.identity for one in found[-3:]] == [*names, "get z"]
+
+
+def test_a_get_with_thousands_of_keys() -> None:
+    """A line of 100 KB is read."""
+    keys = b" ".join(b"%050d" % number for number in range(2_000))
+    assert heard("memcached", b">get a " + keys + b"\r\n", b"<END\r\n")[-1].identity == "get a"
