@@ -52,6 +52,8 @@ def fields_in(data: bytes, at: int, classify: Classify, path: str = "", depth: i
         elif kind == 0x05:
             size = 5 + length
             yield Field(name, at + 5, length, classify(name))
+        elif kind == 0x0B:  # a regular expression and its options, each ending with a zero byte
+            size = max(0, data.find(b"\0", data.find(b"\0", at) + 1) + 1 - at) or len(data)
         elif kind in _FIXED:
             size = _FIXED[kind]
             yield Field(name, at, size, FieldClass.PROTOCOL if kind == _ID else classify(name))

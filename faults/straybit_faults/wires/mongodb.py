@@ -53,8 +53,8 @@ def _sections(data: bytes) -> Iterator[Field]:
         at += 1 + max(4, size)
 
 
-def _document(data: bytes) -> Iterator[Field]:
-    return fields_in(data, 0, _class)
+def _document(name: str) -> Part:
+    return Part(name, cls=C.PROTOCOL, inside=lambda data: fields_in(data, 0, _class))
 
 
 _FLAGS = number("flags", 4, C.FLAGS)
@@ -73,10 +73,9 @@ _FRAMES = Frames(
             b"\xdd\7\0\0": Kind("message", (_FLAGS, Part("sections", cls=C.PROTOCOL, inside=_sections))),
             b"\xdc\7\0\0": Kind("compressed", (Part("data", cls=C.PROTOCOL),)),
             b"\xd4\7\0\0": Kind(  # only for the first question of a client
-                "query",
-                (_FLAGS, Part("name", b"\0", C.TYPE), Part("range", 8, C.PROTOCOL), Part("query", inside=_document)),
+                "query", (_FLAGS, Part("name", b"\0", C.TYPE), Part("range", 8, C.PROTOCOL), _document("query"))
             ),
-            b"\1\0\0\0": Kind("answer", (_FLAGS, Part("range", 16, C.PROTOCOL), Part("reply", inside=_document))),
+            b"\1\0\0\0": Kind("answer", (_FLAGS, Part("range", 16, C.PROTOCOL), _document("reply"))),
         },
     ),
 )

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import re
 import struct
 
 import pytest
 from talks import heard, sides
 
 from straybit.testing import check_wire
+from straybit_faults.wire import FieldClass
 from straybit_faults.wires import find_wire, recognise_wire
 
 
@@ -21,6 +23,7 @@ def document(**members: object) -> bytes:
             dict: lambda one: (3, document(**one)),
             list: lambda one: (4, document(**{str(place): each for place, each in enumerate(one)})),
             bytes: lambda one: (7, one),
+            re.Pattern: lambda one: (11, one.pattern + b"\0i\0"),
             bool: lambda one: (8, bytes([one])),
             int: lambda one: (16, struct.pack("<i", one)),
         }[type(value)](value)
@@ -108,3 +111,18 @@ def test_the_wire_is_sound() -> None:
     assert one.identity == "ismaster"
     assert recognise_wire(question) == recognise_wire(INSERT) == "mongodb"
     check_wire(find_wire("mongodb"), *sides(b">" + question + INSERT, reply(7, n=1, ok=1.0)))
+
+
+def test_values_behind_a_regular_expression() -> None:
+    """A regular expression does not hide the members that follow it."""
+    asked = message(7, 0, document(find="orders", filter={"name": re.compile(b"^app"), "price": 19.99}))
+    assert set(heard("mongodb", b">" + asked)[0].values) == {"filter.price"}
+
+
+def test_a_login_in_the_first_query_is_no_payload() -> None:
+    """Random flips cannot hit the login that drivers send with their first query, or its answer."""
+    login = document(ismaster=1, speculativeAuthenticate={"payload": "n,,n=bob,r=abc"})
+    query, answer = bytes(4) + b"admin.$cmd\0" + bytes(8) + login, bytes(20) + login
+    up, down = struct.pack("<4i", 16 + len(query), 1, 0, 2004), struct.pack("<4i", 16 + len(answer), 2, 1, 1)
+    found = heard("mongodb", b">" + up + query, b"<" + down + answer)
+    assert FieldClass.PAYLOAD not in {field.cls for one in found for field in one.fields}
