@@ -24,6 +24,9 @@ _SPACES = {ord(one): " " for one in "\t\r\n"}
 LOOKED_AT = 256
 """Number of bytes that decide whether a field is text."""
 
+_HEAD = 5 + MAX_VARINT
+"""Maximum size of a tag with its number or length."""
+
 _FIXED = {1: 8, 5: 4}
 _LARGEST = 1e15
 """Numbers of 8 or 4 bytes are floating point if they have a usual size then; otherwise they are integers."""
@@ -42,16 +45,19 @@ def fields_in(data: bytes, at: int, stop: int, path: str = "field.", depth: int 
 
     Raises ValueError if this is no message.
     """
-    while at < min(stop, len(data)):
+    last = stop if stop <= len(data) else len(data) - _HEAD  # a number that is cut off cannot be read
+    while at < last:
         tag, at = _varint(data, at)
         name, kind = f"{path}{tag >> 3}", tag & 7
+        if not tag >> 3:
+            raise ValueError("a field with the number 0")
         if kind == 0:
             _, end = _varint(data, at)
             yield Field(name, at, end - at, form=Form.VARINT)
         elif kind in _FIXED:
             end = at + _FIXED[kind]
             yield Field(name, at, end - at, form=_form(data[at:end]))
-        elif kind == 2 and tag >> 3:
+        elif kind == 2:
             length, at = _varint(data, at)
             end = at + length
             nested = (
@@ -89,6 +95,8 @@ def _form(data: bytes) -> Form:
 
 
 def _is_text(data: bytes) -> bool:
+    if data.startswith(b"\n"):  # more likely the tag of field 1
+        return False
     try:
         return data.decode().translate(_SPACES).isprintable()
     except UnicodeDecodeError as error:
