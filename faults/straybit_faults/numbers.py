@@ -53,8 +53,10 @@ def read_number(data: bytes, form: Form | None = None, *, little: bool = False) 
     if form is Form.FLOAT:
         if len(data) not in (4, 8):
             raise ValueError(f"a float of {len(data)} bytes")
-        value, size = struct.unpack(("<" if little else ">") + {4: "f", 8: "d"}[len(data)], data)[0], len(data)
-        return value if size == 8 else float(f"{value:.7g}")
+        layout = ("<" if little else ">") + {4: "f", 8: "d"}[len(data)]
+        exact: float = struct.unpack(layout, data)[0]
+        rounded = (float(f"{exact:.{digits}g}") for digits in (7, 8, 9) if len(data) == 4)
+        return next((one for one in rounded if struct.pack(layout, one) == data), exact)
     return int.from_bytes(data, "little" if little else "big", signed=form is Form.SIGNED)
 
 

@@ -30,6 +30,7 @@ _ZLIB = (b"\x78\x01", b"\x78\x5e", b"\x78\x9c", b"\x78\xda")
 """The first bytes of compressed data."""
 _ANYTHING = re.compile(rb"[^\s\x21-\x2f:;=]")
 _WIDE = re.compile(rb"[\xc2-\xf4][\x80-\xbf]+")
+_CONTROL = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f]")
 _KINDS = (b"0123456789", b"abcdefghijklmnopqrstuvwxyz", b"ABCDEFGHIJKLMNOPQRSTUVWXYZ")
 
 
@@ -109,7 +110,7 @@ def is_text(data: bytes) -> bool:
         if error.start < len(data) - 3 or not error.start:
             return False
         text = data[: error.start].decode()
-    return all(one.isprintable() or one in "\t\r\n" for one in text)
+    return not _CONTROL.search(text)
 
 
 @cache

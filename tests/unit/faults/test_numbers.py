@@ -51,3 +51,10 @@ def test_a_number_without_an_end():
     assert size_of(Form.VARINT, b"\x80\x80") == 0
     with pytest.raises(ValueError, match="more than 10 bytes"):
         size_of(Form.VARINT, b"\x80" * 10)
+
+
+def test_floats_that_differ_are_shown_as_different_numbers():
+    """A float of four bytes gets as many digits as it needs, and no more."""
+    assert read_number(struct.pack(">f", 12_345_678), Form.FLOAT) == 12_345_678
+    price = struct.unpack(">I", struct.pack(">f", 19.99))[0]
+    assert [read_number(struct.pack(">I", price ^ bit), Form.FLOAT) for bit in (0, 1)] == [19.99, 19.989998]

@@ -213,3 +213,10 @@ def test_letters_of_any_script_have_plausible_flips(text):
 def test_a_wire_that_can_switch_to_tls_says_what_is_encrypted(wire):
     """A wire that can switch to TLS marks encrypted messages, on which the advice to avoid TLS depends."""
     assert "application_data" in about_wire(wire).opaque
+
+
+@pytest.mark.parametrize("text", ["19,99\N{NO-BREAK SPACE}€", "ok 👩\N{ZERO WIDTH JOINER}💻 ok"])
+def test_text_with_invisible_characters_stays_text(text):
+    """A no-break space or a joiner does not make text binary, so its flips keep JSON valid."""
+    (message,) = heard("resp", command(b"SET", b"a", json.dumps({"note": text}, ensure_ascii=False).encode()))
+    assert {len(json.loads(b'"%s"' % one)) for one in message.flipped("note")} == {len(text)}
