@@ -103,7 +103,7 @@ def command(
             else through_containers(words, files, Hints(dict(reset), dict(state), dict(notices), may_damage), _say)
         )
         with subject as search, Console(stderr=True).status("") as status:
-            values = [value] if value else search.values()
+            values = search.values(value)
             if not values:
                 raise SearchError("no value of the test is in more than one message; name one with --follow VALUE")
             search.on_hop = lambda hop: status.update(Text(f"{hop.sender} -> {hop.receiver}: {words_for(hop)}"))

@@ -12,11 +12,13 @@ import msgspec
 from straybit.backends.containers.containers import service_of
 from straybit.check.command import CommandRunner
 from straybit.check.evidence import error_in
+from straybit.check.kinds import generalise
 from straybit.check.reading import Exchange, Sent, is_setup
 from straybit.check.session import UNHARMED_RUNS
 from straybit.follow.hops import OPEN, PROOF, Hit, Hop, HopVerdict, bypass, hop_of
 from straybit.follow.spelling import find_value
 from straybit.follow.way import (
+    UNKNOWN,
     Contents,
     Kind,
     Place,
@@ -26,6 +28,7 @@ from straybit.follow.way import (
     find_places,
     hidden,
     kind_of,
+    kinds_with,
     place_of_change,
     values_of,
 )
@@ -104,7 +107,7 @@ class Search:
         self.traffic.exchange()
         time.sleep(IDLE_S)  # there is no event for what a service does not do
         self.idle = self.traffic.exchange().messages
-        strangers = {sent.identity for sent in self.idle if TEST in ends_of(sent)}
+        strangers = {self.secrets.mask(sent.identity) for sent in self.idle if TEST in ends_of(sent)}
         if strangers:
             raise SearchError(f"somebody else uses the application ({min(strangers)}); stop that first")
         if self.services is not None:
@@ -146,9 +149,8 @@ class Search:
         if place is None and failure is None:
             self._normal |= {one.kind for one in said}
         what = None if failure is None else self.secrets.mask(failure.what)
-        return CommandRun(
-            what, exchange, self.traffic.receipt(), tuple(one for one in said if one.kind not in self._normal)
-        )
+        new = tuple(one for one in said if one.kind not in self._normal)
+        return CommandRun(what, exchange, self.traffic.receipt, new)
 
     def _holds_damage(self) -> bool:
         """Return whether the state of a service differs from that after a run without a flip."""
@@ -159,9 +161,10 @@ class Search:
 
     # -- values --------------------------------------------------------------------------------------------------
 
-    def values(self) -> list[str]:
-        """Return the values that can be followed, the best one first."""
-        return [value for value in values_of(self.runs[1:]) if self.secrets.mask(value) == value]
+    def values(self, chosen: str | None = None) -> list[str]:
+        """Return the values that can be followed, the best one first, or only `chosen`, which may name an upload."""
+        found = [value for value in values_of(self.runs[1:]) if self.secrets.mask(value) == value]
+        return [next((value for value in found if value == chosen), chosen)] if chosen else found
 
     def follow(self, value: str) -> list[Hop]:
         """Return the hops of a value, in the order in which it takes them. Raises SearchError."""
@@ -172,12 +175,12 @@ class Search:
         places = find_places(value, messages, self.idle)
         if not places:
             raise SearchError(f"{value} was not found in any message; it may be encrypted, or differ in each run")
-        hops = [(place.sent.at, self._try_hop(value, place, places)) for place in places]
+        hops = [(place.sent.at, self._try_hop(place, places)) for place in places]
         known = {place.kind for place in places}
         for kind, (now, was) in [*self._traced.items()][: MOST_HOPS - len(hops)]:
-            place = None if kind in known else place_of_change(kind, now, was, messages)
+            place = None if kind in known else place_of_change(value, kind, now, was, messages)
             if place is not None:
-                hops.append((place.sent.at, self._try_hop(value, place, places)))
+                hops.append((place.sent.at, self._try_hop(place, places)))
                 places.append(place)
         hops += [(sent.at, hop_of(sent, value, unseen=why)) for sent, why in hidden(messages, places)]
         way = [hop for _, hop in sorted(hops, key=lambda one: one[0])]
@@ -186,7 +189,7 @@ class Search:
 
     # -- flips ---------------------------------------------------------------------------------------------------
 
-    def _try_hop(self, value: str, place: Place, way: Sequence[Place]) -> Hop:
+    def _try_hop(self, place: Place, way: Sequence[Place]) -> Hop:
         """Flip bits of the value in one message until it is clear what becomes of the damage."""
         hits: list[Hit] = []
         half = MOST // 2  # the largest changes and the smallest: a check of the range notices only the former
@@ -194,7 +197,7 @@ class Search:
         for flip in flips:
             hits.append(self._flip(place, way, *flip))
             kinds = Counter(hit.verdict for hit in hits)
-            self.on_hop(hop_of(place.sent, value, place.spelling.name, hits=hits))
+            self.on_hop(hop_of(place.sent, place.value, place.spelling.name, hits=hits))
             if kinds[HopVerdict.UNNOTICED] >= PROOF or kinds[HopVerdict.TEST] >= ENOUGH:
                 break
             if len(kinds) == 1 and (kinds[HopVerdict.UNSEEN] >= PROOF or kinds[HopVerdict.HARMLESS] >= ENOUGH):
@@ -202,7 +205,7 @@ class Search:
         missed = [flip for flip, hit in zip(flips, hits, strict=False) if hit.verdict in OPEN] or flips
         if len(missed) == 1:  # once may be an accident
             hits.append(self._flip(place, way, *missed[0]))
-        return hop_of(place.sent, value, place.spelling.name, hits=hits)
+        return hop_of(place.sent, place.value, place.spelling.name, hits=hits)
 
     def _flip(self, place: Place, way: Sequence[Place], bit: int, now: str) -> Hit:
         """Flip one bit. After an effect, let the application recover; try again if it may be an earlier one's."""
@@ -252,13 +255,15 @@ class Search:
         for said in (one for one in run.said if one.kind in self._proven):
             return Hit(now, HopVerdict.NOTICED, said.service, said.brief)
         is_stored = run.failure is None and self._holds_damage()
-        is_passed_on = self._trace(run, place, now)
+        messages = run.exchange.messages
+        lost = {one.kind for one in way if one.spelling.name != UNKNOWN} - kinds_with(place.value, messages)
+        is_passed_on = self._trace(run, place, now) or bool(lost & kinds_with(now, messages))
         if run.failure is not None:
             return Hit(now, HopVerdict.TEST, TEST, run.failure)
         if is_stored or is_passed_on or (run.receipt.before != run.receipt.after and self._ends_at(place, way)):
             return Hit(now, HopVerdict.UNNOTICED)
-        if {other.kind for other in way} - set(map(kind_of, run.exchange.messages)):
-            return Hit(now, HopVerdict.UNSEEN, words="the messages that usually follow did not come")
+        if lost or {one.kind for one in way} - set(map(kind_of, messages)):
+            return Hit(now, HopVerdict.UNSEEN, words="the messages that usually follow did not come with the value")
         return Hit(now, HopVerdict.HARMLESS)
 
     def _trace(self, run: CommandRun, place: Place, now: str) -> bool:
@@ -273,11 +278,15 @@ class Search:
         return bool(found)
 
     def _ends_at(self, place: Place, way: Sequence[Place]) -> bool:
-        """Return whether the receiver keeps the value out of sight, so that accepting a wrong one is the damage."""
+        """Return whether the receiver keeps the value out of sight, so that accepting a wrong one is the damage.
+
+        An answer may only repeat what the receiver knows; it counts if no other message of that service has the value.
+        """
         if place.receiver == TEST:
             return True
         goes_on = any(other.sender == place.receiver and other.receiver != place.sender for other in way)
-        return not goes_on and place.receiver not in self._showing and place.sent.direction == "up"
+        is_only = all(other.kind == place.kind for other in way if place.receiver in ends_of(other.sent))
+        return not goes_on and place.receiver not in self._showing and (place.sent.direction == "up" or is_only)
 
 
 def _said(services: ComposeServices, known: int) -> Iterator[Said]:
@@ -297,5 +306,7 @@ def _errors(exchange: Exchange) -> Iterator[Said]:
 
 def _is_hit(messages: Sequence[Sent], place: Place, receipt: Receipt) -> bool:
     """Return whether a message of the same kind as that of `place` was flipped."""
+    if receipt.message and (receipt.message, generalise(receipt.identity or receipt.message)) == place.kind[2:]:
+        return True  # offsets cannot tell if the message is chunked
     places = ((sent.data, receipt.offset - sent.offset) for sent in messages if kind_of(sent) == place.kind)
     return any(0 <= at < len(data) and data[at] == receipt.before for data, at in places)

@@ -9,7 +9,7 @@ import struct
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from decimal import Decimal, InvalidOperation
-from urllib.parse import quote
+from urllib.parse import quote, quote_plus, unquote_plus
 
 import msgspec
 
@@ -58,7 +58,8 @@ def spellings(value: str) -> Iterator[Spelling]:
         Spelling("text", other.encode(), read)
         for other, read in (
             (json.dumps(value)[1:-1], lambda data: str(json.loads(b'"%s"' % data))),
-            (quote(value, safe=""), bytes.decode),
+            (quote(value, safe=""), _from_url),
+            (quote_plus(value), _from_url),
         )
         if other != value
     )
@@ -79,6 +80,10 @@ def spellings(value: str) -> Iterator[Spelling]:
             with suppress(struct.error):  # it is too large
                 data = struct.pack(order + code, float(number) if is_float else whole)
                 yield Spelling(name, data, _reader(order + code, 0 if is_float else places, places))
+
+
+def _from_url(data: bytes) -> str:
+    return unquote_plus(data.decode())
 
 
 def _reader(code: str, shift: int, places: int) -> Callable[[bytes], str]:

@@ -48,6 +48,7 @@ class Place(msgspec.Struct, frozen=True, kw_only=True):
     `ordinal` is the number of earlier places with the same bytes, in the same direction of the link.
     """
 
+    value: str
     sent: Sent
     spelling: Spelling
     ordinal: int
@@ -72,6 +73,11 @@ class Place(msgspec.Struct, frozen=True, kw_only=True):
 def kind_of(sent: Sent) -> Kind:
     """Return what identifies a message in other runs."""
     return sent.link, sent.direction, sent.kind, generalise(sent.identity)
+
+
+def kinds_with(value: str, messages: Iterable[Sent]) -> set[Kind]:
+    """Return the kinds of the messages that contain a value, in any spelling."""
+    return {kind_of(sent) for sent in messages if any(find_value(value, sent.data))}
 
 
 def contents(messages: Iterable[Sent]) -> Contents:
@@ -143,7 +149,7 @@ def find_places(value: str, messages: Sequence[Sent], idle: Iterable[Sent] = ())
     Kinds of messages that have the value although no test runs, as those of `idle`, are left out.
     """
     places: dict[Kind, Place] = {}
-    others = {kind_of(sent) for sent in idle if next(find_value(value, sent.data), None)}
+    others = kinds_with(value, idle)
     for number, sent in enumerate(messages):
         kind = kind_of(sent)
         if kind in others or kind in places or is_setup(sent):
@@ -152,12 +158,12 @@ def find_places(value: str, messages: Sequence[Sent], idle: Iterable[Sent] = ())
             flips = tuple(plausible_flips(value, spelling))
             if flips and _holds_data(sent, at):
                 ordinal = _ordinal(spelling.data, sent, at, messages[:number])
-                places[kind] = Place(sent=sent, spelling=spelling, ordinal=ordinal, flips=flips)
+                places[kind] = Place(value=value, sent=sent, spelling=spelling, ordinal=ordinal, flips=flips)
                 break
     return [*places.values()]
 
 
-def place_of_change(kind: Kind, now: bytes, was: bytes, messages: Sequence[Sent]) -> Place | None:
+def place_of_change(value: str, kind: Kind, now: bytes, was: bytes, messages: Sequence[Sent]) -> Place | None:
     """Return the place of a value that is known only because these bytes changed after a flip."""
     first = next((at for at, (one, other) in enumerate(zip(was, now, strict=False)) if one != other), 0)
     data = was[max(0, first - 2) : first + 8]
@@ -167,7 +173,7 @@ def place_of_change(kind: Kind, now: bytes, was: bytes, messages: Sequence[Sent]
             spelling = Spelling(UNKNOWN, data, lambda _: "another value")
             flips = tuple((8 * byte + bit, "another value") for bit in (0, 2, 1) for byte in range(2, len(data)))
             ordinal = _ordinal(data, sent, at, messages[:number])
-            return Place(sent=sent, spelling=spelling, ordinal=ordinal, flips=flips)
+            return Place(value=value, sent=sent, spelling=spelling, ordinal=ordinal, flips=flips)
     return None
 
 
@@ -190,8 +196,10 @@ def hidden(messages: Iterable[Sent], places: Sequence[Place]) -> Iterator[tuple[
     """Yield a message of each encrypted link that the value probably takes, and the reason why it can't be seen.
 
     It goes from the service that got it last to one that has not got it yet, or longer ago, and not back at once.
+    Unless the test sends it in the clear, the test may have had it from the start.
     """
-    got: dict[str, tuple[float, str]] = {TEST: (-inf, "")}  # when each service got it, and from whom
+    is_clear = any(place.sender == TEST for place in places)
+    got = {} if is_clear else {TEST: (0.0, "")}  # when each service got it, and from whom
     kinds = {place.kind for place in places}
     for sent in messages:
         sender, receiver = ends_of(sent)

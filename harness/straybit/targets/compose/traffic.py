@@ -48,7 +48,8 @@ class ComposeTraffic:
     def __init__(self, servers: Sequence[Address]) -> None:
         self._links = [ProxyLinks(server) for server in servers]
         self._armed: ProxyLinks | None = None
-        self._receipt: Receipt | None = None
+        self.receipt: Receipt | None = None
+        """The receipt of the flip that the last `exchange` removed, if the changed byte was delivered."""
 
     def through(self, server: Address, callee: str) -> Address:
         """Return the address that leads the test to a server through the first proxy server."""
@@ -60,7 +61,7 @@ class ComposeTraffic:
         if self._armed is not None:
             time.sleep(QUIET_S)  # what services do after the test may be flipped as well
         passages = [links.passages() for links in self._links]
-        self._receipt = None if self._armed is None else self._armed.receipt()
+        self.receipt = None if self._armed is None else self._armed.receipt()
         self._armed = None
         deadline = time.monotonic() + MOST_S
         while time.monotonic() < deadline:
@@ -78,7 +79,3 @@ class ComposeTraffic:
         aim = {"find": base64.b64encode(content).decode(), "ordinal": ordinal, "bit": bit, "control": control}
         self._armed = next(links for links in self._links if like.link in links.server.proxies())
         self._armed.arm_at(like.link, like.direction, aim)
-
-    def receipt(self) -> Receipt | None:
-        """Return the receipt of the flip that the last `exchange` removed, if the changed byte was delivered."""
-        return self._receipt

@@ -1,0 +1,183 @@
+"""Verdicts on the hops of applications that are only functions, without sockets or processes."""
+
+import itertools
+from collections import Counter
+
+import pytest
+
+from straybit.check.reading import TrafficReader
+from straybit.follow.search import Search, SearchError
+from straybit_faults.receipt import Receipt
+from straybit_faults.traffic import Passage
+from straybit_faults.wire import Direction
+
+ENCRYPTED = b"\x16\x03\x01\x00\x01\x01" + b"\x17\x03\x03\x00\x04abcd"
+"""The beginning of a TLS handshake, and a record with data."""
+
+
+class Network:
+    """The proxies and the test command of a search. `play` is one run of the application, and gets this object."""
+
+    def __init__(self, play):
+        self.play = play
+        self.ids = itertools.count(100_000)
+        self.receipt = None
+        self._clock = itertools.count(1)
+        self._passages, self._offsets, self._aim, self._hit = [], Counter(), None, None
+
+    def send(self, link, data, direction=Direction.UP):
+        """Return what the receiver gets."""
+        time = next(self._clock)
+        self._passages.append(
+            Passage(seq=time, t=time, proxy=link, connection=0, event="data", direction=direction, data=data)
+        )
+        got = bytearray(data)
+        if self._aim is not None and self._aim[:2] == (link, direction) and self._aim[2] in data:
+            _, _, content, bit = self._aim
+            at = data.index(content) + bit // 8
+            got[at] ^= 1 << bit % 8
+            offset = self._offsets[link, direction] + at
+            self._hit = time, Receipt(link=link, direction=direction, offset=offset, before=data[at], after=got[at])
+        self._offsets[link, direction] += len(data)
+        return bytes(got)
+
+    def post(self, link, body, target=b"/orders"):
+        """Return the body that the callee gets."""
+        head = b"POST %s HTTP/1.1\r\nContent-Length: %d\r\n\r\n" % (target, len(body))
+        return self.send(link, head + body)[len(head) :]
+
+    def get(self, link, body):
+        """Return the body that the caller gets."""
+        self.send(link, b"GET /next HTTP/1.1\r\n\r\n")
+        head = b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n" % len(body)
+        return self.send(link, head + body, Direction.DOWN)[len(head) :]
+
+    def arm(self, like, content, ordinal, bit, *, control):
+        self._aim = like.link, like.direction, content, bit
+
+    def exchange(self):
+        found = TrafficReader().read(self._passages)
+        time, self.receipt = self._hit or (0, None)
+        for sent in (sent for sent in found.messages if sent.at == time):
+            self.receipt.message, self.receipt.identity = sent.kind, sent.identity
+        self._passages, self._offsets, self._aim, self._hit = [], Counter(), None, None
+        return found
+
+    def prepare(self, subject):
+        pass
+
+    def call(self, limit_s, cut):
+        self.play(self)
+
+
+@pytest.fixture(autouse=True)
+def no_idle_time(monkeypatch):
+    """A search does not wait for traffic before the test."""
+    monkeypatch.setattr("straybit.follow.search.IDLE_S", 0.0)
+
+
+def recorded(play):
+    """A search that has run its test without a flip."""
+    network = Network(play)
+    search = Search(["true"], network)
+    search.runner = network
+    search.record()
+    return search
+
+
+def verdicts(play, value="19.99"):
+    """The hops of a value, in words."""
+    return [f"{hop.sender} {hop.receiver} {hop.verdict}" for hop in recorded(play).follow(value)]
+
+
+def test_a_chunked_message_gets_a_verdict():
+    """A value in a chunked body is judged like any other."""
+
+    def play(network):
+        head = b"POST /orders HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n"
+        network.send("test:web", head + b'10\r\n{"price": 19.99}\r\n0\r\n\r\n')
+
+    assert verdicts(play) == ["test web unnoticed"]
+
+
+def test_a_wrong_value_that_goes_on_beside_an_id_is_not_harmless():
+    """A wrong value counts as passed on even if the next message differs in every run."""
+
+    def play(network):
+        price = network.post("test:web", b"19.99")
+        network.post("web:db", b"insert into invoice values (%d, %s)" % (next(network.ids), price))
+
+    assert verdicts(play) == ["test web unnoticed", "web db unnoticed"]
+
+
+def test_a_changed_upload_that_goes_on_beside_an_id_is_not_harmless():
+    """A hop is not harmless if the value is missing from a message that usually has it."""
+
+    def play(network):
+        file = network.post("test:web", bytes(range(256)))
+        network.post("web:store", b"--%d\r\n%s" % (next(network.ids), file))
+
+    search = recorded(play)
+    assert [hop.verdict for hop in search.follow(search.values()[0])] == ["unseen", "unnoticed"]
+
+
+def test_an_upload_can_be_chosen_by_the_name_that_is_offered():
+    """`--follow` accepts the name under which an upload is listed among the other values."""
+    search = recorded(lambda network: network.post("web:store", network.post("test:web", bytes(range(256)))))
+    (upload,) = search.values("the upload of 256 bytes")
+    assert [hop.verdict for hop in search.follow(upload)] == ["unnoticed", "unnoticed"]
+
+
+def test_a_value_that_the_receiver_replaces_is_harmless():
+    """A hop is harmless if the right value goes on whatever arrived."""
+
+    def play(network):
+        network.post("test:web", b"19.99")
+        network.post("web:db", b"insert into invoice values (%d, 19.99)" % next(network.ids))
+        network.get("web:db", b"19.99")
+
+    assert verdicts(play) == ["test web harmless", "web db unnoticed", "db web harmless"]
+
+
+def test_a_consumer_at_the_end_of_the_way_is_not_called_harmless():
+    """A service that fetches the value and keeps it out of sight is judged like one that is sent it."""
+
+    def play(network):
+        network.get("mailer:queue", network.post("test:queue", b"19.99"))
+
+    assert verdicts(play) == ["test queue unnoticed", "queue mailer unnoticed"]
+
+
+@pytest.mark.parametrize("spelled", [b"two%20apples", b"two+apples"])
+def test_a_text_is_followed_through_urls_and_forms(spelled):
+    """A hop on which the value is URL-encoded belongs to the way."""
+    (hop,) = recorded(lambda network: network.post("test:web", b"comment=" + spelled)).follow("two apples")
+    assert (hop.verdict, hop.became[3:]) == ("unnoticed", " apples")
+
+
+def test_an_encrypted_first_hop_is_listed():
+    """If the test sends the value over TLS, that hop is reported as one that cannot be seen."""
+
+    def play(network):
+        network.send("test:web", ENCRYPTED)
+        network.post("web:db", b"19.99")
+
+    assert verdicts(play) == ["test web unseen", "web db unnoticed"]
+
+
+def test_an_encrypted_login_is_no_hop():
+    """If the test sends the value in the clear, its encrypted connections are not part of the way."""
+
+    def play(network):
+        network.send("test:login", ENCRYPTED)
+        network.post("test:web", b"19.99")
+
+    assert verdicts(play) == ["test web unnoticed"]
+
+
+def test_the_request_of_somebody_else_is_quoted_without_its_token(monkeypatch):
+    """The error about another user of the application masks secrets."""
+    network = Network(None)
+    monkeypatch.setattr("straybit.follow.search.time.sleep", lambda _: network.post("test:web", b"", b"/?token=sesame"))
+    with pytest.raises(SearchError, match=r"somebody else .*\(POST /\?token=\*\*\*\)"):
+        Search(["true"], network).record()
