@@ -25,8 +25,11 @@ def found(settings, **callee):
         ({"DATABASE_URL": "postgresql+psycopg://me:secret@db/shop"}, 5432),
         ({"DATABASE_URL": "mysql://db:3307/shop"}, 3307),
         ({"DB_HOST": "db", "DB_PORT": "5433"}, 5433),
+        ({"PGHOST": "db", "PGPORT": "5433"}, 5433),
+        ({"Redis__Host": "db", "Redis__Port": "6380"}, 6380),
         ({"SERVERS": "cache:1,db:7000"}, 7000),
         ({"BROKER": "db"}, 99),
+        ({"SERVER": "db", "PORT": "3000"}, 99),
         ({"JDBC": "jdbc:postgresql://db:5432/shop"}, 5432),
     ],
 )
@@ -42,6 +45,9 @@ def test_a_setting_names_the_server_and_its_port(settings, port):
         {"DB": "db"},
         {"FILE": "/data/db"},
         {"URL": "http://my-db/"},
+        {"URL": "postgres://db:secret@other/shop"},
+        {"URL": "postgres://db:12345@other/shop"},
+        {"DSN": "db:12345@tcp(other:3306)/shop"},
         {"URL": "http://db.example.org/"},
     ],
 )
@@ -55,6 +61,18 @@ def test_a_dependency_is_a_link_if_the_port_is_known():
     application = model(web={"depends_on": {"db": {}}}, db={})
     assert find_links(application) == {}
     assert find_links(application, {"db": [5432]}) == {ComposeLink("web", "db", 5432): "depends_on"}
+
+
+@pytest.mark.parametrize("web", [{"depends_on": {"mq": {}}}, {"environment": {"MQ_HOST": "mq"}}])
+def test_a_link_without_a_port_leads_to_that_of_a_known_protocol(web):
+    """Of the ports that RabbitMQ's image exposes, the link takes that of AMQP and not the lowest."""
+    assert [*find_links(model(web=web, mq={}), {"mq": [4369, 5671, 5672, 25672]})] == [ComposeLink("web", "mq", 5672)]
+
+
+def test_a_setting_may_use_an_alias_from_links():
+    """A name that `links` gives to a service counts as its address."""
+    web = {"links": ["db:store"], "environment": {"URL": "mysql://store:3307/shop"}}
+    assert [*find_links(model(web=web, db={}))] == [ComposeLink("web", "db", 3307)]
 
 
 def test_reasons_never_show_a_password():
@@ -88,6 +106,20 @@ def test_hosts_that_are_no_services_are_outside():
     assert outside_hosts(model(web={"environment": settings}, db={})).keys() == {"far.invalid", "mail.invalid"}
 
 
+@pytest.mark.parametrize(
+    ("url", "hosts"),
+    [
+        ("mongodb://me:x@db:27017,far.invalid:27017/shop?w=1,2", {"far.invalid"}),
+        ("postgresql://me@[2001:db8::1]:5432/shop", {"2001:db8::1"}),
+        ("redis://db:6379,redis://far.invalid", {"far.invalid"}),
+        ("http://db,http://[::]:80", set()),
+    ],
+)
+def test_every_host_of_a_url_is_checked(url, hosts):
+    """A server outside the application is also found in a list of hosts, and by its IPv6 address."""
+    assert outside_hosts(model(web={"environment": {"URL": url}}, db={})).keys() == hosts
+
+
 def test_a_reason_shows_only_the_address_in_a_command():
     """A reason quotes only the address from a command, since any option may be a password."""
     application = model(web={"command": ["run", "-a", "hunter2", "db:6379"]}, db={})
@@ -102,6 +134,9 @@ def test_a_reason_shows_only_the_address_in_a_command():
         ("error: redis://:other@db/0", "error: redis://:***@db/0"),
         ('{"api_key": "a b", "price": 1}', '{"api_key": ***, "price": 1}'),
         ("Authorization: Bearer abc.def", "Authorization: Bearer ***"),
+        ("Authorization: Token abc", "Authorization: Token ***"),
+        (r'{"msg": "bad body {\"password\":\"abc\", 1}"}', r'{"msg": "bad body {\"password\":***, 1}"}'),
+        ("cannot open me:other@tcp(db:3306)/shop", "cannot open me:***@tcp(db:3306)/shop"),
         ("3 passed: wrong checksum in /home", "3 passed: wrong checksum in /home"),
     ],
 )

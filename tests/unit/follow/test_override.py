@@ -32,6 +32,20 @@ def test_a_caller_gets_another_address_for_each_name_of_its_callee():
     assert bodies(file) == {"web:db": "[::]:5432"}
 
 
+def test_an_alias_from_links_leads_to_the_proxy():
+    """A name that the caller's own `links` give to the callee does not bypass the proxy."""
+    file, _ = merged({"web": service(links=["db:store", "other"]), "db": service()}, ComposeLink("web", "db", 5432))
+    assert file["services"]["web"] == {"links": ["straybit-web:db", "straybit-web:store"]}
+
+
+def test_a_port_that_is_published_twice_is_one_link():
+    """Ports that are published for both IPv4 and IPv6 get one link each."""
+    ports = [{"target": to, "published": str(to), "host_ip": ip} for to in (80, 443) for ip in ("127.0.0.1", "::1")]
+    file, _ = merged({"web": service(ports=ports)})
+    assert bodies(file, "straybit-test") == {"test:web": "[::]:61001", "test:web..443": "[::]:61002"}
+    assert [port["target"] for port in file["services"]["straybit-test"]["ports"][1:]] == [61001, 61001, 61002, 61002]
+
+
 def test_ports_that_nobody_watches_pass_through():
     """The proxy takes over a name with all its ports, including those that are not watched."""
     file, _ = merged(

@@ -20,10 +20,14 @@ Model = Mapping[str, Any]
 _ABOUT_ADDRESS = re.compile(r"HOST|ADDR|URL|URI|SERVER|SERVICE|ENDPOINT|BROKER|BACKEND|UPSTREAM|NODE", re.I)
 """What the name of a setting says if its value may be a host without a port."""
 
-_PORT_OF = re.compile(r"(?:_?(?:HOSTNAME|HOST|ADDRESS|ADDR|SERVER))?$", re.I)
+_PORT_OF = re.compile(r"(?<=.)(?:HOSTNAME|HOST|ADDRESS|ADDR|SERVER)?$")
 """The end of a setting's name that the setting with the port does not have: `DB_HOST` and `DB_PORT`."""
 
-_URL = re.compile(r"\b(?!file|s3|unix|sqlite)[a-z][\w+]*://(?:[^\s/]*@)?(\w[\w.-]*)")
+_HOST = r"(?:\w[\w.-]*|\[[\da-fA-F:]+\])"
+_URL = re.compile(
+    rf"\b(?!file|s3|unix|sqlite)[a-z][\w+]*://(?:[^\s/]*@)?({_HOST}(?:(?::\d+)?,(?![\w+.-]*(?:=|://)){_HOST})*)"
+)
+"""The hosts of a URL, with commas between them. Another URL or an option after a comma is no host."""
 
 
 class ComposeLink(msgspec.Struct, frozen=True, order=True):
@@ -43,6 +47,7 @@ def find_links(model: Model, exposed: Mapping[str, Sequence[int]] = {}) -> dict[
     `exposed` has the ports that the image of each service exposes.
     """
     found: dict[ComposeLink, str] = {}
+    usual = dict(reversed(known_schemes().values())).values()  # the first port of each protocol
     for caller, service in model["services"].items():
         if service.get("network_mode") == "host":
             continue
@@ -53,8 +58,8 @@ def find_links(model: Model, exposed: Mapping[str, Sequence[int]] = {}) -> dict[
                 or not networks_of(model, caller) & networks_of(model, callee)
             ):
                 continue
-            ports = ports_of(other, exposed.get(callee, ()))
-            links = dict(_addresses(service, names_of(callee, other), ports))
+            ports = sorted(ports_of(other, exposed.get(callee, ())), key=lambda port: port not in usual)
+            links = dict(_addresses(service, names_of(callee, other, service.get("links", ())), ports))
             if not links and callee in service.get("depends_on", {}) and ports:
                 links = {ports[0]: "depends_on"}
             found |= {ComposeLink(caller, callee, port): reason for port, reason in links.items()}
@@ -73,13 +78,14 @@ def networks_of(model: Model, name: str) -> frozenset[str]:
     return frozenset(model["services"][owner_of(model, name)].get("networks") or ())
 
 
-def names_of(name: str, service: Model) -> tuple[str, ...]:
-    """Return the host names by which other services reach this one."""
+def names_of(name: str, service: Model, links: Sequence[str] = ()) -> tuple[str, ...]:
+    """Return the host names by which other services reach this one, including its aliases in a caller's `links`."""
     aliases = (
         alias for network in (service.get("networks") or {}).values() for alias in (network or {}).get("aliases", ())
     )
     own = (service.get("container_name"), service.get("hostname"))
-    return tuple(dict.fromkeys((name, *filter(None, own), *aliases)))
+    linked = (link.partition(":")[2] for link in links if link.startswith(f"{name}:"))
+    return tuple(dict.fromkeys((name, *filter(None, own), *aliases, *linked)))
 
 
 def ports_of(service: Model, exposed: Sequence[int] = ()) -> tuple[int, ...]:
@@ -100,25 +106,27 @@ def settings_of(service: Model) -> dict[str, str]:
 def outside_hosts(model: Model) -> dict[str, str]:
     """Return the hosts that settings name and that are no services, each with the setting."""
     found: dict[str, str] = {}
-    inside = {"localhost", "127.0.0.1", "0.0.0.0"}
+    inside = {"localhost", "127.0.0.1", "0.0.0.0", "::1", "::"}
     for name, service in model["services"].items():
         inside |= {*names_of(name, service), *(link.rpartition(":")[2] for link in service.get("links", ()))}
         inside |= {(network or {}).get("ipv4_address", "") for network in (service.get("networks") or {}).values()}
         for key, value in settings_of(service).items():
             alone = re.findall(r"^([\w-]+\.[\w.-]+)(?::\d+)?$", value) if key.upper().endswith("HOST") else []
-            found |= dict.fromkeys((*_URL.findall(value), *alone), f"{key or 'the command'} of {name} names")
+            hosts = (host.strip("[]") for host in re.findall(rf"(?:^|,)({_HOST})", ",".join(_URL.findall(value))))
+            found |= dict.fromkeys((*hosts, *alone), f"{key or 'the command'} of {name} names")
     return {host: setting for host, setting in found.items() if host not in inside}
 
 
 def _addresses(service: Model, names: Sequence[str], known: Sequence[int]) -> Iterator[tuple[int, str]]:
     """Yield the ports of the host `names` that settings of a service mention, the last one being the surest."""
     settings = settings_of(service)
+    plain = {name.upper().replace("_", ""): value for name, value in settings.items()}
     for name, value in settings.items():
         for found in _mentions(value, names):
             is_host = found.span("host") == (0, len(value)) and _ABOUT_ADDRESS.search(name)
             if not (found["port"] or found["scheme"] or found["user"] or is_host):
                 continue
-            beside = settings.get(_PORT_OF.sub("_PORT", name, count=1), "")
+            beside = plain.get(_PORT_OF.sub("PORT", name.upper().replace("_", ""), count=1), "")
             port = (
                 found["port"]
                 or (beside if beside.isdigit() else "")
@@ -133,7 +141,7 @@ def _addresses(service: Model, names: Sequence[str], known: Sequence[int]) -> It
 def _mentions(text: str, names: Sequence[str]) -> Iterator[re.Match[str]]:
     host = "|".join(map(re.escape, names))
     pattern = rf"(?:(?P<scheme>[a-z][a-z0-9]*)(?:\+\w+)?://)?(?P<user>[^\s/@,'\"]*@)?(?:(?<=[/@])|(?<![\w./-]))(?P<host>{host})(?::(?P<port>\d+))?(?![\w.-])"
-    return re.finditer(pattern, text)
+    return re.finditer(rf"{pattern}(?![^\s/,;?'\"]*@)", text)  # before an @, it is the name of a user
 
 
 def connections_in(tables: str) -> Iterator[tuple[str, int]]:

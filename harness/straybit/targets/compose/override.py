@@ -70,18 +70,17 @@ def override(
         name, proxy = _proxy_for(proxies, caller, linked | others)
         for number, port in enumerate((*sorted(linked), *sorted(others))):
             proxy.doors[port] = (callee, port, link_name(caller, callee, port if number else None))
-        names = names_of(callee, model["services"][callee])
+        names = names_of(callee, model["services"][callee], model["services"][caller].get("links", ()))
         added.setdefault(caller, {}).setdefault("links", []).extend(f"{name}:{each}" for each in names)
     for service, settings in model["services"].items():
         fixed = [port for port in settings.get("ports", ()) if _is_fixed(port)]
         if fixed and networks_of(model, service) and (service in added or service not in keepers):
             added.setdefault(service, {})["ports"] = _Replaced(port for port in settings["ports"] if port not in fixed)
             test = proxies.setdefault(f"{OURS}-{TEST}", _Proxy(TEST))
-            for number, port in enumerate(fixed):
+            for number, target in enumerate(dict.fromkeys(port["target"] for port in fixed)):
                 listen = FRONT + len(test.doors)
-                target = port["target"]
                 test.doors[listen] = (service, target, link_name(TEST, service, target if number else None))
-                test.published.append({**port, "target": listen})
+                test.published += ({**port, "target": listen} for port in fixed if port["target"] == target)
     changed = tuple(name for name in model["services"] if owner_of(model, name) in added)
     for name, proxy in proxies.items():
         callees = {callee for callee, _, _ in proxy.doors.values()}

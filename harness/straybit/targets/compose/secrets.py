@@ -10,9 +10,10 @@ SHORTEST = 4
 """Shorter secrets are only masked beside their name: they occur in too many other words."""
 
 _NAME = r"(?:pass(?:word|wd|phrase)?|_pwd|secret|token|credentials?|(?:api|access|private|secret).?key)"
-_IN_URL = re.compile(r"(://[^\s/:@]*:)(\S+)(?=@)")
+_IN_URL = re.compile(r"(://[^\s/:@]*:|\w:(?=[^\s:]+@tcp\())(\S+)(?=@)")
+"""A password in a URL, or in `user:password@tcp(host)`, the form of Go's driver for MySQL."""
 _NAMED = re.compile(
-    rf"""((?:{_NAME}|pwd|cookie|authorization|session.?id)["']?\s*[=:]\s*(?:basic\s|bearer\s)?|--[\w-]*{_NAME}\s+|bearer\s+)"""
+    rf"""((?:{_NAME}|pwd|cookie|authorization|session.?id)[\\"']*\s*[=:]\s*(?:basic\s|bearer\s|token\s)?|--[\w-]*{_NAME}\s+|bearer\s+)"""
     r"""("[^"]*"|'[^']*'|[^\s&;,]+)""",
     re.IGNORECASE,
 )
