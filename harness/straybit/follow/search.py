@@ -66,7 +66,7 @@ class CommandRun(msgspec.Struct, frozen=True):
 class Search:
     """The test, the traffic and the services of an application.
 
-    `control` does everything except change the bits. `on_hop` is called with the hops after each flip.
+    `control` does everything except change the bits. `on_hop` is called with the hop after each flip.
     """
 
     def __init__(
@@ -77,7 +77,6 @@ class Search:
         *,
         environment: dict[str, str] | None = None,
         control: bool = False,
-        on_hop: Callable[[Hop], None] = lambda _: None,
     ) -> None:
         self.runner = CommandRunner(test, environment=environment, is_test=True)
         self.traffic = traffic
@@ -85,7 +84,7 @@ class Search:
         self.secrets = Secrets(os.environ.items()) if services is None else services.application.secrets
         self.bypasses: Sequence[ComposeLink] = ()
         self.control = control
-        self.on_hop = on_hop
+        self.on_hop: Callable[[Hop], None] = lambda _: None
         self.flips = 0
         self.usual: Contents = {}
         self.runs: list[Exchange] = []

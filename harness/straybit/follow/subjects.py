@@ -6,7 +6,6 @@ import os
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
-from typing import Any
 
 from straybit.backends.containers.engine import find_engine
 from straybit.check.address import addresses_of, with_address
@@ -22,13 +21,12 @@ from straybit.targets.compose.traffic import TEST, ComposeTraffic, link_ends
 
 @contextmanager
 def through_containers(
-    test: Sequence[str],
-    files: Sequence[str],
-    hints: Hints,
-    say: Callable[[str], None],
-    **options: Any,  # noqa: ANN401 - those of Search
+    test: Sequence[str], files: Sequence[str], hints: Hints, say: Callable[[str], None], *, control: bool = False
 ) -> Iterator[Search]:
-    """Follow values through a compose application, which is put back afterwards. Raises EngineError, SearchError."""
+    """Follow values through a compose application, which is put back afterwards.
+
+    Raises EngineError, SearchError and TargetError.
+    """
     with closing(find_engine(any_clock=True)) as engine:
         application = Application(engine, files)
         hints = hints_in(application.model, hints)
@@ -37,7 +35,7 @@ def through_containers(
         image = proxy_image(engine, say)
         say(f"putting proxies between the services of {application.project}")
         with application.behind_proxies(image) as proxies, closing(ComposeServices(application, hints)) as services:
-            search = Search(test, ComposeTraffic(proxies), services, **options)
+            search = Search(test, ComposeTraffic(proxies), services, control=control)
             search.record()
             search.bypasses = application.check_connections(permit)
             links = {(link.caller, link.callee) for link in application.links() if link.caller in services.names}
@@ -60,11 +58,7 @@ def _warning(running: Mapping[str, Sequence[str]]) -> str:
 
 @contextmanager
 def through_servers(
-    test: Sequence[str],
-    variables: Sequence[str],
-    permit: Permit,
-    say: Callable[[str], None],
-    **options: Any,  # noqa: ANN401 - those of Search
+    test: Sequence[str], variables: Sequence[str], permit: Permit, say: Callable[[str], None]
 ) -> Iterator[Search]:
     """Follow values between a command and the servers whose addresses it reads from `variables`. Raises ValueError."""
     servers = addresses_of(variables, os.environ)
@@ -76,7 +70,7 @@ def through_servers(
             name: with_address(os.environ[name], traffic.through(server, _name(name)))
             for name, server in servers.items()
         }
-        search = Search(test, traffic, environment=environment, **options)
+        search = Search(test, traffic, environment=environment)
         search.record()
         yield search
 

@@ -3,6 +3,7 @@
 import pytest
 
 from straybit.targets.compose.state import UsualLines
+from straybit.trial.errors import TargetError
 
 ROW = "{}|{}|3|2026-12-{} 09:00:{}+00\n"
 
@@ -41,5 +42,5 @@ def test_lines_in_another_order_are_not_taken_for_ids():
 )
 def test_other_differences_are_refused(before, after, is_reset):
     """Other differences are refused, and so is a line of which nothing would be compared."""
-    with pytest.raises(ValueError, match="prints something else"):
+    with pytest.raises(TargetError, match="prints something else"):
         UsualLines(before, after, is_reset=is_reset)

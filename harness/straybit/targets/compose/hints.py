@@ -8,6 +8,7 @@ import re
 import msgspec
 
 from straybit.targets.compose.links import Model
+from straybit.trial.errors import TargetError
 from straybit_faults.names import what_there_is
 
 KEY = "x-straybit"
@@ -30,16 +31,16 @@ class Hints(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 def hints_in(model: Model, more: Hints) -> Hints:
-    """Return the hints in a compose file, extended and replaced by `more`. Raises ValueError."""
+    """Return the hints in a compose file, extended and replaced by `more`. Raises TargetError."""
     try:
         own = msgspec.convert(json.loads(json.dumps(model.get(KEY) or {}).replace("$$", "$")), Hints)
         reset, state, notices = own.reset | more.reset, own.state | more.state, own.notices | more.notices
         for pattern in notices.values():
             re.compile(pattern)
     except msgspec.ValidationError as error:
-        raise ValueError(f"{KEY}: {error}; it takes {', '.join(Hints.__struct_fields__)}") from error
+        raise TargetError(f"{KEY}: {error}; it takes {', '.join(Hints.__struct_fields__)}") from error
     except re.error as error:
-        raise ValueError(f"notices: {error.pattern!r} is not a regular expression: {error}") from error
+        raise TargetError(f"notices: {error.pattern!r} is not a regular expression: {error}") from error
     for name in {*reset, *state, *notices} - model["services"].keys():
-        raise ValueError(f"there is no service {name!r}; {what_there_is(name, model['services'], 'there are')}")
+        raise TargetError(f"there is no service {name!r}; {what_there_is(name, model['services'], 'there are')}")
     return Hints(reset, state, notices, own.may_damage + more.may_damage, more.traffic or own.traffic)

@@ -123,7 +123,7 @@ class ComposeServices(Containers):
         return {service: self.shell(service, command) for service, command in self.hints.state.items()}
 
     def learn_state(self, before: Mapping[str, str], after: Mapping[str, str]) -> None:
-        """Set `usual` from the output after two runs without a fault. Raises ValueError if they disagree."""
+        """Set `usual` from the output after two runs without a fault. Raises TargetError if they disagree."""
         self.usual = {name: UsualLines(before[name], after[name], is_reset=bool(self.hints.reset)) for name in after}
 
     def read_state(self, service: str) -> Counter[str]:

@@ -5,12 +5,14 @@ from __future__ import annotations
 import re
 from collections import Counter
 
+from straybit.trial.errors import TargetError
+
 _VARYING = r"(?:\d{4}-\d\d-\d\d[T ])?\d\d:\d\d:\d\d(?:\.\d+)?|[0-9a-f-]{16,}|(?<![\d.])\d+(?![\d.])"
 """What may differ from run to run: a time, a random id, or a whole number."""
 
 
 class UsualLines:
-    """What two runs without a fault have printed. Raises ValueError if they differ in more than ids and times.
+    """What two runs without a fault have printed. Raises TargetError if they differ in more than ids and times.
 
     Unless the service `is_reset` before each run, nothing may differ: a growing sum would look like an id.
     `lines` counts the lines, with `*` for what is not compared.
@@ -25,7 +27,7 @@ class UsualLines:
         self.lines = self.count(after)
         if self.count(before) != self.lines:
             advice = "leave out what varies" if is_reset else "add a `reset`"
-            raise ValueError(f"`state` prints something else after each run; {advice}")
+            raise TargetError(f"`state` prints something else after each run; {advice}")
 
     def count(self, text: str) -> Counter[str]:
         """Count the lines of another run in the same way."""

@@ -67,10 +67,7 @@ class ComposeSystem(System):
             raise TargetError(
                 f"{said.service} complains without any fault ({said.brief}); give it `notices` in x-straybit"
             )
-        try:
-            self._services.learn_state(*states[-2:])
-        except ValueError as error:
-            raise TargetError(str(error)) from None
+        self._services.learn_state(*states[-2:])
         self._services.forget_finished()
         self.backend.recognise()
 

@@ -52,10 +52,7 @@ def start_compose(target: Compose, seed: int) -> Iterator[System]:
         raise TargetError(f"there is no compose file {file} in {Path.cwd()}")
     with closing(find_engine()) as engine:
         application = Application(engine, [str(file)])
-        try:
-            hints = hints_in(application.model, Hints())
-        except ValueError as error:
-            raise TargetError(str(error)) from None
+        hints = hints_in(application.model, Hints())
         if target.traffic is not None:
             send = partial(_call, target.traffic, application.secrets)
         elif hints.traffic:
