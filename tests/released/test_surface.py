@@ -23,7 +23,8 @@ ADAPTED = {
         "cluster.disagreements takes versions=",
         "straybit campaign takes reference",
         "straybit replay --target=reference",
-    )
+    ),
+    "0.2": ("straybit_faults.wires.framed.inf ",),  # math's; it can still be imported, but is not in `__all__`
 }
 """Beginnings of facts that can't be seen from outside, since an adapter accepts the form. `test_breaks_*.py` use it."""
 

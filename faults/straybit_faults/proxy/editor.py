@@ -96,6 +96,11 @@ class Editor:
         """Return whether there is nothing to read or change."""
         return not (self.readers or self.matchers or self.kept or self.seek)
 
+    @property
+    def only_reads(self) -> bool:
+        """Return whether no byte will be changed or held back, so that a copy of the bytes is enough."""
+        return not (self.matchers or self.patches or self.kept or self.seek or self.finished)
+
     # -- wires and toxics ----------------------------------------------------------------------------------------
 
     def follow(self, wire: Wire, parser: Parser, past: bytes = b"", *, unnamed: str = "") -> None:
@@ -174,12 +179,13 @@ class Editor:
         if first < last and len(self.readers) == 1:
             self.bulk.append((first, last))
 
-    def skip(self, count: int) -> None:
-        """Count bytes that bypassed the editor, as `clear` allowed."""
+    def skip(self, count: int, copy: memoryview | None = None) -> None:
+        """Count bytes that bypassed the editor, as `clear` allowed; if it `only_reads`, a `copy` allows any."""
         self.base += count
         self.out += count
-        for reader in self.readers:
-            reader.skip(count)
+        for reader in tuple(self.readers):
+            if not reader.skip(count) and copy is not None:
+                self._feed(reader, copy)
 
     def drain(self) -> None:
         """Pass on all bytes that no longer need to be held back."""

@@ -5,8 +5,9 @@ A direction is always in one of two modes:
 *read* reads into a buffer shared by all connections and passes the bytes to the first toxic, or sends them at once;
 *splice* moves bytes through a pooled pipe inside the kernel.
 Splicing starts when a read has filled the buffer and no toxic needs the bytes that follow.
-While a wire finds large messages, only their heads are read, so that most of each can be spliced.
 It ends before the next byte that a toxic needs (a flip by offset needs only one), and after several short reads.
+A wire that reads for no toxic does not end it: it gets a copy of the bytes, from a peek at the socket.
+While a wire finds large messages, it only gets their heads.
 Events are edge-triggered, so `pump` reads until the socket is empty or the receiver blocks.
 Unsent data is at most one buffer (`left`) or one pipe, and nothing more is read until it is sent.
 A short read means that the socket is empty, unless the peer has hung up: then the end must also be read.
@@ -152,9 +153,7 @@ class TcpStream:
         for _ in _ROUNDS:
             if self.left is not None or self.ended or self.held >= self.room or self.connection.closed:
                 return
-            buffer = self.buffer
-            if buffer is _largest and self.editor is not None and self.editor.last_size >= _LARGE:
-                buffer = _head
+            buffer = self.buffer if self.editor is None else self._buffer_for(self.editor)
             try:
                 count = self.source.recv_into(buffer)
             except BlockingIOError:
@@ -172,11 +171,21 @@ class TcpStream:
             self.first.push(data)
             self.connection.speaker = self
             if count >= BUFFER or count == len(buffer):
-                if CAN_SPLICE and self.left is None and self._clear() >= _LARGE - _HEAD and self._enter_splice():
+                is_worth = self._watcher() is not None or self._clear() >= _LARGE - _HEAD
+                if CAN_SPLICE and self.left is None and is_worth and self._enter_splice():
                     return
             elif not self.hung:
                 return
         self.connection.loop.soon.append(self.resume)
+
+    def _buffer_for(self, editor: Editor) -> memoryview:
+        return _head if editor.last_size >= _LARGE and not self.stages else self.buffer
+
+    def _watcher(self) -> Editor | None:
+        """Return the editor if nothing else needs the bytes, and it only reads them."""
+        if self.stages or self.held or self.connection.closed or self.editor is None:
+            return None
+        return self.editor if self.editor.only_reads else None
 
     def _clear(self) -> int:
         """Return how many of the next bytes may bypass the toxics."""
@@ -191,7 +200,10 @@ class TcpStream:
         for _ in _ROUNDS:
             try:
                 if not pipe.filled:
-                    clear = self._clear()
+                    clear, editor, seen = self._clear(), self._watcher(), None
+                    if editor is not None and clear < _LARGE - _HEAD:
+                        seen = self._buffer_for(editor)
+                        clear = self.source.recv_into(seen, 0, socket.MSG_PEEK)
                     if not clear:
                         self._leave_splice()
                         break
@@ -203,7 +215,7 @@ class TcpStream:
                     pipe.filled = count
                     self.received += count
                     if self.editor is not None:
-                        self.editor.skip(count)
+                        self.editor.skip(count, None if seen is None else seen[:count])
                     self.short_reads = self.short_reads + 1 if count < _SHORT else 0
                 moved = os.splice(pipe.reader, sink, pipe.filled, flags=_SPLICE_FLAGS)
             except BlockingIOError:

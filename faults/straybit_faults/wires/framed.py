@@ -18,16 +18,19 @@ from dataclasses import dataclass, field
 from functools import partial
 from itertools import islice
 from math import inf
-from typing import Any, Literal, Protocol
+from typing import Any, Literal
 
 import google_crc32c
-import msgspec
 
 from straybit_faults.about import About
 from straybit_faults.numbers import MAX_VARINT, Form, read_number, size_of
-from straybit_faults.released import FixedFrames, fixed_part
+from straybit_faults.released import FixedFrames
 from straybit_faults.wire import Conversation, Direction, Field, FieldClass, Message
+from straybit_faults.wires.grammar import Checksum, Expected, Frames, Kind, Kinds, Part, Repeat, Session, number
 from straybit_faults.wires.pending import Pending
+
+__all__ = ["MAX_ANSWERS", "MAX_FIELDS", "MAX_TEXT", "WIRE", "Checksum", "Expected", "Framed", "FramedParser"]
+__all__ += ["Frames", "Kind", "Kinds", "Part", "Repeat", "Session", "number"]
 
 MAX_FIELDS = 1_024
 """Maximum number of named fields in a frame; further fields cannot be aimed at."""
@@ -41,158 +44,14 @@ MAX_CONTENT = 16_384
 _KNOWN_FRAMES, _KNOWN_BYTES = 16, 128
 """Limits of the layouts that a parser remembers. Bulk data comes in many frames that begin alike."""
 
+_MOST_PIECES = 128
+"""Maximum number of heads that are compared at a time."""
+
 _SIZED = (Form.VARINT, Form.LENENC)
 """Numbers that say themselves where they end."""
 
 MAX_TEXT = 4_096
 """Number of bytes of a field that a session can read to name a message."""
-
-
-@dataclass(frozen=True)
-class Part:
-    """A field of a frame.
-
-    `size` is its number of bytes.
-    A negative size extends to that many bytes before the end of the frame, None extends to the end.
-    A string is the name of the numeric part that holds the size.
-    Bytes are a delimiter that ends the field.
-    `at` is the offset of the field in the frame; by default, the field follows the previous part.
-    If `nullable`, a number with all bits set means that there is no value; by default, if it has more than one byte.
-    `form` says how a number is written, unless it is an unsigned integer. VARINT and LENENC have a size of their own.
-    `inside` yields the fields in a part that has a structure of its own, such as BSON.
-    It gets the part's first 16 KiB, and the positions of its fields count from there.
-    """
-
-    name: str
-    size: int | str | bytes | None = None
-    cls: FieldClass = FieldClass.PAYLOAD
-    number: bool = False
-    at: int | None = None
-    nullable: bool | None = None
-    form: Form | None = None
-    inside: Callable[[bytes], Iterator[Field]] | None = None
-
-    def __new__(cls, /, *args: Any, **options: Any) -> Any:  # noqa: ANN401, D102 - see `fixed_part`
-        return fixed_part(args, options) or super().__new__(cls)
-
-    @property
-    def bits(self) -> int | None:
-        """Return the field's size in bits, or None if it varies between frames."""
-        return 8 * self.size if isinstance(self.size, int) and self.size > 0 else None
-
-
-def number(
-    name: str,
-    size: int | None = None,
-    cls: FieldClass = FieldClass.PAYLOAD,
-    *,
-    at: int | None = None,
-    nullable: bool | None = None,
-    form: Form | None = None,
-) -> Part:
-    """Return a part that holds a number in the byte order of its frame."""
-    return Part(name, size, cls, number=True, at=at, nullable=nullable, form=form)
-
-
-class Repeat(msgspec.Struct, frozen=True):
-    """Parts that are repeated; `{}` in their names is replaced by the number of the repetition, starting with 1.
-
-    `times` is the name of the numeric part that holds the number of repetitions.
-    Bytes are a delimiter after the last repetition; None repeats until the end of the frame.
-    """
-
-    times: str | bytes | None
-    parts: tuple[Part | Repeat, ...]
-
-
-class Kind(msgspec.Struct, frozen=True):
-    """A kind of message, and the parts that follow those common to all frames.
-
-    `answer` describes the next frame from the other side, if it has its own format.
-    `then` describes everything after this frame, in both directions.
-    `error` is the name of the part that holds the code of an error, if the message reports one.
-    `lazy` locates the parts only when they are needed, for messages that come by the thousand, such as rows.
-    `piece` is the size of the head, with length and tags, of a frame that carries a piece of a large content.
-    While no toxic needs them, the frames that follow it with the same head are passed over.
-    """
-
-    name: str
-    parts: tuple[Part | Repeat, ...] = ()
-    answer: Frames | None = None
-    then: Frames | None = None
-    error: str = ""
-    lazy: bool = False
-    piece: int = 0
-
-
-class Kinds(msgspec.Struct, frozen=True):
-    """A tag at byte `at`, and the meaning of its values: a kind of message, or another tag to check.
-
-    All values have the same number of bytes. An unlisted value means `other`, or is an error if there is no `other`.
-    """
-
-    at: int
-    values: Mapping[bytes, Kind | Kinds | Expected]
-    other: Kind | Kinds | Expected | None = None
-
-
-class Expected(msgspec.Struct, frozen=True):
-    """Kinds that look alike: the session tells them apart, by the first byte at `at` and what it expects.
-
-    The session knows them by the keys of `kinds`.
-    """
-
-    at: int
-    kinds: Mapping[str, Kind | Kinds]
-
-
-class Frames(msgspec.Struct, frozen=True, kw_only=True):
-    """How the frames of one direction are delimited and identified.
-
-    `length_at` and `length_size` locate the length field, which is big-endian unless `little` is set.
-    A frame has as many bytes as this field says plus `length_adds`, but at most `largest`;
-    if `length_size` is 0, every frame has `length_adds` bytes.
-    `parts` are the fields at the start of all frames.
-    `first` holds the valid values of the first byte; a frame that begins with any other is read as `otherwise`.
-    """
-
-    parts: tuple[Part | Repeat, ...] = ()
-    kinds: Kind | Kinds | Expected = Kind("frame")
-    length_at: int = 0
-    length_size: int = 4
-    length_adds: int = 4
-    little: bool = False
-    largest: int = 16_777_216
-    first: bytes = b""
-    otherwise: Frames | None = None
-
-
-class Checksum(msgspec.Struct, frozen=True):
-    """Four big-endian bytes at `at`: CRC32 or CRC32C of the whole frame, computed with these bytes set to 0."""
-
-    at: int
-    algorithm: Literal["crc32", "crc32c"] = "crc32c"
-
-
-class Session(Protocol):
-    """State of one connection, taken from earlier messages to name later ones."""
-
-    def name(self, message: Message, text: Callable[[Field], bytes]) -> Message:
-        """Return `message` with its identity and more descriptive field names.
-
-        `text` returns the first 4 KiB of a field's value, or as many bytes as its second argument says.
-        If they have not arrived yet, it raises an exception, and `name` is called again later:
-        get all texts before changing any state.
-        Raises ValueError if the rest of the connection cannot be read.
-        """
-
-    # If a session has an attribute `direction`, it is set to the direction of each message.
-
-    # If any frames have `Expected` kinds, a session also has `expect(kinds: Expected, first: int, size: int) -> str`.
-    # It returns the kind of a frame of that size, given the byte that `kinds` names, and changes no state.
-
-    # If it counts pieces (see `Kind`), it has `pass_over(head: bytes, count: int) -> int`.
-    # That counts up to `count` more frames with this head, and returns how many.
 
 
 @dataclass(eq=False)
@@ -327,8 +186,8 @@ class FramedParser:
         self._link = link
         self._known: dict[bytes, tuple[Frames, bytes, Kind, Message]] = {}
         """Earlier frames by their first bytes, each with all the bytes that decided its layout."""
-        self._piece = b"", 0
-        """The head and the size of the last frame, if that was a piece of a large content."""
+        self._piece: tuple[bytes, Frames] | None = None
+        """The head of the last frame and its format, if that was a piece of a large content."""
 
     def read(self, data: bytes) -> Message | int:
         """Return the next frame."""
@@ -356,17 +215,20 @@ class FramedParser:
             answers.popleft()
         if kind.then is not None or kind.answer is not None:
             self._link.announce(kind, self)
-        self._piece = (data[: kind.piece], message.size or 0) if 0 < kind.piece <= len(data) else (b"", 0)
+        self._piece = (data[: kind.piece], frames) if 0 < kind.piece <= len(data) else None
         return message
 
     def pass_over(self, data: memoryview) -> int:
-        """Return the size of the frames at the start of `data` that only continue the content of the last one."""
-        (head, size), count = self._piece, 0
-        while head and data[count * size : count * size + len(head)] == head:
-            count += 1
-        if count and (counted := getattr(self._link.session, "pass_over", None)):
-            count = counted(head, count)
-        return count * size
+        """Return the size of the frames at the start of `data` that are pieces like the last one."""
+        if self._piece is None:
+            return 0
+        at, counted = 0, getattr(self._link.session, "pass_over", None)
+        while True:
+            size, count = equal_pieces(data[at:], *self._piece)
+            passed = counted(data[at:], count) if count and counted else count
+            at += passed * size
+            if not count or passed < count:
+                return at
 
     def _locate(self, data: bytes, frames: Frames) -> tuple[Kind, Message]:
         """Return the kind of the frame at the start of `data`, and the message with its fields."""
@@ -383,6 +245,25 @@ class FramedParser:
             head = data[: int(frame.looked)]
             self._known[head[: frames.length_at + frames.length_size]] = frames, head, kind, message
         return kind, message
+
+
+def equal_pieces(data: memoryview, like: bytes, frames: Frames) -> tuple[int, int]:
+    """Return the size and the number of the frames with equal heads at the start of `data`.
+
+    There are none unless that head is `like` in everything but the length.
+    """
+    head, start, stop = bytes(data[: len(like)]), frames.length_at, frames.length_at + frames.length_size
+    size = int.from_bytes(head[start:stop], "little" if frames.little else "big") + frames.length_adds
+    if (len(head), head[:start], head[stop:]) != (len(like), like[:start], like[stop:]):
+        return 0, 0
+    if not len(head) <= size <= frames.largest:
+        return 0, 0
+    if data[size : size + len(head)] != head:
+        return size, 1
+    count = min(_MOST_PIECES, (len(data) - len(head)) // size + 1)
+    for at in range(len(head)):  # the same byte of all heads at once, which is faster than head by head
+        count -= len(data[at : count * size : size].tobytes().lstrip(head[at : at + 1]))
+    return size, count
 
 
 def text_of(data: bytes, field: Field, limit: int = MAX_TEXT) -> bytes:
@@ -519,7 +400,7 @@ class _Frame:
 
     def _repeat(self, repeat: Repeat, outer: str) -> None:
         times = self._value(repeat.times) if isinstance(repeat.times, str) else MAX_FIELDS
-        for number in range(1, times + 1):
+        for turn in range(1, times + 1):
             if len(self.fields) >= MAX_FIELDS or (repeat.times is None and self._next >= self.size):
                 return
             if isinstance(repeat.times, bytes) and self.take(self._next, len(repeat.times)) == repeat.times:
@@ -527,7 +408,7 @@ class _Frame:
                 return
             if self._next >= self.size:
                 raise ValueError(f"a frame of {self.size} bytes that lacks one of its {times} repeated parts")
-            self.read(repeat.parts, f"{outer}.{number}" if outer else str(number))
+            self.read(repeat.parts, f"{outer}.{turn}" if outer else str(turn))
 
 
 WIRE = Framed("framed", Frames(parts=(number("length", 4, FieldClass.LENGTH), Part("payload"))))

@@ -29,6 +29,22 @@ class Messages:
         self.missing -= size
         return True
 
+    def pass_over(self, data: memoryview, size: int, gap: int, count: int) -> int:
+        """Count up to `count` frames of this `size`, which are `gap` bytes apart in `data`; return how many.
+
+        Stops at a frame that has only a part of a message's head, or in which a message both begins and ends.
+        """
+        while self.missing < count * size:  # a message begins in one of them
+            number, place = divmod(self.missing, size)
+            at = self.missing + number * gap
+            length = HEAD + int.from_bytes(data[at + 1 : at + HEAD])
+            if self.head or at + HEAD > len(data) or not HEAD <= size - place <= length:
+                count = number
+            else:
+                self.missing += length
+        self.missing -= count * size
+        return count
+
     def needs(self, start: bytes, size: int) -> int:
         """Return how many bytes of a frame with this `size` are needed. `start` has its first 5 bytes."""
         is_one = not self.missing and not self.head and int.from_bytes(start[1:HEAD], "big") + HEAD >= size

@@ -100,14 +100,12 @@ class _Session:
         fields += tuple(one.move(body.at + start) for one in found)
         return Message(kind, message.size, fields, stream.identity, error=error)
 
-    def pass_over(self, head: bytes, count: int) -> int:
-        """Count DATA frames up to the one in which a gRPC message ends."""
-        stream, size, flags = self.streams[head[5:]], int.from_bytes(head[:3]), head[4]
-        if stream.is_grpc:
-            messages = stream.messages[self.direction]
-            count = min(count, messages.missing // size) if size and not flags else 0
-            messages.skip(count * size)
-        return count
+    def pass_over(self, data: memoryview, count: int) -> int:
+        """Count DATA frames, unless they have flags, or the gRPC messages in them must be read."""
+        stream, size = self.streams[bytes(data[5:9])], int.from_bytes(data[:3])
+        if not stream.is_grpc:
+            return count
+        return 0 if data[4] else stream.messages[self.direction].pass_over(data[9:], size, 9, count)
 
 
 WIRE = Framed(

@@ -362,3 +362,19 @@ def test_a_flip_hits_its_byte_among_large_and_small_messages(proxy, open_link, o
     assert receipt.offset == sum(map(len, frames[: ordinal + 1])) - 1
     got[receipt.offset] ^= 1
     assert got == sent
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_a_wire_keeps_its_place_in_bulk_that_no_toxic_needs(proxy, open_link, seed):
+    """The wire only gets a copy of these bytes; a toxic that comes afterwards finds the next message."""
+    draw = random.Random(seed)
+    sizes = draw.choices([9, 16_384, 70_000, 300_000], [3, 30, 3, 1], k=400)
+    link, sent = open_link("framed"), b"".join(size.to_bytes(4) + draw.randbytes(size) for size in sizes)
+    sender = threading.Thread(target=link.client.sendall, args=[sent])
+    sender.start()
+    with link.server.makefile("rb") as received:
+        assert received.read(len(sent)) == sent
+    sender.join()
+    link.flip({"wire": "framed", "message": "frame", "ordinal": 0, "field": "payload", "bit": 0})
+    assert link.up(b"\0\0\0\1a") == b"\0\0\0\1`"
+    assert [receipt.offset for receipt in proxy.receipts(link.name)] == [len(sent) + 4]
