@@ -170,7 +170,7 @@ class Parser(Protocol):
     # A parser may also have a method `stop(reason: str) -> None`. It is called when the rest of this direction cannot
     # be read, so that the other parser does not rely on it.
 
-    # A method `pass_over(data: memoryview) -> int` is called after a message while no toxic needs the next ones.
+    # A method `pass_over(data: memoryview) -> int` is called before `read` while no toxic needs the messages.
     # It returns the size of the messages at the start of `data` that need not be read, which may extend beyond `data`.
 
 

@@ -83,6 +83,9 @@ class Reader:
         window = max(self.window, self._wide, 2 * self._need)
         while self.at < self._fed:
             index = self.at - start
+            if brief and self._pass_over is not None and (passed := self._pass_over(data[index:])):
+                self.at, self._need = self.at + passed, 1
+                continue
             text = bytes(data[index : index + window])
             self.looked = self.at + len(text)
             try:
@@ -114,5 +117,3 @@ class Reader:
                 self._wide = window = max(self.window, min(window, size or 0, WIDEST))
             offset, self.at = self.at, ENDLESS if size is None else self.at + size
             yield offset, found
-            if brief and self._pass_over is not None:
-                self.at += self._pass_over(data[self.at - start :])

@@ -64,6 +64,10 @@ _large = memoryview(bytearray(_LARGE))
 _shared = memoryview(bytearray(BUFFER))
 
 
+def _buffer_for(editor: Editor) -> memoryview:
+    return _head if editor.last_size >= _LARGE else _largest
+
+
 class Ends(Protocol):
     """The connection that a stream belongs to."""
 
@@ -153,7 +157,9 @@ class TcpStream:
         for _ in _ROUNDS:
             if self.left is not None or self.ended or self.held >= self.room or self.connection.closed:
                 return
-            buffer = self.buffer if self.editor is None else self._buffer_for(self.editor)
+            buffer = self.buffer
+            if buffer is _largest and self.editor is not None:
+                buffer = _buffer_for(self.editor)
             try:
                 count = self.source.recv_into(buffer)
             except BlockingIOError:
@@ -178,9 +184,6 @@ class TcpStream:
                 return
         self.connection.loop.soon.append(self.resume)
 
-    def _buffer_for(self, editor: Editor) -> memoryview:
-        return _head if editor.last_size >= _LARGE and not self.stages else self.buffer
-
     def _watcher(self) -> Editor | None:
         """Return the editor if nothing else needs the bytes, and it only reads them."""
         if self.stages or self.held or self.connection.closed or self.editor is None:
@@ -202,7 +205,7 @@ class TcpStream:
                 if not pipe.filled:
                     clear, editor, seen = self._clear(), self._watcher(), None
                     if editor is not None and clear < _LARGE - _HEAD:
-                        seen = self._buffer_for(editor)
+                        seen = _buffer_for(editor)[: pipe.size]
                         clear = self.source.recv_into(seen, 0, socket.MSG_PEEK)
                     if not clear:
                         self._leave_splice()
@@ -342,7 +345,8 @@ class TcpStream:
         if self.connection.closed:
             return
         self.room = max((stage.room for stage in self.stages), default=BUFFER)
-        self.buffer = _large if self.stages else _shared if editor is None else _largest
+        will_splice = editor is None or (CAN_SPLICE and editor.only_reads)
+        self.buffer = _large if self.stages else _shared if will_splice else _largest
         self.connection.loop.soon.append(self.resume)
         if self.watch is not None:
             self.watch.poll()  # clients often remove a toxic and then ask whether its change was delivered

@@ -219,16 +219,12 @@ class FramedParser:
         return message
 
     def pass_over(self, data: memoryview) -> int:
-        """Return the size of the frames at the start of `data` that are pieces like the last one."""
+        """Return the size of the frames at the start of `data` that are equal pieces, and like the last one."""
         if self._piece is None:
             return 0
-        at, counted = 0, getattr(self._link.session, "pass_over", None)
-        while True:
-            size, count = equal_pieces(data[at:], *self._piece)
-            passed = counted(data[at:], count) if count and counted else count
-            at += passed * size
-            if not count or passed < count:
-                return at
+        size, count = _equal_pieces(data, *self._piece)
+        counted = getattr(self._link.session, "pass_over", None)
+        return size * (counted(data, count) if count and counted else count)
 
     def _locate(self, data: bytes, frames: Frames) -> tuple[Kind, Message]:
         """Return the kind of the frame at the start of `data`, and the message with its fields."""
@@ -247,7 +243,7 @@ class FramedParser:
         return kind, message
 
 
-def equal_pieces(data: memoryview, like: bytes, frames: Frames) -> tuple[int, int]:
+def _equal_pieces(data: memoryview, like: bytes, frames: Frames) -> tuple[int, int]:
     """Return the size and the number of the frames with equal heads at the start of `data`.
 
     There are none unless that head is `like` in everything but the length.
