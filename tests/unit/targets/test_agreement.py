@@ -10,6 +10,7 @@ from straybit.outcome import Outcome
 from straybit.targets.reference.agreement import MIX, SERVED_MIX, agreement, chosen
 from straybit.targets.reference.campaigns import SERVED, is_served
 from straybit.trial.flips import check_flip
+from straybit_nodes.defences import GROUPS
 
 
 def test_half_are_in_requests_and_half_undefended():
@@ -33,6 +34,16 @@ def test_without_storage_all_are_gossip():
     specs = chosen(50, nodes=3, seed=1)
     assert not any(map(is_served, specs))
     assert not any(flip.control for spec in specs for flip in spec.parsed())
+
+
+def test_flips_that_face_checksums_are_mostly_repaired():
+    """Most defended flips are repaired, since checksums would detect all of them; undefended flips never are."""
+    repaired = {name: [] for name in ("none", "2008", "all")}
+    for spec in chosen(20, nodes=3, seed=1):
+        name = next(name for name in repaired if GROUPS[name] == set(spec.setup.defences))
+        repaired[name].append(spec.flips[0].endswith("/repair"))
+    assert [set(found) for found in repaired.values()] == [{False}, {False, True}, {True}]
+    assert repaired["2008"].count(True) > repaired["2008"].count(False)
 
 
 def test_an_unknown_link_is_not_served():

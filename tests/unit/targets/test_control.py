@@ -245,6 +245,8 @@ def test_metrics_are_read_and_summed(control, metrics):
     metrics.totals["frames"] = {("in", "state"): 3, ("out", "state"): 4}
     assert control.metric("straybit_frames_total") == 7
     assert control.metric("straybit_frames_total", direction="in") == 3
+    (sample, _) = (sample for sample in control.metrics() if sample.name == "straybit_frames_total")
+    assert control.metric(sample.name, **sample.labels) == 3
     assert control.metric("straybit_nothing") == 0
 
 

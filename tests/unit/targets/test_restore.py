@@ -4,6 +4,7 @@ import pytest
 
 from straybit.targets.reference.restore import restore
 from straybit.targets.reference.restore_plan import batches, servers, staged_plan
+from straybit.targets.reference.virtual.backend import SimBackend
 from straybit_nodes.topology import Region, Topology
 
 
@@ -63,3 +64,13 @@ def test_every_stage_has_its_gate_and_the_small_region_comes_first():
     assert [{topology.service(name).region for name in step.services} for step in regions] == [{"eu"}, {"us"}]
     assert sum(len(step.services) for step in regions) == len(everybody)
     assert all(step.gate and step.does for step in plan)
+
+
+def test_each_batch_joins_the_members_that_resumed_before():
+    """Two servers resume at a time by default, and each batch comes to agree with all earlier ones."""
+    with SimBackend() as backend:
+        stages = restore(backend.start(Topology.gossip_only(3)), "staged").stages
+    assert [(stage.name, stage.note) for stage in stages if stage.name.startswith("start")] == [
+        ("start gossip-1 to gossip-2", "2 members agree"),
+        ("start gossip-3", "3 members agree"),
+    ]
