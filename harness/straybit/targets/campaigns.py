@@ -89,7 +89,7 @@ class TargetPlayer:
         try:
             return self.play(spec, watch_s=watch_s)
         except (BackendError, ProxyError, TargetError, OSError) as error:
-            return Record(id=spec.id, outcome=Outcome.INVALID, flips=spec.flips, why=f"the host failed: {error}")
+            return Record(id=spec.id, outcome=Outcome.INVALID, why=f"the host failed: {error}")
 
     def close(self) -> None:
         """Stop the system."""
@@ -133,13 +133,13 @@ def _add_doubt(record: Record, doubt: str) -> Record:
 
 
 def record_message(system: System, aimed: Aimed) -> Recorded:
-    """Return the first message of the kind that `aimed` names. Connections on its link are closed and opened again.
+    """Return the message that `aimed` names. Connections on its link are closed and opened again.
 
     Raises NeverCameError, naming the messages that came instead, and FlipIdError for an unknown link.
     """
     backend, link = system.backend, aimed.link
     wire = check_link(Link.parse(link), backend.links)
-    reader, seen, came = TrafficReader({link: wire}), 0, dict[str, Sent]()
+    reader, seen, came = TrafficReader({link: wire}), 0, dict[str, list[Sent]]()
 
     def has_come() -> bool:
         nonlocal seen
@@ -149,15 +149,15 @@ def record_message(system: System, aimed: Aimed) -> Recorded:
         seen = passages[-1].seq + 1 if passages else seen
         for sent in reader.read([one for one in passages if one.proxy == link]).messages:
             if sent.direction is aimed.direction:
-                came.setdefault(sent.kind, sent)
-        return aimed.kind in came
+                came.setdefault(sent.kind, []).append(sent)
+        return len(came.get(aimed.kind, ())) > aimed.ordinal
 
     with backend.proxy.observe(link):
         backend.proxy.cut(link)
-        backend.clock.wait_until(has_come, CAME_S)
-    if aimed.kind not in came:
-        there = ", ".join(came) or "nothing"
+        is_there = backend.clock.wait_until(has_come, CAME_S)
+    if not is_there:
+        there = ", ".join(f"{kind} ({len(messages)})" for kind, messages in came.items()) or "nothing"
         raise NeverCameError(f"message {aimed} never came; what came on that link, in that direction: {there}")
-    sent = came[aimed.kind]
+    sent = came[aimed.kind][aimed.ordinal]
     message = Message(sent.kind, len(sent.data), sent.fields, sent.identity)
     return describe_message(aimed, message, sent.data, f"{google_crc32c.value(sent.data):08x}")
