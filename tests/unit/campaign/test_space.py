@@ -11,7 +11,7 @@ from straybit.stats import sample_size
 from straybit.targets.reference.stepped.record import record_message
 from straybit.trial.flips import check_flip
 from straybit_faults.flip import Flip
-from straybit_faults.wire import Field, FieldClass, Message
+from straybit_faults.wire import Direction, Field, FieldClass, Message
 from straybit_nodes.topology import Topology
 
 
@@ -66,6 +66,14 @@ def test_a_census_that_no_memory_could_hold_is_refused_at_once():
         census(large, SETUP)
     assert len(faults(census(large, SETUP, ends_early=True))) == 50_008
     assert len(faults(sample(large, SETUP, Margin()))) == sample_size(0.05, 0.95, population=50_008)
+
+
+@pytest.mark.parametrize(("size", "flips"), [(50_001, "50,001"), (60_000, "50,008")])
+def test_a_sample_has_the_same_limit_as_a_census(size, flips):
+    """A sample of more than 50,000 flips is refused, also if it becomes a census."""
+    large = replace(MESSAGE, length=6251, fields=(field("body", 0, 6251),))
+    with pytest.raises(ValueError, match=rf"^{flips} flips are too many for a campaign without a limit \(50,000\)"):
+        sample(large, SETUP, Margin(), size=size)
 
 
 def test_repair_is_in_every_flip_of_the_plan():
@@ -171,7 +179,7 @@ def test_a_trials_id_is_the_same_in_every_version():
 
 def test_a_message_is_said_by_link_direction_kind_and_ordinal():
     """Direction and ordinal are optional; the error for invalid text shows the right form."""
-    assert Aimed.parse("gossip-1:gossip-2/state") == AIMED
+    assert Aimed.parse("gossip-1:gossip-2/state") == AIMED == Aimed("gossip-1:gossip-2", Direction.UP, "state")
     assert str(Aimed.parse("gossip-1:gossip-2/down/state/2")) == "gossip-1:gossip-2/down/state/2"
     for wrong in ("gossip-1:gossip-2", "gossip-1/state", "gossip-1:gossip-2/state/x", "gossip-1:gossip-2/up/state/1/2"):
         with pytest.raises(ValueError, match=r"such as gossip-1:gossip-2"):

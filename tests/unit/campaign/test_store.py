@@ -66,7 +66,8 @@ def test_rows_stand_in_the_plans_order_whatever_ended_first(store):
 def test_the_database_has_a_row_for_each_trial(store, tmp_path):
     """Other programs get the record as JSON beside the searchable columns; a damaged file is replaced."""
     (tmp_path / DATABASE).write_bytes(b"torn")
-    (tmp_path / f"{DATABASE}.new").write_bytes(b"half")
+    for leftover in (".new", "-wal", "-shm"):
+        (tmp_path / f"{DATABASE}{leftover}").write_bytes(b"half")
     trials = played(PLAN, {"type": "SPREAD"})
     for trial in trials:
         store.put(trial)
@@ -127,6 +128,18 @@ def test_a_campaign_is_read_from_its_journals_alone(store, tmp_path):
     assert len(PLAN.flips) - 3 < len(again.done()) < len(PLAN.flips)
     conduct(again, tmp_path, Lanes(ends))
     assert again.trials() == store.trials()
+
+
+def test_a_campaign_with_only_an_old_database_keeps_its_trials(tmp_path):
+    """The trials in a database of 0.1 are copied to a journal before the database is replaced."""
+    trials = played(PLAN, {"type": "SPREAD"})[:3]
+    with closing(sqlite3.connect(tmp_path / DATABASE)) as database, database:
+        database.execute("CREATE TABLE meta AS SELECT 'backend' AS key, 'sim' AS value")
+        database.execute("INSERT INTO meta VALUES ('plan', ?)", [msgspec.json.encode(PLAN)])
+        database.execute("CREATE TABLE trials (number, record)")
+        database.executemany("INSERT INTO trials VALUES (?, ?)", enumerate(map(msgspec.json.encode, trials)))
+    conduct(read_campaign(tmp_path), tmp_path, Lanes(dies_at=0), stop=Stop(within_s=0.0))
+    assert list(read_campaign(tmp_path).trials()) == trials
 
 
 def test_a_complete_campaign_is_not_played_again(store, tmp_path):

@@ -7,6 +7,7 @@ from straybit.campaign.spec import Setup, TrialSpec
 from straybit.targets.reference.campaigns import ATTEMPTS, Player
 from straybit.targets.reference.traffic import BUCKET
 from straybit_nodes.defences import GROUPS
+from straybit_nodes.gossip.rules import Rules
 
 BODY = "1/lb-1:storage-1/up/request/0/body/9"
 
@@ -77,7 +78,9 @@ def test_a_trial_that_is_repeated_gets_a_new_cluster(player, started):
 
 def test_a_trial_writes_its_own_keys_on_every_backend(player, started):
     """They decide which nodes store an object, and so on which links its messages are."""
-    player.attempts("sim", spec(BODY, "2008"))
+    (trial,) = player.attempts("sim", spec(BODY, "2008"))
+    assert (trial.id, trial.outcome) == ("a-7", "DETECTED")
+    assert trial.replay.startswith(f"straybit replay {BODY} --defences 2008 --backend sim --seed 0 --servers 3 3")
     objects = started[0].control("storage-1").objects()
     assert {each.key.split("/")[0] for each in objects if each.key and each.bucket == BUCKET} == {"000007-0"}
 
@@ -91,3 +94,17 @@ def test_a_cluster_that_cannot_start_is_the_hosts_failure(player, monkeypatch):
     monkeypatch.setattr(player.clusters, "launch", fails)
     found = player.attempts("sim", spec(BODY))
     assert [(trial.outcome, trial.why) for trial in found] == [("INVALID", "the host failed: no memory")] * ATTEMPTS
+
+
+def test_a_cluster_has_the_trials_seed_and_long_timeouts(player, monkeypatch):
+    """The seed decides the bytes of a message; with short timeouts, a late replica would be replaced by another."""
+    asked = []
+
+    def launch(wanted):
+        asked.append(wanted[1])
+        raise BackendError("no memory")
+
+    monkeypatch.setattr(player.clusters, "launch", launch)
+    player.attempts("sim", TrialSpec(id="a-7", flips=(BODY,), setup=Setup(defences=("gossip-crc",), seed=5)))
+    assert (asked[0].seed, asked[0].defences) == (5, {"gossip-crc"})
+    assert asked[0].rules.deadline_s > Rules().deadline_s

@@ -5,9 +5,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from straybit import BitFlip
+from straybit import BitFlip, BitRot, Kill
 from straybit.target import Notice
+from straybit.targets.reference.host_faults import HostReceipt
 from straybit.targets.reference.system import ClusterSystem
+from straybit.workload.s3_clients import Reply
 from straybit_nodes.topology import Topology
 
 from .conftest import CRC, receipt_of
@@ -126,8 +128,113 @@ def test_the_aftershock_restarts_everybody(cluster, system):
 def test_a_trial_with_traffic_of_its_own_cannot_be_replayed(cluster, system):
     """A trial with custom traffic or a custom probe has no replay command, and other trials have one."""
     cluster.backend = "sim"
-    cluster.spec = SimpleNamespace(defences=frozenset(), seed=4, topology=Topology())
-    line = f"straybit replay {FLIP} --defences none --backend sim --seed 4"
-    assert system.replay_command([FLIP], {"recovered": 1.5}) == f"{line} --budget recovered=1.5s"
+    cluster.spec = SimpleNamespace(defences=frozenset({"gossip-crc"}), seed=4, topology=cluster.topology)
+    line = f"straybit replay {FLIP} --defences gossip-crc --backend sim --seed 4"
+    assert system.replay_command([FLIP], {"recovered": 1.5}) == f"{line} --budget recovered=1.5s --gossip-only 3"
     for own in ({"traffic": SimpleNamespace()}, {"steady": lambda _: ()}):
         assert ClusterSystem(cluster, **own).replay_command([FLIP], {}) == ""
+
+
+def test_trials_on_one_cluster_may_overlap(system):
+    """A second trial can begin and end while the first one runs."""
+    other = BitFlip("gossip-1:gossip-3", message="state", field="version", bit=62)
+    system.backend.spec = SimpleNamespace(defences=frozenset(), seed=0, topology=system.backend.topology)
+    system.backend.backend = "sim"
+    with system.trial(FLIP) as first, system.trial(other) as second:
+        pass
+    assert (first.record.outcome, second.record.outcome) == ("MASKED", "MASKED")
+
+
+def test_a_probe_of_the_test_decides_whether_a_trial_can_begin(cluster):
+    """A custom probe replaces the cluster's doubts, but a wrong value still prevents a trial."""
+    cluster.doubt = ("gossip-1 has marked gossip-3 as failed",)
+    assert ClusterSystem(cluster).prepare([FLIP]) == cluster.doubt
+    system = ClusterSystem(cluster, steady=lambda _: ["the till is closed"])
+    assert [*system.prepare([FLIP])] == ["the till is closed"]
+    cluster.believe("gossip-2")
+    assert "which gossip-3 never announced" in system.prepare([FLIP])[1]
+
+
+def test_a_service_that_a_test_stopped_does_not_prevent_recovery(cluster, system):
+    """The cluster is steady if nothing is wrong with the services that still run."""
+    cluster.disagreements = lambda _, *, tolerate_away: () if tolerate_away else ("gossip-3 is not in service",)
+    assert [*system.steady()] == []
+
+
+class FakeS3:
+    """A client of one store; `objects` has the bodies by bucket and key."""
+
+    def __init__(self, objects):
+        self.objects = objects
+
+    def create_bucket(self, bucket):
+        self.objects.setdefault(bucket, {})
+        return Reply(ok=True)
+
+    def put(self, bucket, key, body):
+        if bucket not in self.objects:
+            return Reply(ok=False, status=404, code="NoSuchBucket")
+        self.objects[bucket][key] = body
+        return Reply(ok=True)
+
+    def get(self, bucket, key):
+        return Reply(ok=True, body=self.objects[bucket][key])
+
+
+@pytest.fixture
+def objects(cluster):
+    """The objects of a cluster with two balancers, by bucket and key."""
+    stored = {}
+    cluster.topology, cluster.spec = Topology.sized(eu=(3, 2)), SimpleNamespace(seed=0)
+    cluster.s3, cluster.keep = lambda _: FakeS3(stored), lambda _, make: make()
+    cluster.endpoints = lambda: dict.fromkeys(("lb-1", "lb-2"))
+    cluster.views = dict
+    return stored
+
+
+def prepared(cluster, **options):
+    """Return the system of a trial on a link between storage nodes, and the answers to its first requests."""
+    system = ClusterSystem(cluster, **options)
+    system.prepare([BitFlip("storage-1:storage-2", message="request", field="body", bit=0)])
+    return system, [*system.drive("storage-1:storage-2")]
+
+
+def test_each_trial_writes_keys_of_its_own(cluster, objects):
+    """Keys have a new prefix in each trial, unless the caller names one."""
+    answers = [answer for keys in ("", "", "mine") for answer in prepared(cluster, keys=keys)[1]]
+    assert [(answer.wrong, answer.noticed_by, answer.lost) for answer in answers] == [("", "", False)] * 6
+    assert [*objects["straybit-trial"]] == ["t00000/0", "t00001/0", "mine/0"]
+
+
+def test_what_a_trial_wrote_is_read_again_through_every_balancer(cluster, objects):
+    """An object that changed after its first read is found."""
+    system, _ = prepared(cluster, keys="mine")
+    objects["straybit-trial"]["mine/0"] = b"other"
+    assert [(answer.link, answer.request, answer.wrong) for answer in system.reread()] == [
+        (f"client:{balancer}", "GET /straybit-trial/mine/0", "was answered with other bytes than were written")
+        for balancer in ("lb-1", "lb-2")
+    ]
+
+
+ROT = HostReceipt(BitRot("storage-1", "box", "price", offset=1, bit=1), at=0.0, before=ord("9"), after=ord(";"))
+
+
+@pytest.mark.parametrize(
+    ("reply", "wrong", "noticed_by"),
+    [
+        (Reply(ok=True, body=b"1;.99"), "was answered with a byte that rotted on a disk", ""),
+        (Reply(ok=True, body=b"19.99"), "", ""),
+        (Reply(ok=False, body=b"1;.99", noticed_by="client:checksum"), "", "client:checksum"),
+    ],
+)
+@pytest.mark.usefixtures("objects")
+def test_an_object_is_rotten_only_if_a_client_accepts_the_rotten_byte(cluster, reply, wrong, noticed_by):
+    """Each balancer is asked for the object; rot from before the trial and other faults are ignored."""
+    cluster.s3 = lambda _: SimpleNamespace(get=lambda bucket, key: {("box", "price"): reply}[bucket, key])
+    system = ClusterSystem(cluster)
+    cluster.struck.append(ROT)
+    system.prepare([FLIP])
+    cluster.struck += [HostReceipt(Kill("storage-2"), at=0.0, before=None, after=None), ROT]
+    assert [(answer.link, answer.request, answer.wrong, answer.noticed_by) for answer in system.reread()] == [
+        (f"client:{balancer}", "GET /box/price", wrong, noticed_by) for balancer in ("lb-1", "lb-2")
+    ]
