@@ -13,6 +13,7 @@ import pytest
 from straybit import BitFlip
 from straybit.campaign.spec import Aimed, Setup, TrialSpec
 from straybit.cli import main
+from straybit.target import System
 from straybit.targets.campaigns import TargetPlayer, record_message
 from straybit.targets.find import find_target
 from straybit.targets.reference.campaigns import Player
@@ -20,12 +21,20 @@ from straybit.targets.start import reusable, start_target
 from straybit.trial.budgets import BUDGETS
 
 
+@pytest.fixture(autouse=True)
+def short_waits(monkeypatch):
+    """These servers do nothing between requests, so waiting longer would show nothing more."""
+    monkeypatch.setattr("straybit.target.QUIET_S", 0.1)
+    monkeypatch.setattr("straybit.target.LOOKS", 1)
+    monkeypatch.setattr(System, "steady_s", 0.0)
+    for budget in ("detected", "recovered"):
+        monkeypatch.setitem(BUDGETS, budget, 0.5)
+
+
 @pytest.fixture
 def straybit(monkeypatch, capsys):
     """Run a command beside the targets, and return its exit code and what it said."""
     monkeypatch.chdir(Path(__file__).parent)
-    for budget in ("detected", "recovered"):  # a wrong price stays wrong, however long one waits
-        monkeypatch.setitem(BUDGETS, budget, 0.5)
 
     def run(*words):
         monkeypatch.setattr(sys, "argv", ["straybit", *map(str, words)])
