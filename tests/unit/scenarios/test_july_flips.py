@@ -50,8 +50,12 @@ def test_nobody_is_asked_any_more_once_the_time_is_over(july):
 
 @pytest.mark.parametrize("arrived", [True, False])
 def test_flips_that_nobody_acknowledges_are_not_brought_about(july, arrived):
-    """All flips were sent, but that does not mean that they were delivered."""
+    """All flips were sent, but that does not mean that they were delivered; July looks for damage meanwhile."""
+    looks = []
     july.run.wait_until = lambda is_over, *_, **__: is_over()
     july.run.together = lambda *calls: [call() for call in calls]
-    trial = SimpleNamespace(flips=july.plan.flips, unsent=tuple, look=list, wait_delivered=lambda _: arrived)
+    trial = SimpleNamespace(
+        flips=july.plan.flips, unsent=tuple, look=lambda: looks.append(1), wait_delivered=lambda _: arrived
+    )
     assert july.bring_about(trial) is arrived
+    assert looks

@@ -68,6 +68,12 @@ def test_who_noticed_is_said_if_anybody_did():
     assert told == ["6 of 6 detected by gossip-crc", "6 of 6 detected"]
 
 
+def test_lost_objects_are_counted_apart_from_unreadable_ones():
+    """An object with wrong bytes counts as lost; one that could not be read may still be intact."""
+    found = [Stored("k", verdict, Reply(True)) for verdict in ("right", "right", "wrong", "lost", "error")]
+    assert expectations(HELD, NOTICED, found, through=1, verified=1)[-1].detail == "2 of 5 lost, 1 could not be read"
+
+
 def test_a_staged_restore_has_its_own_budget():
     """If wrong state had to be cleared, the staged restore's budget applies to the recovery."""
     slow = msgspec.structs.replace(HELD, sticky=True, phases=TrialPhases(recovered_s=9.0))

@@ -1,12 +1,16 @@
 """Watching July: when the cluster counts as down, and when a stalled host is to blame."""
 
 from contextlib import nullcontext
+from functools import partial
 from itertools import product
 from types import SimpleNamespace
+from unittest.mock import MagicMock
 
 import pytest
 
+from straybit.scenarios.july_2008 import play
 from straybit.scenarios.july_2008.play import DOWN_S, GOLDEN_S, ROLLING_S, VERIFY_S, July
+from straybit.targets.reference.virtual.clock import SimClock
 from straybit.workload.load import Load
 from straybit_nodes.topology import Topology
 
@@ -55,7 +59,7 @@ def july():
         ({"eu": (0.04, 100), "us": (0.04, 100)}, 0.0, True),
         ({"eu": (0.0, 20), "us": (1.0, 20)}, 0.0, False),
         ({"eu": (1.0, 20), "us": (0.0, 20)}, 0.0, False),
-        ({"eu": (0.0, 20), "us": (0.06, 100)}, 0.0, False),
+        ({"eu": (0.0, 20), "us": (0.05, 100)}, 0.0, False),
         ({"eu": (0.0, 20), "us": (0.0, 20)}, NOW_S - DOWN_S, True),
         ({"eu": (0.0, 20), "us": (0.0, 20)}, NOW_S - DOWN_S + 0.1, False),
         ({"eu": (0.0, 20), "us": (0.0, 40 / DOWN_S - 1)}, 0.0, False),
@@ -106,6 +110,15 @@ def test_a_collapse_may_take_seconds_to_begin(july):
     load = Told(now_s=16.5, eu=(0.5, 100 / 7), us=(0.5, 100 / 7))
     july.watch(load, SimpleNamespace(look=lambda: None), 10.5)
     assert (ends, july.down) == ([False], False)
+
+
+@pytest.mark.parametrize(("back_s", "up"), [(1.2, True), (1.1, False)])
+def test_only_the_last_three_seconds_show_that_the_cluster_is_up(july, back_s, up):
+    """A cluster that failed every request until `back_s` seconds ago is up once 40% of those three seconds are good."""
+    ends = []
+    july.run.wait_until = lambda done, within_s, every_s: ends.append(done())
+    july.watch(Told(eu=(back_s / 10, 10)), SimpleNamespace(look=tuple), NOW_S - 6)
+    assert (ends, july.down) == ([up], False)
 
 
 def test_a_stall_spoils_what_takes_time(july):
@@ -244,3 +257,31 @@ def test_the_end_is_what_came_last(july, sticky, since_s):
     load = SimpleNamespace(started_s=0.0, settled_s=lambda: 110.0, worst=lambda *window: windows.append(window))
     july.verify(load)
     assert windows == [(since_s, 110.0), (0.0, 110.0)]
+
+
+@pytest.mark.parametrize("answer_s", [0.0, 3.0])
+def test_the_final_check_waits_for_its_requests(july, answer_s):
+    """After a restore, it lasts until all of its requests have ended, even slow ones, and no longer."""
+    clock = SimClock()
+    july.run.now, july.run.phase, july.sticky = clock.now, nullcontext, True
+    july.run.wait_until = partial(clock.wait_until, every_s=0.5)
+    clock.pause(10)
+    began_s = clock.now()
+    july.verify(SimpleNamespace(started_s=0.0, settled_s=lambda: clock.now() - answer_s, worst=lambda *_: 1.0))
+    assert clock.now() - began_s == VERIFY_S + answer_s
+
+
+@pytest.mark.parametrize(("delivered", "watched_from"), [(True, [1.0]), (False, [])])
+def test_the_aftermath_begins_when_the_flips_were_read(monkeypatch, delivered, watched_from):
+    """There is none if a flip was not delivered; in both cases, the flips are removed before the recovery."""
+    run, july, armed = MagicMock(), MagicMock(), []
+    run.now.return_value = 0.0
+    trial = run.trial.return_value
+    trial.wait_felt = lambda _: run.now.configure_mock(return_value=1.0)
+    july.steady_state.return_value, july.bring_about.return_value = (None, 1.0), delivered
+    july.recover = lambda *_: armed.append(not trial.revert.called)
+    monkeypatch.setattr(play, "July", lambda _: july)
+    for judge in ("expectations", "comparison"):
+        monkeypatch.setattr(play, judge, lambda *_, **__: ())
+    play.JULY_2008.play(run)
+    assert ([call.args[-1] for call in july.watch.call_args_list], armed) == (watched_from, [False])

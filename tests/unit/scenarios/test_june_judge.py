@@ -305,7 +305,9 @@ def test_trials_carry_when_they_were_felt():
 def test_undelivered_flip_is_invalid():
     """A request that never reached a storage node proves nothing."""
     facts = seen(defended=False, receipts=[receipt(w, delivered=None) for w in PLAN.damaged])
-    assert {t.outcome for t in trials(facts)} == {Outcome.INVALID}
+    assert {(t.outcome, t.why) for t in trials(facts)} == {
+        (Outcome.INVALID, "the request did not reach a storage node")
+    }
 
 
 def test_table_of_modes_adds_up():

@@ -43,7 +43,10 @@ def test_enough_is_damaged_in_every_mode(unit):
 )
 def test_writes_go_on_until_there_is_enough(monkeypatch, name, wanted, count):
     """A plan grows until it reaches each required number, and no further."""
-    assert count(june_plan(Topology(), 1)) < wanted
+    plan = planned(1)
+    assert count(plan) < wanted
+    monkeypatch.setattr(plan_module, name, count(plan))
+    assert june_plan(Topology(), 1) == plan
     monkeypatch.setattr(plan_module, name, wanted)
     assert count(june_plan(Topology(), 1)) >= wanted
 

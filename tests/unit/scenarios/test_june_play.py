@@ -153,7 +153,7 @@ def test_the_golden_stretch_lasts_as_long_as_it_must(plan):
 
 
 @pytest.mark.parametrize(("unit", "kind"), [("byte", "setbyte"), ("bit", "bitflip")])
-def test_the_fault_is_on_every_request_that_the_balancer_relays(unit, kind):
+def test_the_fault_is_on_every_request_that_the_balancer_relays(monkeypatch, unit, kind):
     """The balancer is faulty until it is removed; only this fault's receipts count."""
     plan = june_plan(Topology(), 2, unit=unit)
     run, armed = FakeRun(), {}
@@ -169,6 +169,9 @@ def test_the_fault_is_on_every_request_that_the_balancer_relays(unit, kind):
     assert armed == {link.name: kind for link in Topology().links() if link.name.startswith(f"{plan.balancer}:storage")}
     assert [receipt.link for receipt in june.receipts()] == [*armed]
     assert {receipt.toxic for receipt in june.receipts()} == {"june"}
+    monkeypatch.setattr(june_2008, "wait_steady", lambda *_, **__: SimpleNamespace(since=0.0))
+    june.take_out()
+    assert armed == {}
 
 
 @pytest.mark.parametrize(("late_s", "recovered_s"), [(1.5, 1.5), (-0.5, 0.0), (None, None)])

@@ -1,6 +1,5 @@
 """Running a scenario to get a folder with a verdict, when things go wrong. These tests need no cluster."""
 
-from pathlib import Path
 from types import SimpleNamespace
 
 import msgspec
@@ -238,10 +237,10 @@ def test_a_run_says_how_it_was_called_and_what_it_played_on(tmp_path):
 
 
 def test_a_run_is_named_after_its_folder(tmp_path):
-    """The name is generated only once."""
+    """The name is generated only once, and missing parents of the folder are created."""
     name = run_id("mine", 3, "gossip-crc,value-bounds")
     assert name.startswith("mine-gossip-crc+value-bounds-3-20")
-    assert perform(raises(ValueError("x")), Settings(), Backend(), Path(tmp_path / name)).run_id == name
+    assert perform(raises(ValueError("x")), Settings(), Backend(), tmp_path / "out" / name).run_id == name
 
 
 def test_a_function_becomes_a_scenario():

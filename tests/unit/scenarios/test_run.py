@@ -4,14 +4,18 @@ from types import SimpleNamespace
 
 import pytest
 
+from straybit.journal.file import Journal
 from straybit.journal.records import Trial
 from straybit.outcome import Outcome
 from straybit.scenarios import run as run_module
+from straybit.scenarios.run import Run
 from straybit.targets.reference.restore import RestoreError, StageResult
+from straybit.targets.reference.virtual.clock import SimClock
 from straybit.workload.checked_client import BUCKET
 from straybit.workload.ledger import digest
 from straybit.workload.load import RequestResult
 from straybit.workload.s3_clients import Reply
+from straybit_nodes.gossip.rules import Rules
 
 GONE = Reply(False, 0, "ReadTimeoutError")
 BUSY = Reply(False, 503, "SlowDown")
@@ -82,6 +86,17 @@ def test_scan_gives_up_in_time(run, world, monkeypatch):
     assert 2 <= len(world.calls) <= 4
 
 
+@pytest.mark.parametrize(("how", "requests"), [({}, [12, 20]), ({"pace": 2.0}, [6, 10])], ids=["usual", "slow motion"])
+def test_the_load_grows_with_the_region_and_slows_with_the_run(cluster, tmp_path, how, requests):
+    """Three and five storage nodes get two requests a second each, for two seconds; slow motion halves that."""
+    cluster.clock, cluster.spec.rules = SimClock(), Rules()
+    with Journal(tmp_path / "journal.ndjson", clock=cluster.clock.now) as journal:
+        run = Run(cluster, journal, seed=3, budgets={}, **how)
+        with run.load(lambda *_: True, per_storage=2) as load:
+            cluster.clock.pause(1.99)
+    assert [load.success(region, 0, 2).ok for region in ("eu", "us")] == requests
+
+
 def test_samples_are_put_into_their_bins(run):
     """Samples are counted in half-second bins, by region."""
     seconds = [("eu", 0.0, True), ("eu", 0.499, False), ("eu", 0.5, True), ("us", 0.7, True), ("us", 2.0, False)]
@@ -123,12 +138,14 @@ def test_an_expectation_is_recorded_and_returned(run):
         ("it comes true", "gossip-2 holds 7", True),
         ("nothing is lost", "1 of 2", False),
         ("no widespread failure", "", False),
+        ("it is masked", "", False),
     ],
 )
 def test_a_dangerous_outcome_is_expected_if_an_expectation_names_it(run, text, detail, is_named):
     """An expectation may name the outcome or quote its reason; any other dangerous outcome fails the run."""
     run.record(Trial(id="t1", outcome=Outcome.SPREAD, why="gossip-2 holds 7"))
     run.record(Trial(id="t2", outcome=Outcome.CRASH))
+    run.record(Trial(id="t3", outcome=Outcome.MASKED))
     run.expect(text, True, detail)
     assert run.told[-1].about == (("t1",) if is_named else ())
 

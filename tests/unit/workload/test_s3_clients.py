@@ -11,7 +11,7 @@ import pytest
 from botocore.parsers import ResponseParserError, RestXMLParser
 
 from straybit.outcome import by_luck
-from straybit.workload.s3_clients import MODES, PARSE, S3
+from straybit.workload.s3_clients import MODES, PARSE, S3, Reply
 
 BODY = b"four score and seven"
 CRC32 = base64.b64encode(zlib.crc32(BODY).to_bytes(4, "big")).decode()
@@ -28,6 +28,13 @@ class Server(ThreadingHTTPServer):
         super().__init__(("127.0.0.1", 0), Handler)
         self.status, self.headers, self.body = 200, {}, b""
         self.sent = []
+        self.keeps_alive = False
+        self.disconnected = threading.Event()
+
+    def close_request(self, request):
+        """Record the end of a connection."""
+        super().close_request(request)
+        self.disconnected.set()
 
     def reply(self, status=200, body=b"", **headers):
         """Set the reply to all further requests; `_` in a header's name stands for `-`."""
@@ -48,8 +55,7 @@ class Handler(BaseHTTPRequestHandler):
         self.send_response(self.server.status)
         for name, value in ({"Content-Length": str(len(self.server.body))} | self.server.headers).items():
             self.send_header(name, value)
-        self.send_header("Connection", "close")
-        self.close_connection = True
+        self.send_header("Connection", "keep-alive" if self.server.keeps_alive else "close")
         self.end_headers()
         self.wfile.write(self.server.body)
 
@@ -112,7 +118,42 @@ def test_reply_of_a_put_and_a_get(server, client):
     server.reply(ETag='"abc"', body=BODY)
     assert client().get("bucket", "key").body == BODY
     server.reply(ETag='"abc"')
-    assert client().put("bucket", "key", BODY).etag == "abc"
+    assert client().put("bucket", "key", BODY) == Reply(True, etag="abc")
+
+
+@pytest.mark.parametrize(("keys", "signer"), [(("mine", "secret"), "mine"), (("mine", ""), "straybit")])
+def test_requests_are_signed_with_the_given_keys(server, client, monkeypatch, keys, signer):
+    """Unless both keys are given, the client signs with placeholders."""
+    loader = client()._client._loader  # a new one would take 0.2 s to read the description of S3 again
+    monkeypatch.setattr("botocore.session.create_loader", lambda *_: loader)
+    with closing(S3(f"http://127.0.0.1:{server.server_port}", keys=keys)) as s3:
+        s3.get("bucket", "key")
+    ((_, _, sent, _),) = server.sent
+    assert f"Credential={signer}/" in sent["authorization"]
+
+
+def test_closing_a_client_ends_its_connection(server, client):
+    """The connection stays open for further requests until then."""
+    server.keeps_alive = True
+    s3 = client()
+    assert s3.put("bucket", "key", BODY).ok
+    assert not server.disconnected.is_set()
+    s3.close()
+    assert server.disconnected.wait(5)
+
+
+@pytest.mark.parametrize(
+    ("reply", "refusal"),
+    [
+        (Reply(True), ""),
+        (Reply(False, 0, "ReadTimeoutError"), ""),
+        (Reply(False, 400, "BadDigest"), "http:400:BadDigest"),
+        (Reply(False, 200, noticed_by="client:checksum"), "client:checksum"),
+    ],
+)
+def test_a_refusal_names_who_noticed(reply, refusal):
+    """Neither a success nor a missing reply is a refusal."""
+    assert reply.refusal == refusal
 
 
 @pytest.mark.parametrize(("status", "code"), [(404, "NoSuchKey"), (400, "BadDigest"), (503, "SlowDown")])
