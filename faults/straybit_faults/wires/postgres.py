@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator, Sequence
+from functools import partial
 from typing import NamedTuple
 
 import msgspec
@@ -26,6 +27,7 @@ from straybit_faults.wires.pg_replication import COPIED, Replication
 from straybit_faults.wires.recent import Recent
 from straybit_faults.wires.sql import abridged, data_in_sql, renamed, titles
 from straybit_faults.wires.tls import OPAQUE, RECORDS
+from straybit_faults.wires.tls import SETUP as TLS_SETUP
 
 MAX_STATEMENTS = 1_024
 """Maximum number of prepared statements remembered for each connection; the same limit applies to portals."""
@@ -45,6 +47,10 @@ def _values(name: str) -> tuple[Part | Repeat, ...]:
 
 _HEADER = (Part("type", 1, C.TYPE), number("length", 4, C.LENGTH))
 _CODE = number("code", 4, C.TYPE)
+_METHOD = number("method", 4, C.TYPE)
+_SECRET = Part("secret", cls=C.PROTOCOL)
+_KEY = (number("process", 4, C.PROTOCOL), _SECRET)
+_OPTIONS = Repeat(b"\0", (Part("name{}", b"\0", C.PROTOCOL), Part("value{}", b"\0", C.PROTOCOL)))
 _TYPES = _list("types", number("type{}", 4, C.TYPE))
 _FORMATS = _list("formats", number("format{}", 2, C.FLAGS))
 _COPY = Kind("copy_response", (Part("format", 1, C.FLAGS), *_FORMATS))
@@ -65,10 +71,10 @@ _BOTH: dict[bytes, Kind | Kinds | Expected] = {b"d": Expected(5, COPIED), b"c": 
 _REPLIES: dict[bytes, Kind | Kinds | Expected] = {
     b"R": Kinds(
         5,  # the method: 0 is success
-        {b"\0\0\0\0": Kind("authentication_ok", (number("method", 4, C.TYPE),))},
-        other=Kind("authentication", (number("method", 4, C.TYPE), Part("data"))),
+        {b"\0\0\0\0": Kind("authentication_ok", (_METHOD,))},
+        other=Kind("authentication", (_METHOD, Part("data", cls=C.PROTOCOL))),
     ),
-    b"K": Kind("backend_key_data", (number("process", 4), Part("secret"))),
+    b"K": Kind("backend_key_data", _KEY),
     b"S": Kind("parameter_status", (Part("name", b"\0"), Part("value", b"\0"))),
     b"v": Kind("negotiate_protocol_version", (number("version", 4, C.PROTOCOL), Part("options"))),
     b"Z": Kind("ready_for_query", (Part("status", 1, C.FLAGS),)),
@@ -111,7 +117,7 @@ _REQUESTS: dict[bytes, Kind | Kinds | Expected] = {
     b"X": Kind("terminate"),
     b"F": Kind("function_call", (number("function", 4), *_FORMATS, *_values("param"), number("result", 2, C.FLAGS))),
     b"f": Kind("copy_fail", (Part("reason", b"\0"),)),
-    b"p": Kind("password", (Part("secret"),)),
+    b"p": Kind("password", (_SECRET,)),
     **_BOTH,
 }
 
@@ -146,14 +152,11 @@ _UP = Frames(  # the first packet has no type, so it begins with a zero of its l
     kinds=Kinds(
         4,
         {
-            b"\x00\x03": Kind(
-                "startup",
-                (number("version", 4, C.PROTOCOL), Repeat(b"\0", (Part("name{}", b"\0"), Part("value{}", b"\0")))),
-            ),
+            b"\x00\x03": Kind("startup", (number("version", 4, C.PROTOCOL), _OPTIONS)),
             b"\x04\xd2": Kinds(
                 6,
                 {
-                    b"\x16\x2e": Kind("cancel_request", (_CODE, number("process", 4), Part("secret"))),
+                    b"\x16\x2e": Kind("cancel_request", (_CODE, *_KEY)),
                     b"\x16\x2f": Kind("ssl_request", (_CODE,), answer=_encryption(b"S", RECORDS)),
                     b"\x16\x30": Kind("gssenc_request", (_CODE,), answer=_encryption(b"G", _SEALED)),
                 },
@@ -241,9 +244,10 @@ class _Session:
     def _ask(self, kind: str, words: dict[str, bytes]) -> _Statement:
         """Return the statement that a request refers to."""
         if kind in {"query", "parse"}:
-            statement = _Statement(abridged(words.get("sql", b"")))
+            sql = words.get("sql", b"")
+            statement = _Statement("WITH ... FROM pg_type" if sql.startswith(_TYPE_SEARCH) else abridged(sql))
             if statement.identity == "START_REPLICATION ...":
-                statement.replication = Replication(words["sql"])
+                statement.replication = Replication(sql)
         elif kind in {"describe", "close"}:
             statement = self._find(words.get("what", b""), words.get("name", b""))
         elif kind == "bind":
@@ -311,6 +315,8 @@ def _row(message: Message, columns: Sequence[str]) -> Iterator[Field]:
 _ASKING = frozenset({*_ENDS, "flush"})
 _COPYING = frozenset({"copy_data", *_DATA_ENDS})
 _WORDS = frozenset({"sql", "statement", "portal", "what", "name"})
+_TYPE_SEARCH = b"WITH RECURSIVE typeinfo_tree("
+"""How asyncpg begins to look up types. Only nested queries name the catalogue, and `abridged` leaves those out."""
 
 
 # -- what the messages mean --------------------------------------------------------------------------------------------
@@ -334,15 +340,13 @@ def _error(message: WholeMessage) -> str:
 
 _SQLSTATE = re.compile(rb"\0C([0-9A-Z]{5})\0")
 
-_SETUP = (
-    "STARTUP SET KEEPALIVE STATUS FEEDBACK ssl_request gssenc_request encryption_accepted encryption_refused terminate"
-)
+_SETUP = "STARTUP SET SHOW KEEPALIVE STATUS FEEDBACK gssenc_request encryption_accepted encryption_refused terminate"
 WIRE = Framed(
     "postgres",
     _UP,
     down=_DOWN,
     opening=rb"\x00\x00..(\x00\x03\x00.[a-z_]|\x04\xd2\x16[\x2e-\x30])",
-    setup={*_SETUP.split(), "handshake", "change_cipher_spec"},
+    setup={*_SETUP.split(), *TLS_SETUP},
     session=_Session,
     identity="SELECT ... FROM account",
     renamed={
@@ -351,7 +355,7 @@ WIRE = Framed(
         "rows": ("column.NAME", "column.NAME.length", "columnN", "old.NAME", "old.NAME.length", "oldN"),
     },
     about=About(
-        values=data_in_sql,
+        values=partial(data_in_sql, standard=True),
         error=_error,
         is_setup=_is_setup,
         opaque=OPAQUE,

@@ -62,20 +62,32 @@ _WITH_DATA = re.compile(
     rb"(?>\s+|%s)*(?:SELECT|INSERT|REPLACE|UPDATE|DELETE|MERGE|VALUES|WITH|CALL|EXECUTE)\b" % _COMMENT,
     re.IGNORECASE | re.DOTALL,
 )
-_LITERAL = re.compile(
-    _COMMENT  # matched so that its content is skipped
-    + rb"""|(?:["`]?\b(?P<name>\w+)["`]?\s*(?:=|<>|!=|<=?|>=?|\bI?LIKE\b)\s*)?"""  # compared with, or assigned to
-    rb"""(?:'(?P<text>[^'\\]*(?:(?:''|\\.)[^'\\]*)*)(?:'|\\?\Z)(?P<table>\s*::\s*reg(?:class|type))?"""
-    rb"""|(?<![\w$."`])(?P<number>-?\d+(?:\.\d+)?)(?:e[+-]?\d+)?(?![\w."`]))""",
-    re.IGNORECASE | re.DOTALL,
-)
+_ESCAPED = rb"[^'\\]*(?:(?:''|\\.)[^'\\]*)*"
 
 
-def data_in_sql(message: WholeMessage) -> Iterator[Value]:
-    """Yield the values of rows, parameters and copied data, literals, and the numbers in a result unless they are 0."""
+def _literal(text: bytes) -> re.Pattern[bytes]:
+    """Return a pattern for literals, given one for what stands between the quotes of a text."""
+    return re.compile(
+        _COMMENT  # matched so that its content is skipped
+        + rb"""|(?:["`]?\b(?P<name>\w+)["`]?\s*(?:=|<>|!=|<=?|>=?|\bI?LIKE\b)\s*)?"""  # compared with, or assigned to
+        rb"""(?:'(?P<text>%s)(?:'|\\?\Z)(?P<table>\s*::\s*reg(?:class|type))?"""
+        rb"""|(?<![\w$."`])(?P<number>-?\d+(?:\.\d+)?)(?:e[+-]?\d+)?(?![\w."`]))""" % text,
+        re.IGNORECASE | re.DOTALL,
+    )
+
+
+_LITERAL = _literal(_ESCAPED)
+_STANDARD_LITERAL = _literal(rb"(?<=\bE')%s|[^']*(?:''[^']*)*" % _ESCAPED)
+
+
+def data_in_sql(message: WholeMessage, *, standard: bool = False) -> Iterator[Value]:
+    """Yield the values of rows, parameters and copied data, literals, and the numbers in a result unless they are 0.
+
+    With `standard`, a backslash escapes only in `E'...'`, as in PostgreSQL; otherwise in every text, as in MySQL.
+    """
     for field in message.fields:
         if field.name == "sql" and message.kind in ("query", "parse", "prepare"):
-            yield from _literals(message, field)
+            yield from _literals(message, field, _STANDARD_LITERAL if standard else _LITERAL)
         elif field.cls is not FieldClass.PAYLOAD or field.number:
             continue
         elif field.name.startswith(("param", "column", "old", "data", "wal")) or (
@@ -87,7 +99,7 @@ def data_in_sql(message: WholeMessage) -> Iterator[Value]:
 _NEXT_ROW = re.compile(rb"\)\s*,\s*\(")
 
 
-def _literals(message: WholeMessage, sql: Field) -> Iterator[Value]:
+def _literals(message: WholeMessage, sql: Field, literal: re.Pattern[bytes]) -> Iterator[Value]:
     """Yield the texts and numbers in a statement. Keywords and names are no data: a flip there is a syntax error.
 
     They are numbered within each row, as restores insert thousands of rows in one statement.
@@ -95,7 +107,7 @@ def _literals(message: WholeMessage, sql: Field) -> Iterator[Value]:
     stop = sql.at + (sql.length or 0)
     if _WITH_DATA.match(message.data, sql.at, stop):
         number, end = 0, sql.at
-        for match in _LITERAL.finditer(message.data, sql.at, stop):
+        for match in literal.finditer(message.data, sql.at, stop):
             group = match.lastgroup
             if group in ("text", "number"):
                 number = 1 if _NEXT_ROW.search(message.data, end, match.start()) else number + 1

@@ -5,10 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 import pytest
+from talks import heard
 
+from straybit.check.reading import is_setup
 from straybit.testing import Connection, check_wire
 from straybit_faults.proxy.reader import UnreadableError
-from straybit_faults.wire import Message, Part
+from straybit_faults.wire import FieldClass, Message, Part
 from straybit_faults.wires.postgres import MAX_STATEMENTS, WIRE
 from straybit_faults.wires.sql import abridged
 
@@ -283,3 +285,40 @@ def test_replication_is_read_soundly() -> None:
     """A replication stream passes `check_wire` however it is cut or damaged."""
     down = BOTH + wal(*RELATION) + wal(b"U\0\0\0\7K", sized(b"8"), b"N", sized(b"9", b"~"))
     check_wire(WIRE, LOGICAL, down + wal(b"S\0\0\0\1\1") + wal(*STREAMED))
+
+
+@pytest.mark.parametrize(
+    ("condition", "values"),
+    [
+        (rb"a LIKE 'x' ESCAPE '\' AND b = 'y'", {"a": b"x", "literal2": b"\\", "b": b"y"}),
+        (rb"a = 'C:\' AND b = 7", {"a": b"C:\\", "b": b"7"}),
+        (rb"a = E'it\'s' AND b = 'it''s'", {"literal1": rb"it\'s", "b": b"it''s"}),
+        (rb"a LIKE'x\' AND b = 7", {"a": b"x\\", "b": b"7"}),
+    ],
+)
+def test_a_backslash_escapes_only_after_an_e(condition: bytes, values: dict[str, bytes]) -> None:
+    """A text may end in a backslash, and what follows it is no text."""
+    (query,) = heard("postgres", b">" + packet(b"Q", b"SELECT * FROM t WHERE " + condition + b"\0"))
+    assert query.values == values
+
+
+def test_a_login_has_no_payload() -> None:
+    """Random flips hit no user, database, password or key."""
+    talk = (
+        b">" + STARTUP,
+        b"<" + packet(b"R", b"\0\0\0\5salt"),
+        b">" + packet(b"p", b"secret\0"),
+        b"<" + packet(b"R", bytes(4)) + packet(b"K", bytes(8)),
+    )
+    login = [*heard("postgres", *talk), *heard("postgres", b">\0\0\0\x10\x04\xd2\x16\x2e" + bytes(8))]
+    assert [field.name for one in login for field in one.fields if field.cls is FieldClass.PAYLOAD] == []
+
+
+@pytest.mark.parametrize(
+    "sql",
+    [b"show transaction isolation level", b"WITH RECURSIVE typeinfo_tree(oid) AS (SELECT 1 FROM (TABLE a) AS ti"],
+)
+def test_what_drivers_ask_about_the_server_is_setup(sql: bytes) -> None:
+    """Settings and asyncpg's search for types are no data, and neither are the answers."""
+    talk = heard("postgres", b">" + packet(b"P", b"\0" + sql + b"\0", 0), b"<" + row(b"1"))
+    assert [is_setup(one) for one in talk] == [True, True]
