@@ -21,6 +21,7 @@ from typing import ClassVar
 
 from straybit_faults.about import About, Value, WholeMessage, whole
 from straybit_faults.wire import Conversation, Direction, Field, FieldClass, Message, Part, Wire
+from straybit_faults.wires.header_names import header_class
 from straybit_faults.wires.pending import Pending
 
 MAX_HEAD = 65_536
@@ -195,7 +196,7 @@ def _layout(line: re.Match[bytes], parts: _Parts, data: bytes, stop: int, length
         if size:
             name = match[1].decode().lower()
             found = FieldClass.CHECKSUM if name.startswith("x-amz-checksum-") else _CLASSES.get(name)
-            yield Field(f"header.{name}", match.start(2), size, found or FieldClass.PAYLOAD)
+            yield Field(f"header.{name}", match.start(2), size, found or header_class(name))
     if length != 0:
         yield Field("body", stop, None if length == -1 else length)
 
@@ -305,8 +306,8 @@ class _Down(_Parser):
 # -- what the messages mean --------------------------------------------------------------------------------------------
 
 _QUERY = re.compile(rb"[?&]([^=&#]+)=([^&#]+)")
-_SIGNED = (b"x-amz-", b"signature", b"expires", b"awsaccesskeyid")
-"""Parts of a signed URL, which are no data."""
+_ACCESS = re.compile(r"^(?:x-amz-|x-goog-|signature|sig$|expires|awsaccesskeyid)|password|secret", re.IGNORECASE)
+"""Parts of a signed URL, and credentials that `header_class` does not know. They are no data."""
 
 
 def _data(message: WholeMessage) -> Iterator[Value]:
@@ -316,8 +317,9 @@ def _data(message: WholeMessage) -> Iterator[Value]:
             yield whole(message, field, "body")
         elif field.name == "target":
             for match in _QUERY.finditer(message.data, field.at, field.at + (field.length or 0)):
-                if not match[1].lower().startswith(_SIGNED):
-                    yield Value(match[1].decode("latin-1"), field.name, match.start(2), len(match[2]))
+                name = match[1].decode("latin-1")
+                if header_class(name) is FieldClass.PAYLOAD and not _ACCESS.search(name):
+                    yield Value(name, field.name, match.start(2), len(match[2]))
 
 
 def _error(message: WholeMessage) -> str:

@@ -1,10 +1,11 @@
 """What the wire `http1` says when it cannot read on, and what it never holds back."""
 
 import pytest
+from talks import heard
 
 from straybit.testing import Connection
 from straybit_faults.proxy.reader import UnreadableError
-from straybit_faults.wire import Field, Message, Part
+from straybit_faults.wire import Field, FieldClass, Message, Part
 from straybit_faults.wires import UnknownWireError, find_wire
 from straybit_faults.wires.http1 import MAX_HEAD, MAX_PIPELINED
 
@@ -126,3 +127,12 @@ def test_both_sides_stop_after_an_upgrade() -> None:
         connection.down.feed(b"HTTP/1.1 101 UPGRADED\r\n\r\n")
     with pytest.raises(UnreadableError, match="upgrade"):
         connection.up.feed(b"GET / HTTP/1.1\r\n\r\n")
+
+
+def test_credentials_and_trace_ids_are_no_data() -> None:
+    """Neither in a header nor in the target are they flipped, unless a flip names them."""
+    target = b"/?access_token=a&apiKey=b&password=c&client_secret=d&X-Goog-Signature=e&sig=f&signal=7"
+    headers = b"Authorization: a\r\nCookie: b\r\nX-Api-Key: c\r\ntraceparent: d\r\nX-User: ann\r\n"
+    (request,) = heard("http1", b">GET %b HTTP/1.1\r\n%b\r\n" % (target, headers))
+    assert request.values == {"signal": b"7"}
+    assert [field.name for field in request.fields if field.cls is FieldClass.PAYLOAD] == ["header.x-user"]
