@@ -5,6 +5,7 @@ A replica gets a `snapshot`, then a `replicated` message for each command that i
 Fields of a command: `count` (of its arguments), `name`, `arg1`, `arg2`, ...
 Fields of a reply: `type`, and either `value` or `item0`, `item1`, ... in order; a missing value counts, too.
 Identity of a command: its name in capitals and its first argument, such as `SET order:7`.
+`AUTH` with only a password is called `AUTH default`, after the user that it logs in.
 A reply has the identity of its command, as long as each command has exactly one reply.
 The identity of a push message consists of its first two items.
 
@@ -200,6 +201,11 @@ class RespParser:
         if self._stage is _Stage.REPLICATED:
             kind = "replicated"
         identity = self._identity(kind, data)
+        if self.is_up and identity is not None and identity.startswith(("AUTH ", "HELLO ")):
+            fields = [
+                Field(one.name, one.at, one.length, FieldClass.PROTOCOL) if one.cls is FieldClass.PAYLOAD else one
+                for one in fields
+            ]
         return Message(kind, self._pos, tuple(fields), identity, unnamed="" if identity else self.commands.lost)
 
     def _identity(self, kind: str, data: bytes) -> str | None:
@@ -215,6 +221,8 @@ class RespParser:
         ]
         identity = " ".join([word.upper() for word in words[:1]] + words[1:])
         if kind == "command":
+            if len(self._parts) == 2 and identity.startswith("AUTH "):
+                identity = "AUTH default"
             self._await_reply(identity)
         return identity
 
@@ -249,26 +257,16 @@ _CODE = frozenset({"EVAL", "EVALSHA", "EVAL_RO", "EVALSHA_RO", "FCALL", "FCALL_R
 """Commands whose first two arguments are a program, or its name, and a number of keys."""
 
 _ABOUT_SERVERS = frozenset(
-    (
-        "CLUSTER",
-        "COMMAND",
-        "CONFIG",
-        "DEBUG",
-        "FUNCTION",
-        "INFO",
-        "LATENCY",
-        "MEMORY",
-        "MODULE",
-        "PING",
-        "REPLCONF",
-        "SCRIPT",
-        "WAIT",
-    )
+    {"ACL", "CLUSTER", "COMMAND", "CONFIG", "DEBUG", "FUNCTION", "INFO", "LATENCY", "MEMORY", "MODULE", "PING"}
+    | {"REPLCONF", "SCRIPT", "SENTINEL", "WAIT"}
 )
 """Commands without data."""
 
 _HASHES = {"HSET": 1, "HMSET": 1, "HSETNX": 1, "HGETALL": 0, "MSET": 0, "MSETNX": 0}
 """Commands with pairs of a name and a value, and where these begin."""
+
+_EVENT = re.compile(rb"[ps]?message|invalidate|(?P<confirms>[ps]?(?:un)?subscribe)")
+"""Matches the first item of what a subscriber gets."""
 
 
 def _data(message: WholeMessage) -> Iterator[Value]:
@@ -278,16 +276,38 @@ def _data(message: WholeMessage) -> Iterator[Value]:
         yield from (Value(name, "value", at, end - at) for name, at, end in values_at(message.data, start) if end > at)
         return
     command = message.identity.partition(" ")[0]
-    if command in _ABOUT_SERVERS or message.data[:1] in (b"+", b"-", b"!"):
+    if command in _ABOUT_SERVERS or message.data[:1] == b"!":
         return
-    is_reply = message.kind in ("reply", "push")
     fields = [field for field in message.fields if field.cls is FieldClass.PAYLOAD]
     texts = [message.data[field.at : field.at + (field.length or 0)] for field in fields]
+    if message.kind in ("reply", "push"):
+        is_unasked = message.kind == "push" or message.identity == "reply"  # in RESP2, events are unnamed replies
+        event = _EVENT.fullmatch(texts[0]) if is_unasked and len(texts) > 1 else None
+        if event is not None and event["confirms"]:
+            return
+        for index, field in enumerate(fields):
+            if _type_of(message, field) not in (b"+", b"-") and (index or event is None):
+                yield whole(message, field, _reply_name(message, texts, index))
+        return
+    options = _options(message, command, texts)
     for index, field in enumerate(fields):
-        if is_reply or index == 0 or texts[index] not in _OPTIONS:
-            name = _reply_name(message, texts, index) if is_reply else _argument_name(command, texts, index)
-            if name:
-                yield whole(message, field, name)
+        if index not in options and (name := _argument_name(command, texts, index)):
+            yield whole(message, field, name)
+
+
+def _type_of(message: WholeMessage, field: Field) -> bytes:
+    """Return the type of an item that is written on one line; for other items, a line feed."""
+    return message.data[field.at - 1 : field.at]
+
+
+def _options(message: WholeMessage, command: str, texts: list[bytes]) -> set[int]:
+    """Return the places of the arguments that are words of the command. go-redis writes them all in lower case."""
+    if command in _HASHES:
+        return set()
+    name = next((message.data[field.at : field.at + 1] for field in message.fields if field.name == "name"), b"")
+    words = [text.upper() for text in texts] if name.islower() and len(texts) > 2 else texts
+    first = 0 if command.startswith("XREAD") else 1  # other commands begin with a key
+    return {index for index in range(first, len(words)) if words[index] in _OPTIONS}
 
 
 def _reply_name(message: WholeMessage, texts: list[bytes], index: int) -> str:
@@ -315,10 +335,12 @@ def _hash_name(command: str, texts: list[bytes], index: int) -> str:
 
 
 def _error(message: WholeMessage) -> str:
-    """Return the first word of an error, such as `WRONGTYPE`."""
-    if message.data[:1] not in (b"-", b"!"):
-        return ""
-    line = message.data.split(b"\r\n")[message.data[:1] == b"!"]
+    """Return the first word of an error, such as `WRONGTYPE`. The reply to EXEC has errors among its items."""
+    if message.data[:1] in (b"-", b"!"):
+        line = message.data.split(b"\r\n")[message.data[:1] == b"!"]
+    else:
+        errors = (field for field in message.fields if _type_of(message, field) == b"-")
+        line = next((message.data[field.at : field.at + (field.length or 0)] for field in errors), b"")
     return line.lstrip(b"-").split(b" ")[0].decode("latin-1")
 
 

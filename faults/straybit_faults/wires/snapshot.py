@@ -4,10 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-_HEADER = 9  # REDIS0011
-_AUX, _FUNCTION, _IDLE, _FREQUENCY, _SIZES, _EXPIRES_MS, _EXPIRES_S, _DATABASE, _END = (
-    *(0xFA, 0xF5, 0xF8, 0xF9, 0xFB, 0xFC, 0xFD, 0xFE, 0xFF),
-)
+_HEADER = 9  # REDIS0011, or VALKEY080
+_AUX, _END = 0xFA, 0xFF
+
+_FACT_NUMBERS = {0xF4: 3, 0xF8: 1, 0xFB: 2, 0xFE: 1}
+"""Entries that are no data, with their count of numbers: a slot, an idle time, the numbers of keys, a database."""
+_FACT_TEXTS = {0xF5: 1, _AUX: 2}
+"""The same with texts: a function, a fact about the server."""
+_FACT_BYTES = {0xF9: 1, 0xFC: 8, 0xFD: 4}
+"""The same with bytes: how often a key is used, and when it expires in milliseconds or seconds."""
 
 _STRINGS = {1: 1, 2: 1, 4: 2, 14: 1}
 """Types that consist of a number of elements, with the number of texts in each: lists, sets and hashes."""
@@ -19,7 +24,7 @@ _WHOLE = frozenset({0, 9, 10, 11, 12, 13, 16, 17, 20})
 
 def data_at(snapshot: bytes, at: int = 0) -> int:
     """Return where the data begins, behind facts about the server such as the time; `at` if this is no snapshot."""
-    if not snapshot.startswith(b"REDIS", at):
+    if not snapshot.startswith((b"REDIS", b"VALKEY"), at):
         return at
     place = at + _HEADER
     try:
@@ -39,15 +44,14 @@ def values_at(snapshot: bytes, at: int) -> Iterator[tuple[str, int, int]]:
     try:
         while (kind := snapshot[place]) != _END:
             place += 1
-            if kind in (_DATABASE, _IDLE):
-                place = _number(snapshot, place)[1]
-            elif kind == _SIZES:
-                place = _number(snapshot, _number(snapshot, place)[1])[1]
-            elif kind in (_AUX, _FUNCTION):
-                place = _text(snapshot, place)[1]
-                place = _text(snapshot, place)[1] if kind == _AUX else place
-            elif kind in (_EXPIRES_MS, _EXPIRES_S, _FREQUENCY):
-                place += {_EXPIRES_MS: 8, _EXPIRES_S: 4}.get(kind, 1)
+            if kind in _FACT_NUMBERS:
+                for _ in range(_FACT_NUMBERS[kind]):
+                    place = _number(snapshot, place)[1]
+            elif kind in _FACT_TEXTS:
+                for _ in range(_FACT_TEXTS[kind]):
+                    place = _text(snapshot, place)[1]
+            elif kind in _FACT_BYTES:
+                place += _FACT_BYTES[kind]
             else:
                 start, place = _text(snapshot, place)
                 yield "key", start, place

@@ -35,3 +35,10 @@ def test_what_is_unknown_ends_the_list():
     assert values(ABOUT + b"\x00\x01a\x01b\x00\x05c") == [("key", b"a"), ("value", b"b")]
     assert values(b"19.99") == []
     assert data_at(b"19.99") == 0
+
+
+def test_snapshots_of_valkey_9_and_of_a_cluster():
+    """Valkey 9 begins with its own name, and a node of a Redis cluster describes each slot before its keys."""
+    pair = b"\x00\x01a\x01b"
+    assert data_at(b"VALKEY080" + ABOUT[9:] + DATA) == len(ABOUT)
+    assert values(ABOUT + b"\xf4\x7c\x87\x01\x00" + pair + b"\xff") == [("key", b"a"), ("value", b"b")]

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import pytest
+from talks import heard
 
 from straybit.testing import Connection, check_wire, read_messages
 from straybit_faults.proxy.reader import MAX_HELD, UnreadableError
+from straybit_faults.values import about_wire, values_in
 from straybit_faults.wire import FieldClass, Message
 from straybit_faults.wires import find_wire, recognise_wire, wire_names
 from straybit_faults.wires.resp import MAX_DEPTH
@@ -198,6 +200,57 @@ def test_resp_cannot_join_a_replica() -> None:
     connection.up.feed(words(b"REPLCONF", b"ACK", b"7"))
     with pytest.raises(UnreadableError, match="open already"):
         connection.down.feed(words(b"SET", b"price", b"19"))
+
+
+@pytest.mark.parametrize(
+    ("login", "identity"),
+    [(b"auth secret", "AUTH default"), (b"AUTH ann secret", "AUTH ann"), (b"HELLO 3 AUTH ann secret", "HELLO 3")],
+)
+def test_resp_neither_shows_nor_flips_a_password(login: bytes, identity: str) -> None:
+    """Reports and receipts show identities, and random flips hit payload."""
+    command, reply = heard("resp", b">" + words(*login.split()), b"<+OK\r\n")
+    assert (command.identity, reply.identity) == (identity, identity)
+    assert FieldClass.PAYLOAD not in {field.cls for field in command.fields}
+
+
+SUBSCRIBED = b">" + words(b"SUBSCRIBE", b"news")
+
+
+@pytest.mark.parametrize(
+    ("talk", "data"),
+    [
+        ([b">set a 7 ex 60 nx\n"], b"a 7 60"),
+        ([b">set a count\n"], b"a count"),
+        ([b">SET a count EX 60\n"], b"a count 60"),
+        ([b">hset a type LEFT\n"], b"a type LEFT"),
+        ([b">XREAD COUNT 1 STREAMS a $\n"], b"1 a"),
+        ([b">ACL SETUSER ann >secret\n"], b""),
+        ([b">SENTINEL MASTERS\n", b"<*1\r\n" + words(b"port", b"6379")], b""),
+        ([b">EXEC\n", b"<*4\r\n+OK\r\n-ERR no\r\n:-7\r\n$2\r\n+1\r\n"], b"-7 +1"),
+        ([SUBSCRIBED, b"<*3\r\n$9\r\nsubscribe\r\n$4\r\nnews\r\n:1\r\n"], b""),
+        ([SUBSCRIBED, b"<" + words(b"message", b"news", b"7")], b"news 7"),
+        ([SUBSCRIBED, b"<>" + words(b"message", b"news", b"7")[1:]], b"news 7"),
+        ([b">LRANGE a 0 1\n", b"<" + words(b"message", b"7")], b"message 7"),
+    ],
+)
+def test_resp_tells_data_from_words_of_the_protocol(talk: list[bytes], data: bytes) -> None:
+    """Options in either case, statuses in a list and the kind of an event are no data, but the same words can be."""
+    last = heard("resp", *talk)[-1]
+    assert [last.data[one.at :][: one.length] for one in values_in("resp", last)] == data.split()
+
+
+@pytest.mark.parametrize(
+    ("reply", "code"),
+    [
+        (b"-EXECABORT no\r\n", "EXECABORT"),
+        (b"!6\r\nERR no\r\n", "ERR"),
+        (b"*2\r\n+OK\r\n-WRONGTYPE no\r\n", "WRONGTYPE"),
+        (b"*3\r\n:-1\r\n$-1\r\n$4\r\n-ERR\r\n", ""),
+    ],
+)
+def test_resp_finds_an_error_within_a_transaction(reply: bytes, code: str) -> None:
+    """The reply to EXEC holds the errors of its commands."""
+    assert about_wire("resp").error(heard("resp", b">EXEC\n", b"<" + reply)[-1]) == code
 
 
 def test_every_kind_of_message_can_be_listed() -> None:
