@@ -11,6 +11,7 @@ While a wire finds large messages, it only gets their heads.
 Events are edge-triggered, so `pump` reads until the socket is empty or the receiver blocks.
 Unsent data is at most one buffer (`left`) or one pipe, and nothing more is read until it is sent.
 A short read means that the socket is empty, unless the peer has hung up: then the end must also be read.
+Only a read can tell the end of the stream, because a splice also stops at urgent data.
 """
 
 from __future__ import annotations
@@ -197,8 +198,6 @@ class TcpStream:
         return ENDLESS if self.editor is None else self.editor.clear()
 
     def _splice(self, pipe: Pipe) -> None:
-        if self.ended:
-            return
         source, sink = self.source.fileno(), self.sink.fileno()
         for _ in _ROUNDS:
             try:
@@ -207,14 +206,10 @@ class TcpStream:
                     if editor is not None and clear < _LARGE - _HEAD:
                         seen = _buffer_for(editor)[: pipe.size]
                         clear = self.source.recv_into(seen, 0, socket.MSG_PEEK)
-                    if not clear:
-                        self._leave_splice()
-                        break
-                    count = os.splice(source, pipe.writer, min(pipe.size, clear), flags=_SPLICE_FLAGS)
+                    count = clear and os.splice(source, pipe.writer, min(pipe.size, clear), flags=_SPLICE_FLAGS)
                     if not count:
                         self._leave_splice()
-                        self.stop()
-                        return
+                        break
                     pipe.filled = count
                     self.received += count
                     if self.editor is not None:
@@ -222,9 +217,12 @@ class TcpStream:
                     self.short_reads = self.short_reads + 1 if count < _SHORT else 0
                 moved = os.splice(pipe.reader, sink, pipe.filled, flags=_SPLICE_FLAGS)
             except BlockingIOError:
-                if not pipe.filled:
-                    self._leave_splice()
-                return
+                if pipe.filled:
+                    return
+                self._leave_splice()
+                if not self.hung:
+                    return
+                break
             except OSError as error:
                 self.connection.broken(self, error)
                 return
@@ -256,6 +254,8 @@ class TcpStream:
         """Stop reading; bytes in transit are still delivered."""
         if not self.ended:
             self.ended = True
+            if self.pipe is not None:
+                self._leave_splice()
             self.first.end()
 
     def _keep(self, data: memoryview) -> None:
@@ -287,6 +287,8 @@ class TcpStream:
 
     def push(self, data: bytes | bytearray | memoryview) -> None:
         """Send bytes, and keep what the socket does not accept yet."""
+        if self.pipe is not None:  # the editor's own answer must not overtake the bytes in the pipe
+            self._leave_splice()
         if self.left is not None:
             self.left += data
         elif 0 <= (sent := self._send(data)) < len(data):
