@@ -83,14 +83,15 @@ class Reader:
         window = max(self.window, self._wide, 2 * self._need)
         while self.at < self._fed:
             index = self.at - start
-            if brief and self._pass_over is not None and (passed := self._pass_over(data[index:])):
-                self.at, self._need = self.at + passed, 1
-                continue
-            text = bytes(data[index : index + window])
-            self.looked = self.at + len(text)
             try:
+                if brief and self._pass_over is not None and (passed := self._pass_over(data[index:])):
+                    self.at, self._need = self.at + passed, 1
+                    continue
+                text = bytes(data[index : index + window])
+                self.looked = self.at + len(text)
                 found = self.parser.read(text)
             except ValueError as error:
+                text = bytes(data[index : index + window])
                 spoken = recognise_wire(text) or recognise_wire(b"", text) if self.at == 0 else None
                 is_other = spoken not in (None, self.wire.name)
                 raise UnreadableError(f"the connection speaks {spoken}" if is_other else str(error)) from error

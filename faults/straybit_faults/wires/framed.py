@@ -186,15 +186,16 @@ class FramedParser:
         self._link = link
         self._known: dict[bytes, tuple[Frames, bytes, Kind, Message]] = {}
         """Earlier frames by their first bytes, each with all the bytes that decided its layout."""
-        self._piece: tuple[bytes, Frames] | None = None
-        """The head of the last frame and its format, if that was a piece of a large content."""
+        self._piece: tuple[bytes, Frames, Frames] | None = None
+        """If the last frame was a piece of a large content: its head, its format, and the format that was expected."""
 
     def read(self, data: bytes) -> Message | int:
         """Return the next frame."""
         answers, session = self.answers, self._link.session
         if answers.lost:
             raise ValueError(f"more than {MAX_ANSWERS} messages without an answer")
-        frames: Frames | None = answers[0] if answers else self.frames
+        expected = answers[0] if answers else self.frames
+        frames: Frames | None = expected
         while frames is not None and frames.first and data[0] not in frames.first:
             frames = frames.otherwise
         if frames is None:
@@ -215,16 +216,23 @@ class FramedParser:
             answers.popleft()
         if kind.then is not None or kind.answer is not None:
             self._link.announce(kind, self)
-        self._piece = (data[: kind.piece], frames) if 0 < kind.piece <= len(data) else None
+        self._piece = (data[: kind.piece], frames, expected) if 0 < kind.piece <= len(data) else None
         return message
 
     def pass_over(self, data: memoryview) -> int:
         """Return the size of the frames at the start of `data` that are equal pieces, and like the last one."""
         if self._piece is None:
             return 0
-        size, count = _equal_pieces(data, *self._piece)
+        like, frames, expected = self._piece
+        if self.answers or self.frames is not expected:  # the format has changed since
+            return 0
+        size, count = _equal_pieces(data, like, frames)
         counted = getattr(self._link.session, "pass_over", None)
-        return size * (counted(data, count) if count and counted else count)
+        if count and counted:
+            if self._direction is not None:
+                self._link.session.direction = self._direction  # type: ignore[union-attr]  # as in `read`
+            count = counted(data, count)
+        return size * count
 
     def _locate(self, data: bytes, frames: Frames) -> tuple[Kind, Message]:
         """Return the kind of the frame at the start of `data`, and the message with its fields."""

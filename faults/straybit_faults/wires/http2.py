@@ -19,10 +19,10 @@ from straybit_faults.wires.grpc_messages import HEAD, Messages
 from straybit_faults.wires.header_block import HeaderBlocks
 from straybit_faults.wires.recent import Recent
 
-MAX_STREAMS = 4_096  # requests on a connection that are remembered
+MAX_STREAMS = 4_096  # open requests on a connection that are remembered, and as many that have ended
 MAX_CONTENT = 1 << 20  # bytes of a frame that are searched for headers or messages
 
-_PADDED, _PRIORITY, _END_HEADERS = 0x08, 0x20, 0x04
+_END_STREAM, _END_HEADERS, _PADDED, _PRIORITY = 0x01, 0x04, 0x08, 0x20
 _PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 _NO_ERRORS = (0, 8)  # of RST_STREAM: the request has ended, or nobody needs the answer any more
 _BEFORE_CONTENT = {"data": 0, "headers": 0, "continuation": 0, "push_promise": 4, "rst_stream": 0}
@@ -36,8 +36,9 @@ _KINDS[b"\3"] = Kind("rst_stream", (number("error", 4, C.TYPE),))
 
 _TYPE, _FLAGS = number("type", 1, C.TYPE), number("flags", 1, C.FLAGS)
 _HEAD = (number("length", 3, C.LENGTH), _TYPE, _FLAGS, number("stream", 4, C.PROTOCOL))
-_FRAMES = Frames(length_size=3, length_adds=9, parts=_HEAD, kinds=Kinds(3, _KINDS, other=Kind("other", _CONTENT)))
-_OPENING = Kind("preface", (Part("preface", cls=C.PROTOCOL),))
+_TAGS = Kinds(3, _KINDS, other=Kind("other", _CONTENT))
+_FRAMES = Frames(length_size=3, length_adds=9, largest=0xFFFFFF + 9, parts=_HEAD, kinds=_TAGS)
+_OPENING = Kind("preface", (Part("preface", cls=C.PROTOCOL),), then=_FRAMES)
 _FIRST = Frames(first=b"P", length_size=0, length_adds=len(_PREFACE), kinds=_OPENING, otherwise=_FRAMES)
 
 
@@ -51,7 +52,7 @@ class _Stream:
 
     def note(self, headers: dict[str, str]) -> str:
         """Take the name of the request from its headers. Return the code of an error that they report."""
-        if path := headers.get(":path"):
+        if self.identity is None and (path := headers.get(":path")):  # a later path is that of a promise
             self.is_grpc = headers.get("content-type", "").startswith("application/grpc")
             self.identity = path if self.is_grpc else f"{headers.get(':method', '')} {path}"
         status, grpc = headers.get(":status", ""), headers.get("grpc-status", "0")
@@ -67,7 +68,12 @@ class _Session:
 
     def __init__(self) -> None:
         self.streams: Recent[bytes, _Stream] = Recent(MAX_STREAMS)
+        self.ended: Recent[bytes, _Stream] = Recent(MAX_STREAMS)
+        """Kept apart, so that many short calls do not displace a long one."""
         self.blocks = {direction: HeaderBlocks() for direction in Direction}
+
+    def _stream(self, key: bytes) -> _Stream:
+        return self.streams.get(key) or self.ended.get(key) or self.streams.setdefault(key, _Stream())
 
     def name(self, message: Message, text: Callable[..., bytes]) -> Message:
         """Name a frame after its request, and find its headers or its gRPC messages."""
@@ -76,7 +82,9 @@ class _Session:
             return message
         flags, key = text(fields[2])[0], text(fields[3])
         body = fields[4] if len(fields) > 4 else Field("", 9, 0)
-        stream, size = self.streams.get(key) or self.streams.setdefault(key, _Stream()), body.length or 0
+        stream, size = self._stream(key), body.length or 0
+        if kind == "rst_stream" or (flags & _END_STREAM and self.direction is Direction.DOWN):
+            self.ended[key] = self.streams.pop(key, stream)
         padding = bool(flags & _PADDED) and kind != "continuation"
         messages, limit = stream.messages[self.direction], MAX_CONTENT
         if kind == "data" and not padding:
@@ -95,14 +103,14 @@ class _Session:
         elif kind != "data":
             headers, found = self.blocks[self.direction].read(content, is_last=bool(flags & _END_HEADERS))
             error = stream.note(headers)
-        elif stream.is_grpc:
-            fields, found = fields[:4], messages.read(content, size)
+        else:
+            fields, found = fields[:4], messages.read(content, size) if stream.is_grpc else [Field("body", 0, size)]
         fields += tuple(one.move(body.at + start) for one in found)
         return Message(kind, message.size, fields, stream.identity, error=error)
 
     def pass_over(self, data: memoryview, count: int) -> int:
         """Count DATA frames, unless they have flags, or the gRPC messages in them must be read."""
-        stream, size = self.streams[bytes(data[5:9])], int.from_bytes(data[:3])
+        stream, size = self._stream(bytes(data[5:9])), int.from_bytes(data[:3])
         if not stream.is_grpc:
             return count
         return 0 if data[4] else stream.messages[self.direction].pass_over(data[9:], size, 9, count)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import struct
 import zlib
 from itertools import pairwise
+from typing import Any
 
 import pytest
 from hpack import Encoder
@@ -161,3 +162,37 @@ def test_the_wire_is_sound() -> None:
     assert recognise_wire(PREFACE) == recognise_wire(b"", SETTINGS) == recognise_wire(PREFACE, b"?") == "http2"
     with pytest.raises(UnreadableError, match="cannot be decoded"):
         heard("http2", *HELLO, b">" + frame(1, 1, b"\xff\xff\xff"))
+
+
+def test_a_long_call_outlives_many_short_ones(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A stream that is still open, such as a watch, keeps its name; so do those that have just ended."""
+    monkeypatch.setattr("straybit_faults.wires.http2.MAX_STREAMS", 4)
+    asked, ok = Encoder(), Encoder().encode([(":status", "200")])
+    talk = [call(asked, 1, "/shop.Orders/Watch")]
+    for stream in range(3, 43, 2):
+        ends = b"<" + frame(1, stream, ok, 5), b">" + frame(3, stream, bytes(4))
+        talk += [call(asked, stream), ends[stream % 4 // 2]]
+    *_, late, watch = heard("http2", *HELLO, *talk, b">" + frame(3, 39, bytes(4)), b"<" + frame(0, 1, grpc(ORDER), 0))
+    assert late.identity == "/shop.Orders/Place"
+    assert (watch.identity, watch.texts["field.2"]) == ("/shop.Orders/Watch", b"apple")
+
+
+@pytest.mark.parametrize("size", [5 << 20, (1 << 24) - 1])
+def test_very_large_frames(size: int) -> None:
+    """The length of a frame of 5 MiB begins with the same byte as the preface, and any length is allowed."""
+    parser = find_wire("http2").open().up
+    parser.read(PREFACE)
+    found: Any = parser.read(size.to_bytes(3, "big") + frame(0, 1, bytes(99), 0)[3:])
+    assert (found.kind, found.size) == ("data", 9 + size)
+
+
+def test_padding_is_no_part_of_a_body() -> None:
+    """A flip of the body's first byte must not change the length of the padding instead."""
+    assert heard("http2", *HELLO, b">" + frame(0, 1, b"\2body\0\0", 8))[-1].texts["body"] == b"body"
+
+
+def test_a_promise_does_not_rename_its_request() -> None:
+    """PUSH_PROMISE has the path of another request."""
+    asked, pushed = (Encoder().encode([(":method", "GET"), (":path", path)]) for path in ("/page", "/style"))
+    talk = b">" + frame(1, 1, asked, 5), b"<" + frame(5, 1, b"\0\0\0\2" + pushed), b"<" + frame(0, 1, b"x", 1)
+    assert heard("http2", *HELLO, *talk)[-1].identity == "GET /page"
