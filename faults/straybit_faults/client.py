@@ -18,6 +18,7 @@ import urllib3
 from toxiproxy.api import validate_response
 from toxiproxy.exceptions import InvalidToxic, NotFound, ProxyExists
 
+from straybit_faults.proxy.address import format_address
 from straybit_faults.receipt import Receipt
 from straybit_faults.traffic import ObservedTraffic
 from straybit_faults.wire import Direction
@@ -245,9 +246,10 @@ class ProxyServer:
         answer: Callable[[bytes], T] | None,
         **rest: Any,  # noqa: ANN401 - `fields` of a query, or `json`, as urllib3 has them
     ) -> T:
-        where = f"proxy server {self.host}:{self.port}: {method.upper()} {path}"
+        address = format_address(self.host.strip("[]"), self.port)
+        where = f"proxy server {address}: {method.upper()} {path}"
         try:
-            url = f"http://{self.host}:{self.port}{path}"
+            url = f"http://{address}{path}"
             response = self._http.request(method.upper(), url, timeout=TIMEOUT_S, retries=_ONCE, **rest)
             validate_response(_Answer(response.status, response.data))
         except (ProxyExists, NotFound, InvalidToxic) as error:

@@ -10,7 +10,7 @@ Ordinals count from 0 for each link, direction and kind, starting when the flip 
 
 Schema 2 adds the identity: `KIND=IDENTITY` instead of `KIND` counts only messages with that identity,
 as in `2/app:redis/up/command=SET+order:@/0/arg2/5` for the first `SET order:*`.
-See `straybit_faults.identity` for how identities are encoded.
+See `straybit_faults.identity` for how identities are encoded; so are the names of fields and headers.
 A flip without an identity is still written in schema 1, so that it compares equal to ids stored earlier.
 
 Schema 3 adds every other toxic, with its attributes in order of their names:
@@ -34,9 +34,8 @@ MAX_DIGITS = 20
 """Maximum length of a number in a flip id; every 64-bit number fits."""
 
 _NAME = re.compile(r"[A-Za-z0-9._-]+")
-_FIELD = re.compile(r"[A-Za-z0-9._-]+")
 _IDENTITY = re.compile(r"[A-Za-z0-9._~:/+@-]+")
-_DATA = re.compile(r"duplicate|swap|stale|truncate:[0-9]+|drop_header:[A-Za-z0-9-]+")
+_DATA = re.compile(r"duplicate|swap|stale|truncate:[0-9]+|drop_header:[A-Za-z0-9._~@-]+")
 
 
 class FlipIdError(ValueError):
@@ -123,13 +122,13 @@ class Flip(msgspec.Struct, frozen=True):
         head = f"{schema}/{self.link}/{self.direction}/"
         match self.aim:
             case FieldAim(kind, ordinal, field, bits, repair):
-                body = f"{kind}{named}/{ordinal}/{field}/{'+'.join(map(str, bits))}" + ("/repair" if repair else "")
+                body = f"{kind}{named}/{ordinal}/{_encode(field)}/{'+'.join(map(str, bits))}" + "/repair" * repair
             case OffsetAim(connection, offset, bit):
                 body = f"at/{connection}/{offset}/{bit}"
             case DataAim(kind, ordinal, fault):
-                body = f"{kind}{named}/{ordinal}/{fault}"
+                body = f"{kind}{named}/{ordinal}/{_encode(fault)}"
             case ToxicAim(kind, attributes):
-                pairs = (f"{name}={encode_identity(value).replace('/', '~2F')}" for name, value in attributes)
+                pairs = (f"{name}={_encode(value)}" for name, value in attributes)
                 body = "/".join(["toxic", kind, *pairs])
         return head + body + ("/control" if self.control else "")
 
@@ -150,9 +149,14 @@ class Flip(msgspec.Struct, frozen=True):
         return cls(Link.parse(link), Direction(direction), parse(aim, text), control)
 
 
+def _encode(text: str) -> str:
+    """Return `text` as one part of a flip id."""
+    return encode_identity(text).replace("/", "~2F")
+
+
 def _parse_toxic(parts: list[str], text: str) -> Aim:
     pairs = [part.partition("=") for part in parts[2:]]
-    if parts[0] != "toxic" or not all(_FIELD.fullmatch(name) and equals for name, equals, _ in pairs):
+    if parts[0] != "toxic" or not all(_NAME.fullmatch(name) and equals for name, equals, _ in pairs):
         raise FlipIdError(f"flip id {text!r} needs toxic/TYPE[/NAME=VALUE...]")
     return ToxicAim(parts[1], tuple(sorted((name, decode_identity(value)) for name, _, value in pairs)))
 
@@ -172,13 +176,13 @@ def _parse_aim(parts: list[str], text: str) -> Aim:
     kind, identity = _parse_kind("/".join(parts[:-size]), text)  # an identity may contain slashes
     ordinal, field, *rest = parts[-size:]
     if not rest:
-        return DataAim(kind, _number(ordinal, text), field, identity)
-    if not _FIELD.fullmatch(field):
+        return DataAim(kind, _number(ordinal, text), decode_identity(field), identity)
+    if not _IDENTITY.fullmatch(field):
         raise FlipIdError(f"field {field!r} in flip id {text!r} is not a name")
     bits = tuple(_number(part, text) for part in rest[0].split("+"))
     if len(set(bits)) != len(bits) or len(bits) > MAX_BITS:
         raise FlipIdError(f"flip id {text!r} needs 1 to {MAX_BITS} different bits")
-    return FieldAim(kind, _number(ordinal, text), field, bits, repair, identity)
+    return FieldAim(kind, _number(ordinal, text), decode_identity(field), bits, repair, identity)
 
 
 def _parse_kind(part: str, text: str) -> tuple[str, str | None]:

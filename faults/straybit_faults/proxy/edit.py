@@ -23,7 +23,7 @@ class Edit:
 
     `steps` are the toxics that have not acted yet.
     `copies` are the messages to send instead, once the message is complete; a duplicate is the same object twice.
-    `runs` maps each field to the positions of its bytes in the message.
+    `runs` maps each field to the positions of its bytes in the message; only to the latest if it is not held.
     """
 
     def __init__(self, reader: Reader, start: int, message: Message, steps: list[Alteration], record: Recorder) -> None:
@@ -59,6 +59,8 @@ class Edit:
             return None
         runs = self.runs.setdefault(part.field, [])
         first = runs[-1].first + runs[-1].length if runs else 0
+        if not self.is_held:
+            runs.clear()  # these bytes are dealt with, and the message may never end
         runs.append(FieldPiece(first, start - self.start + part.at, part.length))
         return runs[-1]
 

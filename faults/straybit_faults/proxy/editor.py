@@ -85,6 +85,7 @@ class Editor:
         self.seek: Callable[[memoryview], None] | None = None
         """Called with the next bytes before they are read, since a wire may start to read at them."""
         self._timer: Timer | None = None
+        self._came = 0.0  # when the latest bytes in `kept` arrived
 
     @property
     def fed(self) -> int:
@@ -161,6 +162,7 @@ class Editor:
             self._release(data)
             return
         self.kept += data
+        self._came = self.stream.now()
         self.drain()
         if len(self.kept) > MAX_HELD and self.held:
             self._let_go(self.held[0], f"more than {MAX_HELD} bytes would be held back")
@@ -199,7 +201,7 @@ class Editor:
                 break
         if self.kept and self._timer is None and not (self.held and self.held[0].copies is not None):
             come = self.fed
-            self._timer = self.stream.at(self.stream.now() + PATIENCE_S, lambda: self._lose_patience(come))
+            self._timer = self.stream.at(self._came + PATIENCE_S, lambda: self._lose_patience(come))
 
     def conclude(self) -> None:
         """Stop waiting for more bytes; an incomplete message is passed on unchanged."""

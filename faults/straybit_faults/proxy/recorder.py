@@ -140,7 +140,8 @@ def _aim(application: Alteration, receipt: Receipt) -> Aim | None:
             return None  # only one bit by offset, and no connection opened before the toxic was armed
         return OffsetAim(receipt.connection, receipt.offset, _lowest(mask))
     if isinstance(toxic, Whole):
-        return DataAim(kind, ordinal, toxic.fault, toxic.identity) if toxic.has_flip_id else None
+        is_named = toxic.has_flip_id and application.is_taken  # the id of a swap names only the first message
+        return DataAim(kind, ordinal, toxic.fault, toxic.identity) if is_named else None
     if len(receipt.field_bits) > MAX_BITS:
         return None
     return FieldAim(kind, ordinal, receipt.field or "", receipt.field_bits, application.is_repaired, toxic.identity)

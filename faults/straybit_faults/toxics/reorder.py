@@ -23,6 +23,8 @@ class Reorder(Whole, kw_only=True, omit_defaults=True):
             first.answer = (first.copy,)
             first.wake()
             return (claim.copy,)
+        if claim.decision is None or claim.decision.control:
+            return (claim.copy,)
         state[str(claim.connection)] = claim
         claim.put_off(max(1, self.patience) / 1000, "no other message came in time")
         return None

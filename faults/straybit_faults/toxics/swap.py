@@ -30,6 +30,8 @@ class Swap(Whole, kw_only=True, omit_defaults=True):
             first.wake()
             is_control = first.decision is not None and first.decision.control
             return (claim.copy if is_control else first.copy,)
+        if claim.decision is None:  # the first has stopped waiting while this message arrived
+            return (claim.copy,)
         state["first"] = claim
         claim.put_off(PATIENCE_S, f"no other {claim.copy.message.kind} came within {PATIENCE_S:g} s")
         return None

@@ -17,6 +17,11 @@ class Truncate(Whole, kw_only=True, omit_defaults=True):
         """Return the fault's name in flip ids."""
         return f"truncate:{self.bytes}"
 
+    @property
+    def has_flip_id(self) -> bool:
+        """Return whether the body is cut, since a flip id cannot name another field."""
+        return self.field in (None, "body")
+
     def replace(self, state: Memory, claim: Claim) -> Copies:
         """Return the message up to the cut."""
         left, copy = self.bytes, claim.copy

@@ -63,8 +63,6 @@ class Claim:
 class Whole(Content, kw_only=True, omit_defaults=True):
     """A content toxic that acts on a message as one; `ends` says that nothing may follow it."""
 
-    has_flip_id: ClassVar[bool] = True
-    """Whether flip ids can express the fault."""
     ends: ClassVar[bool] = False
     """Whether to close the connection after the message."""
     exchanges: ClassVar[bool] = False
@@ -74,6 +72,11 @@ class Whole(Content, kw_only=True, omit_defaults=True):
     def fault(self) -> str:
         """Return the fault's name in flip ids."""
         raise NotImplementedError  # implemented by each toxic; a Struct cannot also be an ABC
+
+    @property
+    def has_flip_id(self) -> bool:
+        """Return whether flip ids can express the fault."""
+        return True
 
     def check(self, direction: Direction) -> None:
         """Raise ValueError for an aim at bytes, since the toxic needs messages."""

@@ -338,3 +338,82 @@ def test_fields_of_two_wires_may_share_a_name() -> None:
     link.send(b"HEAD" + b"@" * 16)
     link.send(b"@" * 20)
     assert link.line.out == b"HEAD" + b"@" * 30 + b"A" + b"@" * 5
+
+
+def test_bytes_are_held_for_two_seconds_after_the_latest() -> None:
+    """Later bytes extend the wait, but no further than that."""
+    link = Link(find_wire("http1"))
+    link.add("duplicate", HTTP)
+    link.send(ONE[:-2])
+    link.line.wait(0.5)
+    link.send(ONE[-2:-1])
+    link.line.wait(1.75)
+    assert link.line.out == b""
+    link.line.wait(0.25)
+    assert link.line.out == ONE[:-1]
+
+
+def test_a_random_flip_is_in_the_field_that_its_id_names() -> None:
+    """Of several fields with one name, an id means the first."""
+    sent = b"GET / HTTP/1.1\r\nX-A: 1\r\nX-A: %b\r\n\r\n" % (b"2" * 99)
+    link = Link(find_wire("http1"))
+    link.add("bitflip", {**HTTP, "rate": 1.0})
+    for index in range(9):
+        link.send(sent.replace(b"/", b"/%d" % index, 1))
+    assert len(link.book.records) == 9
+    assert {one.field_size for one in link.book.records if one.field == "header.x-a"} == {1}
+
+
+def test_an_endless_message_takes_no_memory() -> None:
+    """A stream of events goes on after its flip."""
+    link = Link(find_wire("http1"))
+    link.add("bitflip", {**HTTP, "field": "body", "bit": 0})
+    link.send(b"PUT / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n" + b"1\r\n@\r\n" * 50)
+    assert [len(edit.runs["body"]) for edit in link.editor.open.values()] == [1]
+    assert link.line.out.count(b"A") == 1
+
+
+@pytest.mark.parametrize(
+    ("attributes", "flip"), [({"field": "body"}, "1/a:b/up/request/0/truncate:1"), ({"field": "target"}, "")]
+)
+def test_a_flip_id_only_cuts_a_body(attributes: dict[str, Any], flip: str) -> None:
+    """It cannot name another field, so the receipt has none."""
+    link = Link(find_wire("http1"))
+    link.add("truncate", {**HTTP, "bytes": 1, **attributes})
+    link.send(ONE)
+    assert [receipt.flip for receipt in link.book.records] == [flip]
+
+
+def connections(kind: str, attributes: dict[str, Any], count: int) -> list[Link]:
+    """Connections that share a toxic."""
+    links = [Link(find_wire("http1")) for _ in range(count)]
+    toxic = links[0].add(kind, {**HTTP, **attributes})
+    for index, link in enumerate(links):
+        link.line.number = index
+        link.editor.arm([toxic])
+    return links
+
+
+def test_a_swap_has_one_partner_and_one_flip_id() -> None:
+    """Of two messages that begin while one waits, the slower one passes at once; the id names the one that waited."""
+    first, slow, fast = connections("swap", {}, 3)
+    first.send(ONE)
+    slow.send(TWO[:-1])
+    fast.send(TWO)
+    slow.send(TWO[-1:])
+    first.line.wait(0)
+    assert [link.line.out for link in (first, slow, fast)] == [TWO, TWO, ONE]
+    flips = [[receipt.flip for receipt in link.book.records] for link in (first, slow, fast)]
+    assert flips == [["1/a:b/up/request/0/swap"], [], [""]]
+
+
+@pytest.mark.parametrize("control", [False, True])
+def test_reorder_holds_back_only_what_it_is_aimed_at(control: bool) -> None:
+    """A control is not held back, nor is a message that comes after another has waited in vain."""
+    (link,) = connections("reorder", {"control": control}, 1)
+    link.send(ONE)
+    assert link.line.out == (ONE if control else b"")
+    link.line.wait(1)
+    link.send(TWO)
+    assert link.line.out == ONE + TWO
+    assert [receipt.control for receipt in link.book.records] == [True] * control

@@ -13,7 +13,7 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from straybit.testing import Connection
-from straybit_faults.flip import FieldAim, Flip
+from straybit_faults.flip import DataAim, FieldAim, Flip, Link
 from straybit_faults.identity import matches
 from straybit_faults.wire import Direction
 from straybit_faults.wires import find_wire
@@ -58,6 +58,22 @@ def test_a_flip_id_carries_any_identity(identity: str, whole: bool) -> None:
     assert shlex.quote(text) == text.replace("~", "~") or re.fullmatch(r"[\w./:+=@~-]+", text, re.ASCII)
     url = requests.Request("GET", f"http://host/{text}").prepare().url
     assert urlsplit(str(url)).path == f"/{text}" == quote(f"/{text}", safe="/:+=@")
+
+
+@pytest.mark.parametrize(
+    ("aim", "text"),
+    [
+        (FieldAim("m", 0, "header.:path", (1,)), "header.:path/1"),
+        (FieldAim("m", 0, "$set.größe a/b", (1,)), "~24set.gr~C3~B6~C3~9Fe+a~2Fb/1"),
+        (DataAim("m", 0, "drop_header:x_sum.1"), "drop_header:x_sum.1"),
+        (DataAim("m", 0, "drop_header:x!"), "drop_header:x~21"),
+    ],
+)
+def test_a_flip_id_carries_any_field(aim: Any, text: str) -> None:
+    """Names of fields and headers come from the network, and are written like identities."""
+    flip = Flip(Link("a", "b"), Direction.UP, aim)
+    assert str(flip) == f"1/a:b/up/m/0/{text}"
+    assert Flip.parse(str(flip)) == flip
 
 
 def _fields(aim: Any) -> dict[str, Any]:

@@ -15,7 +15,7 @@ from typing import Any
 import pytest
 import requests
 
-from straybit_faults.client import NewProxy, ProxyError
+from straybit_faults.client import NewProxy, ProxyError, ProxyServer
 
 
 def read_exactly(sock: socket.socket, count: int) -> bytes:
@@ -187,6 +187,14 @@ def test_addresses_may_be_of_version_six(proxy: Any) -> None:
         client.sendall(b"six")
         assert server.recv(3) == b"six"
     proxy.delete("client:six")
+
+
+@pytest.mark.skipif(not ipv6_loopback(), reason="this machine has no IPv6 loopback: many containers have none")
+def test_the_client_calls_an_address_of_version_six(proxy: Any) -> None:
+    """A link to the API stands in for a server that listens there."""
+    address = proxy.populate([("client:api", "[::1]:0", f"{proxy.host}:{proxy.port}")])["client:api"]
+    assert ProxyServer(*address).version() == "2.12.0"
+    proxy.delete("client:api")
 
 
 @pytest.mark.skipif(not ipv6_loopback(), reason="this machine has no IPv6 loopback: many containers have none")

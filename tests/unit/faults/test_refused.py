@@ -61,6 +61,7 @@ def test_what_could_never_match_is_refused(
         ),
         ("setbyte", {"wire": "gossip", "message": "state", "field": "version", "byte": 8}, "has bits 0..63, not 64"),
         ("drop_header", {"wire": "resp", "message": "command", "name": "etag"}, "resp has no field 'header.etag'"),
+        ("drop_header", {"wire": "http2", "message": "headers", "name": "etag"}, "headers of http2 are not lines"),
         ("loss", {"wire": "raw", "message": "stream"}, "loss needs whole messages"),
     ],
 )
