@@ -54,7 +54,7 @@ class Collector:
         self._receivers = receivers
         self._wires = {toxic.link: toxic.wire for toxic in toxics.values()}
         self._exits: int
-        self._began = 0.0
+        self._began = math.inf
         self._until = math.inf
         self._troubles: tuple[str, ...] = ()
         self._crashed: tuple[str, ...] = ()
@@ -192,6 +192,8 @@ class Collector:
 
     def _feel(self, receipt: Receipt) -> bool:
         """Record when the message was read. Return False if the receiver would have shown that and did not."""
+        if receipt.bytes and receipt.sent is None:  # any answer belongs to another request of the same name
+            return True
         about = (receipt.proxy, receipt.identity)
         replies = (a.at for a in self.answers if (a.link, a.request) == about and not a.lost)
         moment = next((at for at in replies if at is not None and at >= (receipt.sent or 0.0)), None)

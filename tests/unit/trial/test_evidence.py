@@ -1,10 +1,13 @@
 """The evidence of a trial on a scripted system: all effects of its flips, and nothing else."""
 
 import math
+from functools import partial
 from types import SimpleNamespace
 
 import pytest
 
+from straybit.backends.processes.error_log import ErrorLog
+from straybit.journal.records import Detection
 from straybit.target import Answer, Exit, Notice, System
 from straybit.trial.evidence import Collector
 
@@ -171,6 +174,17 @@ def test_a_request_without_an_answer_may_not_have_arrived():
         assert found.delivered is not lost
 
 
+@pytest.mark.parametrize(("changed", "delivered"), [(((9, 0, 1),), False), ((), True)])
+def test_no_answer_proves_delivery_of_bytes_that_were_not_sent(shop, changed, delivered):
+    """The answer belongs to another request of that name. Only a message that was dropped is never sent."""
+    shop.book = [receipt_of(identity="GET /k", bytes=changed, sent=None, delivered=None)]
+    shop.answers = [Answer(request="GET /k", at=0.5)]
+    found = begun(shop)
+    found.drive("a:b")
+    found.refresh()
+    assert (found.delivered, found.never_read()) == (delivered, set())
+
+
 def test_damage_counts_whatever_the_answer_calls_it(shop):
     """An order that was sent to one URL is read at another."""
     shop.answers = [Answer(request="POST /orders")]
@@ -271,11 +285,68 @@ def test_a_message_that_another_trial_changed_explains_what_a_client_noticed(sho
 
 
 def test_only_requests_after_the_flip_are_lost_by_it(shop):
-    """Only requests that were lost or hung after the flip are attributed to it."""
-    shop.answers = [Answer(request=f"GET /{at}", lost=True, hung=True, at=at) for at in (11.0, 12.5)]
+    """Requests that were lost or hung count from the moment at which the first flip was sent."""
+    shop.book = [receipt_of(seq, sent=sent) for seq, sent in enumerate((None, 0.5, 0.9))]
+    shop.answers = [Answer(request="GET /k", lost=True, hung=True, at=at) for at in (0.0, 0.5, 0.7)]
     found = begun(shop)
     found.drive("a:b")
-    assert [a.request for a in found.lost] == [a.request for a in found.hung] == ["GET /12.5"]
+    assert [a.at for a in found.lost] == [a.at for a in found.hung] == [0.5, 0.7]
+
+
+def test_a_clock_may_start_at_zero(shop):
+    """An answer at time 0 shows that a message of time 0 was read and noticed."""
+    shop.now, shop.book = 0.0, [receipt_of(identity="GET /k", sent=0.0)]
+    shop.answers = [Answer(request="GET /k", noticed_by="client:etag")]
+    found = begun(shop)
+    found.drive("a:b")
+    assert found.all_felt()
+    assert found.noticed_after() == (0.0,)
+
+
+def test_the_receipt_names_the_receiver_on_a_shared_link(shop):
+    """Damage at the caller that got the flipped reply has not spread, although the flip only says `any`."""
+    shop.state = lambda: {"a": {"price": 5}, "c": {"price": 5}}
+    shop.book = [receipt_of(direction="down")]
+    shop.backend.proxy.receipts = lambda link=None: shop.book
+    found = Collector(shop, {"t": SimpleNamespace(link="any:b", wire="gossip")}, ["any"])
+    found.begin()
+    found.refresh()
+    shop.state = lambda: {"a": {"price": 7}, "c": {"price": 7}}
+    found.look()
+    assert (found.spread.adopted, found.spread.reached) == (True, ("c",))
+
+
+@pytest.mark.parametrize(
+    ("changed", "told", "is_own", "suspects"),
+    [
+        ({}, [], False, ("1/a:b",)),
+        ({}, [REFUSED], False, ()),
+        ({}, [], True, ()),
+        ({"control": True}, [], False, ()),
+        ({"message": None}, [], False, ()),
+    ],
+    ids=["unnoticed", "noticed", "a system of straybit", "a control", "no message changed"],
+)
+def test_only_an_unnoticed_change_is_a_suspect_in_later_trials(shop, changed, told, is_own, suspects):
+    """A changed message that nobody noticed may still do damage in a user's system."""
+    shop.is_own, shop.book = is_own, [receipt_of(crc="00000007", **changed)]
+    first = begun(shop)
+    shop.told, shop.now = told, 13.0
+    first.end()
+    assert begun(shop).suspects == suspects
+
+
+def test_an_error_in_a_log_is_a_detection(shop, tmp_path):
+    """A system without `notices` of its own reports the errors that its services log during the trial."""
+    log = tmp_path / "b.err"
+    log.write_text("ERROR no cache\n")
+    shop.backend.error_log = ErrorLog()
+    shop.backend.error_log.follow("b", log, "ERROR")
+    shop.notices = partial(System.notices, shop)
+    found = begun(shop)
+    log.write_text("ERROR no cache\nERROR bad frame\n")
+    shop.now = 12.5
+    assert found.detections() == (Detection(by="log", service="b", at_s=12.5, detail="ERROR bad frame"),)
 
 
 @pytest.mark.parametrize("wire", ["http1", "resp"])
@@ -300,3 +371,12 @@ def test_services_that_ended(shop):
     shop.ended.append(Exit(13.0, "a", 1))
     shop.gaps = ()
     assert (found.crashed(), found.host_troubles()) == (("b",), ("c: killed for memory", "2 lines lost"))
+
+
+def test_the_last_words_are_those_of_the_first_service_that_has_any(shop):
+    """The last line of a crashed service often says why it crashed."""
+    found = begun(shop)
+    shop.ended = [Exit(12.1, "a", 1)]
+    assert found.last_words() == ""
+    shop.ended += [Exit(12.2, "b", 1, words="bad frame"), Exit(12.3, "c", 1, words="b is gone")]
+    assert found.last_words() == '; the last line of b: "bad frame"'
