@@ -73,7 +73,7 @@ class FakeProxy:
         done = {r.toxic for r in self.book}
         for name, (link, attributes, stream, flip) in self.armed.items():
             if name not in done:
-                now = self.clock.now()
+                now, bits = self.clock.now(), attributes.get("bits") or [attributes["bit"]]
                 self.book.append(
                     Receipt(
                         seq=len(self.book),
@@ -87,8 +87,8 @@ class FakeProxy:
                         ordinal=0,
                         identity=None,
                         field=attributes["field"],
-                        field_bit=attributes["bits"][0],
-                        field_bits=attributes["bits"],
+                        field_bit=bits[0],
+                        field_bits=bits,
                         offset=9,
                         byte_bit=0,
                         before=0,

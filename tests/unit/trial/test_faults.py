@@ -125,12 +125,58 @@ def test_a_bit_flip_is_a_flip():
         ({"bit": -1}, "not a number"),
         ({"ordinal": -1}, "not a number"),
         ({"message": "a b"}, "not a name"),
+        *(({name: None}, "a flip needs message=, field= and bit=") for name in ("message", "field", "bit")),
     ],
 )
 def test_a_bit_flip_that_cannot_be_written_is_refused(changes, says):
     """A BitFlip that cannot be written as a flip id is refused."""
     with pytest.raises(FlipIdError, match=says):
         BitFlip("a:b", **{"message": "state", "field": "version", "bit": 1, **changes})
+
+
+@pytest.mark.parametrize(
+    ("value", "flipped"),
+    [
+        ("19.99", "99.99"),
+        ("29.99", "69.99"),
+        ("49.99", "69.99"),
+        ("89.99", "99.99"),
+        ("€29", "€69"),
+        ("Alice", "Ilice"),
+        ("--", ",-"),
+    ],
+)
+def test_a_flip_by_value_leaves_a_plausible_value(value, flipped):
+    """The first digit or letter becomes another one, never 0; in a text without any, the first bit is flipped."""
+    attributes = toxic_of(BitFlip("lb-1:storage-2", value=value), TOPOLOGY).attributes
+    assert attributes.keys() == {"bit", "text"}
+    text, (at, bit) = bytearray(attributes["text"].encode()), divmod(attributes["bit"], 8)
+    text[at] ^= 1 << bit
+    assert text.decode() == flipped
+
+
+def test_a_flip_by_value_can_name_its_bit_and_place():
+    """`bit`, `ordinal` and `control` reach the proxy as they were given."""
+    flip = BitFlip("lb-1:storage-2", value="19.99", bit=0, ordinal=2, control=True)
+    assert toxic_of(flip, TOPOLOGY).attributes == {"text": "19.99", "bit": 0, "ordinal": 2, "control": True}
+
+
+@pytest.mark.parametrize(
+    ("changes", "says"),
+    [
+        ({"value": 19.99}, "value must be a text"),
+        ({"value": ""}, "value must be a text"),
+        ({"message": "request"}, "without message"),
+        ({"field": "body"}, "without .*field"),
+        ({"identity": "GET /a"}, "without .*identity"),
+        ({"repair": True}, "without .*repair"),
+        ({"bit": [1, 2]}, "changes one bit"),
+    ],
+)
+def test_a_flip_by_value_takes_one_text_and_no_other_aim(changes, says):
+    """An argument that a flip by value would ignore is refused."""
+    with pytest.raises(FlipIdError, match=says):
+        BitFlip("a:b", **{"value": "19.99", **changes})
 
 
 def test_a_number_of_thousands_of_digits_is_refused():

@@ -1,6 +1,7 @@
 """A user-defined system on a fake cluster: what it cannot show does not count as proof."""
 
 import itertools
+import math
 import time
 from pathlib import Path
 
@@ -76,6 +77,30 @@ def test_traffic_after_the_flip_shows_what_the_next_client_gets(shop, drives, ou
         one.expect_outcome(outcome)
 
 
+def test_damage_that_later_traffic_overwrites_counts(shop):
+    """The state is compared before more traffic follows the flip."""
+    shop.steady_s = 0.0
+    prices = [5]
+
+    def drive(link):
+        prices.append(5 if shop.backend.proxy.book else 7)
+        return Shop.drive(shop, link)
+
+    shop.drives_after, shop.drive, shop.state = 1, drive, lambda: {"gossip-2": {"price": prices[-1]}}
+    with trial(shop) as one:
+        one.expect_outcome("SILENT")
+    assert prices == [5, 7, 5]
+
+
+def test_damage_proves_that_the_message_was_read(shop):
+    """The trial is valid even if the receiver does not show that it read the message."""
+    shop.steady_s = 0.0
+    shop.felt = lambda _: math.inf
+    shop.state = after_the_flip(shop, {"gossip-2": {"price": 5}}, {"gossip-2": {"price": 7}})
+    with trial(shop) as one:
+        one.expect_outcome("SILENT")
+
+
 def test_an_error_in_a_log_does_not_rule_out_latent_damage(shop):
     """An error in a log does not rule out latent damage, since the service may still have used the message."""
     prices = [5]
@@ -137,6 +162,22 @@ def test_a_service_that_a_test_paused_does_not_hang(shop, after, outcome, why, a
     if outcome == "HANG":
         with pytest.raises(TrialFailed, match="nobody knows whether the damage spread: stock does not answer"):
             one.expect_contained()
+
+
+@pytest.mark.parametrize(("wrong", "ended", "outcome"), [("returned 7", [], "SILENT"), ("", ["stock"], "CRASH")])
+def test_a_paused_service_does_not_hide_a_wrong_answer_or_a_crash(shop, wrong, ended, outcome):
+    """Either one is a verdict, whatever the paused service holds."""
+    shop.steady_s = 0.0
+
+    def drive(_):
+        shop.backend.proxy.flow()
+        shop.backend.ended = ended
+        return [Answer(request="GET /price", wrong=wrong)]
+
+    shop.backend.gone = ("till is not in service",)
+    shop.drive, shop.state = drive, after_the_flip(shop, {"till": {"price": 5}}, {"till": None})
+    with trial(shop) as one:
+        one.expect_outcome(outcome)
 
 
 @pytest.mark.parametrize("first", [0, 1])
@@ -323,9 +364,18 @@ def test_a_trial_can_be_watched_for_longer(shop, seconds, outcome):
         return []
 
     shop.drive, shop.state = drive, lambda: state
+    assert trial(shop, raises=False).play(watch_s=seconds).outcome == outcome
+
+
+@pytest.mark.parametrize(("seconds", "drives"), [(0.0, 0), (2.0, 3)])
+def test_watching_begins_when_the_flip_was_delivered(shop, seconds, drives):
+    """One request carries the flip, and one follows for each second; no time means no traffic."""
+    shop.steady_s = 0.0
+    links, drive, began = [], shop.drive, shop.backend.clock.now()
+    shop.drive = lambda link: links.append(link) or drive(link)
     with trial(shop) as one:
         one.watch(seconds)
-        one.expect_outcome(outcome)
+        assert (len(links), shop.backend.clock.now() - began) == (drives, seconds)
 
 
 def test_a_busy_machine_is_no_excuse_if_nothing_was_late(shop):
@@ -392,7 +442,7 @@ def test_what_came_instead_of_the_message_is_reported(shop):
 
 
 def test_an_aftershock_reveals_latent_damage(shop):
-    """A restart reads what was stored; the command that repeats the trial causes one too."""
+    """A restart comes only on request and reads what was stored; the command that repeats the trial causes one too."""
     state = {"till": {"price": 5}}
 
     def restart():
@@ -400,6 +450,7 @@ def test_an_aftershock_reveals_latent_damage(shop):
         yield None
 
     shop.state, shop.aftershock = lambda: state, restart
+    assert trial(shop).play().outcome == "MASKED"
     with trial(shop, aftershock=True) as one:
         one.expect_outcome("LATENT")
     assert replay_command(shop, [FLIP], {}) == replay_command(shop, [FLIP], {}, aftershock=True) == ""
@@ -485,6 +536,23 @@ def test_after_a_restart_a_service_is_compared_once_it_answers(shop, later, outc
         one.expect_outcome(outcome)
 
 
+@pytest.mark.parametrize(("ended", "outcome"), [([], "MASKED"), (["till"], "CRASH")])
+def test_the_wait_after_a_restart_ends_with_an_answer_or_a_crash(shop, ended, outcome):
+    """The trial does not use up `restart_within_s`."""
+    shop.steady_s = 0.0
+    states, began = [{"till": {"price": 5}}], shop.backend.clock.now()
+
+    def restart():
+        states[:] = [{"till": None}] * 2 + ([] if ended else states)
+        shop.backend.ended = ended
+        yield None
+
+    shop.state, shop.aftershock = lambda: states.pop(0) if len(states) > 1 else states[0], restart
+    with trial(shop, aftershock=True) as one:
+        one.expect_outcome(outcome)
+    assert shop.backend.clock.now() - began < shop.restart_within_s
+
+
 def test_a_state_that_is_kept_and_changed_is_compared(shop):
     """A change is found even if `state` returns the same dictionary, modified in place."""
     state = {"till": {"price": 5}}
@@ -555,6 +623,34 @@ def test_a_restart_does_not_excuse_a_service_that_hung(shop):
         one.expect_outcome("HANG")
 
 
+@pytest.mark.parametrize("starting", [0, 1])
+def test_a_receiver_that_hung_beside_damage_is_recorded_as_hung(shop, starting):
+    """A restart that repairs both does not change that, however soon the receiver answers again."""
+    shop.steady_s = 0.0
+    fine, broken = {"gossip-2": {}, "stock": {"apples": 3}}, {"gossip-2": None, "stock": {"apples": 4}}
+
+    def restart():
+        states = iter([broken] * starting)
+        shop.state = lambda: next(states, fine)
+        yield None
+
+    shop.state, shop.aftershock = after_the_flip(shop, fine, broken), restart
+    record = trial(shop, aftershock=True, raises=False).play()
+    assert (record.outcome, record.local, record.survives_restart) == ("SPREAD", "hung", False)
+
+
+def test_a_stepped_system_recovers_in_no_time(shop):
+    """Nothing happens there between two calls, so the caller's own delay is not a slow recovery."""
+    shop.is_stepped = True
+    one = trial(shop)
+    one.begin()
+    one.settle()
+    one.revert()
+    shop.backend.clock.pause(9)
+    one.recover()
+    assert one.finish().phases.recovered_s == 0
+
+
 def test_a_check_that_the_system_does_not_have_is_a_mistake(shop):
     """If a system lists its checks, a misspelt name raises an error instead of counting as an unnoticed flip."""
     shop.checks = ("audit", "price-crc")
@@ -611,7 +707,7 @@ def test_the_only_client_notices(cluster):
 
 
 def test_every_link_with_a_flip_is_driven(shop):
-    """Every link with a flip is driven, since traffic on one link would not carry the other flip."""
+    """The links are driven in the order of their flips, since traffic on one would not carry the other flip."""
     proxy = shop.backend.proxy
 
     def drive(link):
@@ -625,3 +721,4 @@ def test_every_link_with_a_flip_is_driven(shop):
     other = BitFlip("gossip-1:gossip-3", message="state", field="version", bit=3)
     with Trial(shop, FLIP, other, budgets=BUDGETS) as one:
         one.expect_outcome("MASKED")
+    assert [receipt.flip for receipt in one.record.receipts] == [str(FLIP), str(other)]

@@ -125,6 +125,13 @@ def test_times_count_from_the_run_and_phases_from_the_flip():
     assert record(believes="c").believed_s == {"c": 3.0}
 
 
+def test_times_count_from_the_first_flip_that_was_sent():
+    """Flips that were not sent or not read do not hide the times of the others."""
+    receipts = [receipt_of(seq, sent=sent) for seq, sent in enumerate((None, 12.4, 12.0))]
+    found = record(receipts=receipts, felt={1: 12.5})
+    assert (found.at_s, found.phases.felt_s) == (2.0, 0.5)
+
+
 def test_what_never_happened_has_no_time():
     """A phase has no time if the flip was not sent, not shown to be read, or not reverted."""
     unsent = record(sent=None, receipts=(), felt={})
@@ -137,6 +144,7 @@ def test_whom_the_damage_reached():
     flipped = Answer(request="GET /flipped", wrong="was another", link="a:b")
     found = record(receipts=(receipt_of(identity="GET /flipped"),), believes="c", answers=[flipped], reread=(WRONG,))
     assert (found.reached, found.blast_radius) == (("c", "client:a"), 2)
+    assert (found.depth, record().depth) == (1, 0)
     lost = record(reread=(Answer(request="GET /k", lost=True), Answer(request="GET /l")))
     assert (lost.requests, lost.requests_lost) == (2, 1)
 

@@ -63,6 +63,7 @@ def test_the_half_life_counts_from_the_peak():
     for holders in ((2,), (2, 3), (2, 3, 4, 5), (2, 3, 4), (2, 3), ()):
         found.look(state(*holders), ("gossip-1",))
         found.look(state(*holders))
+        found.look(state(*holders))
     assert (found.half_life, found.now) == (2, ())
 
 

@@ -44,3 +44,9 @@ def test_the_last_failure_is_reported(ill, came_back):
 def test_a_system_is_not_said_to_work_at_times_unless_it_did():
     """`came_back` is false by default, also for code that raises the error itself."""
     assert not NotSteadyError(1.0, ("ill",)).came_back
+
+
+@pytest.mark.parametrize(("missing", "says"), [("abc", "a; b; c"), ("abcd", "a; b; c and 1 more")])
+def test_at_most_three_reasons_are_named(missing, says):
+    """The others are counted, so that the error fits on one line."""
+    assert str(NotSteadyError(1.0, tuple(missing))) == f"not steady within 1 s: {says}"

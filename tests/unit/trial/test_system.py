@@ -4,6 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from straybit import environment, target
 from straybit.target import Answer, Notice, System
 
 
@@ -38,7 +39,7 @@ def test_everything_else_may_be_left_out():
         "",
     )
     assert [*shop.notices(), *shop.lost(), *shop.reread(), *shop.aftershock()] == []
-    assert (shop.is_stepped, shop.is_own) == (False, False)
+    assert (shop.is_stepped, shop.is_own, shop.drives_after) == (False, False, 0)
     assert Answer(request="GET /a") == Answer(request="GET /a", wrong="", noticed_by="", lost=False, link="", at=None)
     notice = Notice(by="md5", service="till", at=1.0)
     assert (notice.about, notice.is_damage, notice.is_sure) == ("", False, False)
@@ -69,3 +70,12 @@ def test_damage_has_a_second_to_spread(look_s, total_s):
 def test_an_answer_is_about_what_was_asked_for():
     """`about` is the request without its method, if it has one."""
     assert (Answer(request="GET /a/b").about, Answer(request="SELECT").about) == ("/a/b", "SELECT")
+
+
+def test_every_class_that_a_target_needs_is_exported():
+    """Users import all of them from `straybit.target`, and type checkers accept only what it exports."""
+    modules = (target, environment)
+    classes = {
+        name for one in modules for name, it in vars(one).items() if getattr(it, "__module__", "") == one.__name__
+    }
+    assert classes - {*target.__all__} == {"Managed"}

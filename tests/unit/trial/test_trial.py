@@ -1,10 +1,11 @@
 """How a trial judges what it sees: every phase, every outcome, and no pass without proof."""
 
 import re
+from types import SimpleNamespace
 
 import pytest
 
-from straybit import BitFlip, InvalidTrial, Outcome, TrialFailed
+from straybit import BitFlip, InvalidTrial, Outcome, Toxic, TrialFailed
 from straybit.backends.observers import Observation
 from straybit.target import Answer
 from straybit.targets.reference.control import Entry
@@ -72,23 +73,32 @@ def test_a_flip_nobody_notices_is_masked(cluster):
         both.expect_outcome("DETECTED")
 
 
+def test_a_trial_with_a_toxic_speaks_of_faults(cluster):
+    """Not every toxic corrupts a message."""
+    with trial(cluster, FLIP, Toxic("bitflip", "gossip-1:gossip-2", message="state", field="version", bit=3)) as one:
+        pass
+    with pytest.raises(TrialFailed, match=r"^The 2 faults had no effect \(MASKED\)"):
+        one.expect_outcome("DETECTED")
+
+
 def test_the_receipt_of_an_earlier_trial_is_not_taken_for_this_one(cluster):
     """The same flip in the next trial needs a message of its own."""
     with trial(cluster):
         pass
     cluster.flows = False
-    with pytest.raises(InvalidTrial, match="no message came that matches 1/gossip-1:gossip-2/up/state/0/version/62"):
+    with pytest.raises(InvalidTrial, match=f"no message came that matches {FLIP}\n"):
         with trial(cluster):
             pass
 
 
 def test_a_flip_that_is_not_acknowledged_is_invalid(cluster):
-    """A flip that was sent but never acknowledged makes the trial INVALID."""
-    cluster.proxy.acknowledges = False
-    one = trial(cluster)
+    """A flip that was sent but never acknowledged makes the trial INVALID, without a wait for its effect."""
+    cluster.proxy.acknowledges, began = False, cluster.clock.now()
+    one = trial(cluster, budgets={"detected": 20})
     with pytest.raises(InvalidTrial, match="its receiver never acknowledged it"), one:
         pass
     assert one.record.outcome is Outcome.INVALID
+    assert cluster.clock.now() - began < 20
 
 
 def test_the_proxy_says_why_a_flip_was_not_applied(cluster):
@@ -99,8 +109,16 @@ def test_the_proxy_says_why_a_flip_was_not_applied(cluster):
 
 
 def test_a_link_that_speaks_another_protocol_is_the_reason(cluster):
-    """The proxy knows it only as long as the flip is armed."""
+    """The proxy knows it only as long as the flip is armed, and for each toxic of the link separately."""
     cluster.flows, cluster.proxy.unread = False, {"the connection speaks tls": 2}
+    proxies = cluster.proxy.proxies
+
+    def with_another_toxic():
+        found = proxies()
+        found[str(FLIP.link)].toxics.insert(0, SimpleNamespace(name="slow", unread={}))
+        return found
+
+    cluster.proxy.proxies = with_another_toxic
     with pytest.raises(InvalidTrial, match="INVALID: the connection speaks tls"), trial(cluster):
         pass
 
@@ -216,6 +234,14 @@ def test_a_detection_by_somebody_else_is_named(cluster):
     with pytest.raises(TrialFailed, match="gossip-crc did not notice within 0.05 s; value-bounds did"):
         with trial(cluster) as one:
             one.expect_detected(by="gossip-crc", within_s=0.05)
+
+
+@pytest.mark.parametrize("full_s", [0.0, 4.0])
+def test_a_flip_that_nobody_notices_fails_even_on_full_processors(cluster, full_s):
+    """Busy processors explain a late detection, but not a missing one."""
+    cluster.full_s = full_s
+    with pytest.raises(TrialFailed, match="^nobody noticed a flipped message within 0.05 s\n"), trial(cluster) as one:
+        one.expect_detected(within_s=0.05)
 
 
 @pytest.mark.parametrize("ask", ["detected", "recovered"])
@@ -619,12 +645,13 @@ def test_a_control_is_a_control(cluster):
 
 
 def test_a_trial_needs_valid_flips(cluster):
-    """A trial without a flip, with the same flip twice, or with an unknown link raises ValueError."""
+    """A trial without a flip, with the same flip twice, or with an unknown link or field raises ValueError."""
     nowhere = BitFlip("gossip-1:gossip-9", message="state", field="version", bit=62)
     for flips, says in (
         ((), "a trial needs a flip"),
         ((FLIP, FLIP), "two flips .* are the same"),
         ((nowhere,), "gossip-9"),
+        ((BitFlip("gossip-1:gossip-2", message="state", field="colour", bit=1),), "no field 'colour'"),
     ):
         with pytest.raises(ValueError, match=says):
             Trial(ClusterSystem(cluster), *flips)

@@ -1,0 +1,46 @@
+"""A mistake in a user's system becomes one line that names the method."""
+
+import threading
+
+import pytest
+
+from straybit.target import Answer, System
+from straybit.trial.errors import TargetError
+from straybit.trial.guard import Guard, guarded
+
+
+class Shop(System):
+    """A system whose methods a test replaces."""
+
+
+@pytest.mark.parametrize(
+    ("method", "mistake", "says"),
+    [
+        ("steady", lambda: {}["till"], "raised KeyError: 'till'"),
+        ("steady", lambda: "closed", "returned 'closed'; return a list of str"),
+        ("steady", lambda: None, "returned None; return a list of str"),
+        ("reread", lambda: [Answer(request="GET /k"), "ok"], r"returned \[.*, 'ok'\]; return a list of Answer"),
+        ("state", lambda: ["till"], r"returned \['till'\]; return {service: {fact: value}}"),
+        ("state", lambda: {"stock": {}, "till": 5}, "returned .*; return {service: {fact: value}}"),
+    ],
+)
+def test_a_method_that_fails_or_returns_the_wrong_type(cluster, method, mistake, says):
+    """While no service has ended, the error is the system's, both before and during a trial."""
+    shop = Shop()
+    shop.backend = cluster
+    setattr(shop, method, mistake)
+    guard = Guard(shop)
+    with pytest.raises(TargetError, match=f"^Shop.{method} {says}$"):
+        getattr(guard, method)()
+    with guard.turn(), pytest.raises(TargetError, match=f"^Shop.{method} {says}$"):
+        getattr(guard, method)()
+
+
+def test_a_method_that_does_not_return():
+    """The error gives the time limit and says what to do."""
+    release = threading.Event()
+    try:
+        with pytest.raises(TargetError, match="^Shop.drive did not return within 0.001 s; put a timeout on"):
+            guarded("Shop", "drive", release.wait, limit_s=0.001)
+    finally:
+        release.set()
