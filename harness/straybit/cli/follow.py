@@ -7,6 +7,7 @@ import shutil
 import sys
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
+from itertools import takewhile
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -113,7 +114,7 @@ def command(
         out.mkdir(parents=True, exist_ok=True)
     (out / "way.json").write_bytes(msgspec.json.format(msgspec.json.encode(way)))
     (out / "way.svg").write_text(way_svg(way))
-    (out / "report.html").write_text(way_html(way, search.secrets.mask(shlex.join(["straybit", *sys.argv[1:]])), MOST))
+    (out / "report.html").write_text(way_html(way, search.secrets.mask(_without_options(words)), MOST))
     _show(way, values[1:], out, as_json=as_json)
     lost = [] if before is None else lost_protection(before, way)
     for hop in lost:
@@ -134,6 +135,12 @@ def _read(baseline: Path) -> Way:
         return _WAY.decode(baseline.read_bytes())
     except msgspec.DecodeError as error:
         raise ValueError(f"{baseline} is not the output of `straybit follow --json`: {error}") from error
+
+
+def _without_options(words: tuple[str, ...]) -> str:
+    """Return a command up to its first option or script: any of these may have a password."""
+    plain = [*takewhile(lambda word: not word.startswith("-") and " " not in word, words)]
+    return shlex.join(plain if len(plain) == len(words) else [*plain, "..."])
 
 
 def _say(text: str) -> None:

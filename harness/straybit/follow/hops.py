@@ -8,10 +8,8 @@ from enum import StrEnum
 
 import msgspec
 
-from straybit.check.kinds import generalise
-from straybit.check.reading import Sent
-from straybit.targets.compose.links import ComposeLink
-from straybit.targets.compose.traffic import ends_of, link_ends
+from straybit.follow.way import Kind
+from straybit.targets.compose.traffic import link_ends
 
 
 class HopVerdict(StrEnum):
@@ -87,13 +85,14 @@ def lost_protection(before: Way, now: Way) -> list[Hop]:
     return lost
 
 
-def hop_of(sent: Sent, value: str, spelling: str = "", *, hits: Sequence[Hit] = (), unseen: str = "") -> Hop:
-    """Return the hop that a message makes, judged by its flips; `unseen` says why there are none."""
+def hop_of(kind: Kind, value: str, spelling: str = "", *, hits: Sequence[Hit] = (), unseen: str = "") -> Hop:
+    """Return the hop that a kind of message makes, judged by its flips; `unseen` says why there are none."""
+    link, direction, _, message = kind
     counts = Counter(hit.verdict for hit in hits)
     found = weigh_flips(counts)
     example = next((hit for hit in hits if hit.verdict is found), None)
-    caller, callee = link_ends(sent.link)
-    sender, receiver = ends_of(sent)
+    caller, callee = link_ends(link)
+    sender, receiver = (caller, callee) if direction == "up" else (callee, caller)
     words = f"{example.by}: {example.words}" if example is not None and example.by else ""
     if found is HopVerdict.UNSEEN and hits:
         told = ", ".join(f"{count} {verdict}" for verdict, count in counts.items())
@@ -103,7 +102,7 @@ def hop_of(sent: Sent, value: str, spelling: str = "", *, hits: Sequence[Hit] = 
         callee=callee,
         sender=sender,
         receiver=receiver,
-        message=generalise(sent.identity),
+        message=message,
         value=str(value),  # the name of an upload
         became="" if example is None else example.now,
         verdict=found,
@@ -111,21 +110,6 @@ def hop_of(sent: Sent, value: str, spelling: str = "", *, hits: Sequence[Hit] = 
         noticed=counts[HopVerdict.NOTICED],
         noticed_by=unseen or words,
         spelling=spelling,
-    )
-
-
-def bypass(link: ComposeLink, value: str) -> Hop:
-    """Return the hop that the value may make over a link without a proxy."""
-    one, other, why = link.caller, link.callee, "no proxy is on this link"
-    return Hop(
-        caller=one,
-        callee=other,
-        sender=one,
-        receiver=other,
-        message=f"port {link.port}",
-        value=str(value),
-        verdict=HopVerdict.UNSEEN,
-        noticed_by=why,
     )
 
 

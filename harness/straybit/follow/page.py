@@ -36,7 +36,7 @@ def way_svg(way: Way) -> str:
 
 
 def way_html(way: Way, command: str, most: int) -> str:
-    """Return the page. `most` is the number of flips that protect a hop."""
+    """Return the page. `command` is the test, and `most` is the number of flips that protect a hop."""
     verdicts = {hop.verdict for hop in way.hops}
     return template("follow.html.j2", "straybit.follow").render(
         way=way,

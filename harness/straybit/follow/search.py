@@ -15,7 +15,7 @@ from straybit.check.evidence import error_in
 from straybit.check.kinds import generalise
 from straybit.check.reading import Exchange, Sent, is_setup
 from straybit.check.session import UNHARMED_RUNS
-from straybit.follow.hops import OPEN, PROOF, Hit, Hop, HopVerdict, bypass, hop_of
+from straybit.follow.hops import OPEN, PROOF, Hit, Hop, HopVerdict, hop_of
 from straybit.follow.spelling import find_value
 from straybit.follow.way import (
     UNKNOWN,
@@ -35,12 +35,13 @@ from straybit.follow.way import (
 from straybit.targets.compose.links import ComposeLink
 from straybit.targets.compose.secrets import Secrets
 from straybit.targets.compose.services import ComposeServices, Said
-from straybit.targets.compose.traffic import TEST, ComposeTraffic, ends_of
+from straybit.targets.compose.traffic import TEST, ComposeTraffic, ends_of, link_name
 from straybit_faults.receipt import Receipt
 from straybit_faults.values import values_in
+from straybit_faults.wire import Direction
 
 IDLE_S = 1.0
-"""How long the application is watched before the test runs: what it sends anyway is not flipped."""
+"""How long the application is watched before the test runs, and after its first run."""
 ENOUGH = 4
 """Number of flips that only the test noticed, or that were harmless, after which a hop is left."""
 MOST = 12
@@ -48,6 +49,8 @@ MOST = 12
 PATIENCE = 5
 """Number of runs without a flip in which an application may recover, with new containers after the first one."""
 MOST_HOPS = 40
+
+_WORST_FIRST = (*OPEN, HopVerdict.NOTICED, HopVerdict.UNSEEN, HopVerdict.HARMLESS)
 
 
 class SearchError(ValueError):
@@ -89,10 +92,18 @@ class Search:
         self.usual: Contents = {}
         self.runs: list[Exchange] = []
         self.idle: tuple[Sent, ...] = ()
-        """What services send although no test runs."""
+        """What services send although no test runs; it is not flipped."""
         self._is_clean = True
+        self._linger_s = 0.0
+        """How long services may go on working after the test."""
+        self._earlier: tuple[Sent, ...] = ()
+        """The messages of the last run that passed without a flip; they may show earlier damage."""
+        self._left: dict[str, Counter[str]] = {}
+        """Wrong states that earlier hops have left behind."""
         self._normal: set[tuple[str, str]] = set()
-        """Kinds of complaints that also come without a flip."""
+        """Kinds of complaints that came before the first flip, and of errors in answers that came without one."""
+        self._doubtful: set[tuple[str, str]] = set()
+        """Kinds of complaints that came without a flip. Unless they are normal, an earlier flip may be the cause."""
         self._proven: set[tuple[str, str]] = set()
         """Kinds of complaints that came again when their flip was repeated."""
         self._showing: set[str] = set()
@@ -104,8 +115,7 @@ class Search:
     def record(self) -> None:
         """Run the test without a flip. Raises SearchError if it fails, or if nothing passes the proxies."""
         self.traffic.exchange()
-        time.sleep(IDLE_S)  # there is no event for what a service does not do
-        self.idle = self.traffic.exchange().messages
+        self.idle = self._listen()
         strangers = {self.secrets.mask(sent.identity) for sent in self.idle if TEST in ends_of(sent)}
         if strangers:
             raise SearchError(f"somebody else uses the application ({min(strangers)}); stop that first")
@@ -116,6 +126,9 @@ class Search:
             run = self.run()
             if run.failure is not None:
                 raise SearchError(f"the test does not pass without a flip: {run.failure}; make it pass every time")
+            if not self.runs and (late := self._listen()):
+                values = values_of([Exchange(run.exchange.messages + late)])
+                self._linger_s = IDLE_S if any(find_places(value, late, self.idle) for value in values) else 0.0
             self.runs.append(run.exchange)
             states.append({} if self.services is None else self.services.print_state())
         if not any(run.messages for run in self.runs):
@@ -124,8 +137,14 @@ class Search:
             self.services.learn_state(*states[-2:])
         self.usual = common([contents(run.messages) for run in self.runs[1:]])
 
+    def _listen(self) -> tuple[Sent, ...]:
+        """Return what is sent while no test runs."""
+        time.sleep(IDLE_S)  # there is no event for what a service does not do
+        return self.traffic.exchange().messages
+
     def run(self, place: Place | None = None, bit: int = 0) -> CommandRun:
         """Run the test once, with a flip in `place` if that is given."""
+        self.flips += place is not None
         services = self.services
         if services is not None:
             if self.flips:
@@ -137,6 +156,7 @@ class Search:
             self.traffic.arm(place.sent, place.spelling.data, place.ordinal, bit, control=self.control)
         self.runner.prepare("")
         failure = self.runner.call(600.0, lambda: None)
+        time.sleep(self._linger_s)
         exchange = self.traffic.exchange()
         self.secrets.learn(
             (value.name, sent.data[value.at : value.at + value.length].decode(errors="replace"))
@@ -146,17 +166,18 @@ class Search:
         )
         said = [*(() if services is None else _said(services, exits)), *_errors(exchange)]
         if place is None and failure is None:
-            self._normal |= {one.kind for one in said}
+            self._earlier = exchange.messages
+            self._normal |= {one.kind for one in said if one.code or not self.flips}
+            self._doubtful |= {one.kind for one in said}
         what = None if failure is None else self.secrets.mask(failure.what)
         new = tuple(one for one in said if one.kind not in self._normal)
         return CommandRun(what, exchange, self.traffic.receipt, new)
 
-    def _holds_damage(self) -> bool:
-        """Return whether the state of a service differs from that after a run without a flip."""
-        services = self.services
-        return services is not None and any(
-            services.read_state(name) != one.lines for name, one in services.usual.items()
-        )
+    def _wrong_states(self) -> dict[str, Counter[str]]:
+        """Return the states that differ from those before the first flip, by service."""
+        if (services := self.services) is None:
+            return {}
+        return {name: now for name, one in services.usual.items() if (now := services.read_state(name)) != one.lines}
 
     # -- values --------------------------------------------------------------------------------------------------
 
@@ -174,21 +195,31 @@ class Search:
         places = find_places(value, messages, self.idle)
         if not places:
             raise SearchError(f"{value} was not found in any message; it may be encrypted, or differ in each run")
-        hops = [(place.sent.at, self._try_hop(place, places)) for place in places]
-        known = {place.kind for place in places}
-        for kind, (now, was) in [*self._traced.items()][: MOST_HOPS - len(hops)]:
-            place = None if kind in known else place_of_change(value, kind, now, was, messages)
-            if place is not None:
-                hops.append((place.sent.at, self._try_hop(place, places)))
+        tried = {kind: self._try_hop(kind, places) for kind in dict.fromkeys(place.kind for place in places)}
+        for kind, (now, was) in [*self._traced.items()][: MOST_HOPS - len(tried)]:
+            if kind not in tried and (place := place_of_change(value, kind, now, was, messages)):
                 places.append(place)
-        hops += [(sent.at, hop_of(sent, value, unseen=why)) for sent, why in hidden(messages, places)]
-        way = [hop for _, hop in sorted(hops, key=lambda one: one[0])]
-        way += [bypass(link, value) for link in self.bypasses if any(link.caller == hop.receiver for hop in way)]
+                tried[kind] = self._try_hop(kind, places)
+        dark = ((sent.at, hop_of(kind_of(sent), value, unseen=why)) for sent, why in hidden(messages, places))
+        way = [hop for _, hop in sorted((*tried.values(), *dark), key=lambda one: one[0])]
+        way += [_bypass(link, value) for link in self.bypasses if any(link.caller == hop.receiver for hop in way)]
         return [msgspec.structs.replace(hop, message=self.secrets.mask(hop.message)) for hop in way]
 
     # -- flips ---------------------------------------------------------------------------------------------------
 
-    def _try_hop(self, place: Place, way: Sequence[Place]) -> Hop:
+    def _try_hop(self, kind: Kind, way: Sequence[Place]) -> tuple[float, Hop]:
+        """Return when a kind of message is sent, and the worst verdict on its places."""
+        places, hops = [place for place in way if place.kind == kind], []
+        for place in places:
+            hops.append(self._try_place(place, way))
+            if not self._is_clean:
+                self._recover(place)
+            self._left = self._wrong_states()
+            if hops[-1].verdict in OPEN:
+                break
+        return places[0].sent.at, min(hops, key=lambda hop: _WORST_FIRST.index(hop.verdict))
+
+    def _try_place(self, place: Place, way: Sequence[Place]) -> Hop:
         """Flip bits of the value in one message until it is clear what becomes of the damage."""
         hits: list[Hit] = []
         half = MOST // 2  # the largest changes and the smallest: a check of the range notices only the former
@@ -196,7 +227,7 @@ class Search:
         for flip in flips:
             hits.append(self._flip(place, way, *flip))
             kinds = Counter(hit.verdict for hit in hits)
-            self.on_hop(hop_of(place.sent, place.value, place.spelling.name, hits=hits))
+            self.on_hop(hop_of(place.kind, place.value, place.spelling.name, hits=hits))
             if kinds[HopVerdict.UNNOTICED] >= PROOF or kinds[HopVerdict.TEST] >= ENOUGH:
                 break
             if len(kinds) == 1 and (kinds[HopVerdict.UNSEEN] >= PROOF or kinds[HopVerdict.HARMLESS] >= ENOUGH):
@@ -204,7 +235,7 @@ class Search:
         missed = [flip for flip, hit in zip(flips, hits, strict=False) if hit.verdict in OPEN] or flips
         if len(missed) == 1:  # once may be an accident
             hits.append(self._flip(place, way, *missed[0]))
-        return hop_of(place.sent, place.value, place.spelling.name, hits=hits)
+        return hop_of(place.kind, place.value, place.spelling.name, hits=hits)
 
     def _flip(self, place: Place, way: Sequence[Place], bit: int, now: str) -> Hit:
         """Flip one bit. After an effect, let the application recover; try again if it may be an earlier one's."""
@@ -241,33 +272,43 @@ class Search:
         )
 
     def _try(self, place: Place, way: Sequence[Place], bit: int, now: str) -> Hit:
-        self.flips += 1
         run = self.run(place, bit)
         if run.said and run.said[0].kind not in self._proven:  # a service may complain about something else
             first = {one.kind for one in run.said}
             self._recover(place)
-            self.flips += 1
             run = self.run(place, bit)
             self._proven |= first & {one.kind for one in run.said}
         if run.receipt is None or not _is_hit(run.exchange.messages, place, run.receipt):
             return Hit(now, HopVerdict.UNSEEN, words="the message did not come again")
-        for said in (one for one in run.said if one.kind in self._proven):
+        for said in (one for one in run.said if one.kind in self._proven - self._doubtful):
             return Hit(now, HopVerdict.NOTICED, said.service, said.brief)
-        is_stored = run.failure is None and self._holds_damage()
+        for said in (one for one in run.said if one.kind in self._doubtful):
+            words = f'{said.service} also said "{said.brief}" without a flip; add a `reset`, or name its `notices`'
+            return Hit(now, HopVerdict.UNSEEN, words=words)
+        return self._judge(run, place, way, now, is_changed=run.receipt.before != run.receipt.after)
+
+    def _judge(self, run: CommandRun, place: Place, way: Sequence[Place], now: str, *, is_changed: bool) -> Hit:
+        """Return what became of a flip that no service complained about."""
+        is_stored = run.failure is None and self._wrong_states() not in ({}, self._left)
         messages = run.exchange.messages
-        lost = {one.kind for one in way if one.spelling.name != UNKNOWN} - kinds_with(place.value, messages)
-        is_passed_on = self._trace(run, place, now) or bool(lost & kinds_with(now, messages))
+        fewer = kinds_with(place.value, self.runs[-1].messages) - kinds_with(place.value, messages)
+        lost = {one.kind for one in way if one.spelling.name != UNKNOWN and one.kind in fewer}
+        replaced = lost.intersection(kinds_with(now, messages) - kinds_with(now, self._earlier))
+        is_passed_on = self._trace(run, place, now) or bool(replaced)
         if run.failure is not None:
             return Hit(now, HopVerdict.TEST, TEST, run.failure)
-        if is_stored or is_passed_on or (run.receipt.before != run.receipt.after and self._ends_at(place, way)):
+        if is_stored or is_passed_on or (is_changed and self._ends_at(place, way)):
             return Hit(now, HopVerdict.UNNOTICED)
         if lost or {one.kind for one in way} - set(map(kind_of, messages)):
             return Hit(now, HopVerdict.UNSEEN, words="the messages that usually follow did not come with the value")
+        if self._left:
+            return Hit(now, HopVerdict.UNSEEN, words=f"{min(self._left)} still holds earlier damage; add a `reset`")
         return Hit(now, HopVerdict.HARMLESS)
 
     def _trace(self, run: CommandRun, place: Place, now: str) -> bool:
         """Remember the other messages that a flip has changed, and return whether there are any."""
-        found = {key: data for key, data in changed(self.usual, run.exchange.messages).items() if key[0] != place.kind}
+        others = (sent for sent in run.exchange.messages if kind_of(sent) != place.kind)
+        found = changed(self.usual, others, self._earlier)
         sure = {kind for (kind, _), data in found.items() if any(find_value(now, data))}
         if any(kind not in sure and kind not in self._traced for kind, _ in found):  # such as the time of day
             anyway = changed(self.usual, self.run().exchange.messages)
@@ -283,9 +324,16 @@ class Search:
         """
         if place.receiver == TEST:
             return True
-        goes_on = any(other.sender == place.receiver and other.receiver != place.sender for other in way)
+        later = (other for other in way if other.sent.at > place.sent.at)
+        goes_on = any(other.sender == place.receiver and other.receiver != place.sender for other in later)
         is_only = all(other.kind == place.kind for other in way if place.receiver in ends_of(other.sent))
         return not goes_on and place.receiver not in self._showing and (place.sent.direction == "up" or is_only)
+
+
+def _bypass(link: ComposeLink, value: str) -> Hop:
+    """Return the hop that the value may make over a link without a proxy."""
+    kind = link_name(link.caller, link.callee), Direction.UP, "", f"port {link.port}"
+    return hop_of(kind, value, unseen="no proxy is on this link")
 
 
 def _said(services: ComposeServices, known: int) -> Iterator[Said]:

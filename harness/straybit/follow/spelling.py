@@ -53,16 +53,13 @@ class Excerpt(str):
 
 def spellings(value: str) -> Iterator[Spelling]:
     """Yield the ways in which a value may be written, except base64."""
-    yield Spelling("text", value.encode(), bytes.decode)
-    yield from (
-        Spelling("text", other.encode(), read)
-        for other, read in (
-            (json.dumps(value)[1:-1], lambda data: str(json.loads(b'"%s"' % data))),
-            (quote(value, safe=""), _from_url),
-            (quote_plus(value), _from_url),
-        )
-        if other != value
-    )
+    texts: dict[str, Callable[[bytes], str]] = {
+        quote(value, safe=""): _from_url,
+        quote_plus(value): _from_url,
+        json.dumps(value)[1:-1]: lambda data: str(json.loads(b'"%s"' % data)),
+        value: bytes.decode,
+    }
+    yield from (Spelling("text", text.encode(), read) for text, read in reversed(texts.items()))
     if _NUMBER.fullmatch(value) is None:
         return
     number = Decimal(value)

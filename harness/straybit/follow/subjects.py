@@ -18,6 +18,9 @@ from straybit.targets.compose.image import proxy_image
 from straybit.targets.compose.services import ComposeServices
 from straybit.targets.compose.traffic import TEST, ComposeTraffic, link_ends
 
+_ADDRESS = ("url", "uri", "dsn", "host", "addr", "address")
+"""Endings of variables that do not belong to the name of a server."""
+
 
 @contextmanager
 def through_containers(
@@ -66,16 +69,15 @@ def through_servers(
     say(f"flipped bits may damage the data of {', '.join(f'{host}:{port}' for host, port in servers.values())}")
     with closing(ProxyProcess()) as proxy:
         traffic = ComposeTraffic([proxy.address])
-        environment = {
-            name: with_address(os.environ[name], traffic.through(server, _name(name)))
-            for name, server in servers.items()
-        }
+        names = {server: _name(name) for name, server in servers.items() if not os.environ[name].isdecimal()}
+        listens = {server: traffic.through(server, name) for server, name in names.items()}
+        environment = {name: with_address(os.environ[name], listens[server]) for name, server in servers.items()}
         search = Search(test, traffic, environment=environment)
         search.record()
         yield search
 
 
 def _name(variable: str) -> str:
-    """Return `database` for `DATABASE_URL`."""
-    name, _, kind = variable.rpartition("_")
-    return (name if kind in ("URL", "URI", "DSN", "HOST", "ADDR", "ADDRESS") and name else variable).lower()
+    """Return `database` for `DATABASE_URL`, but never the name of the test."""
+    name, _, kind = variable.lower().rpartition("_")
+    return name if kind in _ADDRESS and name not in ("", TEST) else variable.lower()

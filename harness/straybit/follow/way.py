@@ -9,7 +9,7 @@ whatever differs later, but never differs between unharmed runs, carries the val
 from __future__ import annotations
 
 import re
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from math import inf
 
@@ -31,6 +31,9 @@ Contents = Mapping[tuple[Kind, str], frozenset[bytes]]
 
 SHORTEST, LONGEST = 2, 200
 """Numbers of characters of a value that is followed by default."""
+
+MOST_PLACES = 3
+"""Number of places of the value that are flipped in one kind of message."""
 
 UNKNOWN = "in another form"
 """The spelling of a value that nobody can read."""
@@ -75,9 +78,9 @@ def kind_of(sent: Sent) -> Kind:
     return sent.link, sent.direction, sent.kind, generalise(sent.identity)
 
 
-def kinds_with(value: str, messages: Iterable[Sent]) -> set[Kind]:
-    """Return the kinds of the messages that contain a value, in any spelling."""
-    return {kind_of(sent) for sent in messages if any(find_value(value, sent.data))}
+def kinds_with(value: str, messages: Iterable[Sent]) -> Counter[Kind]:
+    """Count the places of a value, in any spelling, by kind of message."""
+    return Counter(kind_of(sent) for sent in messages for _ in find_value(value, sent.data))
 
 
 def contents(messages: Iterable[Sent]) -> Contents:
@@ -100,10 +103,10 @@ def common(runs: Sequence[Contents]) -> Contents:
     return {key: said for key, said in runs[0].items() if all(run.get(key) == said for run in runs)}
 
 
-def changed(usual: Contents, messages: Iterable[Sent]) -> dict[tuple[Kind, str], bytes]:
-    """Return what these messages hold and no unharmed run did, where all unharmed runs agree."""
-    now = contents(messages)
-    return {key: min(said - usual[key]) for key, said in now.items() if key in usual and said - usual[key]}
+def changed(usual: Contents, messages: Iterable[Sent], earlier: Iterable[Sent] = ()) -> dict[tuple[Kind, str], bytes]:
+    """Return what these messages hold and neither an unharmed run nor `earlier` did, where unharmed runs agree."""
+    now, old = contents(messages), contents(earlier)
+    return {key: min(new) for key in now if key in usual and (new := now[key].difference(usual[key], old.get(key, ())))}
 
 
 def values_of(runs: Sequence[Exchange]) -> list[str]:
@@ -123,7 +126,8 @@ def values_of(runs: Sequence[Exchange]) -> list[str]:
     scores = {text: score for text, score in found[-1].items() if all(text in one for one in found)}
     ways = {text: find_places(text, runs[-1].messages) for text in scores}
     travels = {text: len({name for place in way for name in ends_of(place.sent)}) > 2 for text, way in ways.items()}
-    return sorted((text for text in ways if len(ways[text]) > 1), key=lambda text: (not travels[text], -scores[text]))
+    repeated = (text for text, way in ways.items() if len({place.kind for place in way}) > 1)
+    return sorted(repeated, key=lambda text: (not travels[text], -scores[text]))
 
 
 def _texts(sent: Sent) -> Iterator[str]:
@@ -144,23 +148,23 @@ def _score(text: str) -> int:
 
 
 def find_places(value: str, messages: Sequence[Sent], idle: Iterable[Sent] = ()) -> list[Place]:
-    """Return the places of a value in the messages of a run, one in each kind of message.
+    """Return the places of a value in the messages of a run, the first few in each kind of message.
 
+    Those of one kind are written alike: beside 19.99, the digits 1999 may be a year.
     Kinds of messages that have the value although no test runs, as those of `idle`, are left out.
     """
-    places: dict[Kind, Place] = {}
+    places: dict[Kind, list[Place]] = defaultdict(list)
     others = kinds_with(value, idle)
     for number, sent in enumerate(messages):
-        kind = kind_of(sent)
-        if kind in others or kind in places or is_setup(sent):
+        if kind_of(sent) in others or is_setup(sent):
             continue
         for at, spelling in find_value(value, sent.data):
-            flips = tuple(plausible_flips(value, spelling))
-            if flips and _holds_data(sent, at):
+            same = places[kind_of(sent)]
+            is_wanted = len(same) < MOST_PLACES and all(one.spelling.data == spelling.data for one in same)
+            if is_wanted and _holds_data(sent, at) and (flips := tuple(plausible_flips(value, spelling))):
                 ordinal = _ordinal(spelling.data, sent, at, messages[:number])
-                places[kind] = Place(value=value, sent=sent, spelling=spelling, ordinal=ordinal, flips=flips)
-                break
-    return [*places.values()]
+                same.append(Place(value=value, sent=sent, spelling=spelling, ordinal=ordinal, flips=flips))
+    return [place for same in places.values() for place in same]
 
 
 def place_of_change(value: str, kind: Kind, now: bytes, was: bytes, messages: Sequence[Sent]) -> Place | None:

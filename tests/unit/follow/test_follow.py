@@ -6,10 +6,19 @@ import subprocess
 import sys
 import threading
 import zlib
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from unittest.mock import Mock
 
 import pytest
+from click.testing import CliRunner
+
+from straybit.check.safety import Permit
+from straybit.cli.follow import command as follow_command
+from straybit.follow.hops import Hop, HopVerdict
+from straybit.follow.subjects import through_servers
+from straybit.targets.compose.secrets import Secrets
+from straybit.targets.compose.traffic import link_ends
 
 TEST = """
 import json, os, sys, urllib.request, zlib
@@ -166,3 +175,47 @@ def test_a_check_of_the_range_protects_nothing_and_secrets_stay_out(shop, tmp_pa
         done = run("--json", command=(sys.executable, "-c", test), EXACT="yes", API_TOKEN="opensesame")
     assert verdicts(done) == [("catalogue", "test", "test"), ("test", "ledger", "unnoticed")]
     assert ["opensesame" in path.read_text() for path in (tmp_path / "out").iterdir()] == [False] * 3
+
+
+@pytest.mark.parametrize(
+    ("variables", "names"),
+    [
+        ({"DB_HOST": "127.0.0.1", "DB_PORT": "1"}, ["db"]),
+        ({"DB_PORT": "1", "DB_HOST": "127.0.0.1"}, ["db"]),
+        ({"DB_URL": "127.0.0.1:1", "DB_DSN": "127.0.0.1:2"}, ["db", "db"]),
+        ({"TEST_URL": "127.0.0.1:1"}, ["test_url"]),
+    ],
+)
+def test_a_server_is_named_after_the_variable_with_its_host(monkeypatch, variables, names):
+    """Each server gets a link of its own, and none is called like the test."""
+    links = Mock(**{"server.create.return_value.address": ("127.0.0.1", 3)})
+    monkeypatch.setattr("straybit.targets.compose.traffic.ProxyLinks", lambda _: links)
+    monkeypatch.setattr("straybit.follow.subjects.ProxyProcess", Mock())
+    monkeypatch.setattr("straybit.follow.subjects.Search", Mock())
+    for name, value in variables.items():
+        monkeypatch.setenv(name, value)
+    with through_servers(["true"], [*variables], Permit(()), print):
+        created = {call.args[0] for call in links.server.create.call_args_list}
+    assert [link_ends(link)[1] for link in created] == names
+
+
+@pytest.mark.parametrize(
+    ("words", "shown"),
+    [
+        (["true", "run", "e2e"], "true run e2e"),
+        (["true", "-u", "me:sesame"], "true ..."),
+        (["true", "mysql -psesame"], "true ..."),
+        (["true", "http://me:sesame@web"], "true http://me:***@web"),
+    ],
+)
+def test_the_report_leaves_out_options_since_they_may_be_passwords(monkeypatch, tmp_path, words, shown):
+    """The report names the test, but shows neither its options nor those of straybit."""
+    ends = {"caller": "test", "callee": "web", "sender": "test", "receiver": "web"}
+    hop = Hop(**ends, message="POST /orders", value="19.99", verdict=HopVerdict.UNNOTICED)
+    search = Mock(secrets=Secrets(), values=lambda _: ["19.99"], follow=lambda _: [hop])
+    arguments = ["--reset", "db=mysql -psesame", "--out", str(tmp_path), "--", *words]
+    monkeypatch.setattr("straybit.cli.follow.through_containers", lambda *_: nullcontext(search))
+    monkeypatch.setattr("sys.argv", ["straybit", "follow", *arguments])
+    assert CliRunner().invoke(follow_command, arguments).exit_code == 0
+    report = (tmp_path / "report.html").read_text()
+    assert ("sesame" in report, f">{shown}</code>" in report) == (False, True)

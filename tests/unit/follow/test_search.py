@@ -2,11 +2,17 @@
 
 import itertools
 from collections import Counter
+from types import SimpleNamespace
 
 import pytest
 
 from straybit.check.reading import TrafficReader
 from straybit.follow.search import Search, SearchError
+from straybit.targets.compose.hints import Hints
+from straybit.targets.compose.links import ComposeLink
+from straybit.targets.compose.secrets import Secrets
+from straybit.targets.compose.services import ComposeServices, Said
+from straybit_faults.aim import places_of
 from straybit_faults.receipt import Receipt
 from straybit_faults.traffic import Passage
 from straybit_faults.wire import Direction
@@ -32,9 +38,8 @@ class Network:
             Passage(seq=time, t=time, proxy=link, connection=0, event="data", direction=direction, data=data)
         )
         got = bytearray(data)
-        if self._aim is not None and self._aim[:2] == (link, direction) and self._aim[2] in data:
-            _, _, content, bit = self._aim
-            at = data.index(content) + bit // 8
+        content, ordinals, bit = self._aim[2:] if self._aim and self._aim[:2] == (link, direction) else (None,) * 3
+        for at in (at + bit // 8 for at in (places_of(content, data) if content else ()) if next(ordinals) == 0):
             got[at] ^= 1 << bit % 8
             offset = self._offsets[link, direction] + at
             self._hit = time, Receipt(link=link, direction=direction, offset=offset, before=data[at], after=got[at])
@@ -53,7 +58,7 @@ class Network:
         return self.send(link, head + body, Direction.DOWN)[len(head) :]
 
     def arm(self, like, content, ordinal, bit, *, control):
-        self._aim = like.link, like.direction, content, bit
+        self._aim = like.link, like.direction, content, itertools.count(-ordinal), bit
 
     def exchange(self):
         found = TrafficReader().read(self._passages)
@@ -70,24 +75,42 @@ class Network:
         self.play(self)
 
 
+class Services(ComposeServices):
+    """Containers without a `reset`. `lines` is the log of the worker, and `rows` what the `state` of db prints."""
+
+    def __init__(self):
+        self.application, self.hints = SimpleNamespace(secrets=Secrets()), Hints(state={"db": "print"})
+        self.names, self.lines, self.rows = [], [], set()
+
+    def exits(self):
+        return ()
+
+    def complaints(self):
+        while self.lines:
+            yield Said("worker", self.lines.pop(0))
+
+    def shell(self, service, command):
+        return b"\n".join(self.rows).decode()
+
+
 @pytest.fixture(autouse=True)
 def no_idle_time(monkeypatch):
     """A search does not wait for traffic before the test."""
     monkeypatch.setattr("straybit.follow.search.IDLE_S", 0.0)
 
 
-def recorded(play):
+def recorded(play, services=None):
     """A search that has run its test without a flip."""
     network = Network(play)
-    search = Search(["true"], network)
+    search = Search(["true"], network, services)
     search.runner = network
     search.record()
     return search
 
 
-def verdicts(play, value="19.99"):
-    """The hops of a value, in words."""
-    return [f"{hop.sender} {hop.receiver} {hop.verdict}" for hop in recorded(play).follow(value)]
+def verdicts(play, services=None):
+    """The hops of 19.99, in words."""
+    return [f"{hop.sender} {hop.receiver} {hop.verdict}" for hop in recorded(play, services).follow("19.99")]
 
 
 def test_a_chunked_message_gets_a_verdict():
@@ -181,3 +204,93 @@ def test_the_request_of_somebody_else_is_quoted_without_its_token(monkeypatch):
     monkeypatch.setattr("straybit.follow.search.time.sleep", lambda _: network.post("test:web", b"", b"/?token=sesame"))
     with pytest.raises(SearchError, match=r"somebody else .*\(POST /\?token=\*\*\*\)"):
         Search(["true"], network).record()
+
+
+@pytest.mark.parametrize(
+    ("times", "verdict", "words"),
+    [(1, "noticed", "worker: wrong checksum"), (2, "unseen", 'worker also said "wrong checksum" without a flip')],
+)
+def test_a_complaint_that_comes_again_without_a_flip_is_no_hole(times, verdict, words):
+    """A worker that retries a damaged order during the next run is not reported as one that noticed nothing."""
+    services, retries = Services(), []
+
+    def play(network):
+        if network.post("test:worker", b"19.99") != b"19.99":
+            retries[:] = ["wrong checksum"] * times
+        services.lines += [retries.pop()] if retries else []
+
+    (hop,) = recorded(play, services).follow("19.99")
+    assert (hop.verdict, hop.noticed_by.partition(";")[0]) == (verdict, words)
+
+
+@pytest.mark.parametrize("is_checked", [False, True])
+def test_a_value_that_is_twice_in_a_message_is_flipped_in_both_places(is_checked):
+    """A hop is open if the second copy is, even if the first one is checked or unused."""
+    services = Services()
+
+    def play(network):
+        shown, price = network.post("test:worker", b"19.99 19.99").split()
+        services.lines += ["wrong checksum"] if is_checked and shown != b"19.99" else []
+        network.post("worker:bank", b"pay (%d, %s, 19.99)" % (next(network.ids), price))
+
+    assert verdicts(play, services) == ["test worker unnoticed", "worker bank unnoticed"]
+
+
+def test_damage_that_stays_in_the_state_is_not_blamed_on_later_hops():
+    """Without a `reset`, a hop whose flips change nothing is no hole, and the reason says what to do."""
+    services = Services()
+
+    def play(network):
+        services.rows.add(network.post("test:db", b"19.99"))
+        network.post("test:web", b"19.99")
+        network.post("web:bank", b"19.99")
+
+    hops = recorded(play, services).follow("19.99")
+    assert [hop.verdict for hop in hops] == ["unnoticed", "unseen", "unnoticed"]
+    assert hops[1].noticed_by == "db still holds earlier damage; add a `reset`"
+
+
+@pytest.mark.parametrize(("show", "verdict"), [(b" ".join, "harmless"), (max, "unseen")])
+def test_damage_that_stays_in_messages_is_not_blamed_on_later_hops(monkeypatch, show, verdict):
+    """Wrong values that a server still returns do not show that a later flip went on."""
+    monkeypatch.setattr("straybit.follow.search.ENOUGH", 2)
+    rows = set()
+
+    def play(network):
+        rows.add(network.post("test:db", b"19.99"))
+        network.post("test:web", b"19.99")
+        network.post("web:bank", b"19.99")
+        network.get("test:db", show(sorted(rows)))
+
+    assert verdicts(play)[:2] == ["test db unnoticed", f"test web {verdict}"]
+
+
+def test_work_that_starts_after_the_test_is_followed(monkeypatch):
+    """The way includes what a worker does half a second after the test has ended."""
+    jobs = []
+
+    def play(network):
+        price = network.post("test:worker", b"19.99")
+        jobs[:] = [lambda: network.post("worker:db", price)]
+
+    monkeypatch.setattr("straybit.follow.search.IDLE_S", 1.0)
+    monkeypatch.setattr("straybit.follow.search.time.sleep", lambda seconds: seconds > 0.5 and jobs and jobs.pop()())
+    assert verdicts(play) == ["test worker unnoticed", "worker db unnoticed"]
+
+
+def test_a_server_that_sent_the_value_earlier_can_end_the_way():
+    """A wrong value that is written to a database is not harmless because another service has read it from there."""
+
+    def play(network):
+        network.post("web:db", network.post("catalogue:web", network.get("catalogue:db", b"19.99")))
+
+    assert verdicts(play) == ["db catalogue unnoticed", "catalogue web unnoticed", "web db unnoticed"]
+
+
+def test_a_link_without_a_proxy_is_listed():
+    """A link that bypasses the proxies is a hop that cannot be seen, if its caller gets the value."""
+    search = recorded(lambda network: network.post("test:web", b"19.99"))
+    search.bypasses = [ComposeLink("web", "db", 5432), ComposeLink("cron", "db", 5432)]
+    _, hop = search.follow("19.99")
+    assert (hop.sender, hop.receiver, hop.message, hop.verdict) == ("web", "db", "port 5432", "unseen")
+    assert (hop.flips, hop.noticed_by) == (0, "no proxy is on this link")

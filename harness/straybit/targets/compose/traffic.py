@@ -53,8 +53,8 @@ class ComposeTraffic:
 
     def through(self, server: Address, callee: str) -> Address:
         """Return the address that leads the test to a server through the first proxy server."""
-        proxy = self._links[0].server
-        return proxy.create(link_name(TEST, callee), format_address(*server), wire="auto", toxics=OBSERVE).address
+        proxy, link = self._links[0].server, link_name(TEST, callee, server[1])
+        return proxy.create(link, format_address(*server), wire="auto", toxics=OBSERVE).address
 
     def exchange(self) -> Exchange:
         """Return everything that was sent since the last call, when nothing more comes. An armed flip is removed."""
