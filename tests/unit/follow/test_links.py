@@ -31,6 +31,10 @@ def found(settings, **callee):
         ({"BROKER": "db"}, 99),
         ({"SERVER": "db", "PORT": "3000"}, 99),
         ({"JDBC": "jdbc:postgresql://db:5432/shop"}, 5432),
+        ({"Shop": "Host=db;Port=5433;Password=secret"}, 5433),
+        ({"Shop": "User Id=me; Server=tcp:db,1434"}, 1434),
+        ({"Shop": "Data Source=db;Database=shop"}, 99),
+        ({"DSN": "port=5433 host=db"}, 5433),
     ],
 )
 def test_a_setting_names_the_server_and_its_port(settings, port):
@@ -43,6 +47,7 @@ def test_a_setting_names_the_server_and_its_port(settings, port):
     [
         {"TITLE": "the db"},
         {"DB": "db"},
+        {"Shop": "Host=other;Database=db;Port=5433"},
         {"FILE": "/data/db"},
         {"URL": "http://my-db/"},
         {"URL": "postgres://db:secret@other/shop"},
@@ -113,10 +118,12 @@ def test_hosts_that_are_no_services_are_outside():
         ("postgresql://me@[2001:db8::1]:5432/shop", {"2001:db8::1"}),
         ("redis://db:6379,redis://far.invalid", {"far.invalid"}),
         ("http://db,http://[::]:80", set()),
+        ("Host=far.invalid;Port=5432", {"far.invalid"}),
+        ("Data Source=shop.db", set()),
     ],
 )
 def test_every_host_of_a_url_is_checked(url, hosts):
-    """A server outside the application is also found in a list of hosts, and by its IPv6 address."""
+    """A server outside the application is also found in a list of hosts or settings, and by its IPv6 address."""
     assert outside_hosts(model(web={"environment": {"URL": url}}, db={})).keys() == hosts
 
 

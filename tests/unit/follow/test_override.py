@@ -3,8 +3,11 @@
 import json
 import re
 
+import pytest
+
 from straybit.targets.compose.links import ComposeLink
 from straybit.targets.compose.override import override
+from straybit.trial.errors import TargetError
 
 
 def service(**settings):
@@ -93,3 +96,16 @@ def test_a_service_in_the_network_of_another_one_gets_its_links_there():
     file, found = merged(services, ComposeLink("web", "db", 5432))
     assert (found.changed, file["services"]["vpn"]["links"]) == (("vpn", "web"), ["straybit-vpn:db"])
     assert file["services"]["straybit-vpn"]["networks"].keys() == {"default", "straybit"}
+
+
+def test_a_service_called_test_can_run_the_test():
+    """The link of a service called `test` and that of a published port have different names."""
+    web = service(ports=[{"target": 80, "published": "80"}])
+    file, _ = merged({"test": service(), "web": web}, ComposeLink("test", "web", 80))
+    assert sorted(bodies(file, "straybit-test").values()) == ["[::]:61002", "[::]:80"]
+
+
+def test_a_server_called_test_is_refused():
+    """A server called `test` is refused, since its messages would be taken for those of the test."""
+    with pytest.raises(TargetError, match="rename or stop the service"):
+        merged({"test": service(), "web": service()}, ComposeLink("web", "test", 80))

@@ -171,6 +171,7 @@ class Application:
         """Lead all links through proxies and yield the addresses of their API; put everything back afterwards.
 
         If no service runs, the application is started. Otherwise, the services that run are used.
+        Also raises TargetError.
         """
         guardian = self._lock()
         with clean_up_on_error(guardian.close):

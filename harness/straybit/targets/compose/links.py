@@ -23,6 +23,9 @@ _ABOUT_ADDRESS = re.compile(r"HOST|ADDR|URL|URI|SERVER|SERVICE|ENDPOINT|BROKER|B
 _PORT_OF = re.compile(r"(?<=.)(?:HOSTNAME|HOST|ADDRESS|ADDR|SERVER)?$")
 """The end of a setting's name that the setting with the port does not have: `DB_HOST` and `DB_PORT`."""
 
+_KEY = r"(?<![^;\s])(?i:{})\s*=\s*(?:tcp:)?"
+"""The beginning of a part of a connection string, such as `Host=db;Port=5432` or `host=db port=5432`."""
+
 _HOST = r"(?:\w[\w.-]*|\[[\da-fA-F:]+\])"
 _URL = re.compile(
     rf"\b(?!file|s3|unix|sqlite)[a-z][\w+]*://(?:[^\s/]*@)?({_HOST}(?:(?::\d+)?,(?![\w+.-]*(?:=|://)){_HOST})*)"
@@ -112,6 +115,7 @@ def outside_hosts(model: Model) -> dict[str, str]:
         inside |= {(network or {}).get("ipv4_address", "") for network in (service.get("networks") or {}).values()}
         for key, value in settings_of(service).items():
             alone = re.findall(r"^([\w-]+\.[\w.-]+)(?::\d+)?$", value) if key.upper().endswith("HOST") else []
+            alone += re.findall(_KEY.format("host|server") + r"([\w-]+\.[\w.-]+)", value)
             hosts = (host.strip("[]") for host in re.findall(rf"(?:^|,)({_HOST})", ",".join(_URL.findall(value))))
             found |= dict.fromkeys((*hosts, *alone), f"{key or 'the command'} of {name} names")
     return {host: setting for host, setting in found.items() if host not in inside}
@@ -124,9 +128,11 @@ def _addresses(service: Model, names: Sequence[str], known: Sequence[int]) -> It
     for name, value in settings.items():
         for found in _mentions(value, names):
             is_host = found.span("host") == (0, len(value)) and _ABOUT_ADDRESS.search(name)
-            if not (found["port"] or found["scheme"] or found["user"] or is_host):
+            if not (found["port"] or found["scheme"] or found["user"] or found["key"] or is_host):
                 continue
             beside = plain.get(_PORT_OF.sub("PORT", name.upper().replace("_", ""), count=1), "")
+            if found["key"] and (inside := re.search(_KEY.format("port") + r"(\d+)", value)):
+                beside = inside[1]
             port = (
                 found["port"]
                 or (beside if beside.isdigit() else "")
@@ -139,9 +145,9 @@ def _addresses(service: Model, names: Sequence[str], known: Sequence[int]) -> It
 
 
 def _mentions(text: str, names: Sequence[str]) -> Iterator[re.Match[str]]:
-    host = "|".join(map(re.escape, names))
-    pattern = rf"(?:(?P<scheme>[a-z][a-z0-9]*)(?:\+\w+)?://)?(?P<user>[^\s/@,'\"]*@)?(?:(?<=[/@])|(?<![\w./-]))(?P<host>{host})(?::(?P<port>\d+))?(?![\w.-])"
-    return re.finditer(rf"{pattern}(?![^\s/,;?'\"]*@)", text)  # before an @, it is the name of a user
+    host, key = "|".join(map(re.escape, names)), _KEY.format("host|server|data source")
+    pattern = rf"(?:(?P<scheme>[a-z][a-z0-9]*)(?:\+\w+)?://)?(?P<user>[^\s/@,'\"]*@)?(?:(?<=[/@])|(?<![\w./-]))(?P<host>{host})(?:(?(key)[:,]|:)(?P<port>\d+))?(?![\w.-])"
+    return re.finditer(rf"(?P<key>{key})?{pattern}(?![^\s/,;?'\"]*@)", text)  # before an @, it is the name of a user
 
 
 def connections_in(tables: str) -> Iterator[tuple[str, int]]:

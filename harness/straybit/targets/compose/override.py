@@ -19,6 +19,7 @@ import msgspec
 from straybit.check.links import OBSERVE
 from straybit.targets.compose.links import ComposeLink, Model, names_of, networks_of, owner_of, ports_of
 from straybit.targets.compose.traffic import TEST, link_name
+from straybit.trial.errors import TargetError
 
 API = 8474
 """The port of each proxy's API in its container."""
@@ -58,6 +59,7 @@ def override(
     `exposed` has the ports that the images expose.
     `keepers` are services that keep data; they are only created again if they call another service.
     `labels` are for all that is added.
+    A service called `test` counts as the test; raises TargetError if it is a server.
     """
     proxies: dict[str, _Proxy] = {}
     added: dict[str, dict[str, Any]] = {}
@@ -79,11 +81,14 @@ def override(
             test = proxies.setdefault(f"{OURS}-{TEST}", _Proxy(TEST))
             for number, target in enumerate(dict.fromkeys(port["target"] for port in fixed)):
                 listen = FRONT + len(test.doors)
-                test.doors[listen] = (service, target, link_name(TEST, service, target if number else None))
+                suffix = listen if (TEST, service) in pairs else target if number else None
+                test.doors[listen] = (service, target, link_name(TEST, service, suffix))
                 test.published += ({**port, "target": listen} for port in fixed if port["target"] == target)
     changed = tuple(name for name in model["services"] if owner_of(model, name) in added)
     for name, proxy in proxies.items():
         callees = {callee for callee, _, _ in proxy.doors.values()}
+        if TEST in callees:
+            raise TargetError(f"a server is called {TEST}, which is the name of the test; rename or stop the service")
         added[name] = {
             "image": image,
             "command": ["--host", "0.0.0.0", "--config", "/straybit.json"],

@@ -47,10 +47,14 @@ class ComposeSystem(System):
         self._read_at = 0.0
         self._failure = ""
         """What went wrong in the last run of the traffic."""
+        self._is_settled = True
+        """Whether nothing can still arrive from a run that failed, or from what a test sent during a fault."""
+        self._wrong: list[Answer] = []
+        """The last wrong answers during the recovery."""
         self._is_exact = False
         """Whether the state comes from exactly one run that passed."""
         self._works = True
-        """Whether the traffic has passed since the last trial began."""
+        """Whether the traffic has passed since the last trial or fault of a service began."""
 
     def learn(self) -> None:
         """Send the traffic without a fault, to see what is normal. Raises TargetError and BackendError."""
@@ -73,6 +77,7 @@ class ComposeSystem(System):
 
     def fault(self, fault: HostFault) -> AbstractContextManager[HostReceipt]:
         """Return a context manager that applies `Kill`, `Pause` or `Restart` to a service, and yields the receipt."""
+        self._is_settled = self._is_exact = self._works = False
         return struck(self.backend, fault)
 
     def toxic(
@@ -105,7 +110,7 @@ class ComposeSystem(System):
             self._services.reset()
             self._run()
         doubts = [*self.steady(), *(["`reset` does not remove earlier damage"] if self._is_damaged() else [])]
-        self._passages, self._works, self._is_exact = [], False, False
+        self._passages, self._wrong, self._works, self._is_exact = [], [], False, False
         return doubts
 
     def steady(self) -> Iterable[str]:
@@ -113,7 +118,8 @@ class ComposeSystem(System):
         troubles = [*filter(None, map(self._services.trouble, self._services.names))]
         if troubles or self._works or self._is_damaged():
             return troubles
-        self.drive("")
+        is_settled = self._is_settled
+        self._wrong = [one for one in self.drive("") if one.wrong and is_settled] or self._wrong
         self._works = not self._failure
         return [self._failure] if self._failure else []
 
@@ -125,10 +131,14 @@ class ComposeSystem(System):
         if not self._is_damaged():
             with suppress(BackendError):  # the fault may have struck that service
                 self._services.reset()
-                is_reset = not self._failure  # what an earlier run has left unfinished may still arrive
+                is_reset = self._is_settled
         answers = self._run()
         self._is_exact = is_reset and not self._failure
         return answers
+
+    def reread(self) -> Iterable[Answer]:
+        """See System: the traffic has run again during the recovery."""
+        return self._wrong
 
     def golden(self) -> State:
         """See System."""
@@ -167,7 +177,8 @@ class ComposeSystem(System):
 
     def _run(self) -> list[Answer]:
         answers = [*self._send()]
-        failed = (one for one in answers if one.wrong or one.noticed_by or one.lost or one.hung)
+        failed = [one for one in answers if one.wrong or one.noticed_by or one.lost or one.hung]
+        self._is_settled = all(one.wrong for one in failed)
         self._failure = next((f"{one.request} {one.wrong or 'failed'}".strip() for one in failed), "")
         self._read_at = 0.0
         return answers

@@ -1,0 +1,82 @@
+"""What trials see of a compose application whose containers are only lists."""
+
+from types import SimpleNamespace
+from unittest.mock import Mock
+
+import pytest
+
+from straybit import BitFlip, Kill
+from straybit.target import Answer
+from straybit.targets.compose.hints import Hints
+from straybit.targets.compose.secrets import Secrets
+from straybit.targets.compose.services import ComposeServices
+from straybit.targets.compose.system import ComposeSystem
+
+FLIP = BitFlip("web:queue", value="19.99")
+WRONG = Answer(request="", wrong="billed 99.99")
+LOST = Answer(request="the traffic", lost=True)
+
+
+class Shop(ComposeServices):
+    """Each run of the traffic bills the waiting orders and one more, and gets the next of `answers`."""
+
+    def __init__(self):
+        self.application = SimpleNamespace(secrets=Secrets(), model={"services": {}})
+        self.hints = Hints(reset={"db": "reset"}, state={"db": "state"})
+        self.names, self.rows, self.waiting, self.answers = [], [], [], []
+
+    def shell(self, service, command):
+        if command == "reset":
+            self.rows = []
+        return "\n".join(self.rows)
+
+    def send(self):
+        self.rows, self.waiting = [*self.rows, *self.waiting, "19.99"], []
+        return [self.answers.pop(0)] if self.answers else []
+
+
+@pytest.fixture
+def shop():
+    """The services."""
+    return Shop()
+
+
+@pytest.fixture
+def system(shop):
+    """The system at the beginning of a trial."""
+    system = ComposeSystem(Mock(services=shop), shop.send)
+    system.learn()
+    assert system.prepare([FLIP]) == []
+    return system
+
+
+def test_an_order_that_is_billed_twice_is_damage(shop, system):
+    """A line too many counts if only the traffic can have left it, also after a fault before the trial."""
+    system.steady()
+    with system.fault(Kill("worker")):
+        pass
+    system.prepare([FLIP])
+    shop.waiting = ["19.99"]
+    system.drive("web:queue")
+    assert system.state() == {"db": {"a line too many": "19.99"}}
+
+
+def test_an_order_that_waited_for_a_killed_service_is_no_damage(shop, system):
+    """What a test orders during a fault may be billed after the next reset."""
+    with system.fault(Kill("worker")):
+        shop.waiting = ["19.99"]
+    assert (system.steady(), system.state()) == ([], {"db": {}})
+
+
+@pytest.mark.parametrize(
+    ("answers", "damage"), [([WRONG], [WRONG]), ([LOST], []), ([LOST, WRONG], []), ([LOST, WRONG, WRONG], [WRONG])]
+)
+def test_a_wrong_answer_during_the_recovery_is_damage(shop, system, answers, damage):
+    """A wrong answer after the fault counts for that trial, unless an unfinished run may have caused it."""
+    system.drive("web:queue")
+    shop.answers = [*answers]
+    while system.steady():
+        pass
+    assert [*system.reread()] == damage
+    system.prepare([FLIP])
+    assert [*system.reread()] == []
