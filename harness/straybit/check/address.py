@@ -3,23 +3,24 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
+from straybit.targets.compose.secrets import Secrets
 from straybit_faults.values import known_schemes
 
 _HOST = r"(?P<host>\[[\da-fA-F:.]+\]|[\w.-]+)"
 _URL = re.compile(
-    rf"(?:(?:j|r2)dbc:(?=\w+:))?(?:(?P<scheme>[a-z]\w*)[\w+.:-]*://(?:[^/@?#]*@)?)?{_HOST}(?::(?P<port>\d{{1,5}}))?(?=[/?#;]|$)"
+    rf"(?:(?:j|r2)dbc:(?=\w+:))?(?:(?P<scheme>[a-z]\w*)[\w+.:-]*://(?:[^/?#]*@)?)?{_HOST}(?::(?P<port>\d{{1,5}}))?(?=[/?#;]|$)"
 )
 _CALL = re.compile(rf"(?:.*@)?tcp\({_HOST}(?::(?P<port>\d{{1,5}}))?\)(?=[/?]|$)")
 """The form of Go's driver for MySQL: `user:password@tcp(host:port)/database`."""
 _KEYS = re.compile(
     r"(?:^|[;\s])(?P<key>host|hostaddr|server|data source|port)\s*=\s*'?(?:tcp:)?"
-    r"(?P<value>[^;,\s']+)(?P<comma>,\d+)?(?=[;\s']|$)",
+    r"(?P<value>[\w.-]+|[^;,\s'/]+)(?P<port>[,:]\d+)?(?=[;\s']|$)",
     re.IGNORECASE,
 )
-"""One setting in the forms of libpq (`host=db port=5432`) and .NET (`Server=db;Port=3306`, `Server=db,1433`)."""
+"""One setting in the forms of libpq (`host=db port=5432`) and .NET (`Server=db,1433`, `Host=db:5432`)."""
 
 
 class _Place(NamedTuple):
@@ -73,9 +74,14 @@ def with_address(text: str, address: tuple[str, int]) -> str:
 
 
 def without_password(text: str) -> str:
-    """Return a setting that can be shown."""
-    text = re.sub(r"((?:^|//)[^/@:]*):[^/@]*@", r"\1:***@", text)
-    return re.sub(r"\b(password|pwd)(\s*=\s*)('[^']*'|[^;&\s]*)", r"\1\2***", text, flags=re.IGNORECASE)
+    """Return a setting or a message that can be shown."""
+    return Secrets().mask(re.sub(r"^([\w.-]*):(?![\w:]*//)\S*@", r"\1:***@", text))
+
+
+def without_passwords(words: Sequence[str]) -> tuple[str, ...]:
+    """Return the words of a command that can be shown."""
+    between = "\x1f"  # counts as white space, so that `--password WORD` is found
+    return tuple(without_password(between.join(words)).split(between)) if words else ()
 
 
 def _usual_port(scheme: str | None) -> int:
@@ -110,8 +116,8 @@ def _in_settings(text: str) -> Iterator[tuple[str, int, list[_Place]]]:
         return
     hosts = [_Place(*each.span("value"), "{}") for each in found.values()]
     host = found.get("hostaddr", next(iter(found.values())))
-    if host["comma"]:
-        yield host["value"], int(host["comma"][1:]), [_Place(host.start("value"), host.end("comma"), "{},{}")]
+    if host["port"]:
+        yield host["value"], int(host["port"][1:]), [*hosts, _Place(host.start("port") + 1, host.end("port"), "{1}")]
     elif port is not None:
         if port["value"].isdigit():
             yield host["value"], int(port["value"]), [*hosts, _Place(*port.span("value"), "{1}")]

@@ -2,15 +2,21 @@
 
 from __future__ import annotations
 
+import errno
 import socket
 from collections.abc import Iterator
+from contextlib import suppress
 from itertools import count
 from pathlib import Path
 
+from straybit.check.redirect import direct
 from straybit.check.safety import is_loopback
 
 _LISTENING = "0A"
 """A socket's state in Linux's table of TCP connections."""
+
+CONNECT_S = 2.0
+"""How long a server on another machine may take to accept a connection."""
 
 EPHEMERAL = 32_768
 """Linux assigns ports from here on to servers that ask for any port (ip_local_port_range)."""
@@ -44,10 +50,14 @@ def is_down(host: str, port: int) -> bool:
 
 
 def is_gone(host: str, port: int) -> bool:
-    """Return whether a server on this machine has ended, although connections that it closed may still block its port.
+    """Return whether a server has ended, although connections that it closed may still block its port.
 
-    This takes longer than `is_open` if there are many connections.
+    This takes longer than `is_open` if there are many connections. A server on another machine gets a connection.
     """
+    if not is_loopback(host):
+        with suppress(OSError), direct(), socket.create_connection((host, port), CONNECT_S):
+            return False
+        return True
     if not is_open(host, port):
         return True
     tables = [path for path in map(Path, ("/proc/net/tcp", "/proc/net/tcp6")) if path.exists()]
@@ -66,6 +76,6 @@ def is_open(host: str, port: int) -> bool:
         probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         try:
             probe.bind((host, port))
-        except OSError:
-            return True
+        except OSError as error:
+            return error.errno != errno.EADDRNOTAVAIL  # such as `::1` in a container without IPv6
     return False

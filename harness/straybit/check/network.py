@@ -15,7 +15,7 @@ from straybit.check.address import addresses_of, with_address
 from straybit.check.links import ProxyLinks, ProxyProcess
 from straybit.check.names import is_down
 from straybit.check.options import setting
-from straybit.check.redirect import Redirect
+from straybit.check.redirect import Redirect, usual_name
 from straybit.check.safety import Permit
 from straybit.check.settings import words
 from straybit.target import Address
@@ -69,7 +69,7 @@ class RedirectedNetwork:
     def _rewrite(self, variables: Iterable[str]) -> None:
         for variable, (host, port) in addresses_of(variables, os.environ).items():
             value = self._environment[variable] = os.environ[variable]
-            os.environ[variable] = with_address(value, self._link("127.0.0.1" if host == "localhost" else host, port))
+            os.environ[variable] = with_address(value, self._link(usual_name(host), port))
 
     # -- hooks of pytest -----------------------------------------------------------------------------------------
 

@@ -11,7 +11,7 @@ from typing import Any
 from straybit.target import Address
 
 
-def _known(host: str) -> str:
+def usual_name(host: str) -> str:
     """Return the same name for all names of this machine, since servers are told apart by name."""
     return {"localhost": "127.0.0.1", "": "127.0.0.1", "0.0.0.0": "127.0.0.1", "::": "::1"}.get(host, host)
 
@@ -113,7 +113,7 @@ class Redirect:
             return address
         if sock.family not in (socket.AF_INET, socket.AF_INET6):
             return address
-        host, port = _known(address[0]), address[1]
+        host, port = usual_name(address[0]), address[1]
         if sock.type != socket.SOCK_STREAM:
             self.others.add(f"{host}:{port} over UDP")
             return address

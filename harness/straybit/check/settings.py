@@ -11,6 +11,7 @@ import pytest
 from straybit.check.address import address_in
 from straybit.check.files import remove_files
 from straybit.check.options import SEED, report_folder, setting
+from straybit.check.redirect import usual_name
 from straybit_faults.flip import Flip, FlipIdError
 
 _UNITS = {"": 1, "s": 1, "m": 60, "h": 3600}
@@ -89,13 +90,13 @@ def _share(text: str) -> float | None:
     found = re.fullmatch(r"(\d+(?:\.\d+)?)\s*%?", text)
     if found is None or float(found[1]) > 100:
         raise ValueError(f"--straybit-fail-under {text!r} is not a percentage from 0 to 100")
-    is_share = float(found[1]) < 1 and not text.endswith("%")  # 0.6 is 60%; write 0.6% for less than one percent
+    is_share = "." in text and float(found[1]) <= 1 and not text.endswith("%")  # 0.6 is 60%, and 1.0 is 100%
     return float(found[1]) if is_share else float(found[1]) / 100
 
 
 def _server(text: str) -> tuple[str, int]:
     host, port = address_in(text)
-    return "127.0.0.1" if host == "localhost" else host, port
+    return usual_name(host), port
 
 
 def _path(config: pytest.Config, text: str) -> Path | None:

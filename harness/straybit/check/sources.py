@@ -11,6 +11,7 @@ import gc
 import gzip
 import hashlib
 import lzma
+import os
 import re
 import stat
 import subprocess
@@ -54,35 +55,43 @@ def source_of(where: str | Path | Callable[[], Mapping[Any, object]]) -> Source:
     `where` is a URL (`redis:`, `postgresql:` or `s3:`), a folder (a path, or text with a `/` at its end),
     a shell command, or any function that returns a mapping.
     """
-    if isinstance(where, Path):
-        where = f"{where}/"
-    if not isinstance(where, str):
-        read_all = where
-        return lambda: {str(name): _text(value) for name, value in read_all().items()}
-    read = _reader_of(urlsplit(where).scheme if re.match(r"\w+://\S+$", where) else "")
-    if read is None:
-        read = folder_state if where.endswith("/") else command_state
+    if callable(where):
+        return lambda: {str(name): _text(value) for name, value in where().items()}
+    shown = without_password(str(where))
 
     def state() -> StoredFacts:
         try:
-            facts = dict(islice(read(where), MAX_FACTS))
+            facts = dict(islice(_read(where), MAX_FACTS))
         except Exception as error:  # of three client libraries
             why = " ".join(str(error).split()) or type(error).__name__
-            raise StateError(f"cannot read the state from {without_password(where)}: {why}") from error
+            raise StateError(f"cannot read the state from {shown}: {without_password(why)}") from error
         if len(facts) == MAX_FACTS:
-            raise StateError(f"{without_password(where)} has more than {MAX_FACTS} facts; name a smaller part of it")
+            raise StateError(f"{shown} has more than {MAX_FACTS} facts; name a smaller part of it")
         return facts
 
     return state
 
 
-def _reader_of(scheme: str) -> Callable[[str], Iterator[tuple[str, str | bytes]]] | None:
-    """Return the function that reads the state behind such a URL, which its wire names; None if there is none."""
+def _read(where: str | Path) -> Iterator[tuple[str, str | bytes]]:
+    """Yield the facts of a folder, a server or a command. A command may also end with a slash, as in `ls out/`."""
+    if isinstance(where, Path):
+        return folder_state(where)
+    if url := re.fullmatch(r"(\w+)(?:\+\w+)?(://\S+)", where):  # SQLAlchemy adds the name of a driver
+        return _reader_of(url[1].lower())(url[1] + url[2])
+    is_folder = where.endswith("/") and (" " not in where or os.path.isdir(where))  # noqa: PTH112 - never raises
+    return folder_state(Path(where)) if is_folder else command_state(where)
+
+
+def _reader_of(scheme: str) -> Callable[[str], Iterator[tuple[str, str | bytes]]]:
+    """Return the function that reads the state behind such a URL, which its wire names. Raises StateError."""
     if scheme == "s3":
         return s3_state
     wire, _ = known_schemes().get(scheme, ("", 0))
     module, _, name = about_wire(wire).state.partition(":") if wire else ("", "", "")
-    return getattr(import_module(module), name) if module else None
+    if not module:
+        raise StateError(f"{scheme}: URLs cannot be read; use a command that prints the data")
+    read: Callable[[str], Iterator[tuple[str, str | bytes]]] = getattr(import_module(module), name)
+    return read
 
 
 def _library(*names: str) -> ModuleType:
@@ -234,9 +243,9 @@ def s3_state(url: str) -> Iterator[tuple[str, str]]:
 # -- folders ---------------------------------------------------------------------------------------------------------
 
 
-def folder_state(where: str) -> Iterator[tuple[str, str | bytes]]:
+def folder_state(top: Path) -> Iterator[tuple[str, str | bytes]]:
     """Yield the content, mode and modification time of every file, and the target of every link."""
-    top, left = Path(where), MAX_CONTENT
+    left = MAX_CONTENT
     for path in sorted(top.rglob("*")):
         name, status = str(path.relative_to(top)), path.lstat()
         yield f"{name}: mode", stat.filemode(status.st_mode)

@@ -1,5 +1,6 @@
 """Which servers a check touches: flipped writes can damage anything on them."""
 
+import errno
 import json
 import socket
 import threading
@@ -9,7 +10,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 import pytest
 
 from straybit.check import names, safety
-from straybit.check.names import display_name, is_open, link_names
+from straybit.check.names import display_name, is_down, is_gone, is_open, link_names
 from straybit.check.network import RedirectedNetwork
 from straybit.check.safety import Permit
 
@@ -136,6 +137,27 @@ def test_links_to_random_ports_have_the_same_name_in_every_run(network, listenin
     assert links["127.0.0.1:any"].upstream.endswith(f":{third.getsockname()[1]}")
     assert next(link_names("127.0.0.1", 6379)) == "127.0.0.1:6379"
     assert is_open(*third.getsockname())
+
+
+def test_a_server_on_another_machine_keeps_its_link_while_it_runs(listening, monkeypatch):
+    """Two containers on random ports of a remote engine do not share a link, which would lead to the wrong one."""
+    monkeypatch.setattr(names, "is_loopback", lambda _: False)
+    monkeypatch.setattr(names, "_LISTENING", "not on this machine")
+    server = listening()
+    address = server.getsockname()
+    assert not is_gone(*address)
+    server.close()
+    assert is_gone(*address)
+
+
+def test_nothing_listens_on_an_address_that_this_machine_lacks(monkeypatch):
+    """In a container without IPv6, a client's attempt at `::1` is not accepted by the proxy."""
+
+    def bind(*_):
+        raise OSError(errno.EADDRNOTAVAIL, "Cannot assign requested address")
+
+    monkeypatch.setattr(socket.socket, "bind", bind)
+    assert is_down("127.0.0.1", 6379)
 
 
 def test_people_read_what_a_random_port_is():

@@ -28,7 +28,9 @@ def read(tmp_path):
     return _read
 
 
-@pytest.mark.parametrize(("text", "share"), [("60", 0.6), ("60%", 0.6), ("0.6", 0.6), ("0.6%", 0.006), ("1", 0.01)])
+@pytest.mark.parametrize(
+    ("text", "share"), [("60", 0.6), ("60%", 0.6), ("0.6", 0.6), ("0.6%", 0.006), ("1", 0.01), ("1.0", 1)]
+)
 def test_a_limit_is_a_percentage_or_a_share(read, text, share):
     """A limit is a percentage or a share, so 0.6 means 60 percent."""
     assert read(fail_under=text).fail_under == pytest.approx(share)

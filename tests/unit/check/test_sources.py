@@ -91,12 +91,37 @@ def test_an_unreachable_server_is_one_line_without_its_password():
     assert "\n" not in str(caught.value)
 
 
-def test_a_missing_client_library_is_named(monkeypatch):
-    """The error for a missing client library includes the command that installs it."""
+@pytest.mark.parametrize(
+    ("where", "says"),
+    [
+        ("mysql://me:secret@127.0.0.1:1/shop", "mysql: URLs cannot be read; use a command that prints the data"),
+        ("http://127.0.0.1:1/orders/", "http: URLs cannot be read"),
+        ("PGPASSWORD=secret false", "exit code 1"),
+    ],
+)
+def test_a_state_that_cannot_be_read_says_why_without_the_password(where, says):
+    """A URL is neither run as a command nor read as a folder, and no password is shown."""
+    with pytest.raises(StateError, match=says) as caught:
+        source_of(where)()
+    assert "secret" not in str(caught.value)
+
+
+def test_a_command_may_end_with_a_slash(tmp_path):
+    """A command such as `ls out/` is run, although a folder's name may have spaces, too."""
+    (tmp_path / "my data").mkdir()
+    (tmp_path / "my data" / "a").write_text("19.99")
+    assert source_of(f"ls {tmp_path}/")()["line 1"] == "my data"
+    assert source_of(f"{tmp_path}/my data/")()["a"] == "19.99"
+    assert source_of(f"{tmp_path}/none/")() == source_of(tmp_path / "none yet")() == {}
+
+
+@pytest.mark.parametrize("scheme", ["postgresql", "postgresql+psycopg"])
+def test_a_missing_client_library_is_named(monkeypatch, scheme):
+    """The error for a missing client library says how to install it, also if the URL names a driver."""
     monkeypatch.setitem(sys.modules, "psycopg", None)
     monkeypatch.setitem(sys.modules, "psycopg2", None)
     with pytest.raises(StateError, match="pip install psycopg"):
-        source_of("postgresql://127.0.0.1/x")()
+        source_of(f"{scheme}://127.0.0.1/x")()
 
 
 @pytest.mark.fetched
