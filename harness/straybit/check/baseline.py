@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from pathlib import Path
 
 import msgspec
@@ -94,8 +94,13 @@ def write_baseline(path: Path, values: Iterable[JudgedValue]) -> int:
     return len(kept)
 
 
-def compare(baseline: Sequence[BaselineValue], values: Sequence[JudgedValue]) -> Compared:
-    """Find each kept value again: by message and name, else in a message with another key that no kept value has."""
+def compare(
+    baseline: Sequence[BaselineValue], values: Sequence[JudgedValue], pending: Collection[BaselineValue] = ()
+) -> Compared:
+    """Find each kept value again: by message and name, else in a message with another key that no kept value has.
+
+    `pending` values may not have been flipped yet, so a message with another key cannot show that they are lost.
+    """
     known = {(one.message, one.direction) for one in baseline}
     lost: dict[ValueKey, JudgedValue] = {}
     missing = []
@@ -103,8 +108,10 @@ def compare(baseline: Sequence[BaselineValue], values: Sequence[JudgedValue]) ->
         same = [one for one in values if kept.matches(one.shot.value_key)]
         exact = [one for one in same if one.shot.kind == kept.message]
         found = exact or [one for one in same if (one.shot.kind, one.shot.direction) not in known]
-        if not found:
-            missing.append(kept)
-        elif not any(one.verdict is Protection.PROTECTED for one in found):
+        if any(one.verdict is Protection.PROTECTED for one in found):
+            continue
+        if exact or (found and kept not in pending):
             lost |= {one.shot.value_key: one for one in found}
+        else:
+            missing.append(kept)
     return Compared(tuple(lost.values()), tuple(missing))

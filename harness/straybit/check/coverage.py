@@ -130,9 +130,10 @@ def coverage_gate(coverage: Coverage, limit: float) -> Expectation:
         f"{total.protected} of {total.values} are, which is {total.percent}%; "
         f"the limit counts values, not flips, of which {total.noticed:.0%} were noticed"
     )
-    return Expectation(
-        text=f"at least {limit:.0%} of the values are protected", met=total.share >= limit, detail=detail
-    )
+    text = f"at least {limit:.0%} of the values are protected"
+    if not total.values:
+        return Expectation(text=text, met=True, detail="no flip changed the result")
+    return Expectation(text=text, met=total.share >= limit, detail=detail)
 
 
 def row_name(shot: Shot, *, several_links: bool = False) -> str:

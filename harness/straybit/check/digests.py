@@ -240,6 +240,10 @@ class ChecksumWatch:
             return (data,), DigestOf.DAMAGE
         return _pieces(given, place, self._damage.before[self._damage.at]), DigestOf.DAMAGE
 
+    def origin_of(self, digest: bytes) -> DigestOf:
+        """Return what a noted checksum was computed of."""
+        return max((origin for origin, made in self._made.items() if digest in made), default=DigestOf.OTHER)
+
     def note(self, digest: bytes, origin: DigestOf) -> None:
         """Note a checksum."""
         if self.is_on and len(self._made[origin]) < MAX_CHECKSUMS:
@@ -318,11 +322,17 @@ def _number(real: Callable[..., int], more: Continue | None) -> Callable[..., in
             else:
                 found = more(real, found, piece)
         assert found is not None
-        number = found & 0xFFFFFFFFFFFFFFFF if found >> 32 > 0 else found & 0xFFFFFFFF
-        WATCH.note(number.to_bytes(8 if number >> 32 else 4), origin)
+        so_far = [WATCH.origin_of(_digest(one)) for one in (*arguments, *options.values()) if isinstance(one, int)]
+        WATCH.note(_digest(found), max([origin, *so_far]))
         return found
 
     return checksum
+
+
+def _digest(found: int) -> bytes:
+    """Return a checksum of 32 or 64 bits, which may be negative, as bytes."""
+    number = found & 0xFFFFFFFFFFFFFFFF if found >> 32 > 0 else found & 0xFFFFFFFF
+    return number.to_bytes(8 if number >> 32 else 4)
 
 
 def _object(real: Callable[..., Any]) -> Callable[..., Any]:

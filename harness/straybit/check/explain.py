@@ -174,8 +174,10 @@ def _blame(first: FlippedRun, second: FlippedRun, usual: Callable[[], Collection
     refused = bool(second.evidence.wire or raised)
     is_own = second.seen.is_own or second.evidence.hung  # a test that hangs ends when its connections are closed
     is_wrong = is_own and (second.seen.reached or (not refused and second.evidence.failure is not None))
-    is_same = (first.evidence.failure is None, first.evidence.hung) == (
-        second.evidence.failure is None,
-        second.evidence.hung,
-    )
-    return Explanation(raised=raised, is_wrong=is_wrong, is_certain=is_same)
+    return Explanation(raised=raised, is_wrong=is_wrong, is_certain=_harm(first.evidence) == _harm(second.evidence))
+
+
+def _harm(evidence: FlipEvidence) -> tuple[bool, bool, bool]:
+    """Return whether the test hung, whether it failed, and whether it passed but left different data behind."""
+    has_failed = evidence.failure is not None
+    return evidence.hung, has_failed, evidence.state_differs and not (has_failed or evidence.hung)

@@ -7,17 +7,16 @@ from pathlib import Path
 
 import msgspec
 
-from straybit.check.baseline import BaselineReader, compare, write_baseline
+from straybit.check.baseline import BaselineReader, BaselineValue, compare, write_baseline
 from straybit.check.coverage import coverage_gate, coverage_of, row_name
 from straybit.check.repetition import Repetition
-from straybit.check.result import Result
+from straybit.check.result import MORE_TIME, Result
 from straybit.check.session import CheckSession
-from straybit.check.values import ENOUGH, MAX_UNREAD, Protection, judge_values, lets_through
+from straybit.check.values import ENOUGH, MAX_FLIPS, Protection, is_telling, judge_values, lets_through
 from straybit.journal.records import Expectation
 
 LEAST = 0.5
 """A limit says nothing unless more than this share of the known values was tried."""
-
 
 FEW = 3
 """Number of flips that tell whether a single message of a kind still has the checksum that a baseline expects."""
@@ -34,7 +33,7 @@ def flip_baseline(session: CheckSession, baseline: BaselineReader, time_s: float
     """Flip bits of the kept values first, however few flips were asked for."""
     kept = baseline(session.targets())
     session.run(
-        MAX_UNREAD * len(kept),
+        MAX_FLIPS * len(kept),
         time_s,
         only=lambda key: any(one.matches(key) for one in kept),
         is_settled=_is_certain,
@@ -46,7 +45,7 @@ def _is_certain(flips: Sequence[Repetition]) -> bool:
 
     If only some passed, new messages of the same kind may have no checksum, and each message needs enough flips.
     """
-    flips = [one for one in flips if not one.evidence.is_unread] if len(flips) < MAX_UNREAD else flips
+    flips = [*filter(is_telling, flips)] if len(flips) < MAX_FLIPS else flips
     through = sum(map(lets_through, flips))
     return len(flips) >= 2 * ENOUGH or (len(flips) >= ENOUGH and not through) or (through == len(flips) >= FEW)
 
@@ -71,16 +70,16 @@ def judge_gates(
     if baseline is not None:
         kept = baseline(result.targets)
         apart = judge_values(result.repetitions, lambda shot: (shot.message_key, shot.value))
-        found = compare(kept, (*(one for one in apart if one.flips >= FEW), *coverage.values))
-        if not kept or 2 * len(found.missing) > len(kept):
-            return Gates(expectations=tuple(expectations), trouble=_gone(len(found.missing), len(kept)))
-        left = result.untried()
-        untried = sum(any(map(one.matches, left)) for one in found.missing)
+        pending = _pending(kept, result)
+        found = compare(kept, (*(one for one in apart if one.flips >= FEW), *coverage.values), pending)
+        untried = len(pending.intersection(found.missing))
         if untried and not found.lost:
-            trouble = f"{untried} values of the baseline were not flipped; allow more with --straybit-time"
+            trouble = f"{untried} values of the baseline were not flipped; {MORE_TIME}"
             return Gates(expectations=tuple(expectations), trouble=trouble)
+        if not kept or 2 * (len(found.missing) - untried) > len(kept):
+            return Gates(expectations=tuple(expectations), trouble=_gone(len(found.missing), len(kept)))
         missing = f" ({len(found.missing)} were not found)" if found.missing else ""
-        names = "; ".join(f"{row_name(one.shot)}: {one.name} {_now(one.verdict.value)}" for one in found.lost)
+        names = "; ".join(f"{row_name(one.shot)}: {one.name} {_now(one.verdict)}" for one in found.lost)
         text = f"all {len(kept)} values of the baseline are still protected{missing}"
         expectations.append(Expectation(text=text, met=not found.lost, detail=names))
     if new_baseline is not None:
@@ -89,6 +88,12 @@ def judge_gates(
         none = "no baseline was written: no value is protected yet"
         expectations.append(Expectation(text=made if count else none, met=True))
     return Gates(expectations=tuple(expectations))
+
+
+def _pending(kept: Sequence[BaselineValue], result: Result) -> set[BaselineValue]:
+    """Return the kept values that may be among those for which there was no time; all if a test was left out."""
+    is_late, left = any(one.why.endswith(MORE_TIME) for one in result.skipped), result.untried()
+    return {one for one in kept if is_late or any(map(one.matches, left))}
 
 
 def too_few(result: Result) -> str:
@@ -116,5 +121,5 @@ def _gone(missing: int, kept: int) -> str:
     )
 
 
-def _now(verdict: str) -> str:
-    return "lets damage through" if verdict == "through" else "is unclear"
+def _now(verdict: Protection) -> str:
+    return "lets damage through" if verdict is Protection.THROUGH else "is unclear"

@@ -43,7 +43,7 @@ class FlipEvidence(msgspec.Struct, frozen=True, kw_only=True):
     `is_wrong` means that the test received the wrong value; whatever it did then says nothing about the product.
     `is_impartial` means that the subject doesn't know the right values, such as a command.
     `is_harmless` means that everything that a command prints and leaves behind is right in spite of the flip.
-    `is_unread` means that the value was sent with a checksum, which the test gave nobody a chance to verify.
+    `is_unread` means that the value was sent with a checksum, or over TLS, and nobody had a chance to verify it.
     """
 
     delivered: bool

@@ -13,10 +13,13 @@ from straybit.check.findings import is_finding, remedies, sentence, worst
 from straybit.check.judge import ENDINGS, Ending
 from straybit.check.notes import notes
 from straybit.check.plan import Candidate
+from straybit.check.reading import Sent
 from straybit.check.repetition import Repetition
 from straybit.check.result import Result
 from straybit.check.run_result import repeat_command
 from straybit.report.template import template
+from straybit_faults.wire import FieldClass
+from straybit_faults.wires.header_names import header_class
 
 MESSAGE = 1_024
 """Number of bytes of a message that are shown."""
@@ -85,7 +88,7 @@ def _messages(result: Result) -> Iterator[_ShownMessage]:
 
 def _pieces(target: Candidate, flips: Sequence[Repetition]) -> Iterator[Piece]:
     """Yield the message's bytes in pieces; each byte with a flip is a piece of its own."""
-    data = target.sent.data[:MESSAGE]
+    data = _without_credentials(target.sent)[:MESSAGE]
     places: dict[int, list[Repetition]] = defaultdict(list)
     for one in flips:
         field = next(field for field in target.sent.fields if field.name == one.shot.field)
@@ -101,6 +104,15 @@ def _pieces(target: Candidate, flips: Sequence[Repetition]) -> Iterator[Piece]:
         start = place + 1
     if start < len(data):
         yield Piece(_text(data[start:]))
+
+
+def _without_credentials(sent: Sent) -> bytes:
+    """Return the message with `*` for each byte of headers such as Authorization."""
+    data = bytearray(sent.data)
+    for field in sent.fields:
+        if field.name.startswith("header.") and field.length and header_class(field.name) is not FieldClass.PAYLOAD:
+            data[field.at : field.at + field.length] = b"*" * field.length
+    return bytes(data)
 
 
 def _text(data: bytes) -> str:

@@ -9,6 +9,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 import msgspec
 
+from straybit.check.logins import UNKNOWN, Conversations
 from straybit.check.plan import ENCRYPTED, MAX_PLACES, Candidate
 from straybit.check.recording import Recording
 from straybit.check.state import UsualFacts
@@ -60,10 +61,15 @@ def _largest(targets: Sequence[Candidate]) -> list[Candidate]:
 
 
 def as_a_whole(recording: Recording) -> Recording:
-    """Return the recording with each message as one value, for protocols that encrypt everything, such as SSH."""
+    """Return the recording with each message as one value, for unknown protocols that encrypt everything, such as SSH.
+
+    Logins are left out.
+    """
+    talks = Conversations(recording.exchanges)
     targets = (
         msgspec.structs.replace(target, values=tuple(whole(target.sent, one, ENCRYPTED) for one in target.sent.fields))
         for target in recording.targets
+        if target.sent.wire == UNKNOWN and not talks.is_login(target.sent)
     )
     return msgspec.structs.replace(recording, targets=tuple(targets))
 

@@ -11,6 +11,7 @@ from typing import Any
 import msgspec
 import pytest
 
+from straybit.check.address import without_passwords
 from straybit.check.answers import Answers, answers_in, without_logins
 from straybit.check.baseline import BaselineReader, read_baseline
 from straybit.check.budget import FLIPPING, LAST, WAITING, affordable
@@ -24,7 +25,7 @@ from straybit.check.names import display_name
 from straybit.check.network import NETWORK, RedirectedNetwork
 from straybit.check.options import on_command_line
 from straybit.check.plan import draw, shots_of
-from straybit.check.result import Result, Skipped, merge
+from straybit.check.result import MORE_TIME, Result, Skipped, merge
 from straybit.check.runner import OutOfTimeError
 from straybit.check.session import SLOW, CheckSession
 from straybit.check.settings import read_settings
@@ -37,6 +38,8 @@ from straybit_faults.client import ProxyError
 
 NO_VERDICT = 2
 """The exit code if nothing could be checked."""
+
+NO_TIME = f"time ran out before the first flip; {MORE_TIME}"
 
 NEEDED = ("through", "state", "may-damage")
 """Options without which a repeated flip may end differently."""
@@ -77,7 +80,7 @@ class CheckPlugin:
         self.trouble = ""
         """The reason for having no verdict."""
         self.idle = ""
-        """The reason why a worker had nothing to check; other workers may have had something."""
+        """The reason for having nothing to flip. It only counts if no other worker had something."""
         self.gates: list[Expectation] = []
         self.is_interrupted = False
         self.network = config.stash.get(NETWORK, None)
@@ -116,12 +119,12 @@ class CheckPlugin:
     def _check(self, session: pytest.Session, network: RedirectedNetwork) -> None:
         network.forbid()
         if not self.talkative:
-            self.trouble = _nothing_found(network, session)
+            self.idle = _nothing_found(network, session)
             return
         try:
             only = network.links.names(self.settings.links)
         except ValueError as error:
-            self.trouble = str(error)
+            self.idle = str(error)
             return
         self.deadline = time.monotonic() + self.settings.time_s
         own = {item.nodeid for item in session.items if "straybit_link" in getattr(item, "fixturenames", ())}
@@ -136,17 +139,18 @@ class CheckPlugin:
             self._announce(len(tests))
             tried: list[str] = []
             check.record(self._in_time(runner, tests, tried))
-            check.recordings = without_logins(check.recordings, self.answers)
+            if self.settings.repeat is None:  # otherwise the flip is given, and a single test would have none
+                check.recordings = without_logins(check.recordings, self.answers)
             if len(tried) < len(found):
-                why = "there was no time to repeat them; allow more with --straybit-time"
+                why = f"there was no time to repeat them; {MORE_TIME}"
                 check.skipped.append(Skipped(f"{len(found) - len(tried)} slow tests", why))
             network.seal()
-            self.trouble = _only_logins(check)
+            self.idle = _only_logins(check) if check.recordings else _forbidden(network)
             self._say(check)
             self._flip(check)
         except OutOfTimeError:
             if not check.repetitions:
-                self.trouble = "time ran out before the first flip; allow more with --straybit-time"
+                self.trouble = NO_TIME
         except (ProxyError, StateError) as error:
             self.trouble = str(error)
         finally:
@@ -175,7 +179,7 @@ class CheckPlugin:
         if self.settings.repeat is not None:
             check.repetitions += [check.repeat(shot) for shot in shots_of(self.settings.repeat, check.targets())]
             if not check.repetitions:
-                self.trouble = "no test sends the message that --straybit-repeat names"
+                self.idle = "no test sends the message that --straybit-repeat names"
             return
         with self._progress("flipping bits", self.settings.flips) as advance:
             check.on_repetition = lambda _: advance()
@@ -254,13 +258,10 @@ class CheckPlugin:
         """Add the result of an xdist worker."""
         output = getattr(node, "workeroutput", {}).get(OUTPUT)
         if output is not None:
-            result, gates, trouble = output
+            result, trouble, idle = output
             self.results += [_RESULT.decode(result)] if result else []
-            self.gates += [msgspec.convert(gate, Expectation) for gate in gates]
-            if result:
-                self.trouble = self.trouble or trouble
-            else:
-                self.idle = trouble
+            self.trouble = self.trouble or trouble
+            self.idle = (idle or self.idle) if result else (self.idle or idle)  # a worker that had tests knows more
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
@@ -268,14 +269,13 @@ class CheckPlugin:
         result = merge(self.results) if self.results else None
         if self.is_worker:
             data = b"" if result is None else msgspec.msgpack.encode(result)
-            gates = [msgspec.to_builtins(gate) for gate in self.gates]
-            self.config.workeroutput[OUTPUT] = (data, gates, self.trouble)  # type: ignore[attr-defined]
+            self.config.workeroutput[OUTPUT] = (data, self.trouble, self.idle)  # type: ignore[attr-defined]
             return
         if result is None or not coverage_of(result.repetitions).total.flips:
             self.trouble = self.trouble or self.idle or _nothing_flipped(result)
             session.exitstatus = NO_VERDICT
             return
-        result = msgspec.structs.replace(result, options=on_command_line(self.config, *NEEDED))
+        result = msgspec.structs.replace(result, options=without_passwords(on_command_line(self.config, *NEEDED)))
         if self.settings.repeat is None:  # one flip says nothing about a limit
             self._judge(result)
         if self.trouble:
@@ -298,7 +298,7 @@ class CheckPlugin:
         self.trouble = self.trouble or found.trouble
 
     def _describe_run(self) -> RunStarted:
-        command = shlex.join(["pytest", *map(str, self.config.invocation_params.args)])
+        command = shlex.join(without_passwords(["pytest", *map(str, self.config.invocation_params.args)]))
         return describe_run("check", command=command, id="", backend="", seed=self.settings.seed, target="pytest")
 
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
@@ -330,9 +330,7 @@ def _nothing_found(network: RedirectedNetwork, session: pytest.Session) -> str:
     if session.testsfailed == session.testscollected:
         return "all tests fail; only passing tests can be repeated"
     if network.forbidden:
-        host = next(iter(network.forbidden)).rpartition(":")[0]
-        servers = ", ".join(network.forbidden)
-        return f"tests use {servers}, whose data a flipped bit can damage; allow it with --straybit-may-damage={host}"
+        return _forbidden(network)
     if network.redirect.others:
         return f"tests use {', '.join(sorted(network.redirect.others))}; only TCP connections can be checked"
     if network.replaced:
@@ -342,6 +340,15 @@ def _nothing_found(network: RedirectedNetwork, session: pytest.Session) -> str:
         f"{none} made a TCP connection in this process; for C drivers and other processes, name the variable with the "
         "server's address: --straybit-through=DATABASE_URL; for other languages, see straybit check --help"
     )
+
+
+def _forbidden(network: RedirectedNetwork) -> str:
+    """Return how to allow the servers on which tests may not be repeated; an empty string if there are none."""
+    if not network.forbidden:
+        return ""
+    host = next(iter(network.forbidden)).rpartition(":")[0]
+    servers = ", ".join(network.forbidden)
+    return f"tests use {servers}, whose data a flipped bit can damage; allow it with --straybit-may-damage={host}"
 
 
 def _only_logins(check: CheckSession) -> str:
@@ -358,7 +365,7 @@ def _only_logins(check: CheckSession) -> str:
 
 def _nothing_flipped(result: Result | None) -> str:
     if result is None:
-        return "no test ran"
+        return "pytest stopped before the check began"
     if result.skipped:
         return f"no test could be repeated; {result.skipped[0].subject} {result.skipped[0].why}"
     if not result.targets:
@@ -366,5 +373,5 @@ def _nothing_flipped(result: Result | None) -> str:
     if next(draw(result.targets, result.seed), None) is None:
         return "no message has a value to flip, such as an argument, a column or a body"
     if not result.repetitions:
-        return "time ran out before the first flip; allow more with --straybit-time"
+        return NO_TIME
     return "no flip reached its receiver"

@@ -12,6 +12,9 @@ from straybit.check.plan import Candidate, ValueKey
 from straybit.check.repetition import Repetition
 from straybit_faults.values import plausible_bits
 
+MORE_TIME = "allow more with --straybit-time"
+"""The end of every message about something for which there was no time."""
+
 
 class Skipped(msgspec.Struct, frozen=True):
     """A subject that is not repeated, or no longer, and why."""

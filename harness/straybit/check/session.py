@@ -48,7 +48,7 @@ from straybit.check.plan import Candidate, Shot, ValueKey, draw, value_at
 from straybit.check.reading import Exchange, Sent
 from straybit.check.recording import Recording, record
 from straybit.check.repetition import Repetition
-from straybit.check.result import Result, Skipped
+from straybit.check.result import MORE_TIME, Result, Skipped
 from straybit.check.runner import CallTrace, Inside, OutOfTimeError, Runner
 from straybit.check.state import StateError, StoredFacts, UsualFacts, differences, expect
 from straybit.check.values import is_settled
@@ -138,7 +138,7 @@ class CheckSession:
                 try:
                     run = self._run(subject, FIRST_RUN_S)
                 except OutOfTimeError:
-                    self._skip(subject, "did not end in time when it was repeated; allow more with --straybit-time")
+                    self._skip(subject, f"did not end in time when it was repeated; {MORE_TIME}")
                     break
                 if run.failure is not None or run.hung:
                     self._skip(subject, f"does not pass every time: {_words(run)}")
@@ -195,19 +195,23 @@ class CheckSession:
             if shot is None:
                 break
             if shot.test in self.recordings:  # it may have been dropped since
-                self.repetitions.append(self.repeat(shot))
-                self._flips.setdefault(shot.value_key, []).append(self.repetitions[-1])
-                self.on_repetition(self.repetitions[-1])
+                one = self.repeat(shot)
+                self.repetitions.append(one)
+                self._flips.setdefault(one.shot.value_key, []).append(one)  # it may have hit another value
+                self.on_repetition(one)
             self.flipping_s = time.monotonic() - began
 
     def _draw(
         self, only: Callable[[ValueKey], bool], is_settled: Callable[[Sequence[Repetition]], bool]
     ) -> Iterator[Shot]:
-        return draw(
+        """Yield flips in values that are not settled, without those that an earlier call of `run` has tried."""
+        tried = {(one.shot.test, one.shot.flip) for one in self.repetitions}
+        shots = draw(
             self.targets(),
             self.seed,
             is_settled=lambda key: not only(key) or is_settled(self._flips.get(key, ())),
         )
+        return (shot for shot in shots if (shot.test, shot.flip) not in tried)
 
     def _controls(self) -> Iterator[Shot]:
         """Yield flips that change nothing, without end: each shows again whether a test is flaky."""
@@ -249,8 +253,9 @@ class CheckSession:
 
     def _explain(self, shot: Shot, first: FlippedRun) -> tuple[FlippedRun, bool]:
         """Add to the evidence who noticed the flip, and return whether the same flip has the same effect twice."""
-        if shot.is_encrypted and first.evidence.has_effect:
-            return first.with_evidence(check=TLS), True
+        if shot.is_encrypted:  # a record without any effect was never read, such as the one that ends a connection
+            is_read = first.evidence.has_effect
+            return first.with_evidence(check=TLS if is_read else "", is_unread=not is_read), True
         if self.inside is None or first.seen is None:
             first = self._from_outside(shot, first)
             ending = ending_of(first.evidence)
@@ -260,7 +265,7 @@ class CheckSession:
         if not (first.evidence.has_effect or first.seen.noted.of_damage or first.seen.listed > self._listed[shot.test]):
             return first, True
         key = (shot.test, shot.value_key, first.end, bool(first.seen.noted.of_damage), first.seen.listed)
-        if key not in self._explained or not shot.value:
+        if key not in self._explained or not (shot.value and self._explained[key].is_certain):
             self._explained[key] = explain(
                 first,
                 lambda believer: self._again(shot, believer),
@@ -277,7 +282,7 @@ class CheckSession:
             found.evidence,
             change,
             is_impartial=self.runner.is_impartial,
-            is_compared=usual is not None and not usual.has_gaps,
+            is_compared=usual is not None and usual.has_content and not usual.has_gaps,
         )
         return msgspec.structs.replace(found, evidence=evidence)
 

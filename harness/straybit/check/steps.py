@@ -10,7 +10,6 @@ from typing import Any, Literal
 import pytest
 
 from straybit.check.digests import FlippedBytes
-from straybit.check.failures import words_of
 from straybit.check.insight import Insight, TestCode
 from straybit.check.judge import Failure
 from straybit.check.redirect import acknowledge, direct
@@ -20,6 +19,9 @@ from straybit.check.state import StoredFacts
 
 INTERRUPT = signal.SIGURG
 """The signal that ends a test function which hangs. At any other time, a process ignores it."""
+
+LONGEST = 160
+"""Maximum length of an exception's message in reports."""
 
 
 class TestSteps:
@@ -37,7 +39,8 @@ class TestSteps:
 
     def watch(self, damage: FlippedBytes | None, believes: bool, follows: bool) -> None:
         """Watch a damaged value until the next `watch`; see `Insight.begin`."""
-        listed = tuple(self._fixture("straybit_integrity_errors", ()))
+        given = self._fixture("straybit_integrity_errors", ())
+        listed = (given,) if isinstance(given, type) else tuple(given)
         self.insight.begin(TestCode.of(self.item), listed, damage, believes=believes, follows=follows)
 
     def seen(self) -> CallTrace:
@@ -119,3 +122,10 @@ class TestSteps:
             return request.getfixturevalue(name) if request else otherwise
         except Exception:  # a test may fail in any way, also while its fixtures are set up
             return otherwise
+
+
+def words_of(error: BaseException) -> str:
+    """Return the name of an exception, and the first line of its message."""
+    text = " ".join(str(error).split("\n", 1)[0].split())
+    text = text if len(text) <= LONGEST else text[: LONGEST - 3] + "..."
+    return f"{type(error).__name__}: {text}" if text else type(error).__name__

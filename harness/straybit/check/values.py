@@ -15,8 +15,8 @@ from straybit.check.repetition import Repetition
 ENOUGH = 5
 """Number of flips that must all be noticed before a value counts as protected, unless it has fewer plausible ones."""
 
-MAX_UNREAD = 20
-"""Maximum number of flips in a value while looking for a test that reads it again."""
+MAX_FLIPS = 20
+"""Maximum number of flips in a value, if they do not arrive or no test reads it again."""
 
 LONG = 256
 """Size of a field, in bytes, from which on one harmless flip says nothing about the rest of it."""
@@ -79,7 +79,12 @@ def is_settled(flips: Sequence[Repetition]) -> bool:
     """Return whether another flip in the same value would tell nothing new."""
     if any(lets_through(one) or (one.evidence.is_harmless and _is_short(one)) for one in flips):
         return True
-    return sum(not one.evidence.is_unread for one in flips) >= ENOUGH or len(flips) >= MAX_UNREAD
+    return sum(map(is_telling, flips)) >= ENOUGH or len(flips) >= MAX_FLIPS
+
+
+def is_telling(one: Repetition) -> bool:
+    """Return whether the flip arrived, and a check had a chance to notice it."""
+    return one.evidence.delivered and not one.evidence.is_unread
 
 
 def _is_short(one: Repetition) -> bool:
@@ -92,7 +97,7 @@ def _is_check(one: Repetition, flips: int) -> bool:
 
 
 def _judged(flips: Sequence[Repetition]) -> JudgedValue:
-    flips = [one for one in flips if not one.evidence.is_unread] or flips
+    flips = [*filter(is_telling, flips)] or flips
     through = next(filter(lets_through, flips), None)
     doubtful = next((one for one in flips if not _is_check(one, len(flips))), None)
     if through is not None:

@@ -19,7 +19,7 @@ import msgspec
 from rich.console import Console
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeRemainingColumn
 
-from straybit.check.address import address_in, addresses_of, with_address
+from straybit.check.address import address_in, addresses_of, with_address, without_passwords
 from straybit.check.command import PATIENCE_S, CommandRunner
 from straybit.check.coverage import coverage_of
 from straybit.check.files import remove_files, write_files
@@ -190,8 +190,8 @@ def _one_line() -> Iterator[None]:
 
 
 def _arguments() -> tuple[str, ...]:
-    """The arguments behind `straybit check`, without an earlier `--repeat`."""
-    words = sys.argv[2:]
+    """Return the arguments behind `straybit check`, without passwords and without an earlier `--repeat`."""
+    words = without_passwords(sys.argv[2:])
     stop = words.index("--") if "--" in words else len(words)  # what follows belongs to COMMAND
     return (*(word for word in words[:stop] if not word.startswith("--repeat=")), *words[stop:])
 

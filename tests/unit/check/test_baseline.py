@@ -12,7 +12,7 @@ from straybit.check.gates import judge_gates
 from straybit.check.judge import Ending
 from straybit.check.reading import Exchange
 from straybit.check.recording import record
-from straybit.check.result import Result
+from straybit.check.result import Result, Skipped
 from straybit.check.values import judge_values
 from straybit.journal.head import describe_run
 
@@ -80,3 +80,25 @@ def test_a_value_that_was_not_flipped_in_time_is_named_and_gives_no_verdict(kept
     write_files(result, tmp_path, describe_run("check", command="", id="", backend="", seed=0, target=""), (), trouble)
     assert "<error" in (tmp_path / "junit.xml").read_text()
     assert "Never flipped, and not counted: price in GET" in (tmp_path / "summary.md").read_text()
+
+
+@pytest.mark.parametrize("others", [judged("item"), judged("price", "item", kind="GET cart:*", check="")])
+@pytest.mark.parametrize("is_recorded", [True, False])
+def test_a_value_for_which_there_was_no_time_neither_passes_nor_fails(kept, others, is_recorded):
+    """If time ran out before a kept value or its test, other values of the same name do not take its place."""
+    targets = record("t", [(Exchange((reply("GET order:1", b'{"price": 19.99, "item": "apples"}'),)), 0.1)] * 3).targets
+    late = Skipped("1 slow tests", "there was no time to repeat them; allow more with --straybit-time")
+    result = Result(
+        seed=0,
+        targets=targets if is_recorded else (),
+        skipped=() if is_recorded else (late,),
+        repetitions=tuple(one.example for one in others),
+    )
+    assert "were not flipped; allow more" in judge_gates(result, baseline=lambda _: kept).trouble
+
+
+def test_a_limit_is_met_if_no_flip_changed_the_result():
+    """A command that repairs all damage silently has no value to judge, and does not fail with 0 of 0."""
+    targets = record("t", [(Exchange((reply("GET order:1", b'{"price": 19.99}'),)), 0.1)] * 3).targets
+    result = Result(seed=0, targets=targets, repetitions=(repetition(is_harmless=True),))
+    assert [gate.met for gate in judge_gates(result, fail_under=1).expectations] == [True]

@@ -63,6 +63,13 @@ def test_a_function_that_believes_the_damage_computes_the_original_checksum(func
     assert watch.noted().of_damage
 
 
+def test_a_checksum_that_is_continued_is_still_one_of_the_damage(functions):
+    """If a CRC is computed piece by piece, the last one is noted, since that is the one which is compared."""
+    digests.WATCH.begin(damage_in(DATA, PRICE, 1))
+    last = zlib.crc32(b"the next piece", zlib.crc32(DAMAGED))
+    assert last.to_bytes(4) in digests.WATCH.noted().of_damage
+
+
 def test_a_short_word_is_not_found_in_a_longer_one():
     """A short word is not matched inside a longer one, where undoing it would change another checksum."""
     damage = damage_in(b'{"n": 1}', 6, 1)
@@ -149,3 +156,11 @@ def test_checks_that_are_not_in_checksum_functions_of_the_process():
     refused = observed(wire=error, noted=noted, answer=head)
     assert told(refused, observed(failure=None)).check == SERVER
     assert told(refused, refused, refused).check == ""
+
+
+def test_stored_damage_is_certain_only_if_it_is_stored_again():
+    """Data that differs only once, for example because of a background job, is no finding."""
+    right = observed(failure=None, noted=Digests())
+    stored = right.with_evidence(state_differs=True)
+    assert told(stored, stored).is_certain
+    assert not told(stored, right).is_certain

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import msgspec
 from check_samples import exchange, reply, sent
 
-from straybit.check.passed_on import MOST, passed_on
+from straybit.check.passed_on import MOST, as_a_whole, passed_on
 from straybit.check.recording import record
 from straybit.check.state import expect
 
@@ -48,3 +49,15 @@ def test_only_some_of_many_equal_messages_are_searched_for():
     found = "\n".join(row.data.decode() for row in rows)
     kept = passed_on(recording, [expect([{"file": found}] * 2)])
     assert sum(bool(target.values) for target in kept.targets) == MOST
+
+
+def test_only_what_follows_the_login_of_an_unknown_protocol_is_flipped_as_a_whole():
+    """A command whose values all vary does not get flips in its password, or in the fields of a known protocol."""
+
+    def run(number):
+        asked, answer = sent("data", b"root secret", wire="turns"), reply("data", b"%d" % number, wire="turns")
+        known = reply("GET now", b"%d" % number, connection=1)
+        return exchange(asked, msgspec.structs.replace(answer, turn=1), known), 0.1
+
+    targets = as_a_whole(record("it", [run(11), run(12), run(13)])).targets
+    assert [(target.sent.wire, target.sent.data) for target in targets if target.values] == [("turns", b"13")]

@@ -11,14 +11,17 @@ from straybit.check.coverage import coverage_of, headline, names_of
 from straybit.check.findings import confirm, sentence, worst
 from straybit.check.judge import Ending, Failure
 from straybit.check.notes import notes
+from straybit.check.page import check_html
 from straybit.check.plan import Candidate
+from straybit.check.reading import TrafficReader
 from straybit.check.result import Result, merge
 from straybit.check.run_result import run_result
-from straybit.check.values import Protection
+from straybit.check.values import Protection, is_settled
 from straybit.journal.head import describe_run
 from straybit.report.junit import junit_xml
 from straybit.report.values import ChangedValue
 from straybit_faults.receipt import Receipt
+from straybit_faults.traffic import Passage
 from straybit_faults.wire import Direction, FieldClass
 
 
@@ -183,3 +186,23 @@ def test_a_finding_is_no_failure_in_the_files():
     run = run_result(result, describe_run("check", command="", id="", backend="", seed=0, target="pytest"))
     assert run.verdict == "met"
     assert b'failures="0"' in junit_xml(run)
+
+
+def test_flips_that_did_not_arrive_do_not_settle_a_value():
+    """Five flips must arrive before a value is settled, unless very many were tried."""
+    lost = repetition(Ending.INVALID)
+    assert not is_settled([noticed(), *[lost] * 4])
+    assert is_settled([*[noticed()] * 5, lost])
+    assert is_settled([lost] * 20)
+
+
+def test_the_page_shows_no_credentials_of_a_message():
+    """The report is uploaded in CI, so the headers with credentials are hidden."""
+    data = b"PUT /a HTTP/1.1\r\nAuthorization: Basic s3cret\r\nCookie: s3cret\r\nContent-Length: 5\r\n\r\n19.99"
+    passage = Passage(seq=0, t=0.0, proxy=shot().link, connection=0, direction=Direction.UP, event="data", data=data)
+    (sent,) = TrafficReader().read([passage]).messages
+    flip = msgspec.structs.replace(shot("PUT /a", direction=Direction.UP, field="body"), message=sent.kind)
+    target = Candidate(test=flip.test, kind=flip.kind, ordinal=0, sent=sent)
+    page = check_html(Result(seed=0, targets=(target,), repetitions=(repetition(of=flip),)))
+    assert "Content-Length: 5" in page
+    assert "s3cret" not in page

@@ -2,15 +2,18 @@
 
 import time
 
+import msgspec
 from check_samples import exchange, reply, shot
 
+from straybit.check.coverage import coverage_of
 from straybit.check.judge import Ending, Failure
 from straybit.check.plan import Candidate
 from straybit.check.reading import Exchange
 from straybit.check.recording import Recording, record
-from straybit.check.runner import OutOfTimeError
+from straybit.check.runner import CallTrace, OutOfTimeError
 from straybit.check.session import CheckSession
 from straybit.check.state import StateError, expect
+from straybit.check.values import Protection
 
 TEST = shot().test
 
@@ -161,3 +164,69 @@ def test_controls_end_if_no_value_has_a_plausible_bit():
     assert session.targets()[0].values
     session.run(5)
     assert session.repetitions == []
+
+
+class Scripted(Runner):
+    """A test that fails with a flip whenever `fails` says so next, and in whose process nothing else is seen."""
+
+    fails = iter(())
+
+    def call(self, limit_s, cut):
+        is_flipped = getattr(self.links, "armed", None) is not None
+        return Failure(what="AssertionError") if is_flipped and next(self.fails, False) else None
+
+    def watch(self, damage, *, believes, follows):
+        """There are no checksums."""
+
+    def seen(self):
+        return CallTrace()
+
+
+def sending(*messages):
+    """A session of a scripted test with these messages."""
+    links = Links()
+    links.exchange = lambda _: exchange(*messages)
+    session = CheckSession(links, Scripted(links, None))
+    session.record([TEST])
+    return session
+
+
+def test_one_flaky_failure_does_not_hide_later_findings():
+    """A failure that happened only once says nothing about the next flip in the same value."""
+    session = sending(reply("GET order:7"))
+    session.inside, session.runner.fails = session.runner, iter([True, False, *[True] * 3])
+    assert [session.repeat(shot(bit=bit)).confirmed for bit in (1, 3)] == [False, True]
+
+
+def test_the_same_flip_does_not_count_twice():
+    """A second round, as after the values of a baseline, leaves out the flips of the first."""
+    session = sending(reply("GET a", b"5"))
+    for _ in range(2):
+        session.run(10, is_settled=lambda _: False)
+    assert len(session.repetitions) == 3, "the digits 1, 4 and 7"
+
+
+def test_a_flip_that_misses_its_value_does_not_settle_it():
+    """If a value has moved in the message, a flip that passes next to it says nothing about the value."""
+    session = sending(reply("GET a", b'{"price": 19.99}'))
+    moved = iter([exchange(reply("GET a", b'{         "price": 19.99}'))])
+    session.links.exchange = lambda _: next(moved, session.recordings[TEST].exchanges[-1])
+    session.run(10)
+    assert [one.shot.value for one in session.repetitions] == ["", "price"]
+
+
+def test_an_encrypted_record_that_nobody_reads_lets_no_damage_through():
+    """A flip in the last record of a TLS connection has no effect, and the other records decide."""
+    flip = msgspec.structs.replace(shot(), wire="tls", message="application_data")
+    session = sending()
+    unread = session.repeat(flip)
+    session.runner.fails = iter([True, True])
+    assert [one.verdict for one in coverage_of([unread, session.repeat(flip)]).values] == [Protection.PROTECTED]
+
+
+def test_an_empty_state_does_not_make_a_flip_harmless():
+    """If `--state` names the wrong database, the flips of a restore are not taken for harmless."""
+    for state, is_harmless in (({"order:7": "19.99"}, True), ({}, False)):
+        session = recorded(Scripted, shot(), state)
+        session.runner.is_impartial = True
+        assert session.repeat(shot()).evidence.is_harmless is is_harmless

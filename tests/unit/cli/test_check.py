@@ -107,6 +107,13 @@ def test_the_command_that_repeats_a_flip_keeps_what_belongs_to_the_command(monke
     assert cli_check._arguments() == ("--to=a:1", "--", "test", "--repeat=3")
 
 
+def test_the_command_in_reports_has_no_passwords(monkeypatch):
+    """Passwords are left out of the command that reports show, since CI publishes them."""
+    words = ["--state=redis://:{}@db/0", "--", "dump", "--password", "{}", "host=db password={} user=me", "{{port}}"]
+    monkeypatch.setattr(sys, "argv", ["straybit", "check", *(word.format("s3cret") for word in words)])
+    assert cli_check._arguments() == tuple(word.format("***") for word in words)
+
+
 @pytest.mark.slow
 def test_lines_that_come_and_go_can_be_ignored_as_suggested(command, tmp_path):
     """The message says what varies, and the option that it suggests helps."""
