@@ -33,6 +33,7 @@ class Receipt(msgspec.Struct, kw_only=True):
     `delivered` is None until the receiver's kernel acknowledged it,
     and `felt` is None until an observer of the receiver sets it.
     `process` is the process group that opened the connection, if the toxic has a `group` or a `process`.
+    `dropped` means that nothing of the message was passed on; `sent` and `delivered` are then the time of the drop.
     """
 
     seq: int = 0
@@ -66,6 +67,7 @@ class Receipt(msgspec.Struct, kw_only=True):
     delivered: float | None = None
     felt: float | None = None
     process: int | None = None
+    dropped: bool = False
 
     @property
     def is_about_content(self) -> bool:

@@ -74,6 +74,9 @@ class Recorder:
         self._book.add(receipt)
         if is_flip or len(data):
             self.stream.add(application.last, receipt)
+        else:
+            receipt.dropped = True
+            receipt.sent = receipt.delivered = self.stream.now()
         self._add(Event(event="applied", receipt=receipt.seq), application.matcher)
 
     def missed(self, application: Alteration, reason: str) -> None:

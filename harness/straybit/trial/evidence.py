@@ -198,7 +198,8 @@ class Collector:
         replies = (a.at for a in self.answers if (a.link, a.request) == about and not a.lost)
         moment = next((at for at in replies if at is not None and at >= (receipt.sent or 0.0)), None)
         if moment is None:
-            moment = self._system.felt(receipt) if receipt.is_about_content else receipt.sent
+            can_be_read = receipt.is_about_content and not receipt.dropped
+            moment = self._system.felt(receipt) if can_be_read else receipt.sent
         if moment is not None and moment < math.inf:
             self.felt[receipt.seq] = moment
             self._whole.add(receipt.seq)

@@ -243,6 +243,14 @@ def test_other_faults_last_as_long_as_their_block(cluster):
     assert here.prove_clean()
 
 
+def test_a_lost_message_is_a_fault_like_any_other(cluster):
+    """Nobody can acknowledge it, so the fault has arrived when the proxy drops the message."""
+    with cluster(SIX).trial(Toxic("loss", "gossip-1:gossip-2", wire="gossip", message="state", ordinal=0)) as trial:
+        pass
+    (receipt,) = trial.record.receipts
+    assert (trial.record.outcome, receipt.dropped, trial.record.unread) == (Outcome.MASKED, True, ())
+
+
 def test_a_toxic_that_changes_no_message_is_a_fault_like_any_other(cluster):
     """Its receipt shows when the first bytes reached it; a link without any traffic proves nothing."""
     here = cluster(SIX)
