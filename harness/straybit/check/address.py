@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from straybit.targets.compose.secrets import Secrets
+from straybit.check.secrets import Secrets
 from straybit_faults.values import known_schemes
 
 _HOST = r"(?P<host>\[[\da-fA-F:.]+\]|[\w.-]+)"

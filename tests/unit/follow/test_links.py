@@ -2,8 +2,8 @@
 
 import pytest
 
+from straybit.check.secrets import Secrets
 from straybit.targets.compose.links import ComposeLink, connections_in, find_links, outside_hosts
-from straybit.targets.compose.secrets import Secrets
 
 
 def model(**services):

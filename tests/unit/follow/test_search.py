@@ -7,10 +7,10 @@ from types import SimpleNamespace
 import pytest
 
 from straybit.check.reading import TrafficReader
+from straybit.check.secrets import Secrets
 from straybit.follow.search import Search, SearchError
 from straybit.targets.compose.hints import Hints
 from straybit.targets.compose.links import ComposeLink
-from straybit.targets.compose.secrets import Secrets
 from straybit.targets.compose.services import ComposeServices, Said
 from straybit_faults.aim import places_of
 from straybit_faults.receipt import Receipt

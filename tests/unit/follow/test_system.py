@@ -6,9 +6,9 @@ from unittest.mock import Mock
 import pytest
 
 from straybit import BitFlip, Kill
+from straybit.check.secrets import Secrets
 from straybit.target import Answer
 from straybit.targets.compose.hints import Hints
-from straybit.targets.compose.secrets import Secrets
 from straybit.targets.compose.services import ComposeServices
 from straybit.targets.compose.system import ComposeSystem
 

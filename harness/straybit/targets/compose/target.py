@@ -15,13 +15,13 @@ import msgspec
 from straybit.backends.containers.engine import find_engine
 from straybit.check.command import CommandRunner
 from straybit.check.safety import Permit
+from straybit.check.secrets import Secrets
 from straybit.target import Answer, System
 from straybit.targets.compose.application import Application
 from straybit.targets.compose.hints import Hints, hints_in
 from straybit.targets.compose.host import ComposeHost
 from straybit.targets.compose.image import proxy_image
 from straybit.targets.compose.proxies import Proxies
-from straybit.targets.compose.secrets import Secrets
 from straybit.targets.compose.services import ComposeServices
 from straybit.targets.compose.system import ComposeSystem
 from straybit.trial.errors import TargetError
