@@ -398,7 +398,7 @@ def test_a_test_that_a_flip_broke_for_good_is_dropped(check, server):
         flips=60,
     )
     text = " ".join(result.stdout.str().split())
-    assert "test_members: no longer passes without a flip, even in a new process: a flip left lasting damage." in text
+    assert "test_members: no longer passes without a flip, even in a new process; a flip may have left" in text
     flips = {line.split("  ")[0]: int(line[36:].split()[0]) for line in table(result) if line[:4] in ("SADD", "SET ")}
     assert flips["SADD members"] < flips["SET order:*"]
 

@@ -332,16 +332,20 @@ class CheckSession:
 
     def _heal(self, subject: str) -> None:
         """Make sure that a flip left nothing behind. Skip the subject from now on if a new process does not help."""
-        if self._is_sound(subject):
+        if not self._trouble(subject):
             return
         self.runner.renew()
-        if not (self._is_sound(subject) or self._is_sound(subject)):  # the first run of a process fills caches
+        if trouble := self._trouble(subject) and self._trouble(subject):  # the first run of a process fills caches
             del self.recordings[subject]
-            self._skip(subject, "no longer passes without a flip, even in a new process: a flip left lasting damage")
+            why = "no longer passes without a flip, even in a new process; a flip may have left lasting damage"
+            self._skip(subject, f"{why}: {trouble}")
 
-    def _is_sound(self, subject: str) -> bool:
+    def _trouble(self, subject: str) -> str:
+        """Run a subject without a flip, and return what is wrong; an empty string if nothing is."""
         run = self._run(subject, self._limit_s(subject), watch=False)
-        return run.failure is None and not run.hung and not differences(self.states[subject], run.state)
+        if run.failure is not None or run.hung:
+            return _words(run)
+        return next(iter(differences(self.states[subject], run.state)), "")
 
     # -- one run -------------------------------------------------------------------------------------------------
 

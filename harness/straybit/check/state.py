@@ -193,7 +193,7 @@ def _bytes(contents: Sequence[bytes]) -> Bytes | None:
         varies |= last ^ int.from_bytes(content)
     spans: list[tuple[int, int]] = []
     for found in re.finditer(rb"[^\0]+", varies.to_bytes(size)):
-        start, stop = max(0, found.start() - NEAR_BYTES + 1), min(size, found.end() + NEAR_BYTES - 1)
+        start, stop = max(0, found.start() - NEAR_BYTES), min(size, found.end() + NEAR_BYTES)
         if spans and start <= spans[-1][1]:
             start = spans.pop()[0]
         spans.append((start, stop))

@@ -122,3 +122,14 @@ def test_a_file_that_cannot_be_compared_is_a_gap():
     assert expect([{"shop.gpg": bytes([run]) * 500} for run in (1, 2)]).has_gaps
     assert not expect([dump("a" * 70), dump("b" * 70)]).has_gaps
     assert not expect([snapshot(1766563200), snapshot(1766563201)]).has_gaps
+
+
+def test_an_inode_behind_a_time_is_not_compared():
+    """Git's index has a time, a device and an inode, which only changes when other programs create files."""
+
+    def index(time, inode, size=7):
+        return {"index": bytes(24) + time.to_bytes(4) + bytes(4) + inode.to_bytes(4) + size.to_bytes(4) + bytes(99)}
+
+    usual = expect([index(1, 5), index(2, 5)])
+    assert differences(usual, index(3, 6)) == ()
+    assert differences(usual, index(3, 5, size=8)) != ()
