@@ -61,6 +61,7 @@ def test_no_header_line_when_not_in_use(run):
     assert "straybit:" not in result.stdout.str()
 
 
+@pytest.mark.alone
 @pytest.mark.parametrize("backend", ["process", pytest.param("docker", marks=pytest.mark.docker)])
 def test_a_defended_cluster_passes_and_says_so_once(run, backend, request):
     """The README's kind of test passes on every backend, one header line names defences, backend and seed."""
