@@ -10,5 +10,5 @@ _NO_DATA = re.compile(r"authorization|cookie|token$|api.?key|trace.?(?:parent|st
 
 
 def header_class(name: str) -> FieldClass:
-    """Return the class of a header's value. Credentials and the ids of traces are no payload."""
+    """Return the class of a header's value. Credentials and trace ids are not payload."""
     return FieldClass.PROTOCOL if _NO_DATA.search(name) else FieldClass.PAYLOAD

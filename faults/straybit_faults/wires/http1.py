@@ -307,7 +307,7 @@ class _Down(_Parser):
 
 _QUERY = re.compile(rb"[?&]([^=&#]+)=([^&#]+)")
 _ACCESS = re.compile(r"^(?:x-amz-|x-goog-|signature|sig$|expires|awsaccesskeyid)|password|secret", re.IGNORECASE)
-"""Parts of a signed URL, and credentials that `header_class` does not know. They are no data."""
+"""Parts of a signed URL, and credentials that `header_class` does not know. They are not data."""
 
 
 def _data(message: WholeMessage) -> Iterator[Value]:

@@ -8,7 +8,7 @@ _HEADER = 9  # REDIS0011, or VALKEY080
 _AUX, _END = 0xFA, 0xFF
 
 _FACT_NUMBERS = {0xF4: 3, 0xF8: 1, 0xFB: 2, 0xFE: 1}
-"""Entries that are no data, with their count of numbers: a slot, an idle time, the numbers of keys, a database."""
+"""Entries without data, and how many numbers each has: a slot, an idle time, the numbers of keys, a database."""
 _FACT_TEXTS = {0xF5: 1, _AUX: 2}
 """The same with texts: a function, a fact about the server."""
 _FACT_BYTES = {0xF9: 1, 0xFC: 8, 0xFD: 4}
