@@ -237,7 +237,7 @@ def straybit_state(pytestconfig: pytest.Config) -> Callable[[], Mapping[str, str
     worker = getattr(pytestconfig, "workerinput", {}).get("workerid", "")
     if not where or (worker and "{worker}" not in where):
         return None  # other workers change the same state
-    from straybit.check.sources import source_of  # noqa: PLC0415 - as above
+    from straybit.state.sources import source_of  # noqa: PLC0415 - as above
 
     return source_of(where.replace("{worker}", worker))
 

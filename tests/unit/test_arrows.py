@@ -46,11 +46,11 @@ def test_every_module_keeps_to_the_arrows():
 
 
 LAYERS = (
-    ("target", "environment", "outcome", "stats"),
+    ("target", "environment", "outcome", "stats", "passwords"),
     ("workload", "journal", "released"),
     ("backends",),
     ("trial",),
-    ("campaign",),
+    ("campaign", "state"),
     ("report",),
     ("targets", "check"),
     (

@@ -361,7 +361,7 @@ WIRE = Framed(
         opaque=OPAQUE,
         schemes={"postgres": 5432, "postgresql": 5432},
         usual=("query", "data_row"),
-        state="straybit.check.sources:postgres_state",
+        state="straybit.state.sources:postgres_state",
         remedy="PostgreSQL has no checksum on the wire: connect with sslmode=require",
     ),
 )

@@ -348,7 +348,7 @@ _ABOUT = About(
     values=_data,
     error=_error,
     schemes={"redis": 6379, "rediss": 6379, "valkey": 6379, "valkeys": 6379},
-    state="straybit.check.sources:redis_state",
+    state="straybit.state.sources:redis_state",
     remedy="Redis and Valkey have no checksum on the wire: use TLS (rediss://), or store a checksum with each value",
 )
 

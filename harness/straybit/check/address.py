@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
 
-from straybit.check.secrets import Secrets
+from straybit.passwords import without_password
 from straybit_faults.values import known_schemes
 
 _HOST = r"(?P<host>\[[\da-fA-F:.]+\]|[\w.-]+)"
@@ -71,17 +71,6 @@ def with_address(text: str, address: tuple[str, int]) -> str:
     for place in sorted(places, reverse=True):
         text = text[: place.start] + place.form.format(*address) + text[place.stop :]
     return text
-
-
-def without_password(text: str) -> str:
-    """Return a setting or a message that can be shown."""
-    return Secrets().mask(re.sub(r"^([\w.-]*):(?![\w:]*//)\S*@", r"\1:***@", text))
-
-
-def without_passwords(words: Sequence[str]) -> tuple[str, ...]:
-    """Return the words of a command that can be shown."""
-    between = "\x1f"  # counts as white space, so that `--password WORD` is found
-    return tuple(without_password(between.join(words)).split(between)) if words else ()
 
 
 def _usual_port(scheme: str | None) -> int:

@@ -23,10 +23,10 @@ import msgspec
 
 from straybit.check.judge import Failure
 from straybit.check.session import UNHARMED_RUNS
-from straybit.check.sources import source_of
-from straybit.check.state import Difference, StoredFacts, UsualFacts, expect, near
-from straybit.check.state import compare as differ
 from straybit.check.suites import FailedTest, first_failure, is_comparison
+from straybit.state.facts import Difference, StoredFacts, UsualFacts, expect, near
+from straybit.state.facts import compare as differ
+from straybit.state.sources import source_of
 
 GRACE_S = 5.0
 """Time that a command gets to end after its limit, once its connections are closed. Then it is killed."""

@@ -12,7 +12,7 @@ import msgspec
 from straybit.check.logins import UNKNOWN, Conversations
 from straybit.check.plan import ENCRYPTED, MAX_PLACES, Candidate
 from straybit.check.recording import Recording
-from straybit.check.state import UsualFacts
+from straybit.state.facts import UsualFacts
 from straybit_faults.about import Value, whole
 from straybit_faults.wire import Direction
 

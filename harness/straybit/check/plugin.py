@@ -11,7 +11,6 @@ from typing import Any
 import msgspec
 import pytest
 
-from straybit.check.address import without_passwords
 from straybit.check.answers import Answers, answers_in, without_logins
 from straybit.check.baseline import BaselineReader, read_baseline
 from straybit.check.budget import FLIPPING, LAST, WAITING, affordable
@@ -29,11 +28,12 @@ from straybit.check.result import MORE_TIME, Result, Skipped, merge
 from straybit.check.runner import OutOfTimeError
 from straybit.check.session import SLOW, CheckSession
 from straybit.check.settings import read_settings
-from straybit.check.state import StateError
 from straybit.check.terminal import result_lines
 from straybit.check.worker import PROCESSES, TestRunner, close_processes
 from straybit.journal.head import describe_run
 from straybit.journal.records import Expectation, RunStarted
+from straybit.passwords import without_passwords
+from straybit.state.facts import StateError
 from straybit_faults.client import ProxyError
 
 NO_VERDICT = 2

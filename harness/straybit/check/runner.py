@@ -9,7 +9,7 @@ import msgspec
 
 from straybit.check.digests import Digests, FlippedBytes
 from straybit.check.judge import Failure
-from straybit.check.state import StoredFacts
+from straybit.state.facts import StoredFacts
 
 
 class OutOfTimeError(Exception):

@@ -50,8 +50,8 @@ from straybit.check.recording import Recording, record
 from straybit.check.repetition import Repetition
 from straybit.check.result import MORE_TIME, Result, Skipped
 from straybit.check.runner import CallTrace, Inside, OutOfTimeError, Runner
-from straybit.check.state import StateError, StoredFacts, UsualFacts, differences, expect
 from straybit.check.values import is_settled
+from straybit.state.facts import StateError, StoredFacts, UsualFacts, differences, expect
 from straybit_faults.receipt import Receipt
 
 UNHARMED_RUNS = 3

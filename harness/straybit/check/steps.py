@@ -14,8 +14,8 @@ from straybit.check.insight import Insight, TestCode
 from straybit.check.judge import Failure
 from straybit.check.redirect import acknowledge, direct
 from straybit.check.runner import CallTrace
-from straybit.check.sources import Source, source_of
-from straybit.check.state import StoredFacts
+from straybit.state.facts import StoredFacts
+from straybit.state.sources import Source, source_of
 
 INTERRUPT = signal.SIGURG
 """The signal that ends a test function which hangs. At any other time, a process ignores it."""

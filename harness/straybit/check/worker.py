@@ -22,8 +22,8 @@ from straybit.check.judge import Failure
 from straybit.check.network import NETWORK
 from straybit.check.options import SEED
 from straybit.check.runner import CallTrace, OutOfTimeError
-from straybit.check.state import StateError, StoredFacts
 from straybit.check.steps import INTERRUPT
+from straybit.state.facts import StateError, StoredFacts
 
 PROCESSES: pytest.StashKey[PytestForkServer | ChildPlugin] = pytest.StashKey()
 """The key under which pytest's own process keeps the fork server, and a test process its plugin."""

@@ -19,7 +19,7 @@ import msgspec
 from rich.console import Console
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeRemainingColumn
 
-from straybit.check.address import address_in, addresses_of, with_address, without_passwords
+from straybit.check.address import address_in, addresses_of, with_address
 from straybit.check.command import PATIENCE_S, CommandRunner
 from straybit.check.coverage import coverage_of
 from straybit.check.files import remove_files, write_files
@@ -34,13 +34,14 @@ from straybit.check.repetition import Repetition
 from straybit.check.result import Result
 from straybit.check.safety import Permit
 from straybit.check.session import CheckSession
-from straybit.check.sources import source_of
-from straybit.check.state import StateError, Template, UsualFacts
 from straybit.check.terminal import result_lines
 from straybit.cli._campaigns import one_line
 from straybit.cli._options import checked
 from straybit.cli._systems import or_system
 from straybit.journal.head import describe_run
+from straybit.passwords import without_passwords
+from straybit.state.facts import StateError, Template, UsualFacts
+from straybit.state.sources import source_of
 from straybit.target import Address
 from straybit.targets.command import filled
 from straybit_faults.client import ProxyError

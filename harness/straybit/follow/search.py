@@ -14,7 +14,6 @@ from straybit.check.command import CommandRunner
 from straybit.check.evidence import error_in
 from straybit.check.kinds import generalise
 from straybit.check.reading import Exchange, Sent, is_setup
-from straybit.check.secrets import Secrets
 from straybit.check.session import UNHARMED_RUNS
 from straybit.follow.hops import OPEN, PROOF, Hit, Hop, HopVerdict, hop_of
 from straybit.follow.spelling import find_value
@@ -33,6 +32,7 @@ from straybit.follow.way import (
     place_of_change,
     values_of,
 )
+from straybit.passwords import Secrets
 from straybit.targets.compose.links import ComposeLink
 from straybit.targets.compose.services import ComposeServices, Said
 from straybit.targets.compose.traffic import TEST, ComposeTraffic, ends_of, link_name

@@ -23,7 +23,7 @@ from straybit.check.links import ProxyLinks, ProxyProcess
 from straybit.check.passed_on import as_a_whole, passed_on
 from straybit.check.plan import draw
 from straybit.check.session import CheckSession
-from straybit.check.sources import source_of
+from straybit.state.sources import source_of
 
 pytestmark = [pytest.mark.fetched, pytest.mark.timeout(1800)]
 

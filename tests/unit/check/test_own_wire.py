@@ -13,7 +13,7 @@ from straybit.check.evidence import error_in
 from straybit.check.fixture import OwnLink
 from straybit.check.plan import data_in
 from straybit.check.reading import Exchange, Sent, TrafficReader, is_setup
-from straybit.check.sources import source_of
+from straybit.state.sources import source_of
 from straybit.trial.errors import InvalidTrial
 from straybit_faults.traffic import Passage
 from straybit_faults.values import about_wire

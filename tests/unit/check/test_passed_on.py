@@ -7,7 +7,7 @@ from check_samples import exchange, reply, sent
 
 from straybit.check.passed_on import MOST, as_a_whole, passed_on
 from straybit.check.recording import record
-from straybit.check.state import expect
+from straybit.state.facts import expect
 
 
 def kept(*messages, found):

@@ -12,8 +12,8 @@ from straybit.check.reading import Exchange
 from straybit.check.recording import Recording, record
 from straybit.check.runner import CallTrace, OutOfTimeError
 from straybit.check.session import CheckSession
-from straybit.check.state import StateError, expect
 from straybit.check.values import Protection
+from straybit.state.facts import StateError, expect
 
 TEST = shot().test
 

@@ -9,8 +9,8 @@ import lzma
 
 import pytest
 
-from straybit.check.sources import source_of
-from straybit.check.state import differences, expect
+from straybit.state.facts import differences, expect
+from straybit.state.sources import source_of
 
 DUMP = "-- dump\n\\restrict {}\n" + "".join(f"order\t{number}.99\n" for number in range(1, 2_000)) + "\\unrestrict {}\n"
 

@@ -14,10 +14,10 @@ import pytest
 from click.testing import CliRunner
 
 from straybit.check.safety import Permit
-from straybit.check.secrets import Secrets
 from straybit.cli.follow import command as follow_command
 from straybit.follow.hops import Hop, HopVerdict
 from straybit.follow.subjects import through_servers
+from straybit.passwords import Secrets
 from straybit.targets.compose.traffic import link_ends
 
 TEST = """

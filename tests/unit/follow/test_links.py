@@ -2,7 +2,7 @@
 
 import pytest
 
-from straybit.check.secrets import Secrets
+from straybit.passwords import Secrets
 from straybit.targets.compose.links import ComposeLink, connections_in, find_links, outside_hosts
 
 

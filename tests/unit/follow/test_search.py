@@ -7,8 +7,8 @@ from types import SimpleNamespace
 import pytest
 
 from straybit.check.reading import TrafficReader
-from straybit.check.secrets import Secrets
 from straybit.follow.search import Search, SearchError
+from straybit.passwords import Secrets
 from straybit.targets.compose.hints import Hints
 from straybit.targets.compose.links import ComposeLink
 from straybit.targets.compose.services import ComposeServices, Said

@@ -2,7 +2,7 @@
 
 import pytest
 
-from straybit.targets.compose.state import UsualLines
+from straybit.state.lines import UsualLines
 from straybit.trial.errors import TargetError
 
 ROW = "{}|{}|3|2026-12-{} 09:00:{}+00\n"

@@ -6,7 +6,7 @@ from unittest.mock import Mock
 import pytest
 
 from straybit import BitFlip, Kill
-from straybit.check.secrets import Secrets
+from straybit.passwords import Secrets
 from straybit.target import Answer
 from straybit.targets.compose.hints import Hints
 from straybit.targets.compose.services import ComposeServices

@@ -2,8 +2,8 @@
 
 import pytest
 
-from straybit.check.sources import source_of
-from straybit.check.state import StateError, differences, expect
+from straybit.state.facts import StateError, differences, expect
+from straybit.state.sources import source_of
 
 
 def test_objects_with_their_types_and_metadata(lone, monkeypatch):

@@ -21,7 +21,7 @@ from straybit.backends.containers.guardian import ComposeCall, DockerCall, Guard
 from straybit.backends.containers.owner import OWNER, RUN, this_owner
 from straybit.backends.readiness import await_proxy
 from straybit.check.safety import Permit
-from straybit.check.secrets import Secrets
+from straybit.passwords import Secrets
 from straybit.target import Address
 from straybit.targets.compose.links import ComposeLink, Model, connections_in, find_links, outside_hosts, settings_of
 from straybit.targets.compose.override import API, Override, override

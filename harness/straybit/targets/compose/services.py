@@ -13,10 +13,10 @@ import msgspec
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import Containers, service_of
 from straybit.backends.containers.engine import EngineError
+from straybit.state.lines import UsualLines
 from straybit.target import Exit
 from straybit.targets.compose.application import READY_S, Application
 from straybit.targets.compose.hints import Hints
-from straybit.targets.compose.state import UsualLines
 
 LONGEST = 100
 """Maximum length of a line that is shown."""

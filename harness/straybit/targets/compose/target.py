@@ -15,7 +15,7 @@ import msgspec
 from straybit.backends.containers.engine import find_engine
 from straybit.check.command import CommandRunner
 from straybit.check.safety import Permit
-from straybit.check.secrets import Secrets
+from straybit.passwords import Secrets
 from straybit.target import Answer, System
 from straybit.targets.compose.application import Application
 from straybit.targets.compose.hints import Hints, hints_in

@@ -1,6 +1,6 @@
 """Readers of the state that a test or command leaves behind: Redis, PostgreSQL, S3, folders, or any command's output.
 
-Each returns facts by name; `state` compares them.
+Each returns facts by name; `facts` compares them.
 Each fact is as small as possible, such as one field of a row or key, so that ignoring a timestamp hides nothing else.
 """
 
@@ -27,8 +27,8 @@ from urllib.parse import parse_qs, urlsplit
 
 import msgspec
 
-from straybit.check.address import without_password
-from straybit.check.state import StateError, StoredFacts
+from straybit.passwords import without_password
+from straybit.state.facts import StateError, StoredFacts
 from straybit_faults.values import about_wire, known_schemes
 from straybit_faults.wires.snapshot import data_at
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from urllib.parse import unquote
 
 SHORTEST = 4
@@ -39,3 +39,14 @@ class Secrets:
         for secret in sorted(self._known, key=len, reverse=True):
             text = text.replace(secret, "***")
         return text
+
+
+def without_password(text: str) -> str:
+    """Return a setting or a message that can be shown."""
+    return Secrets().mask(re.sub(r"^([\w.-]*):(?![\w:]*//)\S*@", r"\1:***@", text))
+
+
+def without_passwords(words: Sequence[str]) -> tuple[str, ...]:
+    """Return the words of a command that can be shown."""
+    between = "\x1f"  # counts as white space, so that `--password WORD` is found
+    return tuple(without_password(between.join(words)).split(between)) if words else ()
