@@ -7,78 +7,6 @@ from collections.abc import Iterator
 _HEADER = 9  # REDIS0011, or VALKEY080
 _AUX, _END = 0xFA, 0xFF
 
-_FACT_NUMBERS = {0xF4: 3, 0xF8: 1, 0xFB: 2, 0xFE: 1}
-"""Entries without data, and how many numbers each has: a slot, an idle time, the numbers of keys, a database."""
-_FACT_TEXTS = {0xF5: 1, _AUX: 2}
-"""The same with texts: a function, a fact about the server."""
-_FACT_BYTES = {0xF9: 1, 0xFC: 8, 0xFD: 4}
-"""The same with bytes: how often a key is used, and when it expires in milliseconds or seconds."""
-
-_STRINGS = {1: 1, 2: 1, 4: 2, 14: 1}
-"""Types that consist of a number of elements, with the number of texts in each: lists, sets and hashes."""
-_SORTED = 5
-_NODES = 18
-_WHOLE = frozenset({0, 9, 10, 11, 12, 13, 16, 17, 20})
-"""Types that are written as one text: strings, and small lists, sets and hashes."""
-
-
-def data_at(snapshot: bytes, at: int = 0) -> int:
-    """Return where the data begins, behind facts about the server such as the time; `at` if this is no snapshot."""
-    if not snapshot.startswith((b"REDIS", b"VALKEY"), at):
-        return at
-    place = at + _HEADER
-    try:
-        while snapshot[place] == _AUX:
-            place = _text(snapshot, _text(snapshot, place + 1)[1])[1]
-    except IndexError:
-        return at
-    return place
-
-
-def values_at(snapshot: bytes, at: int) -> Iterator[tuple[str, int, int]]:
-    """Yield the name, the beginning and the end of every key and value.
-
-    This stops at the first type that it does not know, such as a stream.
-    """
-    place = data_at(snapshot, at)
-    try:
-        while (kind := snapshot[place]) != _END:
-            place += 1
-            if kind in _FACT_NUMBERS:
-                for _ in range(_FACT_NUMBERS[kind]):
-                    place = _number(snapshot, place)[1]
-            elif kind in _FACT_TEXTS:
-                for _ in range(_FACT_TEXTS[kind]):
-                    place = _text(snapshot, place)[1]
-            elif kind in _FACT_BYTES:
-                place += _FACT_BYTES[kind]
-            else:
-                start, place = _text(snapshot, place)
-                yield "key", start, place
-                for element in _elements(snapshot, place, kind):
-                    place = element[1]
-                    yield "value", *element
-    except (IndexError, ValueError):  # the end is missing, or the type is unknown
-        return
-
-
-def _elements(snapshot: bytes, place: int, kind: int) -> Iterator[tuple[int, int]]:
-    """Yield where the texts in a value begin and end. Raises ValueError for an unknown type."""
-    if kind in _WHOLE:
-        yield _text(snapshot, place)
-        return
-    if kind not in (*_STRINGS, _SORTED, _NODES):
-        raise ValueError(f"type {kind}")
-    count, place = _number(snapshot, place)
-    for _ in range(count * _STRINGS.get(kind, 1)):
-        if kind == _NODES:
-            place = _number(snapshot, place)[1]
-        start, place = _text(snapshot, place)
-        yield start, place
-        if kind == _SORTED:
-            yield place, place + 8
-            place += 8
-
 
 def _number(snapshot: bytes, at: int) -> tuple[int, int]:
     """Return a length, and where it ends. Its first bits say how it is written."""
@@ -104,3 +32,66 @@ def _text(snapshot: bytes, at: int) -> tuple[int, int]:
     if start + length > len(snapshot):
         raise IndexError(start + length)
     return start, start + length
+
+
+def _score(snapshot: bytes, at: int) -> tuple[int, int]:
+    return at, at + 8
+
+
+_FACTS = {
+    0xF4: (_number, _number, _number),  # a slot
+    0xF5: (_text,),  # a function
+    0xF8: (_number,),  # an idle time
+    _AUX: (_text, _text),  # a fact about the server
+    0xFB: (_number, _number),  # the numbers of keys
+    0xFE: (_number,),  # a database
+}
+"""Entries without data, and the functions that read their parts."""
+_FACT_BYTES = {0xF9: 1, 0xFC: 8, 0xFD: 4}
+"""The same with a fixed size: how often a key is used, and when it expires in milliseconds or seconds."""
+
+_WHOLE = dict.fromkeys((0, 9, 10, 11, 12, 13, 16, 17, 20), (_text,))
+"""Types that are written as one text: strings, and small lists, sets and hashes."""
+_TYPES = {**_WHOLE, 1: (_text,), 2: (_text,), 14: (_text,), 4: (_text, _text), 5: (_text, _score), 18: (_number, _text)}
+"""The parts of an element of each type. Unless a type is written as one text, it begins with its number of elements."""
+
+
+def data_at(snapshot: bytes, at: int = 0) -> int:
+    """Return where the data begins, behind facts about the server such as the time; `at` if this is no snapshot."""
+    if not snapshot.startswith((b"REDIS", b"VALKEY"), at):
+        return at
+    place = at + _HEADER
+    try:
+        while snapshot[place] == _AUX:
+            place = _text(snapshot, _text(snapshot, place + 1)[1])[1]
+    except IndexError:
+        return at
+    return place
+
+
+def values_at(snapshot: bytes, at: int) -> Iterator[tuple[str, int, int]]:
+    """Yield the name, the beginning and the end of every key and value.
+
+    This stops at the first type that it does not know, such as a stream.
+    """
+    place = data_at(snapshot, at)
+    try:
+        while (kind := snapshot[place]) != _END:
+            place += 1
+            if kind in _FACTS:
+                for read in _FACTS[kind]:
+                    place = read(snapshot, place)[1]
+            elif kind in _FACT_BYTES:
+                place += _FACT_BYTES[kind]
+            else:
+                start, place = _text(snapshot, place)
+                yield "key", start, place
+                element = _TYPES[kind]
+                count, place = (1, place) if kind in _WHOLE else _number(snapshot, place)
+                for _ in range(count):
+                    for read in element:
+                        start, place = read(snapshot, place)
+                        if read is not _number:
+                            yield "value", start, place
+    except LookupError:  # the end is missing, or the type is unknown
+        return

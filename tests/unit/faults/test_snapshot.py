@@ -29,6 +29,12 @@ def test_keys_and_values_are_data():
     assert (ABOUT + DATA)[data_at(ABOUT + DATA) :] == DATA
 
 
+def test_a_set_without_elements_is_skipped():
+    """Its number of elements is not taken for the type of the next key."""
+    found = values(ABOUT + b"\x02\x04none\x00" + b"\x00\x05price\x0519.99\xff")
+    assert found == [("key", b"none"), ("key", b"price"), ("value", b"19.99")]
+
+
 def test_what_is_unknown_ends_the_list():
     """Reading stops at a type from a later version, or where the snapshot is truncated."""
     assert values(ABOUT + b"\x00\x01a\x01b\x63\x01c") == [("key", b"a"), ("value", b"b"), ("key", b"c")]
