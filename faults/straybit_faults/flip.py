@@ -149,6 +149,11 @@ class Flip(msgspec.Struct, frozen=True):
         return cls(Link.parse(link), Direction(direction), parse(aim, text), control)
 
 
+def is_data_fault(fault: str) -> bool:
+    """Return whether a flip id can hold `fault` as the fault of a `DataAim`."""
+    return _DATA.fullmatch(_encode(fault)) is not None
+
+
 def _encode(text: str) -> str:
     """Return `text` as one part of a flip id."""
     return encode_identity(text).replace("/", "~2F")

@@ -6,7 +6,7 @@ Choose the base class by what the toxic acts on:
   If it passes them on later, use a `HoldingStage`, which keeps the queue and the timer (`bandwidth.py`).
 - On bytes of a field, without changing the length: `Content`. Implement `changes` (`setbyte.py`),
   and `aimed` if the place is not random, so that one outside the field is refused when the toxic is added.
-- On a whole message, to drop, repeat, or replace it: `Whole`. Set `fault`, implement `replace` (`duplicate.py`).
+- On a whole message, to drop, repeat, or replace it: `Whole`. Implement `replace` (`duplicate.py`).
 
 The last two inherit the attributes that aim at a message, and the proxy writes their receipts.
 If up to eight bits have changed, the flip id in a receipt names these bits instead of the toxic.

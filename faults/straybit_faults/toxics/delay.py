@@ -8,8 +8,6 @@ from straybit_faults.toxics.whole import Claim, Copies, Memory, Natural, Whole
 class Delay(Whole, kw_only=True, omit_defaults=True):
     """`delay` is in milliseconds. To delay everything, use `latency`."""
 
-    fault = "delay"
-    has_flip_id = False
     delay: Natural = 0
 
     def replace(self, state: Memory, claim: Claim) -> Copies:

@@ -8,8 +8,6 @@ from straybit_faults.toxics.whole import Claim, Copies, Memory, Whole
 class Duplicate(Whole, kw_only=True, omit_defaults=True):
     """Has no attributes of its own."""
 
-    fault = "duplicate"
-
     def replace(self, state: Memory, claim: Claim) -> Copies:
         """Return the message twice; other toxics change both copies alike."""
         return (claim.copy, claim.copy)

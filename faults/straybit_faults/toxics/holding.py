@@ -49,8 +49,7 @@ class HoldingStage(Stage[T], ABC):
     def end(self) -> None:
         """Pass on the end of the stream after the last byte."""
         self.ended = True
-        if not self.queue:
-            self.next.end()
+        self._end_if_empty()
 
     def update(self) -> None:
         """Apply the new attributes from now on."""

@@ -8,9 +8,6 @@ from straybit_faults.toxics.whole import Claim, Copies, Memory, Whole
 class Loss(Whole, kw_only=True, omit_defaults=True):
     """Has no attributes of its own."""
 
-    fault = "loss"
-    has_flip_id = False
-
     def replace(self, state: Memory, claim: Claim) -> Copies:
         """Return no message."""
         return ()

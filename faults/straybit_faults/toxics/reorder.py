@@ -8,8 +8,6 @@ from straybit_faults.toxics.whole import Claim, Copies, Decision, Memory, Whole
 class Reorder(Whole, kw_only=True, omit_defaults=True):
     """`patience` is how long a message waits for the next one on its connection, in milliseconds."""
 
-    fault = "reorder"
-    has_flip_id = False
     patience: int = 1000
 
     def wants(self, state: Memory, decision: Decision | None, connection: int) -> bool:

@@ -11,19 +11,16 @@ class _ResetPeerStage(Stage["ResetPeer"]):
 
     def end(self) -> None:
         if self.timer is None:
-            self._start()
+            self.wait(self.toxic.timeout / 1000, self.line.reset)
 
     def update(self) -> None:
         if self.timer is not None:
             self.drop()
-            self._start()
+            self.end()
 
     def release(self) -> None:
         if self.timer is not None:  # data was dropped, so the connection cannot continue
             self.line.reset()
-
-    def _start(self) -> None:
-        self.wait(self.toxic.timeout / 1000, self.line.reset)
 
 
 class ResetPeer(Toxic, kw_only=True):

@@ -9,8 +9,6 @@ from straybit_faults.toxics.whole import Claim, Copies, Decision, Memory, Whole
 class Stale(Whole, kw_only=True, omit_defaults=True):
     """Has no attributes of its own."""
 
-    fault = "stale"
-
     def wants(self, state: Memory, decision: Decision | None, connection: int) -> bool:
         """Return True, since any message may be needed later as the older one."""
         return True

@@ -11,7 +11,6 @@ PATIENCE_S = 5.0
 class Swap(Whole, kw_only=True, omit_defaults=True):
     """Has no attributes of its own."""
 
-    fault = "swap"
     exchanges = True
 
     def wants(self, state: Memory, decision: Decision | None, connection: int) -> bool:

@@ -6,6 +6,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any, ClassVar
 
+from straybit_faults.flip import is_data_fault
 from straybit_faults.toxics.base import LineClock, Timer
 from straybit_faults.toxics.content import Content, Decision, Natural
 from straybit_faults.toxics.copies import Copy
@@ -61,7 +62,7 @@ class Claim:
 
 
 class Whole(Content, kw_only=True, omit_defaults=True):
-    """A content toxic that acts on a message as one; `ends` says that nothing may follow it."""
+    """A content toxic that acts on a complete message."""
 
     ends: ClassVar[bool] = False
     """Whether to close the connection after the message."""
@@ -70,13 +71,13 @@ class Whole(Content, kw_only=True, omit_defaults=True):
 
     @property
     def fault(self) -> str:
-        """Return the fault's name in flip ids."""
-        raise NotImplementedError  # implemented by each toxic; a Struct cannot also be an ABC
+        """Return the fault's name in flip ids; by default the toxic's type, which is the name of its module."""
+        return type(self).__module__.rpartition(".")[2]
 
     @property
     def has_flip_id(self) -> bool:
         """Return whether flip ids can express the fault."""
-        return True
+        return is_data_fault(self.fault)
 
     def check(self, direction: Direction) -> None:
         """Raise ValueError for an aim at bytes, since the toxic needs messages."""
@@ -88,4 +89,4 @@ class Whole(Content, kw_only=True, omit_defaults=True):
 
     def replace(self, state: Memory, claim: Claim) -> Copies:
         """Return the messages to send instead, or None to decide later. Raises ValueError if the toxic cannot act."""
-        raise NotImplementedError  # implemented by each toxic
+        raise NotImplementedError  # implemented by each toxic; a Struct cannot also be an ABC
