@@ -34,14 +34,12 @@ MAX_PIPELINED = 1_024
 """Maximum number of requests without a reply; beyond that, replies can no longer be matched to requests."""
 
 _REQUEST = re.compile(rb"([!#$%&'*+.^_`|~0-9A-Za-z-]+) ([^ \r\n]+) (HTTP/1\.[0-9])\r?\n")
-_STATUS = re.compile(rb"(HTTP/1\.[0-9]) ([1-9][0-9][0-9])(?: ([^\r\n]*))?\r?\n")
 _VALUE = rb"[^\r\n]*(?:\r?\n[ \t][^\r\n]*)*"  # a line that begins with a space continues the one before
 _HEADERS = re.compile(rb"(?:[!#$%&'*+.^_`|~0-9A-Za-z-]+[ \t]*:" + _VALUE + rb"\r?\n)*\r?\n")
 _FRAMING = re.compile(rb"\n(content-length|transfer-encoding)([ \t]*):(" + _VALUE + rb")", re.IGNORECASE)
 _HEADER = re.compile(rb"([!#$%&'*+.^_`|~0-9A-Za-z-]+)[ \t]*:[ \t]*(" + _VALUE + rb")\r?\n")
 _EXPECTS = re.compile(rb"\nexpect[ \t]*:[ \t]*100-continue[ \t]*\r?\n", re.IGNORECASE)
 _HOST = re.compile(rb"\nhost[ \t]*:[ \t]*([^\r\n]*)", re.IGNORECASE)
-_BEGIN = re.compile(rb"[!#$%&'*+.^_`|~0-9A-Za-z-]{0,32}(?: [^\r\n]*)?\r?\Z")
 _BLANK = re.compile(rb"\r?\n")
 _END = re.compile(rb"\r?\n\r?\n")
 _TRAILERS = re.compile(rb"(?:[^\r\n]+\r?\n)*\r?\n")
@@ -56,8 +54,8 @@ _HEADERS_OF = {
 }
 _CLASSES = {name: cls for cls, names in _HEADERS_OF.items() for name in names.split()}
 
-
-_Parts = tuple[tuple[str, FieldClass], ...]
+_CHUNKED, _OTHER_CODING = -1, -2
+"""Stand for the length of a body that has a transfer coding."""
 
 _METHODS = (b"GET", b"HEAD", b"POST", b"PUT", b"DELETE", b"PATCH", b"OPTIONS")
 """The methods by which a request after a refused upload is told apart from its body."""
@@ -77,18 +75,18 @@ class _Request:
 
 
 class _Requests(Pending[_Request]):
-    """The requests that wait for a reply, and why the bytes of one side can no longer be read, if so."""
+    """The requests that wait for a reply, and for each side that can no longer be read, the reason."""
 
     lost_up = ""
     lost_down = ""
 
 
 class _Parser(ABC):
-    """Parses one direction; subclasses parse the first line and determine how the body is delimited."""
+    """Parses one direction; subclasses name each message and determine how its body is delimited."""
 
     line: ClassVar[re.Pattern[bytes]]
     """Matches the complete first line."""
-    parts: ClassVar[_Parts]
+    parts: ClassVar[tuple[tuple[str, FieldClass], ...]]
     """The fields of the first line, in the order of the pattern's groups."""
     begin: ClassVar[re.Pattern[bytes]]
     """Matches an incomplete first line."""
@@ -110,16 +108,11 @@ class _Parser(ABC):
         return self._message(data) if blank is None else Part(blank.end())
 
     @abstractmethod
-    def first(self, match: re.Match[bytes]) -> tuple[str, str]:
-        """Return the kind and identity of a message, given its first line."""
+    def describe(self, line: re.Match[bytes], headers: bytes) -> tuple[str, str, int | None, bytes]:
+        """Return a message's kind and identity, its body's length, and what the sender waits for before the body.
 
-    @abstractmethod
-    def length(self, kind: str, stated: int | None) -> int | None:
-        """Return the size of the body, -1 if it is chunked, None if it extends to the end of the stream."""
-
-    def waits(self, headers: bytes) -> bytes:
-        """Return what the sender waits for before it sends the body, if it does."""
-        return b""
+        `headers` begins with the end of the first line. The length is None if the body ends with the stream.
+        """
 
     def _message(self, data: bytes) -> Message | int:
         line = self.line.match(data)
@@ -135,14 +128,26 @@ class _Parser(ABC):
         headers = _HEADERS.match(data, line.end())
         if headers is None or headers.end() != end.end():
             raise ValueError(f"{data[line.end() : line.end() + 20]!r} where a header should be")
-        kind, identity = self.first(line)
-        length = self.length(kind, _stated(data, *headers.span()))
-        self._in_chunks = length == -1
-        awaits = self.waits(data[line.end() - 1 : end.end()]) if length else b""
+        kind, identity, length, awaits = self.describe(line, data[line.end() - 1 : end.end()])
+        self._in_chunks = length == _CHUNKED
         self._late = max(0, length or 0) if awaits else 0
         size = None if length is None else end.end() + max(0, length) - self._late
-        layout = _layout(line, self.parts, data, headers.end(), length)
+        layout = self._layout(line, data, end.end(), length)
         return Message(kind, size, layout, identity, open=self._in_chunks or self._late > 0, awaits=awaits)
+
+    def _layout(self, line: re.Match[bytes], data: bytes, stop: int, length: int | None) -> Iterator[Field]:
+        """Yield the parts of the first line, the non-empty headers, and the body."""
+        for index, (name, cls) in enumerate(self.parts, 1):
+            if line[index]:
+                yield Field(name, line.start(index), len(line[index]), cls)
+        for match in _HEADER.finditer(data, line.end(), stop):
+            size = len(match[2].rstrip())
+            if size:
+                name = match[1].decode().lower()
+                found = FieldClass.CHECKSUM if name.startswith("x-amz-checksum-") else _CLASSES.get(name)
+                yield Field(f"header.{name}", match.start(2), size, found or header_class(name))
+        if length != 0:
+            yield Field("body", stop, None if length == _CHUNKED else length)
 
     def _chunk(self, data: bytes) -> Part | int:
         """Return the next chunk (RFC 9112, 7.1); the line end after its data is counted, but not checked."""
@@ -164,11 +169,11 @@ class _Parser(ABC):
         return Part(trailers.end(), last=True)
 
 
-def _stated(data: bytes, start: int, stop: int) -> int | None:
-    """Return the body's length from its headers (RFC 9112, 6.3): -1 if chunked, -2 for any other transfer coding."""
+def _body_length(headers: bytes) -> int | None:
+    """Return the body's length according to the headers (RFC 9112, 6.3), or None if they do not state it."""
     codings: list[bytes] = []
     lengths: set[bytes] = set()
-    for name, space, value in _FRAMING.findall(data, start - 1, stop):
+    for name, space, value in _FRAMING.findall(headers):
         if space:
             raise ValueError(f"a space after {name.decode()}, where receivers disagree about the body's length")
         items = [item.strip().lower() for item in value.split(b",")]
@@ -177,7 +182,7 @@ def _stated(data: bytes, start: int, stop: int) -> int | None:
         else:
             lengths.update(items)
     if codings:
-        return -1 if codings[-1] == b"chunked" else -2
+        return _CHUNKED if codings[-1] == b"chunked" else _OTHER_CODING
     if not lengths:
         return None
     text = lengths.pop()
@@ -186,24 +191,9 @@ def _stated(data: bytes, start: int, stop: int) -> int | None:
     return int(text)
 
 
-def _layout(line: re.Match[bytes], parts: _Parts, data: bytes, stop: int, length: int | None) -> Iterator[Field]:
-    """Yield the parts of the first line, the non-empty headers, and the body."""
-    for index, (name, cls) in enumerate(parts, 1):
-        if line[index]:
-            yield Field(name, line.start(index), len(line[index]), cls)
-    for match in _HEADER.finditer(data, line.end(), stop):
-        size = len(match[2].rstrip())
-        if size:
-            name = match[1].decode().lower()
-            found = FieldClass.CHECKSUM if name.startswith("x-amz-checksum-") else _CLASSES.get(name)
-            yield Field(f"header.{name}", match.start(2), size, found or header_class(name))
-    if length != 0:
-        yield Field("body", stop, None if length == -1 else length)
-
-
 class _Up(_Parser):
     line = _REQUEST
-    begin = _BEGIN
+    begin = re.compile(rb"[!#$%&'*+.^_`|~0-9A-Za-z-]{0,32}(?: [^\r\n]*)?\r?\Z")
     parts = (("method", FieldClass.TYPE), ("target", FieldClass.ADDRESS), ("version", FieldClass.PROTOCOL))
     _unsent: _Request | None = None  # the request whose body may never come
 
@@ -227,24 +217,19 @@ class _Up(_Parser):
         """Stop matching replies once the known requests have theirs."""
         self.requests.lost_up = self.requests.lost_up or reason
 
-    def first(self, match: re.Match[bytes]) -> tuple[str, str]:
-        if match[1] == b"CONNECT":
+    def describe(self, line: re.Match[bytes], headers: bytes) -> tuple[str, str, int | None, bytes]:
+        if line[1] == b"CONNECT":
             raise ValueError("a CONNECT, after which bytes are not HTTP")
-        self._request = _Request(match[1], f"{match[1].decode()} {match[2].decode('latin-1')}")
-        self.requests.add(self._request)
-        return "request", self._request.identity
-
-    def length(self, kind: str, stated: int | None) -> int | None:
-        if stated == -2:
+        request = _Request(line[1], f"{line[1].decode()} {line[2].decode('latin-1')}")
+        self.requests.add(request)
+        length = _body_length(headers) or 0
+        if length == _OTHER_CODING:
             raise ValueError("a request whose last transfer coding is not chunked")
-        return stated or 0
-
-    def waits(self, headers: bytes) -> bytes:
-        if _EXPECTS.search(headers) is None:
-            return b""
-        self._unsent = self._request
-        self._request.host = _host(headers)
-        return b"HTTP/1.1 100 Continue\r\n\r\n"
+        if not length or _EXPECTS.search(headers) is None:
+            return "request", request.identity, length, b""
+        request.host = _host(headers)
+        self._unsent = request
+        return "request", request.identity, length, b"HTTP/1.1 100 Continue\r\n\r\n"
 
     def _is_next(self, data: bytes, refused: _Request) -> bool | None:
         """Return whether `data` begins the next request instead of the body of a refused one; None if it is too short.
@@ -273,7 +258,7 @@ def _host(headers: bytes) -> bytes:
 
 
 class _Down(_Parser):
-    line = _STATUS
+    line = re.compile(rb"(HTTP/1\.[0-9]) ([1-9][0-9][0-9])(?: ([^\r\n]*))?\r?\n")
     begin = re.compile(rb"(?:H(?:T(?:T(?:P(?:/(?:1[^\r\n]*)?)?)?)?)?)?\r?\Z")
     parts = (("version", FieldClass.PROTOCOL), ("status", FieldClass.TYPE), ("reason", FieldClass.PAYLOAD))
 
@@ -281,26 +266,24 @@ class _Down(_Parser):
         """Tell the other side that it can no longer know which uploads are refused."""
         self.requests.lost_down = reason
 
-    def first(self, match: re.Match[bytes]) -> tuple[str, str]:
+    def describe(self, line: re.Match[bytes], headers: bytes) -> tuple[str, str, int | None, bytes]:
+        status = line[2]
         if self.requests.lost or (self.requests.lost_up and not self.requests):
             raise ValueError(self.requests.lost or f"the request cannot be read: {self.requests.lost_up}")
-        if match[2] == b"101":
+        if status == b"101":
             self.requests.lost_up = "an upgrade, after which bytes are not HTTP/1"
             raise ValueError(self.requests.lost_up)
-        self._status = match[2]
-        self._request = self.requests[0] if self.requests else _Request()
-        return ("continue" if match[2][:1] == b"1" else "reply"), self._request.identity
-
-    def length(self, kind: str, stated: int | None) -> int | None:
-        if kind == "continue":
-            self._request.is_invited = self._request.is_invited or self._status == b"100"
-            return 0
-        self._request.is_refused = not self._request.is_invited
+        length = _body_length(headers)
+        request = self.requests[0] if self.requests else _Request()
+        if status.startswith(b"1"):
+            request.is_invited = request.is_invited or status == b"100"
+            return "continue", request.identity, 0, b""
+        request.is_refused = not request.is_invited
         if self.requests:
             self.requests.popleft()
-        if self._request.method == b"HEAD" or self._status in (b"204", b"304"):
-            return 0
-        return None if stated == -2 else stated
+        if request.method == b"HEAD" or status in (b"204", b"304"):
+            length = 0
+        return "reply", request.identity, None if length == _OTHER_CODING else length, b""
 
 
 # -- what the messages mean --------------------------------------------------------------------------------------------
@@ -328,14 +311,6 @@ def _error(message: WholeMessage) -> str:
     return status if status.startswith(("4", "5")) and status not in ("404", "410") else ""
 
 
-_ABOUT = About(
-    values=_data,
-    error=_error,
-    schemes={"http": 80, "https": 443},
-    remedy="use https, or send a digest of the body: Content-MD5, or x-amz-checksum-crc32c with S3",
-)
-
-
 class Http1Wire(Wire):
     """HTTP/1.0 and 1.1."""
 
@@ -343,7 +318,12 @@ class Http1Wire(Wire):
     kinds: ClassVar = {"request": Direction.UP, "reply": Direction.DOWN, "continue": Direction.DOWN}
     identity = "PUT /bucket/key"
     opening = rb"(?:\r?\n)?[A-Z]+ (?:[^ \r\n]+ HTTP/1\.[01]\r?\n|(?:/|https?://)[^ \r\n]*\Z)"  # or a long target
-    about = _ABOUT
+    about = About(
+        values=_data,
+        error=_error,
+        schemes={"http": 80, "https": 443},
+        remedy="use https, or send a digest of the body: Content-MD5, or x-amz-checksum-crc32c with S3",
+    )
 
     def open(self) -> Conversation:
         """Return a conversation for a new connection."""

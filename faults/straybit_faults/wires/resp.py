@@ -16,7 +16,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from enum import Enum, auto
 from typing import ClassVar
 
 from straybit_faults.about import COUNT, About, Value, WholeMessage, whole
@@ -58,50 +57,34 @@ class _Commands(Pending[str]):
     replicates = False
     """Whether the client asked to be a replica."""
     unreadable = ""
-    """Why what the server sends cannot be read, if so."""
-
-
-class _Stage(Enum):
-    """What a server sends: replies, or what its replica stores."""
-
-    REPLIES = auto()
-    SNAPSHOT = auto()
-    REPLICATED = auto()
+    """The reason why the server's side cannot be read; empty if it can."""
 
 
 class RespParser:
     """Parses one direction; see the module."""
 
-    def __init__(self, commands: _Commands, *, is_up: bool) -> None:
+    def __init__(self, commands: _Commands, kind: str) -> None:
         self.commands = commands
-        self.is_up = is_up
-        self._stage = _Stage.REPLIES
+        self._kind = kind  # a client sends `command`; a server `reply`, and to a replica `snapshot`, then `replicated`
         self._mark = b""  # ends the current snapshot
         self._begin()
-
-    @property
-    def has_commands(self) -> bool:
-        """Return whether this direction carries commands."""
-        return self.is_up or self._stage is _Stage.REPLICATED
 
     def _begin(self) -> None:
         self._pos = 0  # how much of the message has been read
         self._stack = [1]  # number of missing parts at each depth
-        self._parts: list[tuple[int, int]] = []
-        self._counts: list[tuple[int, int]] = []
-        self._push = False
+        self._parts: list[tuple[int, int]] = []  # offset and length of each value
 
     def read(self, data: bytes) -> Message | Part | int:
         """Return the next message, a part of a snapshot, or an empty command, which belongs to no message."""
-        if not self.is_up:
+        if self._kind != "command":
             if self.commands.unreadable:
                 raise ValueError(self.commands.unreadable)
             if self.commands.replicates and data[:1] == b"\n" and not self._mark:
                 return Part(1)  # the primary sends line ends while it prepares a snapshot
             if self.commands and self.commands[0] == "SYNC" and data[:1] != b"-":
                 self.commands.popleft()
-                self._stage = _Stage.SNAPSHOT
-            if self._stage is _Stage.SNAPSHOT:
+                self._kind = "snapshot"
+            if self._kind == "snapshot":
                 return self._snapshot(data)
         while any(self._stack):
             need = self._part(data)
@@ -109,7 +92,7 @@ class RespParser:
                 return need
             while len(self._stack) > 1 and not self._stack[-1]:
                 self._stack.pop()
-        found = self._message(data) if self._parts or not self.has_commands else Part(self._pos)
+        found = self._message(data) if self._parts or self._kind == "reply" else Part(self._pos)
         self._begin()
         return found
 
@@ -118,7 +101,7 @@ class RespParser:
         if self._mark:
             end = data.find(self._mark)
             if end == 0:
-                self._mark, self._stage = b"", _Stage.REPLICATED
+                self._mark, self._kind = b"", "replicated"
                 return Part(_MARK, last=True)
             size = end if end > 0 else len(data) - _MARK + 1
             return Part(size, "value", 0, size) if size > 0 else _MARK
@@ -131,7 +114,7 @@ class RespParser:
             self._mark = data[5:stop]
             return Message("snapshot", stop + 2, (Field("value", stop + 2, None),), open=True)
         length = _number(data, 0, stop)
-        self._stage = _Stage.REPLICATED
+        self._kind = "replicated"
         return Message("snapshot", stop + 2 + length, (Field("value", stop + 2, length),))
 
     def _part(self, data: bytes) -> int:
@@ -139,7 +122,7 @@ class RespParser:
         pos, kind = self._pos, data[self._pos : self._pos + 1]
         if not kind:
             return len(data) + 1
-        if self.is_up and not pos and kind != b"*":
+        if self._kind == "command" and not pos and kind != b"*":
             return self._inline(data)
         if kind not in _SCALARS + _BULKS + _SIZED:
             raise ValueError(f"{data[pos : pos + 20]!r} where a type should be")
@@ -151,12 +134,11 @@ class RespParser:
         if kind in _SIZED:
             self._sized(kind, data, stop)
             return 0
-        self._stack[-1] -= 1
         start, length = (stop + 2, _number(data, pos, stop)) if kind in _BULKS else (pos + 1, stop - pos - 1)
         after = stop + 2 if kind in _SCALARS or length < 0 else start + length + 2
-        if after > len(data) and (any(self._stack) or length <= SMALL):
-            self._stack[-1] += 1
+        if after > len(data) and (sum(self._stack) > 1 or length <= SMALL):
             return after
+        self._stack[-1] -= 1
         self._parts.append((start, max(0, length)))
         self._pos = after
         return 0
@@ -177,8 +159,6 @@ class RespParser:
         count = _number(data, self._pos, stop) * (2 if kind in b"%|" else 1)
         if len(self._stack) >= MAX_DEPTH:
             raise ValueError(f"nested deeper than {MAX_DEPTH}")
-        self._counts.append((self._pos + 1, stop - self._pos - 1))
-        self._push = self._push or (kind == b">" and not self._pos)
         self._pos = stop + 2
         if kind != b"|":  # an attribute precedes the value it describes
             self._stack[-1] -= 1
@@ -188,31 +168,27 @@ class RespParser:
             self._parts.append((self._pos, 0))
 
     def _message(self, data: bytes) -> Message:
-        fields = [Field("count", start, length, FieldClass.LENGTH) for start, length in self._counts[:1]]
-        if not self.has_commands:
-            fields = [Field("type", 0, 1, FieldClass.TYPE), *fields]
-        single = not self._counts
-        for index, (start, length) in enumerate(self._parts[:MAX_FIELDS]):
-            reply = "value" if single else f"item{index}"
-            name = reply if not self.has_commands else f"arg{index}" if index else "name"
-            cls = FieldClass.TYPE if name == "name" else FieldClass.PAYLOAD
-            fields.append(Field(name, start, length, cls))
-        kind = "command" if self.is_up else "push" if self._push else "reply"
-        if self._stage is _Stage.REPLICATED:
-            kind = "replicated"
+        is_reply, is_list = self._kind == "reply", data[0] in _SIZED
+        kind = "push" if is_reply and data[:1] == b">" else self._kind
         identity = self._identity(kind, data)
-        if self.is_up and identity is not None and identity.startswith(("AUTH ", "HELLO ")):
-            fields = [
-                Field(one.name, one.at, one.length, FieldClass.PROTOCOL) if one.cls is FieldClass.PAYLOAD else one
-                for one in fields
-            ]
+        is_login = kind == "command" and (identity or "").startswith(("AUTH ", "HELLO "))
+        fields = [Field("type", 0, 1, FieldClass.TYPE)] if is_reply else []
+        if is_list:
+            fields.append(Field("count", 1, data.index(b"\r\n") - 1, FieldClass.LENGTH))
+        for index, (at, length) in enumerate(self._parts[:MAX_FIELDS]):
+            if is_reply:
+                fields.append(Field(f"item{index}" if is_list else "value", at, length))
+            elif index:
+                fields.append(Field(f"arg{index}", at, length, FieldClass.PROTOCOL if is_login else FieldClass.PAYLOAD))
+            else:
+                fields.append(Field("name", at, length, FieldClass.TYPE))
         return Message(kind, self._pos, tuple(fields), identity, unnamed="" if identity else self.commands.lost)
 
     def _identity(self, kind: str, data: bytes) -> str | None:
         if kind == "reply":
             identity = self.commands.popleft() if self.commands else None
             if identity is not None and identity.startswith("PSYNC") and data[:1] == b"+":
-                self._stage = _Stage.SNAPSHOT if data.startswith(b"+FULLRESYNC") else _Stage.REPLICATED
+                self._kind = "snapshot" if data.startswith(b"+FULLRESYNC") else "replicated"
             return identity
         words = [
             data[start : start + length].decode(errors="backslashreplace")
@@ -317,7 +293,7 @@ def _reply_name(message: WholeMessage, texts: list[bytes], index: int) -> str:
 
 
 def _argument_name(command: str, texts: list[bytes], index: int) -> str:
-    """Return what to call an argument; an empty string if it is no data."""
+    """Return what to call an argument; an empty string if it is not data."""
     if command in _CODE and index < 2:
         return ""
     name = _hash_name(command, texts, index)
@@ -369,7 +345,7 @@ class RespWire(Wire):
     def open(self) -> Conversation:
         """Return a conversation for a new connection."""
         commands = _Commands(MAX_PIPELINED)
-        return Conversation(RespParser(commands, is_up=True), RespParser(commands, is_up=False))
+        return Conversation(RespParser(commands, "command"), RespParser(commands, "reply"))
 
     def fields(self, kind: str) -> tuple[tuple[str, FieldClass, int | None], ...]:
         """Return the name and arguments of a command, or the type and the value or items of a reply."""
