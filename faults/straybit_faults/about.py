@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from typing import Protocol
 
 import msgspec
 
@@ -13,28 +12,18 @@ COUNT = "count"
 """The name of a number that only says how much a request changed, and that most programs ignore."""
 
 
-class WholeMessage(Protocol):
-    """A complete message, as its sender sent it. The positions of `fields` count from the first byte of `data`."""
+class WholeMessage(msgspec.Struct, frozen=True, kw_only=True):
+    """A complete message, as its sender sent it.
 
-    @property
-    def kind(self) -> str:
-        """Return the wire's name for it, such as `command`."""
+    `kind` is the wire's name for it (`command`). `identity` is what it is about (`SET order:7`), also in the reply.
+    The offsets of `fields` count from the first byte of `data`.
+    """
 
-    @property
-    def identity(self) -> str:
-        """Return what it is about, such as `SET order:7`."""
-
-    @property
-    def direction(self) -> Direction:
-        """Return its direction."""
-
-    @property
-    def data(self) -> bytes:
-        """Return its bytes."""
-
-    @property
-    def fields(self) -> tuple[Field, ...]:
-        """Return its fields."""
+    direction: Direction
+    kind: str
+    identity: str
+    data: bytes
+    fields: tuple[Field, ...] = ()
 
 
 class Value(msgspec.Struct, frozen=True):
@@ -49,15 +38,17 @@ class Value(msgspec.Struct, frozen=True):
     length: int
 
 
-def payload(message: WholeMessage) -> Iterator[Value]:
-    """Yield every field of the class `payload` as a value; integers without a form are part of the protocol.
-
-    Of several fields with one name, a flip can only reach the first.
-    """
+def drop_namesakes(fields: Iterable[Field]) -> Iterable[Field]:
+    """Return the fields that a flip can be aimed at: of several with one name, only the first."""
     first: dict[str, Field] = {}
-    for field in message.fields:
+    for field in fields:
         first.setdefault(field.name, field)
-    for field in first.values():
+    return first.values()
+
+
+def payload(message: WholeMessage) -> Iterator[Value]:
+    """Yield every field of the class `payload` as a value; integers without a form are part of the protocol."""
+    for field in drop_namesakes(message.fields):
         if field.cls is FieldClass.PAYLOAD and (field.form or not field.number) and field.length != 0:
             yield whole(message, field, field.name)
 

@@ -8,8 +8,9 @@ from __future__ import annotations
 
 import sys
 from collections import deque
-from collections.abc import Mapping
-from typing import Any, Literal
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from typing import Any
 
 import msgspec
 
@@ -59,7 +60,7 @@ WHOLE = 1_024
 """Size up to which a message is returned as a whole."""
 
 
-def adapted(wire: Any) -> Any:  # noqa: ANN401 - a wire of any form
+def adapt_wire(wire: Any) -> Any:  # noqa: ANN401 - a wire of any form
     """Return a wire in today's form."""
     return wire if isinstance(getattr(wire, "kinds", {}), Mapping) else _Wire(wire)
 
@@ -186,36 +187,28 @@ def fixed_part(args: tuple[Any, ...], options: dict[str, Any]) -> FixedPart | No
     return FixedPart(*args, **options) if is_fixed or (len(args) > 1 and "size" in options) else None
 
 
+@dataclass(eq=False, kw_only=True)
 class FixedFrames:
     """0.1: `Framed(name=..., parts=...)`, with parts at fixed positions. `reseal` is today's."""
 
+    reseal: Callable[[bytearray], bool]
+    name: str
+    parts: tuple[Any, ...]
+    length_at: int = 0
+    length_size: int = 4
+    length_adds: int = 4
+    little: bool = False
+    largest: int = 16_777_216
+    kind_at: int | None = None
+    kind_names: Mapping[int, str] | None = None
     identity = None
 
-    def __init__(
-        self,
-        reseal: Any,  # noqa: ANN401 - a method
-        *,
-        name: str,
-        parts: tuple[Any, ...],
-        length_at: int = 0,
-        length_size: int = 4,
-        length_adds: int = 4,
-        little: bool = False,
-        largest: int = 16_777_216,
-        kind_at: int | None = None,
-        kind_names: Mapping[int, str] | None = None,
-    ) -> None:
-        self.name = name
-        self.reseal = reseal
-        self.parts = tuple(part if isinstance(part, FixedPart) else _fixed(part) for part in parts)
-        self.kind_names = kind_names or {}
-        self.kinds: dict[str, Direction | None] = dict.fromkeys((*self.kind_names.values(), "frame"))
-        self._length = slice(length_at, length_at + length_size)
-        self._adds = length_adds
-        self._order: Literal["little", "big"] = "little" if little else "big"
-        self._largest = largest
-        self._kind_at = kind_at
-        self._header = max(self._length.stop, 0 if kind_at is None else kind_at + 1)
+    def __post_init__(self) -> None:
+        self.parts = tuple(part if isinstance(part, FixedPart) else _fixed(part) for part in self.parts)
+        self._names = self.kind_names or {}
+        self.kinds: dict[str, Direction | None] = dict.fromkeys((*self._names.values(), "frame"))
+        self._length = slice(self.length_at, self.length_at + self.length_size)
+        self._header = max(self._length.stop, 0 if self.kind_at is None else self.kind_at + 1)
 
     def open(self) -> Conversation:
         """Return a conversation: frames do not depend on each other, so the wire is its own parser."""
@@ -229,10 +222,10 @@ class FixedFrames:
         """Return the next frame, with the parts that it is long enough for."""
         if len(data) < self._header:
             return self._header
-        size = int.from_bytes(data[self._length], self._order) + self._adds
-        if not self._header <= size <= self._largest:
-            raise ValueError(f"a frame of {size} bytes, where {self._header}..{self._largest} can be")
-        kind = "frame" if self._kind_at is None else self.kind_names.get(data[self._kind_at], "frame")
+        size = int.from_bytes(data[self._length], "little" if self.little else "big") + self.length_adds
+        if not self._header <= size <= self.largest:
+            raise ValueError(f"a frame of {size} bytes, where {self._header}..{self.largest} can be")
+        kind = "frame" if self.kind_at is None else self._names.get(data[self.kind_at], "frame")
         fields = (
             Field(part.name, part.at, size - part.at if part.size is None else part.size, part.cls, part.number)
             for part in self.parts

@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Generator, Iterator
-from contextlib import suppress
 from functools import cache
 from unicodedata import category
 
 from straybit_faults.about import About, Value, WholeMessage
 from straybit_faults.numbers import plausible_bits_of
-from straybit_faults.wires.registry import UnknownWireError, find_wire, wire_names
+from straybit_faults.wires.registry import find_wire, load_wires
 
 LARGEST = 65_536
 """Number of bytes of a value that are searched for members, and flipped; more would take long, and tell nothing new."""
@@ -42,11 +41,7 @@ def about_wire(name: str) -> About:
 
 def known_schemes() -> dict[str, tuple[str, int]]:
     """Return the schemes of URLs, such as `mysql`, each with its wire and its usual port."""
-    found = {}
-    for name in wire_names():
-        with suppress(UnknownWireError):
-            found.update({scheme: (name, port) for scheme, port in about_wire(name).schemes.items()})
-    return found
+    return {scheme: (name, port) for name, _ in load_wires() for scheme, port in about_wire(name).schemes.items()}
 
 
 def values_in(wire: str, message: WholeMessage) -> Iterator[Value]:
@@ -150,7 +145,7 @@ def _rest(data: bytes, value: Value, start: int, stop: int) -> Iterator[Value]:
 
 
 def _json(data: bytes, value: Value, at: int, stop: int) -> Generator[Value, None, int]:
-    """Yield the strings and numbers of JSON that begins at `at`; return where it ends, or is no JSON any more."""
+    """Yield the strings and numbers of JSON that begins at `at`; return where it ends, or stops being JSON."""
     path: list[str | None] = []  # a name for each open bracket; None in a list
     text: re.Match[bytes] | None = None  # a string that may turn out to be a name
     while (token := _TOKEN.match(data, at, stop)) is not None and len(path) < MAX_DEPTH:

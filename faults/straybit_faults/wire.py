@@ -86,6 +86,10 @@ class Field(msgspec.Struct, frozen=True):
         """Return the same field, `by` bytes later."""
         return Field(self.name, self.at + by, self.length, self.cls, self.number, self.form)
 
+    def with_class(self, cls: FieldClass) -> Field:
+        """Return the same field with another class."""
+        return msgspec.structs.replace(self, cls=cls)
+
     def locate(self, bit: int) -> tuple[int, int]:
         """Return the position of `bit` as (byte of the field, bit 0..7 of that byte).
 

@@ -7,6 +7,7 @@ from typing import Annotated
 
 import msgspec
 
+from straybit_faults.about import drop_namesakes
 from straybit_faults.draw import Draw
 from straybit_faults.flip import MAX_BITS
 from straybit_faults.toxics.content import Change, Content
@@ -70,11 +71,8 @@ class BitFlip(Content, kw_only=True, omit_defaults=True):
         return field, _changes(places)
 
     def _candidates(self, message: Message) -> list[Field]:
-        """Return the fields to choose from; of several with one name, a flip can only be aimed at the first."""
-        first: dict[str, Field] = {}
-        for field in message.fields:
-            first.setdefault(field.name, field)
-        return [field for field in first.values() if field.length and field.cls in self._classes()]
+        """Return the fields to choose from."""
+        return [field for field in drop_namesakes(message.fields) if field.length and field.cls in self._classes()]
 
     def _classes(self) -> list[FieldClass]:
         return self.classes if self.classes is not None else [FieldClass.PAYLOAD]

@@ -45,20 +45,18 @@ _ABOUT_NAMES = {  # methods with the name of a queue or an exchange, by class
     50: {10: "declare", 20: "bind", 30: "purge", 40: "delete", 50: "unbind"},
     60: {20: "consume", 70: "get"},
 }
+
+
+def _named_methods(class_: int) -> dict[bytes, Kind | Kinds]:
+    return {code.to_bytes(2): Kind(verb, _NAMED) for code, verb in _ABOUT_NAMES[class_].items()}
+
+
 _METHODS: dict[bytes, Kind | Kinds] = {
     b"\0\x0a": Kinds(9, {b"\0\x32": _CLOSE}, other=Kind("connection", (_METHOD, _REST))),
     b"\0\x14": Kinds(9, {b"\0\x28": _CLOSE}, other=Kind("channel", (_METHOD, _REST))),
-    **{
-        bytes([0, class_]): Kinds(
-            9,
-            {
-                **(_BASIC if class_ == 60 else {}),
-                **{bytes([0, code]): Kind(verb, _NAMED) for code, verb in verbs.items()},
-            },
-            _OTHER,
-        )
-        for class_, verbs in _ABOUT_NAMES.items()
-    },
+    b"\0\x28": Kinds(9, _named_methods(40), other=_OTHER),
+    b"\0\x32": Kinds(9, _named_methods(50), other=_OTHER),
+    b"\0\x3c": Kinds(9, _BASIC | _named_methods(60), other=_OTHER),
 }
 _SIZE = (number("class", 2, C.TYPE), number("weight", 2, C.PROTOCOL), number("body_size", 8, C.LENGTH))
 _FRAMES = Frames(
@@ -110,7 +108,7 @@ class _Session:
         if "routing_key" in words:
             self.contents[self.direction, channel] = identity
             if _GENERATED.search(names[1]):
-                fields = tuple(_as_address(one) if one.name == "routing_key" else one for one in fields)
+                fields = tuple(one.with_class(C.ADDRESS) if one.name == "routing_key" else one for one in fields)
         if kind in _VERBS:
             options = rest[1 + sum(rest[:1]) :] if words["method"] == _DECLARE_EXCHANGE else rest  # behind its type
             self.asked[channel] = words["method"], identity, kind == "declare" and bool(sum(options[:1]) & 1)
@@ -119,10 +117,6 @@ class _Session:
             if kind == "method" or (kind == "close" and rest == method):  # a close names the method that failed
                 identity, error = request, "" if is_question and error == "404" else error
         return msgspec.structs.replace(message, identity=identity, layout=fields, error=error)
-
-
-def _as_address(field: Field) -> Field:
-    return msgspec.structs.replace(field, cls=C.ADDRESS)
 
 
 WIRE = Framed(

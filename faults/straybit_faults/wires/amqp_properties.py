@@ -16,14 +16,8 @@ _SIZES = {"delivery_mode": 1, "priority": 1, "timestamp": 8}
 _NUMBERS = {
     **{b"b": (1, Form.SIGNED), b"B": (1, Form.INTEGER), b"s": (2, Form.SIGNED), b"u": (2, Form.INTEGER)},
     **{b"I": (4, Form.SIGNED), b"i": (4, Form.INTEGER), b"l": (8, Form.SIGNED), b"L": (8, Form.SIGNED)},
-    **{
-        b"f": (4, Form.FLOAT),
-        b"d": (8, Form.FLOAT),
-        b"T": (8, None),
-        b"t": (1, None),
-        b"D": (5, None),
-        b"V": (0, None),
-    },
+    **{b"f": (4, Form.FLOAT), b"d": (8, Form.FLOAT)},
+    **{b"T": (8, None), b"t": (1, None), b"D": (5, None), b"V": (0, None)},  # time, boolean, decimal, no value
 }
 """Sizes of values in a table, and how those that are numbers are written."""
 

@@ -10,15 +10,10 @@ from straybit_faults.wire import Field, FieldClass
 MAX_DEPTH = 32
 """Maximum depth of nested documents."""
 
-_NUMBERS = {
-    0x01: (8, Form.FLOAT),
-    0x08: (1, Form.INTEGER),  # a boolean
-    0x09: (8, Form.SIGNED),  # a time in milliseconds
-    0x10: (4, Form.SIGNED),
-    0x12: (8, Form.SIGNED),
-}
-_FIXED = {0x06: 0, 0x0A: 0, 0xFF: 0, 0x7F: 0, 0x07: 12, 0x11: 8, 0x13: 16}
-"""Sizes of the other types; null, ids, timestamps, decimals."""
+_SIZES = {0x01: 8, 0x08: 1, 0x09: 8, 0x10: 4, 0x12: 8, 0x06: 0, 0x0A: 0, 0xFF: 0, 0x7F: 0, 0x07: 12, 0x11: 8, 0x13: 16}
+"""The types with a fixed size: numbers, null, ids, timestamps and decimals."""
+_FORMS = {0x01: Form.FLOAT, 0x08: Form.INTEGER, 0x09: Form.SIGNED, 0x10: Form.SIGNED, 0x12: Form.SIGNED}
+"""Those that are numbers; 0x08 is a boolean, and 0x09 a time in milliseconds."""
 
 _ID = 0x07
 
@@ -28,7 +23,7 @@ Classify = Callable[[str], FieldClass]
 def fields_in(data: bytes, at: int, classify: Classify, path: str = "", depth: int = 0) -> Iterator[Field]:
     """Yield the values of the document at `at`, named by their paths, such as `documents.0.price`.
 
-    `classify` returns the class of a value by its path; generated ids are no data.
+    `classify` returns the class of a value by its path; generated ids are not data.
     The document may end early. What follows an unknown type, such as code, is left out.
     """
     stop = min(len(data), at + int.from_bytes(data[at : at + 4], "little"))
@@ -40,9 +35,9 @@ def fields_in(data: bytes, at: int, classify: Classify, path: str = "", depth: i
         name = path + data[at + 1 : end].decode(errors="backslashreplace")
         at = end + 1
         length = int.from_bytes(data[at : at + 4], "little")
-        if kind in _NUMBERS:
-            size, form = _NUMBERS[kind]
-            yield Field(name, at, size, classify(name), form=form)
+        if kind in _SIZES:
+            size = _SIZES[kind]
+            yield Field(name, at, size, FieldClass.PROTOCOL if kind == _ID else classify(name), form=_FORMS.get(kind))
         elif kind in (0x03, 0x04):
             size = max(5, length)
             yield from fields_in(data, at, classify, f"{name}.", depth + 1)
@@ -54,9 +49,6 @@ def fields_in(data: bytes, at: int, classify: Classify, path: str = "", depth: i
             yield Field(name, at + 5, length, classify(name))
         elif kind == 0x0B:  # a regular expression and its options, each ending with a zero byte
             size = max(0, data.find(b"\0", data.find(b"\0", at) + 1) + 1 - at) or len(data)
-        elif kind in _FIXED:
-            size = _FIXED[kind]
-            yield Field(name, at, size, FieldClass.PROTOCOL if kind == _ID else classify(name))
         else:
             return
         at += size

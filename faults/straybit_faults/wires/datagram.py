@@ -14,4 +14,4 @@ class DatagramParser:
         return Message("datagram", len(data), (Field("payload", 0, len(data)),))
 
 
-WIRE = RawWire("datagram", "datagram", lambda: Conversation(DatagramParser(), DatagramParser()))
+WIRE = RawWire("datagram", {"datagram": None}, lambda: Conversation(DatagramParser(), DatagramParser()))

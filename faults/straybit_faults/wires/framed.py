@@ -48,7 +48,7 @@ _MOST_PIECES = 128
 """Maximum number of heads that are compared at a time."""
 
 _SIZED = (Form.VARINT, Form.LENENC)
-"""Numbers that say themselves where they end."""
+"""Forms of numbers whose own bytes determine their size."""
 
 MAX_TEXT = 4_096
 """Number of bytes of a field that a session can read to name a message."""
@@ -80,7 +80,8 @@ class Framed:
     def __new__(cls, /, *args: Any, **options: Any) -> Any:  # noqa: ANN401, D102 - see `FixedFrames`
         if "parts" not in options:
             return super().__new__(cls)
-        return FixedFrames(cls(options["name"], Frames(), checksum=options.pop("checksum", None)).reseal, **options)
+        sealed = cls(options["name"], Frames(), checksum=options.pop("checksum", None))
+        return FixedFrames(reseal=sealed.reseal, **options)
 
     def __post_init__(self) -> None:
         self.setup = frozenset(self.setup)
@@ -161,13 +162,6 @@ class _Link:
         self.up = FramedParser(self, framed.up, Direction.UP)
         self.down = FramedParser(self, framed.down or framed.up, Direction.DOWN)
 
-    def announce(self, kind: Kind, parser: FramedParser) -> None:
-        """Update the expected frames after a message of this kind."""
-        if kind.then is not None:
-            self.up.frames = self.down.frames = kind.then
-        if kind.answer is not None:
-            (self.down if parser is self.up else self.up).answers.add(kind.answer)
-
 
 class MoreError(Exception):
     """Raised when `need` bytes of the frame are required to continue."""
@@ -191,7 +185,7 @@ class FramedParser:
 
     def read(self, data: bytes) -> Message | int:
         """Return the next frame."""
-        answers, session = self.answers, self._link.session
+        answers, link, session = self.answers, self._link, self._link.session
         if answers.lost:
             raise ValueError(f"more than {MAX_ANSWERS} messages without an answer")
         expected = answers[0] if answers else self.frames
@@ -214,8 +208,10 @@ class FramedParser:
             return more.need
         if answers:
             answers.popleft()
-        if kind.then is not None or kind.answer is not None:
-            self._link.announce(kind, self)
+        if kind.then is not None:
+            link.up.frames = link.down.frames = kind.then
+        if kind.answer is not None:
+            (link.down if self is link.up else link.up).answers.add(kind.answer)
         self._piece = (data[: kind.piece], frames, expected) if 0 < kind.piece <= len(data) else None
         return message
 
@@ -278,6 +274,12 @@ def text_of(data: bytes, field: Field, limit: int = MAX_TEXT) -> bytes:
     return data[field.at : stop]
 
 
+def locate(parts: Sequence[Part | Repeat], data: bytes, *, little: bool = False) -> Iterator[Field]:
+    """Yield the fields of `data`, which is not a frame of its own, as far as they fit in it."""
+    if data:
+        yield from _Frame(data, Frames(length_size=0, length_adds=len(data), little=little)).layout(parts)
+
+
 class _Frame:
     """The frame at the start of `data`, as far as it has arrived."""
 
@@ -288,14 +290,14 @@ class _Frame:
         self._places: dict[str, tuple[int, int, bool, Form | None]] = {}
         """Offset and size of each part, whether it is nullable, and how it is written."""
         self._next = 0  # offset of the next part
-        self.looked: float = 0  # number of bytes that decide its layout; infinite if the session has a say
+        self.looked: float = 0  # number of bytes that decide its layout; infinite if it depends on the session
         self.size = least = max(1, frames.length_at + frames.length_size)
         self.size = self._number(frames.length_at, frames.length_size) + frames.length_adds
         if not least <= self.size <= frames.largest:
             raise ValueError(f"a frame of {self.size} bytes, where {least}..{frames.largest} can be")
 
     def layout(self, parts: Sequence[Part | Repeat]) -> Iterator[Field]:
-        """Yield the fields, located on demand; in a malformed frame, those in front of the mistake."""
+        """Yield the fields, located on demand; in a malformed frame, only those before the error."""
         with suppress(ValueError):
             self.read(parts)
         yield from self.fields
@@ -377,7 +379,7 @@ class _Frame:
         return size if size is not None and size >= 0 else self.size - start + (size or 0)
 
     def _own_size(self, form: Form, start: int) -> int:
-        """Return the size of a number that says itself where it ends."""
+        """Return the size of a number whose own bytes determine it."""
         for known in range(1, MAX_VARINT + 1):
             if size := size_of(form, self.take(start, known)):
                 return size

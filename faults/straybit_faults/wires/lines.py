@@ -51,7 +51,7 @@ class LineKind(msgspec.Struct, frozen=True):
 class Lines:
     """A protocol: the lines of the caller (`up`) and of the callee (`down`); the first pattern that matches counts.
 
-    `classes` has the classes of fields that are no data. For the other attributes, see `framed.Framed`.
+    `classes` has the classes of fields that are not data. For the other attributes, see `framed.Framed`.
     """
 
     name: str
@@ -77,11 +77,7 @@ class Lines:
     def open(self) -> Conversation:
         """Return a conversation for a new connection."""
         session = self.session()
-        up, down = (
-            LineParser(self, self.up, session, Direction.UP),
-            LineParser(self, self.down, session, Direction.DOWN),
-        )
-        return Conversation(up, down)
+        return Conversation(LineParser(self, session, Direction.UP), LineParser(self, session, Direction.DOWN))
 
     def reseal(self, message: bytearray) -> bool:
         """Return False, since there is no checksum."""
@@ -103,7 +99,8 @@ class Lines:
 class LineParser:
     """Parses one direction; see the module."""
 
-    def __init__(self, wire: Lines, lines: Sequence[LineKind], session: Session, direction: Direction) -> None:
+    def __init__(self, wire: Lines, session: Session, direction: Direction) -> None:
+        lines = wire.up if direction is Direction.UP else wire.down
         self._wire = wire
         self._lines = [(line, re.compile(line.pattern, re.IGNORECASE | re.DOTALL)) for line in lines]
         self._session = session

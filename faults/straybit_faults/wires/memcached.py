@@ -17,9 +17,6 @@ from straybit_faults.wire import Field, FieldClass, Message
 from straybit_faults.wires.lines import LineKind, Lines
 from straybit_faults.wires.pending import Pending
 
-MAX_PIPELINED = 65_536
-"""Maximum number of commands without a reply; beyond that, replies have no identity."""
-
 MAX_LOGIN = 512
 """Number of bytes in which a name and a password fit."""
 
@@ -49,7 +46,7 @@ class _Session:
     """Matches each reply to its command, since the server answers in order."""
 
     def __init__(self) -> None:
-        self.waiting: Pending[str] = Pending(MAX_PIPELINED)
+        self.waiting: Pending[str] = Pending()
         self.is_new = True
 
     def name(self, message: Message, text: Callable[[Field], bytes]) -> Message:
@@ -74,7 +71,7 @@ class _Session:
         identity = f"{name} {words['key']}" if "key" in words else name
         value = message.fields[-1]
         if self.is_new and name == "set" and (value.length or 0) < MAX_LOGIN and _LOGIN.fullmatch(text(value)):
-            fields = tuple(msgspec.structs.replace(one, cls=FieldClass.PROTOCOL) for one in message.fields)
+            fields = tuple(one.with_class(FieldClass.PROTOCOL) for one in message.fields)
             message = msgspec.structs.replace(message, kind="login", layout=fields)
         self.is_new = False
         is_quiet = "quiet" in words or (name in _META and " q" in words["options"])

@@ -20,9 +20,6 @@ from straybit_faults.wires.bson import fields_in
 from straybit_faults.wires.framed import Framed, Frames, Kind, Kinds, Part, number
 from straybit_faults.wires.recent import Recent
 
-MAX_REQUESTS = 4_096
-"""Maximum number of requests that are remembered for their replies."""
-
 _DATA = re.compile(
     r"(?:documents|(?:updates|deletes)\.\d+\.[qu]|filter|query|update|pipeline|cursor\.\w+Batch|values?|upserted)\."
     r"|(?:n|nModified|limit|skip)$"
@@ -85,7 +82,7 @@ class _Session:
     """Names replies after their requests, which they refer to by number."""
 
     def __init__(self) -> None:
-        self.asked: Recent[bytes, str] = Recent(MAX_REQUESTS)
+        self.asked: Recent[bytes, str] = Recent()
 
     def name(self, message: Message, text: Callable[[Field], bytes]) -> Message:
         """Name a message after its command, database and collection."""

@@ -11,16 +11,13 @@ from straybit_faults.wires.framed import Expected
 from straybit_faults.wires.mysql_binary import UNSIGNED, Column, params_in, values_in_row
 from straybit_faults.wires.pending import Pending
 from straybit_faults.wires.recent import Recent
-from straybit_faults.wires.sql import abridged, renamed, titles
+from straybit_faults.wires.sql import abridge, name_columns, rename_fields
 
 HEAD = 2
 """Number of fields in front of a packet's content."""
 
 MAX_STATEMENTS = 1_024
 """Maximum number of prepared statements remembered for each connection."""
-
-MAX_PIPELINED = 65_536
-"""Maximum number of commands without an answer; beyond that, answers cannot be read."""
 
 LONGEST = 0xFFFFFF + 4
 """Size of the longest packet. Only rows can be that long."""
@@ -48,7 +45,7 @@ class MysqlSession:
 
     def __init__(self) -> None:
         self.known: Recent[bytes, _Statement] = Recent(MAX_STATEMENTS)
-        self.waiting: Pending[tuple[str, _Statement]] = Pending(MAX_PIPELINED)
+        self.waiting: Pending[tuple[str, _Statement]] = Pending()
         self.last = _Statement("LOGIN")
         self.flags = -1  # what both sides support
         self.definitions = 0  # number of descriptions of columns that are still to come
@@ -84,9 +81,9 @@ class MysqlSession:
             kind, fields = "data", (*fields[:HEAD], Field("data", 4, (message.size or 0) - 4))
         words = defaultdict(bytes, {field.name: text(field) for field in fields if field.name in _WORDS})
         statement = self._answer(kind, words) if self.direction is Direction.DOWN else self._ask(kind, words)
-        names = titles(tuple([name for name, _ in statement.columns])) if kind.endswith("row") else ()
+        names = name_columns(tuple([name for name, _ in statement.columns])) if kind.endswith("row") else ()
         if kind == "row":
-            fields = renamed(fields, HEAD, names)
+            fields = rename_fields(fields, HEAD, names)
         elif kind == "binary_row":
             columns = [(name, type_) for name, (_, type_) in zip(names[1::2], statement.columns, strict=True)]
             fields = (*fields[:-1], *values_in_row(words["values"], fields[-1].at, columns))
@@ -105,7 +102,7 @@ class MysqlSession:
             if self.flags & _COMPRESS:
                 self.waiting.lose("the connection is compressed: connect without compression")
                 raise ValueError(self.waiting.lost)
-        name = abridged(words["sql"].replace(rb"\'", b"")) if "sql" in words else kind.upper()
+        name = abridge(words["sql"].replace(rb"\'", b"")) if "sql" in words else kind.upper()
         statement = self.known.get(words["statement"]) or _Statement(name)
         if kind == "prepare":
             self.known[_LATEST] = statement

@@ -12,29 +12,24 @@ from collections.abc import Callable, Iterator
 import msgspec
 
 from straybit_faults.about import About, Value, WholeMessage, payload
-from straybit_faults.wire import Direction, Field, FieldClass, Message
+from straybit_faults.wire import Field, FieldClass, Message
 from straybit_faults.wires.header_names import header_class
 from straybit_faults.wires.lines import LineKind, Lines
 from straybit_faults.wires.recent import Recent
-
-MAX_REQUESTS = 4_096
-"""Maximum number of requests whose subject is remembered for their answer."""
 
 _TO = rb"\s+(?P<subject>\S+)"
 _SIZES = rb"(?:\s+(?P<reply_to>\S+))?\s+(?P<size>\d{1,10})"
 _HEAD = rb"(?:\s+(?P<reply_to>\S+))?\s+(?P<head>\d{1,10})\s+(?P<size>\d{1,10})"
 _BOTH = (LineKind("ping", rb"PING\s*"), LineKind("pong", rb"PONG\s*"))
 _GENERATED = re.compile(r"\b(?![A-Z]?[a-z]{2,}(?:[A-Z][a-z]{2,})*\b)[0-9A-Za-z]{20,}\b")
-"""Identifiers that clients and servers invent; some have no digit, but they are no words in camel case."""
+"""Identifiers that clients and servers invent; some have no digit, but none is a word in camel case."""
 
 
 class _Session:
     """Names an answer after its request, since its subject is random."""
 
-    direction = Direction.UP
-
     def __init__(self) -> None:
-        self.asked: Recent[str, str] = Recent(MAX_REQUESTS)
+        self.asked: Recent[str, str] = Recent()
 
     def name(self, message: Message, text: Callable[[Field], bytes]) -> Message:
         """Name a message after its subject."""
@@ -46,13 +41,12 @@ class _Session:
         if subject.startswith("$JS.ACK."):
             name = "acknowledgement"
         fields = message.fields
-        if name != subject or subject.startswith("$JS."):  # generated, and no data
-            fields = tuple(msgspec.structs.replace(one, cls=_CLASSES.get(one.name, one.cls)) for one in fields)
+        if name != subject or subject.startswith("$JS."):  # generated, so it is not data
+            fields = tuple(one.with_class(FieldClass.ADDRESS) if one.name == "subject" else one for one in fields)
         if "reply_to" in words:
             self.asked[words["reply_to"]] = name
-        error = (
-            _ERROR.match(words.get("headers", "") + words.get("payload", "")) if message.kind == "delivery" else None
-        )
+        content = words.get("headers", "") + words.get("payload", "")
+        error = _ERROR.match(content) if message.kind == "delivery" else None
         code = "" if error is None else error[error.lastindex or 0]
         return msgspec.structs.replace(message, identity=f"{message.kind} {name}", layout=fields, error=code)
 
@@ -67,8 +61,6 @@ _ERROR = re.compile(
 
 _API = re.compile(r"\$JS\.API\.(?!DIRECT\.GET\.)")
 """Requests that manage streams and consumers. The exception reads a stored message, such as a value in a bucket."""
-
-_CLASSES = {"subject": FieldClass.ADDRESS}
 
 _WORDS = frozenset({"subject", "reply_to", "headers", "payload"})
 

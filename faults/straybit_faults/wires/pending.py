@@ -15,7 +15,7 @@ class Pending(deque[T]):
     The connection may still be readable, for instance if answers are encrypted.
     """
 
-    def __init__(self, limit: int) -> None:
+    def __init__(self, limit: int = 65_536) -> None:
         super().__init__()
         self.limit = limit
         self.lost = ""

@@ -18,10 +18,7 @@ from straybit_faults.wire import Field, Message
 from straybit_faults.wire import FieldClass as C
 from straybit_faults.wires.framed import MAX_CONTENT, Kind, Kinds, Part, Repeat, number
 from straybit_faults.wires.recent import Recent
-from straybit_faults.wires.sql import titles
-
-MAX_TABLES = 4_096
-"""Maximum number of tables whose columns are remembered for each connection."""
+from straybit_faults.wires.sql import name_columns
 
 
 def _eight(*names: str) -> list[Part]:
@@ -93,7 +90,7 @@ class Replication:
 
     def __init__(self, sql: bytes) -> None:
         self.copied = "changes" if _LOGICAL.search(sql) else "wal"
-        self.tables: Recent[bytes, tuple[str, tuple[str, ...]]] = Recent(MAX_TABLES)
+        self.tables: Recent[bytes, tuple[str, tuple[str, ...]]] = Recent()
 
     def name(self, message: Message, text: Callable[..., bytes]) -> Message:
         """Return the message with its identity, and its values by the names of their columns."""
@@ -102,18 +99,16 @@ class Replication:
         change, relation = words.get("change", b""), words.get("relation", b"")
         rows = text(fields[-1], MAX_CONTENT) if fields[-1].name == "rows" else b""
         if change == b"R":
-            columns = titles(tuple([text(field) for field in fields if field.name.startswith("name")]))
-            self.tables[relation] = (
-                f"{words['schema'].decode(errors='replace')}.{words['table'].decode(errors='replace')}",
-                columns,
-            )
+            columns = name_columns(tuple([text(field) for field in fields if field.name.startswith("name")]))
+            table = (words["schema"] + b"." + words["table"]).decode(errors="replace")
+            self.tables[relation] = table, columns
         elif change in (b"S", b"E"):
             self.copied = "streamed" if change == b"S" else "changes"
         table, columns = self.tables.get(relation, ("", ()))
         verb = _VERBS.get(change, "CHANGE") if change else _WHAT.get(words["what"], "DATA")
         if rows:
             fields = (*fields[:-1], *_values(rows, fields[-1], columns))
-        whole = msgspec.structs.replace(data, cls=C.PROTOCOL)
+        whole = data.with_class(C.PROTOCOL)
         return msgspec.structs.replace(message, identity=f"{verb} {table}".rstrip(), layout=(*head, whole, *fields))
 
 

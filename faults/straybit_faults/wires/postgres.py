@@ -14,7 +14,6 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
-from typing import NamedTuple
 
 import msgspec
 
@@ -25,15 +24,12 @@ from straybit_faults.wires.framed import Expected, Framed, Frames, Kind, Kinds, 
 from straybit_faults.wires.pending import Pending
 from straybit_faults.wires.pg_replication import COPIED, Replication
 from straybit_faults.wires.recent import Recent
-from straybit_faults.wires.sql import abridged, data_in_sql, renamed, titles
+from straybit_faults.wires.sql import abridge, data_in_sql, name_columns, rename_fields
 from straybit_faults.wires.tls import OPAQUE, RECORDS
 from straybit_faults.wires.tls import SETUP as TLS_SETUP
 
 MAX_STATEMENTS = 1_024
 """Maximum number of prepared statements remembered for each connection; the same limit applies to portals."""
-
-MAX_PIPELINED = 65_536
-"""Maximum number of requests without an answer; beyond that, answers have no identity."""
 
 
 def _list(name: str, *parts: Part) -> tuple[Part | Repeat, ...]:
@@ -122,11 +118,11 @@ _REQUESTS: dict[bytes, Kind | Kinds | Expected] = {
 }
 
 
-def _session(kinds: dict[bytes, Kind | Kinds | Expected]) -> Frames:
+def _typed_frames(kinds: dict[bytes, Kind | Kinds | Expected]) -> Frames:
     return Frames(length_at=1, length_adds=1, largest=1 << 30, parts=_HEADER, kinds=Kinds(0, kinds))
 
 
-_DOWN = _session(_REPLIES)
+_DOWN = _typed_frames(_REPLIES)
 _SEALED = Frames(  # https://www.postgresql.org/docs/current/protocol-flow.html, "GSSAPI Session Encryption"
     largest=16_384, parts=(number("length", 4, C.LENGTH), Part("fragment")), kinds=Kind("application_data")
 )
@@ -163,17 +159,16 @@ _UP = Frames(  # the first packet has no type, so it begins with a zero of its l
             ),
         },
     ),
-    otherwise=_session(_REQUESTS),
+    otherwise=_typed_frames(_REQUESTS),
 )
 
 
-class _Statement:
+class _Statement(msgspec.Struct):
     """A statement without its details, and the columns of its result if they are known."""
 
-    def __init__(self, identity: str | None = None) -> None:
-        self.identity = identity
-        self.columns: tuple[str, ...] = ()
-        self.replication: Replication | None = None
+    identity: str | None = None
+    columns: tuple[str, ...] = ()
+    replication: Replication | None = None
 
 
 _READY = frozenset({"ready_for_query"})
@@ -193,7 +188,7 @@ _DATA_ENDS = frozenset({"copy_done", "copy_fail"})
 _COMPLETE = frozenset({"command_complete", "empty_query_response", "function_call_response", "error_response"})
 
 
-class _Request(NamedTuple):
+class _Request(msgspec.Struct, frozen=True):
     """A request that waits for its answer, or the end of the data that a client copies."""
 
     kind: str
@@ -209,7 +204,7 @@ class _Session:
         self.known: Recent[tuple[bytes, bytes], _Statement] = Recent(2 * MAX_STATEMENTS)
         """Statements (`S`) and portals (`P`) by name."""
         self.last = _Statement()
-        self.waiting: Pending[_Request] = Pending(MAX_PIPELINED)
+        self.waiting: Pending[_Request] = Pending()
         self.copies = ""  # who sends copied data: the `client`, the `server`, or nobody
         self.completed = ""  # the last message that completed or failed a statement since the server was ready
 
@@ -236,7 +231,8 @@ class _Session:
         if kind == "copy_data" and statement.replication is not None:
             return statement.replication.name(message, text)
         if kind == "row_description":
-            statement.columns = titles(tuple(text(field) for field in message.fields if field.name.startswith("name")))
+            names = tuple(text(field) for field in message.fields if field.name.startswith("name"))
+            statement.columns = name_columns(names)
         fields = _row(message, statement.columns) if kind == "data_row" else message.fields
         self._answered(text(message.fields[0]) if kind == "copy_response" else b"", kind)
         return msgspec.structs.replace(message, identity=statement.identity, layout=fields)
@@ -245,7 +241,7 @@ class _Session:
         """Return the statement that a request refers to."""
         if kind in {"query", "parse"}:
             sql = words.get("sql", b"")
-            statement = _Statement("WITH ... FROM pg_type" if sql.startswith(_TYPE_SEARCH) else abridged(sql))
+            statement = _Statement("WITH ... FROM pg_type" if sql.startswith(_TYPE_SEARCH) else abridge(sql))
             if statement.identity == "START_REPLICATION ...":
                 statement.replication = Replication(sql)
         elif kind in {"describe", "close"}:
@@ -309,14 +305,14 @@ class _Session:
 
 def _row(message: Message, columns: Sequence[str]) -> Iterator[Field]:
     """Yield the fields of a row with the names of their columns, on demand."""
-    yield from renamed(message.fields, len(_HEADER) + 1, columns)
+    yield from rename_fields(message.fields, len(_HEADER) + 1, columns)
 
 
 _ASKING = frozenset({*_ENDS, "flush"})
 _COPYING = frozenset({"copy_data", *_DATA_ENDS})
 _WORDS = frozenset({"sql", "statement", "portal", "what", "name"})
 _TYPE_SEARCH = b"WITH RECURSIVE typeinfo_tree("
-"""How asyncpg begins to look up types. Only nested queries name the catalogue, and `abridged` leaves those out."""
+"""How asyncpg begins to look up types. Only nested queries name the catalogue, and `abridge` leaves those out."""
 
 
 # -- what the messages mean --------------------------------------------------------------------------------------------

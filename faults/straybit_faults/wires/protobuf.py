@@ -43,29 +43,24 @@ def message_fields(data: bytes, at: int, stop: int) -> list[Field]:
 def fields_in(data: bytes, at: int, stop: int, path: str = "field.", depth: int = 0) -> Iterator[Field]:
     """Yield the fields between `at` and `stop`, such as `field.3` and `field.4.1`. The end may be missing.
 
-    Raises ValueError if this is no message.
+    Raises ValueError if this is not a message.
     """
     last = stop if stop <= len(data) else len(data) - _HEAD  # a number that is cut off cannot be read
     while at < last:
-        tag, at = _varint(data, at)
+        tag, at = read_varint(data, at)
         name, kind = f"{path}{tag >> 3}", tag & 7
         if not tag >> 3:
             raise ValueError("a field with the number 0")
         if kind == 0:
-            _, end = _varint(data, at)
+            _, end = read_varint(data, at)
             yield Field(name, at, end - at, form=Form.VARINT)
         elif kind in _FIXED:
             end = at + _FIXED[kind]
             yield Field(name, at, end - at, form=_form(data[at:end]))
         elif kind == 2:
-            length, at = _varint(data, at)
+            length, at = read_varint(data, at)
             end = at + length
-            nested = (
-                None
-                if depth >= MAX_DEPTH or _is_text(data[at : min(end, at + LOOKED_AT)])
-                else _nested(data, at, end, f"{name}.", depth)
-            )
-            yield from nested or (Field(name, at, min(length, len(data) - at)),)
+            yield from _nested(data, at, end, f"{name}.", depth) or [Field(name, at, min(length, len(data) - at))]
         else:
             raise ValueError(f"type {kind} of field {tag >> 3}")
         if end > stop:
@@ -73,15 +68,18 @@ def fields_in(data: bytes, at: int, stop: int, path: str = "field.", depth: int 
         at = end
 
 
-def _nested(data: bytes, at: int, stop: int, path: str, depth: int) -> list[Field] | None:
+def _nested(data: bytes, at: int, stop: int, path: str, depth: int) -> list[Field]:
+    """Return the fields of a nested message; none if these bytes are text or something else."""
+    if depth >= MAX_DEPTH or _is_text(data[at : min(stop, at + LOOKED_AT)]):
+        return []
     try:
         return [*fields_in(data, at, stop, path, depth + 1)]
     except ValueError:
-        return None
+        return []
 
 
-def _varint(data: bytes, at: int) -> tuple[int, int]:
-    """Return a number, and where it ends."""
+def read_varint(data: bytes, at: int) -> tuple[int, int]:
+    """Return the number at `at`, and where it ends. Raises ValueError."""
     size = size_of(Form.VARINT, data[at : at + MAX_VARINT])
     if not size:
         raise ValueError("a number without an end")

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator
+from dataclasses import dataclass
 
 from straybit_faults.about import About, Value, WholeMessage
 from straybit_faults.wire import Conversation, Direction, Field, FieldClass, Message, Part
@@ -62,21 +63,16 @@ def _data(message: WholeMessage) -> Iterator[Value]:
             yield Value("numbers" if word[1] else "text", "payload", run.start() + word.start(), len(word[0]))
 
 
+@dataclass(eq=False)
 class RawWire:
-    """Bytes without a known protocol; all messages have the same `kind`."""
+    """Bytes without a known protocol; there is one kind of message, with one field."""
 
+    name: str
+    kinds: dict[str, Direction | None]
+    open: Callable[[], Conversation]
     identity = None
     anywhere = True
     about = About(values=_data)
-
-    def __init__(self, name: str, kind: str, start: Callable[[], Conversation]) -> None:
-        self.name = name
-        self.kinds: dict[str, Direction | None] = {kind: None}
-        self._start = start
-
-    def open(self) -> Conversation:
-        """Return a conversation for a new connection."""
-        return self._start()
 
     def reseal(self, message: bytearray) -> bool:
         """Return False, since there is no checksum."""
@@ -92,5 +88,5 @@ def _turns() -> Conversation:
     return Conversation(TurnsParser(turn), TurnsParser(turn))
 
 
-WIRE = RawWire("raw", "stream", lambda: Conversation(RawParser(), RawParser()))
-TURNS = RawWire("turns", "data", _turns)
+WIRE = RawWire("raw", {"stream": None}, lambda: Conversation(RawParser(), RawParser()))
+TURNS = RawWire("turns", {"data": None}, _turns)

@@ -12,7 +12,7 @@ T = TypeVar("T")
 class Recent(OrderedDict[K, T]):
     """A mapping that keeps only the `limit` items that were set last."""
 
-    def __init__(self, limit: int) -> None:
+    def __init__(self, limit: int = 4_096) -> None:
         super().__init__()
         self.limit = limit
 

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
+from contextlib import suppress
 from functools import cache
 from importlib.metadata import EntryPoint, entry_points
 
 from straybit_faults.names import what_there_is
-from straybit_faults.released import adapted
+from straybit_faults.released import adapt_wire
 from straybit_faults.wire import Wire
 
 GROUP = "straybit.wires"
@@ -59,6 +61,13 @@ def find_wire(name: str) -> Wire:
     return _load(entry)
 
 
+def load_wires() -> Iterator[tuple[str, Wire]]:
+    """Yield every wire with its name, except those that cannot be loaded."""
+    for name in wire_names():
+        with suppress(UnknownWireError):
+            yield name, find_wire(name)
+
+
 def recognise_wire(opening: bytes, greeting: bytes = b"") -> str | None:
     """Return the name of the wire that matches the start of a connection, or None.
 
@@ -67,11 +76,8 @@ def recognise_wire(opening: bytes, greeting: bytes = b"") -> str | None:
     A wire that cannot be loaded is skipped.
     """
     for attribute, start in (("greeting", greeting), ("opening", opening)):
-        for name in wire_names() if start else ():
-            try:
-                pattern = getattr(find_wire(name), attribute, b"")
-            except UnknownWireError:
-                continue
+        for name, wire in load_wires() if start else ():
+            pattern = getattr(wire, attribute, b"")
             if pattern and re.match(pattern, start, re.DOTALL):
                 return name
     return None
@@ -79,7 +85,7 @@ def recognise_wire(opening: bytes, greeting: bytes = b"") -> str | None:
 
 def _load(entry: EntryPoint) -> Wire:
     try:
-        wire: Wire = adapted(entry.load())
+        wire: Wire = adapt_wire(entry.load())
         for attribute in ("opening", "greeting"):
             re.compile(getattr(wire, attribute, b""))
     except Exception as error:

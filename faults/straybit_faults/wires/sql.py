@@ -22,7 +22,7 @@ _VARIABLE = re.compile(r"@@\w")
 
 
 @lru_cache(maxsize=256)
-def abridged(sql: bytes) -> str:
+def abridge(sql: bytes) -> str:
     """Return a statement without its details: `SELECT ... FROM account`, `INSERT INTO account`, `BEGIN`."""
     text = _DETAILS.sub(" ", sql.decode(errors="replace")).replace("`", "")
     nested = 1
@@ -41,7 +41,7 @@ _PLAIN = re.compile(rb"[A-Za-z0-9_-]+")
 
 
 @lru_cache(maxsize=256)
-def titles(names: tuple[bytes, ...]) -> tuple[str, ...]:
+def name_columns(names: tuple[bytes, ...]) -> tuple[str, ...]:
     """Return the field names of a row: the length and the value of each column."""
     columns = [
         f"column.{name.decode()}" if _PLAIN.fullmatch(name) and names.index(name) == at else f"column{at + 1}"
@@ -50,7 +50,7 @@ def titles(names: tuple[bytes, ...]) -> tuple[str, ...]:
     return tuple(name for title in columns for name in (f"{title}.length", title))
 
 
-def renamed(fields: Sequence[Field], head: int, names: Sequence[str]) -> tuple[Field, ...]:
+def rename_fields(fields: Sequence[Field], head: int, names: Sequence[str]) -> tuple[Field, ...]:
     """Return the fields of a row with other names, except for the first `head` of them."""
     pairs = zip(fields[head:], names, strict=False)  # only as many as there are names
     found = [Field(name, one.at, one.length, one.cls, one.number, one.form) for one, name in pairs]
@@ -100,7 +100,7 @@ _NEXT_ROW = re.compile(rb"\)\s*,\s*\(")
 
 
 def _literals(message: WholeMessage, sql: Field, literal: re.Pattern[bytes]) -> Iterator[Value]:
-    """Yield the texts and numbers in a statement. Keywords and names are no data: a flip there is a syntax error.
+    """Yield the texts and numbers in a statement. Keywords and names are not data: a flip there is a syntax error.
 
     They are numbered within each row, as restores insert thousands of rows in one statement.
     """

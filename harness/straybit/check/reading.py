@@ -9,6 +9,7 @@ from typing import Literal
 
 import msgspec
 
+from straybit_faults.about import WholeMessage
 from straybit_faults.proxy.reader import Reader as WireReader
 from straybit_faults.proxy.reader import UnreadableError
 from straybit_faults.traffic import Passage
@@ -17,11 +18,9 @@ from straybit_faults.wire import Direction, Field, Message, Part, Wire
 from straybit_faults.wires import find_wire, recognise_wire
 
 
-class Sent(msgspec.Struct, frozen=True, kw_only=True):
+class Sent(WholeMessage, frozen=True, kw_only=True):
     """One message as its sender sent it.
 
-    `kind` is the wire's name for it (`command`). `identity` is what it is about (`SET order:7`), also in the reply.
-    The offsets of `fields` count from the message's first byte.
     `turn` is the number of earlier messages on the connection, in both directions.
     `error` is the code of an error, if the wire's parser has found one.
     `offset` is the place of the first byte among all that the sender sent on the connection.
@@ -29,12 +28,7 @@ class Sent(msgspec.Struct, frozen=True, kw_only=True):
 
     link: str
     wire: str
-    direction: Direction
     connection: int
-    kind: str
-    identity: str
-    data: bytes
-    fields: tuple[Field, ...] = ()
     at: float = 0.0
     turn: int = 0
     error: str = ""

@@ -11,9 +11,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import ClassVar
 
-from straybit_faults.numbers import MAX_VARINT, Form, read_number, size_of
-from straybit_faults.wire import Conversation, Direction, Field, FieldClass, Message, Parser, Part, Wire
+from straybit_faults.wire import Conversation, Direction, Field, FieldClass, Form, Message, Parser, Part, Wire
 from straybit_faults.wires.http1 import WIRE as HTTP
+from straybit_faults.wires.protobuf import read_varint
 
 _TYPES = {
     **{2: "proposal", 3: "append", 4: "append_reply", 5: "vote", 6: "vote_reply", 8: "heartbeat"},
@@ -35,8 +35,8 @@ _END = b"\r\n"
 def _fields(data: bytes, at: int, stop: int, path: str = "") -> Iterator[Field]:
     """Yield the known fields of a message of Protocol Buffers. Raises ValueError if it is invalid."""
     while at < stop:
-        tag, start = _varint(data, at)
-        value, at = _varint(data, start)
+        tag, start = read_varint(data, at)
+        value, at = read_varint(data, start)
         key, form = f"{path}{tag >> 3}", None if tag & 7 else Form.VARINT
         if form is None:
             start, at = at, at + value
@@ -49,13 +49,6 @@ def _fields(data: bytes, at: int, stop: int, path: str = "") -> Iterator[Field]:
         yield from inner or ([Field(_NAMES[key], start, at - start, form=form)] if key in _NAMES else [])
 
 
-def _varint(data: bytes, at: int) -> tuple[int, int]:
-    size = size_of(Form.VARINT, data[at : at + MAX_VARINT])
-    if not size:
-        raise ValueError("a number without an end")
-    return int(read_number(data[at : at + size], Form.VARINT) or 0), at + size
-
-
 def _sized(data: bytes, at: int, name: str, path: str = "") -> tuple[list[Field], int]:
     """Return an eight-byte length field and the fields after it, and the offset of their end."""
     stop = at + 8 + int.from_bytes(data[at : at + 8])
@@ -66,7 +59,7 @@ def _sized(data: bytes, at: int, name: str, path: str = "") -> tuple[list[Field]
 
 def _read_message(data: bytes, *head: Field) -> Message:
     fields, stop = _sized(data, len(head), "length")
-    values = {field.name: _varint(data, field.at)[0] for field in fields if field.form}
+    values = {field.name: read_varint(data, field.at)[0] for field in fields if field.form}
     kind = _TYPES.get(values.get("type", 0), "other") if values.get("to") else "keepalive"
     return _name(kind, stop, [*head, *fields])
 

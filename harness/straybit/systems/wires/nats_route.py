@@ -8,56 +8,46 @@ none (`heartbeat`). Any other routed message has its account and subject, as in 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable
 
-from straybit_faults.wire import Field, FieldClass, Form, Message
+from straybit_faults.wire import Field, FieldClass, Message
+from straybit_faults.wires.framed import Part, locate, number
 from straybit_faults.wires.lines import LineKind, Lines
+from straybit_faults.wires.recent import Recent
 
-Layout = Sequence[tuple[str, int | str]]
-"""Names of consecutive fields, each with its size or with the field that holds its size."""
 
-_TEXTS = {"leader", "peer", "candidate"}
-_ENTRY: Layout = (
-    *(("entry.length", 4), ("entry.type", 1), ("entry.operation", 1), ("message.sequence", 8), ("message.time", 8)),
-    *(("message.subject.length", 2), ("message.subject", "message.subject.length")),
-    *(("message.reply.length", 2), ("message.reply", "message.reply.length")),
-    *(("message.headers.length", 2), ("message.headers", "message.headers.length")),
-    *(("message.data.length", 4), ("message.data", "message.data.length")),
+def _eight(*names: str) -> list[Part]:
+    return [number(name, 8) for name in names]
+
+
+def _text(name: str, size: int) -> tuple[Part, Part]:
+    return number(f"{name}.length", size, FieldClass.LENGTH, nullable=False), Part(name, f"{name}.length")
+
+
+_ENTRY = (
+    *(number("entry.length", 4, FieldClass.LENGTH), number("entry.type", 1), number("entry.operation", 1)),
+    *_eight("message.sequence", "message.time"),
+    *(*_text("message.subject", 2), *_text("message.reply", 2)),
+    *(*_text("message.headers", 2), *_text("message.data", 4)),
 )
-_RAFT: dict[str, Layout] = {
-    "append": (("leader", 8), ("term", 8), ("commit", 8), ("previous_term", 8), ("previous_index", 8), ("count", 2)),
-    "append_reply": (("term", 8), ("index", 8), ("peer", 8), ("success", 1)),
-    "vote": (("term", 8), ("last_term", 8), ("last_index", 8), ("candidate", 8)),
-    "vote_reply": (("term", 8), ("peer", 8), ("granted", 1)),
+_ENTRIES = number("count", 2, FieldClass.LENGTH)
+_RAFT: dict[str, tuple[Part, ...]] = {
+    "append": (Part("leader", 8), *_eight("term", "commit", "previous_term", "previous_index"), _ENTRIES),
+    "append_reply": (*_eight("term", "index"), Part("peer", 8), number("success", 1)),
+    "vote": (*_eight("term", "last_term", "last_index"), Part("candidate", 8)),
+    "vote_reply": (number("term", 8), Part("peer", 8), number("granted", 1)),
 }
 _COUNT, _TYPE = slice(40, 42), slice(46, 48)
 _STORE = b"\x00\x04"
 """Type and operation of an entry that stores a message in a stream."""
-MAX_GROUPS = 1_024
 _GENERATED = re.compile(r"(?<=\.)(?=\w*[a-z0-9])(?=\w*[A-Z])\w{8,}")
-
-
-def _locate(layout: Layout, data: bytes, base: int) -> Iterator[Field]:
-    at, values = 0, dict[str, int]()
-    for name, given in layout:
-        size = values[given] if isinstance(given, str) else given
-        if at + size > len(data):
-            return
-        values[name] = int.from_bytes(data[at : at + size], "little")
-        is_text = isinstance(given, str) or name in _TEXTS
-        yield Field(name, base + at, size, _class_of(name), form=None if is_text else Form.INTEGER)
-        at += size
-
-
-def _class_of(name: str) -> FieldClass:
-    return FieldClass.LENGTH if name.endswith(("length", "count")) else FieldClass.PAYLOAD
 
 
 class _Session:
     """Finds the fields of Raft, and the group of each reply, whose subject is random."""
 
     def __init__(self) -> None:
-        self._groups: dict[str, str] = {}
+        self._groups: Recent[str, str] = Recent()
 
     def name(self, message: Message, text: Callable[[Field], bytes]) -> Message:
         texts = {field.name: text(field) for field in message.fields}
@@ -70,13 +60,14 @@ class _Session:
         identity = "meta" if subject.endswith("._meta_") else "stream"
         if message.kind.endswith("reply"):
             identity = self._groups.get(subject, "unknown")
-        elif len(self._groups) < MAX_GROUPS:
+        else:
             self._groups[reply] = identity
         if message.kind == "append":
             what = "heartbeat" if not any(data[_COUNT]) else "message" if data[_TYPE] == _STORE else "other"
             layout = (*layout, *{"heartbeat": (), "message": _ENTRY, "other": _ENTRY[:2]}[what])
             identity += f" {what}"
-        return Message(message.kind, message.size, (*fields, *_locate(layout, data, payload.at)), identity)
+        fields += [field.move(payload.at) for field in locate(layout, data, little=True)]
+        return Message(message.kind, message.size, tuple(fields), identity)
 
 
 def _routed(kind: str, subject: bytes, size: bytes = rb"\d{1,10}") -> LineKind:
@@ -102,7 +93,7 @@ _LINES = (
 class _Route(Lines):
     def fields(self, kind: str) -> tuple[tuple[str, FieldClass, int | None], ...]:
         layout = (*_RAFT.get(kind, ()), *(_ENTRY if kind == "append" else ()))
-        return (*super().fields(kind), *((name, _class_of(name), None) for name, _ in layout))
+        return (*super().fields(kind), *((part.name, part.cls, None) for part in layout))
 
 
 WIRE = _Route("nats-route", _LINES, _LINES, _Session, "stream message", classes={"options": FieldClass.ADDRESS})
