@@ -9,14 +9,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
+from types import SimpleNamespace
 from typing import Any, Literal, NamedTuple, TypeVar
 from urllib.parse import quote
 from urllib.request import getproxies, proxy_bypass
 
 import msgspec
 import urllib3
-from toxiproxy.api import validate_response
-from toxiproxy.exceptions import InvalidToxic, NotFound, ProxyExists
 
 from straybit_faults.proxy.address import format_address
 from straybit_faults.receipt import Receipt
@@ -110,13 +109,6 @@ _RECEIPTS = msgspec.json.Decoder(list[Receipt]).decode
 _TRAFFIC = msgspec.json.Decoder(ObservedTraffic).decode
 _EVENTS = msgspec.json.Decoder(_Event).decode_lines
 _JSON = msgspec.json.Decoder().decode
-
-
-class _Answer(NamedTuple):
-    """An answer as toxiproxy-python reads it."""
-
-    status_code: int
-    content: bytes
 
 
 class ProxyServer:
@@ -251,15 +243,12 @@ class ProxyServer:
         try:
             url = f"http://{address}{path}"
             response = self._http.request(method.upper(), url, timeout=TIMEOUT_S, retries=_ONCE, **rest)
-            validate_response(_Answer(response.status, response.data))
-        except (ProxyExists, NotFound, InvalidToxic) as error:
-            raise ProxyError(f"{where}: {_text(error.args[0])}") from error
         except urllib3.exceptions.TimeoutError as error:
             raise ProxyError(f"{where}: no answer within {TIMEOUT_S:g} s") from error
         except urllib3.exceptions.HTTPError as error:
             raise ProxyError(f"{where}: cannot be reached ({error}); is it running?") from error
         if response.status >= 400:
-            raise ProxyError(f"{where}: {response.status} {_text(response.data)}")
+            raise ProxyError(f"{where}: {_explain_refusal(response.status, response.data)}")
         try:
             return answer(response.data) if answer is not None else None  # type: ignore[return-value]
         except msgspec.MsgspecError as error:
@@ -268,6 +257,17 @@ class ProxyServer:
 
 def _quote(name: str) -> str:
     return quote(name, safe=":")
+
+
+def _explain_refusal(status: int, content: bytes) -> str:
+    """Return the server's reason for refusing a call, preceded by the status unless Toxiproxy's API defines it."""
+    from toxiproxy import api, exceptions  # noqa: PLC0415 - it imports requests, which would slow down every start
+
+    try:
+        api.validate_response(SimpleNamespace(status_code=status, content=content))
+    except (exceptions.ProxyExists, exceptions.NotFound, exceptions.InvalidToxic):
+        return _text(content)
+    return f"{status} {_text(content)}"
 
 
 def _text(content: bytes) -> str:
