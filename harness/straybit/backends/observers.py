@@ -3,25 +3,31 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping
+from pathlib import Path
 from typing import Any
 
 import msgspec
 
 from straybit.backends.clock import LIVE, Clock
-from straybit.backends.logs import Follower
 from straybit.target import Exit
 
 LOOK_EVERY_S = 0.02
 """Interval for reading the logs during a wait. Reading 20 files takes about 0.2 ms."""
 LIMIT = 1_000_000
 """Maximum number of observations to keep. The oldest tenth is dropped first, and counted in `dropped`."""
+READ_BYTES = 1 << 20
+"""Maximum number of bytes to read from one file at a time; the rest is read next time."""
+
+_FIELDS = msgspec.json.Decoder(dict[str, Any])
 
 
 class Observation(msgspec.Struct, frozen=True):
     """An observation of `source` at time `t`, on the machine's monotonic clock.
 
     `kind` is the event of a log line (`refused`, `alarm`, `request`, ...), or `exit`.
+    It is `unreadable` for a line that is not a JSON object with `t` and `event`.
     """
 
     t: float
@@ -30,10 +36,51 @@ class Observation(msgspec.Struct, frozen=True):
     fields: dict[str, Any]
 
 
+class Follower:
+    """Reads what was appended to each service's NDJSON log since the last call; a file may be created later.
+
+    With `news`, lines that exist already are skipped.
+    Lines of one file stay in order; an incomplete line is left for later.
+    `gaps` counts, for each service, how often its log had been truncated, or could not be read.
+    """
+
+    def __init__(self, files: Mapping[str, Path], *, news: bool = False) -> None:
+        self._files = dict(files)
+        self.gaps: Counter[str] = Counter()
+        self._at = {service: _size(path) if news else 0 for service, path in files.items()}
+
+    def look(self) -> Iterator[Observation]:
+        """Yield the new complete lines, service by service."""
+        for service, path in self._files.items():
+            for raw in self._new(service, path):
+                yield _parse(service, raw)
+
+    def _new(self, service: str, path: Path) -> list[bytes]:
+        try:
+            size = path.stat().st_size
+            if size < self._at[service]:
+                self.gaps[service] += 1
+                self._at[service] = 0
+            if size == self._at[service]:
+                return []
+            with path.open("rb", buffering=0) as file:
+                file.seek(self._at[service])
+                data = file.read(READ_BYTES) or b""
+        except OSError as error:
+            is_new = self._at[service] == 0 and isinstance(error, FileNotFoundError)
+            self.gaps[service] += not is_new
+            return []
+        whole, newline, _ = data.rpartition(b"\n")
+        if not newline and len(data) == READ_BYTES:  # of a line that is too long, each piece counts as unreadable
+            whole = data
+        self._at[service] += len(whole) + len(newline)
+        return whole.split(b"\n") if whole or newline else []
+
+
 class Observers:
     """Reads the logs on demand, and accepts observations from other sources. Usable from several threads.
 
-    `gaps` is that of the follower.
+    `gaps` counts the gaps in each log; see `Follower`.
     """
 
     def __init__(self, follower: Follower, clock: Clock = LIVE) -> None:
@@ -79,7 +126,7 @@ class Observers:
         """Collect every line that is in the logs now."""
         with self._lock:
             while lines := [*self._follower.look()]:
-                self.add([Observation(line.t, line.service, line.event, line.fields) for line in lines])
+                self.add(lines)
 
     def add(self, observations: list[Observation]) -> None:
         """Add observations."""
@@ -88,3 +135,20 @@ class Observers:
             if len(self._seen) > LIMIT:
                 del self._seen[: LIMIT // 10]
                 self.dropped += LIMIT // 10
+
+
+def _size(path: Path) -> int:
+    try:
+        return path.stat().st_size
+    except OSError:
+        return 0
+
+
+def _parse(service: str, raw: bytes) -> Observation:
+    try:
+        fields = _FIELDS.decode(raw)
+        t, event = float(fields.pop("t")), str(fields.pop("event"))
+    except (msgspec.DecodeError, KeyError, ValueError, TypeError):
+        return Observation(0.0, service, "unreadable", {"line": raw[:200].decode(errors="replace")})
+    fields.pop("service", None)
+    return Observation(t, service, event, fields)

@@ -26,7 +26,7 @@ MOVED = {
     "straybit.ledger_client": "workload.checked_client",
     "straybit.load": "workload.load",
     "straybit.network": "targets.reference.network_toxics",
-    "straybit.observe": "backends.observers backends.stalls backends.logs",
+    "straybit.observe": "backends.observers backends.stalls",
     "straybit.oracle": "targets.reference.beliefs",
     "straybit.records": "journal.records",
     "straybit.restore": "targets.reference.restore",

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from straybit.backends.logs import Follower
+from straybit.backends.observers import Follower
 
 
 @pytest.fixture
@@ -30,14 +30,14 @@ def test_missing_file_is_followed_once_it_is_there(follower, log):
     """A log may be created after its follower."""
     assert list(follower.look()) == []
     append(log, line(event="started"))
-    assert [seen.event for seen in follower.look()] == ["started"]
+    assert [seen.kind for seen in follower.look()] == ["started"]
 
 
 def test_line_keeps_its_time_and_fields(follower, log):
     """A line's time, service, event and other fields arrive as they were written."""
     append(log, line(event="refused", defence="gossip-crc", crc=7))
     (seen,) = follower.look()
-    assert (seen.t, seen.service, seen.event, seen.fields) == (
+    assert (seen.t, seen.source, seen.kind, seen.fields) == (
         1.5,
         "gossip-1",
         "refused",
@@ -49,10 +49,10 @@ def test_each_line_comes_once_and_half_a_line_waits(follower, log):
     """A half-written line is returned whole by a later call, and no line is returned twice."""
     whole = line(event="two")
     append(log, line(event="one") + whole[:9])
-    assert [seen.event for seen in follower.look()] == ["one"]
+    assert [seen.kind for seen in follower.look()] == ["one"]
     assert list(follower.look()) == []
     append(log, whole[9:])
-    assert [seen.event for seen in follower.look()] == ["two"]
+    assert [seen.kind for seen in follower.look()] == ["two"]
 
 
 def test_what_is_there_already_is_no_news(log):
@@ -61,7 +61,7 @@ def test_what_is_there_already_is_no_news(log):
     follower = Follower({"gossip-1": log, "gossip-2": log.with_name("gossip-2.ndjson")}, news=True)
     append(log, line(event="two"))
     append(log.with_name("gossip-2.ndjson"), line(event="three"))
-    assert [seen.event for seen in follower.look()] == ["two", "three"]
+    assert [seen.kind for seen in follower.look()] == ["two", "three"]
 
 
 def test_a_log_that_was_cut_has_a_gap(follower, log):
@@ -69,7 +69,7 @@ def test_a_log_that_was_cut_has_a_gap(follower, log):
     append(log, line(event="one") * 3)
     assert len(list(follower.look())) == 3
     log.write_text(line(event="two"))
-    assert [seen.event for seen in follower.look()] == ["two"]
+    assert [seen.kind for seen in follower.look()] == ["two"]
     assert list(follower.look()) == []
     assert follower.gaps == {"gossip-1": 1}
 
@@ -82,7 +82,7 @@ def test_a_log_that_cannot_be_read_has_a_gap_each_time(follower, log):
     assert list(follower.look()) == []
     log.unlink()
     append(log, line(event="one"))
-    assert [seen.event for seen in follower.look()] == ["one"]
+    assert [seen.kind for seen in follower.look()] == ["one"]
     assert follower.gaps["gossip-1"] == 1
     log.unlink()
     assert [*follower.look(), *follower.look()] == []
@@ -93,12 +93,12 @@ def test_a_log_that_cannot_be_read_has_a_gap_each_time(follower, log):
 def test_unreadable_line_is_said_and_the_next_one_read(follower, log, rubbish):
     """An invalid line is returned as `unreadable` and does not affect other lines."""
     append(log, rubbish + line(event="next"))
-    assert [seen.event for seen in follower.look()] == ["unreadable", "next"]
+    assert [seen.kind for seen in follower.look()] == ["unreadable", "next"]
 
 
 def test_a_line_that_is_too_long_hides_no_later_one(follower, log, monkeypatch):
     """It counts as unreadable, piece by piece."""
-    monkeypatch.setattr("straybit.backends.logs.READ_BYTES", 100)
+    monkeypatch.setattr("straybit.backends.observers.READ_BYTES", 100)
     append(log, line(event="x" * 150) + line(event="refused"))
-    seen = [one.event for _ in range(5) for one in follower.look()]
+    seen = [one.kind for _ in range(5) for one in follower.look()]
     assert seen == ["unreadable", "unreadable", "refused"]

@@ -6,8 +6,7 @@ import time
 
 import pytest
 
-from straybit.backends.logs import Follower
-from straybit.backends.observers import Observation, Observers
+from straybit.backends.observers import Follower, Observation, Observers
 
 
 @pytest.fixture
@@ -70,7 +69,7 @@ def test_oldest_go_first_at_the_limit(observers, monkeypatch):
 
 def test_a_long_log_is_read_completely(observers, log, monkeypatch):
     """Everything that was written until now is seen, also if it takes several reads; it stays when the log is gone."""
-    monkeypatch.setattr("straybit.backends.logs.READ_BYTES", 100)
+    monkeypatch.setattr("straybit.backends.observers.READ_BYTES", 100)
     log.write_text('{"t": 1, "event": "request"}\n' * 50)
     assert observers.mark() == 50
     log.unlink()

@@ -16,8 +16,7 @@ from straybit.backends.containers.engine import Engine, compose_version, find_en
 from straybit.backends.containers.guardian import Guardian
 from straybit.backends.containers.images import require_images
 from straybit.backends.folders import cluster_folder
-from straybit.backends.logs import Follower
-from straybit.backends.observers import Observers
+from straybit.backends.observers import Follower, Observers
 from straybit.backends.readiness import await_proxy
 from straybit.targets.reference.backends import ClusterBackend
 from straybit.targets.reference.cluster import Cluster, Spec

@@ -9,8 +9,7 @@ from pathlib import Path
 
 from straybit.backends.cleanup import clean_up_on_error
 from straybit.backends.clock import LIVE
-from straybit.backends.logs import Follower
-from straybit.backends.observers import Observers
+from straybit.backends.observers import Follower, Observers
 from straybit.backends.processes.fork_server import ForkServer
 from straybit.backends.processes.host import ProcessHost
 from straybit.backends.processes.processes import HOST

@@ -11,8 +11,7 @@ from pathlib import Path
 import msgspec
 
 from straybit.backends import BackendError
-from straybit.backends.logs import Follower
-from straybit.backends.observers import Observers
+from straybit.backends.observers import Follower, Observers
 from straybit.target import Exit
 from straybit.targets.reference.cluster import Cluster, Spec
 from straybit.targets.reference.control import Control

@@ -9,8 +9,7 @@ import msgspec
 
 from straybit.backends import BackendError
 from straybit.backends.folders import cluster_folder, data_folder
-from straybit.backends.logs import Follower
-from straybit.backends.observers import Observers
+from straybit.backends.observers import Follower, Observers
 from straybit.backends.virtual.network import Route, VirtualNetwork
 from straybit.backends.virtual.network_noise import FAIR, Noise
 from straybit.targets.reference.backends import ClusterBackend
