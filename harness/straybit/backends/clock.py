@@ -7,16 +7,15 @@ from __future__ import annotations
 
 import threading
 import time
-from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, TypeVar
 
 import tenacity
 
 from straybit.backends.stalls import HostWatch
-from straybit.backends.threads import Workers as Threads
+from straybit.backends.threads import Workers
 from straybit.workload import load
 
 if TYPE_CHECKING:
@@ -25,32 +24,35 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 
-class Clock(ABC):
-    """The operations that differ between real time and virtual time, and helpers built on them."""
+class Clock:
+    """Real time, with threads.
 
-    @abstractmethod
+    A clock on virtual time overrides the methods from `now` to `transport`; the others are built on these.
+    """
+
     def now(self) -> float:
         """Return seconds of a monotonic clock, which the cluster's views, logs and receipts also use."""
+        return time.monotonic()
 
-    @abstractmethod
     def pause(self, seconds: float) -> None:
         """Wait for this many seconds."""
+        time.sleep(seconds)
 
-    @abstractmethod
     def date(self) -> datetime:
         """Return the current date and time."""
+        return datetime.now(UTC)
 
-    @abstractmethod
     def event(self) -> load.Signal:
         """Return an event that workers and others can wait for."""
+        return threading.Event()
 
-    @abstractmethod
     def workers(self, size: int, name: str) -> load.WorkerPool:
         """Return `size` workers; close them at the end."""
+        return Workers(size, name)
 
-    @abstractmethod
     def watch_host(self, stall_s: float) -> HostWatch:
         """Return a watch on the machine, not yet started. It reports stalls of more than `stall_s`."""
+        return HostWatch(stall_s)
 
     def transport(self, deadline_s: float) -> Callable[[AWSPreparedRequest], AWSResponse] | None:
         """Return the network of S3 clients, or None for the machine's own."""
@@ -70,11 +72,8 @@ class Clock(ABC):
 
     def together(self, calls: Sequence[Callable[[], T]], *, at_once: int | None = None) -> tuple[T, ...]:
         """Make all calls concurrently, or `at_once` at a time; return results in order. Raises the first error."""
-        workers = self.workers(at_once or len(calls) or 1, "straybit-together")
-        try:
+        with closing(self.workers(at_once or len(calls) or 1, "straybit-together")) as workers:
             return tuple(workers.each(lambda call: call(), calls))
-        finally:
-            workers.close()
 
     @contextmanager
     def often(self, look: Callable[[], None], every_s: float) -> Iterator[None]:
@@ -99,32 +98,4 @@ class Clock(ABC):
             raise errors[0]
 
 
-class LiveClock(Clock):
-    """Real time, with threads."""
-
-    def now(self) -> float:
-        """See Clock."""
-        return time.monotonic()
-
-    def pause(self, seconds: float) -> None:
-        """See Clock."""
-        time.sleep(seconds)
-
-    def date(self) -> datetime:
-        """See Clock."""
-        return datetime.now(UTC)
-
-    def event(self) -> threading.Event:
-        """See Clock."""
-        return threading.Event()
-
-    def workers(self, size: int, name: str) -> Threads:
-        """See Clock."""
-        return Threads(size, name)
-
-    def watch_host(self, stall_s: float) -> HostWatch:
-        """See Clock."""
-        return HostWatch(stall_s)
-
-
-LIVE = LiveClock()
+LIVE = Clock()

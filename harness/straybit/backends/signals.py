@@ -6,7 +6,7 @@ import signal
 import threading
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from types import FrameType
 
 STOP_SIGNALS = (signal.SIGTERM, signal.SIGHUP)
@@ -23,7 +23,7 @@ class Terminated(KeyboardInterrupt):
 
 
 @contextmanager
-def orderly() -> Iterator[list[Terminated]]:
+def raise_on_termination() -> Iterator[list[Terminated]]:
     """Raise Terminated in the main thread on SIGTERM and SIGHUP during the block. Ignored signals stay ignored.
 
     Yields the list of exceptions raised so far, because not every later error is chained to them.
@@ -38,15 +38,12 @@ def orderly() -> Iterator[list[Terminated]]:
             raised.append(Terminated(number))
             raise raised[-1]
 
-    usual = {}
-    try:
+    with ExitStack() as handlers:
         for number in STOP_SIGNALS if threading.current_thread() is threading.main_thread() else ():
             if signal.getsignal(number) is signal.SIG_DFL:
-                usual[number] = signal.signal(number, handle)
+                handlers.callback(signal.signal, number, signal.SIG_DFL)
+                signal.signal(number, handle)
         yield raised
-    finally:
-        for number, handler in usual.items():
-            signal.signal(number, handler)
 
 
 def interruption(error: BaseException) -> KeyboardInterrupt | None:

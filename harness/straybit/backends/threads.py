@@ -108,9 +108,3 @@ class Workers:
     def close(self) -> None:
         """Wait for running calls, and stop the threads."""
         self._pool.shutdown(wait=True, cancel_futures=True)
-
-    def __enter__(self) -> Self:
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.close()

@@ -11,7 +11,7 @@ from importlib.metadata import version
 
 import click
 
-from straybit.backends.signals import Terminated, interruption, orderly
+from straybit.backends.signals import Terminated, interruption, raise_on_termination
 from straybit.cli._ending import describe_interruption
 from straybit.cli._pipe import outlive_readers
 from straybit_faults.names import what_there_is
@@ -78,7 +78,7 @@ def main() -> None:
     if sys.__stderr__ is not None and not faulthandler.is_enabled():
         faulthandler.enable(sys.__stderr__)
     outlive_readers()
-    with orderly() as raised:
+    with raise_on_termination() as raised:
         code = _run(raised)
     sys.exit(code)
 

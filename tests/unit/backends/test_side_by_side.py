@@ -3,6 +3,7 @@
 import signal
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 
 import pytest
 
@@ -12,7 +13,7 @@ from straybit.backends.threads import HeldBack, Workers
 def test_answers_come_in_order_and_several_are_under_way_at_a_time():
     """Four items run concurrently, and their results are returned in order."""
     meet = threading.Barrier(4, timeout=30)
-    with Workers(4, "workers") as workers:
+    with closing(Workers(4, "workers")) as workers:
         assert workers.each(lambda n: (meet.wait(), n)[1], [3, 1, 2, 0]) == [3, 1, 2, 0]
         assert workers.each(str, []) == []
 
@@ -28,7 +29,7 @@ def test_the_first_error_is_raised_once_all_have_ended():
         done.append(n)
         raise ValueError(n)
 
-    with Workers(2, "workers") as workers:
+    with closing(Workers(2, "workers")) as workers:
         with pytest.raises(ValueError, match="0"):
             workers.each(work, range(2))
     assert sorted(done) == [0, 1]

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from straybit.backends.clock import LiveClock
+from straybit.backends.clock import Clock
 from straybit.backends.observers import Observation
 from straybit.backends.stalls import HostWatch
 from straybit.targets.reference.beliefs import wrong_values
@@ -26,7 +26,7 @@ def receipt_of(seq=0, **changed):
     return Receipt(**unknown | facts | changed)
 
 
-class FakeClock(LiveClock):
+class FakeClock(Clock):
     """A clock that only advances during waits."""
 
     def __init__(self):

@@ -6,7 +6,7 @@ import time
 import pytest
 import tenacity
 
-from straybit.backends.clock import LIVE, LiveClock
+from straybit.backends.clock import LIVE, Clock
 from straybit.workload.load import Load, Success, width
 
 
@@ -42,7 +42,7 @@ def test_a_slow_cluster_does_not_slow_the_clients():
         release.set()
 
 
-class Watched(LiveClock):
+class Watched(Clock):
     """Real time, with a list of the workers that were closed."""
 
     def __init__(self):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import secrets
 import time
 from collections.abc import Callable, Mapping
-from contextlib import suppress
+from contextlib import closing, suppress
 from pathlib import Path
 from shutil import rmtree
 
@@ -108,7 +108,7 @@ class ClusterContainers(Containers):
                 errors.append(str(error))
 
         if self._events is not None and not self.lost:  # without events, `clean` stops them
-            with Workers(ENDING, "straybit-containers") as workers:
+            with closing(Workers(ENDING, "straybit-containers")) as workers:
                 workers.each(one, names)
         until = time.monotonic() + LOGS_S
         for follower in self._followers.values():
