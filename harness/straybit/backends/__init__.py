@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-__all__ = ["BackendError"]
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 
 
 class BackendError(RuntimeError):
@@ -14,3 +15,18 @@ class BackendError(RuntimeError):
 
     left = ""
     slow = False
+
+
+@contextmanager
+def clean_up_on_error(clean_up: Callable[[], object]) -> Iterator[None]:
+    """Call `clean_up` if the block fails or is interrupted. If that fails too, raise one BackendError for both."""
+    try:
+        yield
+    except BaseException as error:
+        try:
+            clean_up()
+        except BackendError as second:
+            both = BackendError(f"{str(error) or type(error).__name__}; cleaning up failed, too: {second}")
+            both.left = second.left
+            raise both from error
+        raise

@@ -6,21 +6,36 @@ import signal
 import threading
 import time
 from collections.abc import Callable, Iterable
+from dataclasses import dataclass
 
-from straybit.backends.services import ended_from_outside
 from straybit.target import Exit
 
+OUTSIDE = frozenset({signal.SIGKILL, signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGQUIT})
+"""Signals that a crashing process does not send itself: they come from a user, or from a kernel short of memory."""
 
+
+def ended_from_outside(status: int) -> str:
+    """Return the external cause of a service's unexpected end, or an empty string if the service itself caused it.
+
+    `status` is as in `Exit`. A node exits with 0 only if it is told to stop.
+    Shells and Java exit with 128 plus the number of the signal that ended their child, or themselves.
+    """
+    if status == 0:
+        return "somebody else ended it"
+    number = status - 128 if status > 128 else -status
+    return f"somebody else ended it with {signal.Signals(number).name}" if number in OUTSIDE else ""
+
+
+@dataclass
 class _Life:
-    """The state of one service, kept across restarts."""
+    """The state of a service since its last start. `asked` means that the harness has told it to end."""
 
-    def __init__(self) -> None:
-        self.since = float("-inf")
-        self.starts = 0
-        self.exit: Exit | None = None
-        self.asked = False
-        self.paused = False
-        self.short_of_memory = False
+    since: float = float("-inf")
+    starts: int = 0
+    exit: Exit | None = None
+    asked: bool = False
+    paused: bool = False
+    short_of_memory: bool = False
 
 
 class Lives:
@@ -78,10 +93,10 @@ class Lives:
 
     def wait_past(self, name: str, start: int, within_s: float) -> bool:
         """Return whether, within `within_s`, that start of the service ends or the whole system begins to stop."""
-        life = self._lives[name]
         with self._mutex:
             return self._changed.wait_for(
-                lambda: self.lost or self._closing or life.exit is not None or life.starts != start, within_s
+                lambda: self.lost or self._closing or self.ended(name) is not None or self.starts(name) != start,
+                within_s,
             )
 
     def add(self, names: Iterable[str]) -> None:
@@ -93,9 +108,8 @@ class Lives:
     def starting(self, name: str, t: float | None = None) -> None:
         """Record that a service is about to start, or did at `t`. Later events about its previous start are ignored."""
         with self._mutex:
-            life = self._lives.setdefault(name, _Life())
-            life.since, life.starts = t or time.monotonic(), life.starts + 1
-            life.exit, life.asked, life.paused, life.short_of_memory = None, False, False, False
+            earlier = self._lives.get(name, _Life())
+            self._lives[name] = _Life(since=t or time.monotonic(), starts=earlier.starts + 1)
             self._changed.notify_all()
 
     def ending(self, name: str) -> bool:

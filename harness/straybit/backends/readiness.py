@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Protocol
 
+from tenacity import Retrying, retry_if_exception_type, stop_after_delay, stop_any, wait_fixed
+
 from straybit.backends import BackendError
-from straybit.backends.clock import LIVE
 from straybit.target import Exit
 from straybit_faults.client import ProxyError, ProxyServer
 
@@ -33,19 +34,11 @@ def await_call(
     look: Callable[[], object], name: str, watched: Watched, budget_s: float, every_s: float, error: type[Exception]
 ) -> None:
     """Return when `look` no longer raises `error`. Raises BackendError if the service dies or `budget_s` pass."""
-    reasons: list[Exception] = []
-
-    def is_over() -> bool:
-        reasons.clear()
-        try:
-            look()
-        except error as reason:
-            reasons.append(reason)
-        return not reasons or watched.ended(name) is not None
-
-    LIVE.wait_until(is_over, budget_s, every_s=every_s)
-    if reasons:
+    stop = stop_any(stop_after_delay(budget_s), lambda _: watched.ended(name) is not None)
+    try:
+        Retrying(retry=retry_if_exception_type(error), wait=wait_fixed(every_s), stop=stop, reraise=True)(look)
+    except error as reason:
         exit = watched.ended(name)
-        late = f"was not ready within {budget_s:g} s ({reasons[0]})"
+        late = f"was not ready within {budget_s:g} s ({reason})"
         why = f"ended with {exit.status} before it was ready" if exit else late
-        raise BackendError(f"{name} {why}; its last words:\n{watched.last_words(name)}")
+        raise BackendError(f"{name} {why}; its last words:\n{watched.last_words(name)}") from None

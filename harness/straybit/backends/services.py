@@ -2,28 +2,12 @@
 
 from __future__ import annotations
 
-import signal
 from typing import Protocol
 
 from straybit.target import Exit
 
 PROXY = "proxy"
 """The name of the proxy server in the list of processes."""
-
-OUTSIDE = frozenset({signal.SIGKILL, signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGQUIT})
-"""Signals that a crashing process does not send itself: they come from a user, or from a kernel short of memory."""
-
-
-def ended_from_outside(status: int) -> str:
-    """Return the external cause of a service's unexpected end, or an empty string if the service itself caused it.
-
-    `status` is as in `Exit`. A node exits with 0 only if it is told to stop.
-    Shells and Java exit with 128 plus the number of the signal that ended their child, or themselves.
-    """
-    if status == 0:
-        return "somebody else ended it"
-    number = status - 128 if status > 128 else -status
-    return f"somebody else ended it with {signal.Signals(number).name}" if number in OUTSIDE else ""
 
 
 class Services(Protocol):

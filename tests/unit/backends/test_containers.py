@@ -6,8 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from straybit.backends import BackendError
-from straybit.backends.cleanup import clean_up_on_error
+from straybit.backends import BackendError, clean_up_on_error
 from straybit.backends.containers import leftovers, subnets
 from straybit.backends.containers.containers import ONE_OFF, SERVICE
 from straybit.backends.containers.engine import EngineError

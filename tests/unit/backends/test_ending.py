@@ -9,8 +9,8 @@ import pytest
 
 from straybit.backends import BackendError
 from straybit.backends.containers.engine import EngineError
+from straybit.backends.processes.fork_loop import Exited
 from straybit.backends.processes.fork_server import ForkServerError
-from straybit.backends.processes.messages import Exited
 from straybit.backends.processes.processes import Processes
 from straybit.backends.signals import interruption
 from straybit.targets.reference import clusters as clusters_module
@@ -39,14 +39,11 @@ class FakeForkServer:
         if self.tidy_fails:
             raise ForkServerError("the fork server did not answer within 10 s")
 
-    def untidy(self, folder):
-        pass
-
     def reserve(self, count):
         self.reserved = list(range(20_000, 20_000 + count))
         return self.reserved
 
-    def release(self, ports):
+    def release(self, ports, folders):
         self.reserved = [port for port in self.reserved if port not in ports]
 
     def fork(self, target, *args, errors, on_exit):

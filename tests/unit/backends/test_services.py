@@ -2,7 +2,7 @@
 
 import pytest
 
-from straybit.backends.services import ended_from_outside
+from straybit.backends.lives import ended_from_outside
 
 
 @pytest.mark.parametrize(

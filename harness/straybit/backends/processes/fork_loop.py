@@ -2,7 +2,7 @@
 
 Theory of operation.
 A new interpreter imports the programs once, so that each fork takes only milliseconds.
-After that, it only answers calls from its end of a socket pair.
+After that, it only answers calls from its end of a socket pair, with one JSON document per line.
 It has no threads and no event loop, so a fork never copies a lock that is held.
 Its file descriptors are plain numbers. An inherited file object could close a number that the child has reused.
 
@@ -40,12 +40,35 @@ from typing import Any, NoReturn
 
 import msgspec
 
-from straybit.backends.processes.messages import Call, Exited, ForkReply
-
 GRACE_S = 1.0
 """Time from SIGTERM to SIGKILL after the harness has died. With a longer one, orphans run longer."""
 PARENT_CHECK_S = 1.0
 """Interval for checking the parent's id, in case a forked child of the harness keeps the socket open."""
+
+
+class Call(msgspec.Struct, frozen=True):
+    """Call a method of the fork server with plain data. `id` identifies its reply, and the exit of a fork."""
+
+    id: int
+    method: str
+    args: list[Any]
+
+
+class ForkReply(msgspec.Struct, frozen=True, tag=True):
+    """The result of a call, or why it failed. The first reply, to call 0, means that the fork server is ready."""
+
+    id: int
+    result: Any = None
+    error: str = ""
+
+
+class Exited(msgspec.Struct, frozen=True, tag=True):
+    """The child of fork `id` has ended: its exit code, or minus the signal that killed it. `at` is monotonic time."""
+
+    id: int
+    status: int
+    at: float
+
 
 _CALLS = msgspec.json.Decoder(Call)
 
@@ -100,10 +123,18 @@ class ForkLoop:
 
     def reserve(self, count: int) -> list[int]:
         """Reserve free ports of 127.0.0.1 until they are released, and return them."""
-        return [self._reserve() for _ in range(count)]
+        ports = []
+        for _ in range(count):
+            sock = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
+            sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            sock.bind(("127.0.0.1", 0))
+            ports.append(sock.getsockname()[1])
+            self.ports[ports[-1]] = sock.detach()
+        return ports
 
-    def release(self, ports: list[int]) -> None:
-        """Release reserved ports."""
+    def release(self, ports: list[int], folders: list[str]) -> None:
+        """Release reserved ports, and undo `tidy` for these folders."""
+        self.folders.difference_update(folders)
         for port in ports:
             os.close(self.ports.pop(port))
 
@@ -132,10 +163,6 @@ class ForkLoop:
         """Remove `folder` if the harness dies without cleaning up."""
         self.folders.add(folder)
 
-    def untidy(self, folder: str) -> None:
-        """Undo `tidy`."""
-        self.folders.discard(folder)
-
     # -- the loop ----------------------------------------------------------------------------------------------------
 
     def _read(self) -> bool:
@@ -153,14 +180,6 @@ class ForkLoop:
                 reply = ForkReply(call.id, error=str(error))
             self.send(reply)
         return bool(data)
-
-    def _reserve(self) -> int:
-        sock = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
-        sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        sock.bind(("127.0.0.1", 0))
-        port: int = sock.getsockname()[1]
-        self.ports[port] = sock.detach()
-        return port
 
     def _reap(self) -> None:
         with contextlib.suppress(BlockingIOError):

@@ -19,8 +19,8 @@ from typing import Any
 
 import msgspec
 
-from straybit.backends import BackendError
-from straybit.backends.processes.messages import Call, Exited, ForkReply
+from straybit.backends import BackendError, clean_up_on_error
+from straybit.backends.processes.fork_loop import Call, Exited, ForkReply
 
 START_BUDGET_S = 60.0
 """Time limit for a new interpreter to import everything from a cold disk."""
@@ -56,21 +56,14 @@ class ForkServer:
                 stdout=subprocess.DEVNULL,
                 start_new_session=True,
             )
+        self.pid = self._process.pid
         self._reader = threading.Thread(target=self._read, name="straybit-fork-server", daemon=True)
         self._reader.start()
-        try:
-            self._wait(0, START_BUDGET_S)
-        except ForkServerError as error:
-            self.close()
-            raise ForkServerError(f"the fork server did not start: {error}") from None
-        except BaseException:
-            self.close()
-            raise
-
-    @property
-    def pid(self) -> int:
-        """The process id of the fork server."""
-        return self._process.pid
+        with clean_up_on_error(self.close):
+            try:
+                self._wait(0, START_BUDGET_S)
+            except ForkServerError as error:
+                raise ForkServerError(f"the fork server did not start: {error}") from None
 
     @property
     def alive(self) -> bool:
@@ -79,12 +72,11 @@ class ForkServer:
 
     def reserve(self, count: int) -> list[int]:
         """Reserve `count` free ports of 127.0.0.1 for services that bind with SO_REUSEADDR. Raises ForkServerError."""
-        ports: list[int] = self._call("reserve", count)
-        return ports
+        return list(self._call("reserve", count))
 
-    def release(self, ports: Sequence[int]) -> None:
-        """Release reserved ports."""
-        self._call("release", ports)
+    def release(self, ports: Sequence[int], folders: Sequence[Path] = ()) -> None:
+        """Release reserved ports, and undo `tidy` for folders that the harness has removed or wants to keep."""
+        self._call("release", ports, [str(folder) for folder in folders])
 
     def fork(self, target: str, *args: object, errors: Path, on_exit: Callable[[Exited], None] = lambda _: None) -> int:
         """Run `target` (`module:function`) with `args` (plain data) in a child, and return its process id.
@@ -94,8 +86,7 @@ class ForkServer:
         """
         id = next(self._ids)
         self._listeners[id] = on_exit
-        pid: int = self._call("fork", id, target, msgspec.to_builtins(args), str(errors))
-        return pid
+        return int(self._call("fork", id, target, msgspec.to_builtins(args), str(errors)))
 
     def signal(self, pid: int, number: signal.Signals) -> None:
         """Send a signal to a child. Raises ForkServerError if the child has ended."""
@@ -104,10 +95,6 @@ class ForkServer:
     def tidy(self, folder: Path) -> None:
         """Remove `folder` if the harness dies without cleaning up."""
         self._call("tidy", str(folder))
-
-    def untidy(self, folder: Path) -> None:
-        """Do not remove `folder` any more, because the harness has removed it or wants to keep it."""
-        self._call("untidy", str(folder))
 
     def close(self) -> None:
         """Stop the fork server and every child; safe to call twice."""

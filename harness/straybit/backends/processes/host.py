@@ -12,7 +12,7 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from signal import Signals
 
-from straybit.backends import BackendError
+from straybit.backends import BackendError, clean_up_on_error
 from straybit.backends.clock import LIVE
 from straybit.backends.processes.error_log import ErrorLog
 from straybit.backends.processes.fork_server import ForkServer
@@ -63,12 +63,9 @@ class ProcessHost(Processes):
         self._wires: dict[str, str] = {}
         self.proxy = SharingProxy(HOST, self.ports[0], self._wires, self._services)
         self._servers: dict[str, str] = {}
-        try:
+        with clean_up_on_error(self.close):
             self.fork(PROXY, "straybit.backends.processes.programs:proxy", HOST, self.ports[0], wires, sys.path)
             await_proxy(self.proxy, PROXY, self, budget_s=START_S)
-        except BaseException:
-            self.close()
-            raise
 
     # -- for targets ---------------------------------------------------------------------------------------
 

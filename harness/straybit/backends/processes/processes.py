@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from straybit.backends import BackendError
+from straybit.backends import BackendError, clean_up_on_error
 from straybit.backends.folders import cluster_folder, data_folder
 from straybit.backends.lives import Lives
 from straybit.backends.processes.fork_server import ForkServer, ForkServerError
@@ -40,14 +40,11 @@ class Processes(Lives):
         self._programs: dict[str, tuple[str, tuple[object, ...], Callable[[], None]]] = {}
         self._temporary: list[Path] = []
         self.ports: list[int] = []
-        try:
+        with clean_up_on_error(lambda: self.clean(keep=False)):
             self.home = cluster_folder(folder, self._tidy)
             self.logs = self.home / "logs"
             self.data = data_folder(self.home, self._tidy, keep=keep)
             self.ports = fork_server.reserve(ports)
-        except BaseException:
-            self.clean(keep=False)
-            raise
 
     def fork(self, name: str, target: str, *args: object, ready: Callable[[], None] = lambda: None) -> None:
         """Run `target` (`module:function`) with `args` as the service `name`, without waiting for it.
@@ -119,9 +116,7 @@ class Processes(Lives):
                     shutil.rmtree(folder, ignore_errors=True)
         finally:
             with contextlib.suppress(ForkServerError):  # a fork server that has ended holds no folders or ports
-                for folder in self._temporary:
-                    self._fork_server.untidy(folder)
-                self._fork_server.release(self.ports)
+                self._fork_server.release(self.ports, self._temporary)
                 self.ports = []
 
     def _tidy(self, folder: Path) -> None:

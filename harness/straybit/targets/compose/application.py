@@ -13,7 +13,7 @@ from tempfile import gettempdir
 from typing import Any
 from zlib import crc32
 
-from straybit.backends.cleanup import clean_up_on_error
+from straybit.backends import clean_up_on_error
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import ONE_OFF, SERVICE, Containers, service_of
 from straybit.backends.containers.engine import Engine, EngineError, ask_docker, compose_version, without_links

@@ -9,8 +9,7 @@ from pathlib import Path
 
 import msgspec
 
-from straybit.backends import BackendError
-from straybit.backends.cleanup import clean_up_on_error
+from straybit.backends import BackendError, clean_up_on_error
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.engine import Engine, compose_version, find_engine
 from straybit.backends.containers.guardian import Guardian

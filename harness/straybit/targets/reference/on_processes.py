@@ -7,7 +7,7 @@ import threading
 from functools import partial
 from pathlib import Path
 
-from straybit.backends.cleanup import clean_up_on_error
+from straybit.backends import clean_up_on_error
 from straybit.backends.clock import LIVE
 from straybit.backends.observers import Follower, Observers
 from straybit.backends.processes.fork_server import ForkServer
