@@ -2,25 +2,27 @@
 
 from __future__ import annotations
 
-import re
 import shutil
 import sys
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from typing import Any
 
 import msgspec
 
 from straybit.backends import BackendError
 from straybit.backends.containers.engine import (
-    OLDEST_API,
     OLDEST_COMPOSE,
     Engine,
     compose_version,
     find_engine,
+    is_older,
     other_clock,
     without_links,
 )
 from straybit.backends.containers.images import image_doubts, images
+
+OLDEST_API = "1.41"
+"""The API of engine 20.10, the oldest one that was tried."""
 
 
 class Finding(msgspec.Struct, frozen=True):
@@ -74,38 +76,33 @@ def _compose() -> Finding:
         return Finding("docker", "compose plugin", True, compose_version())
     except BackendError as error:
         found = _missing("compose plugin", str(error))
-    oldest = ".".join(map(str, OLDEST_COMPOSE))
-    return msgspec.structs.replace(found, help=f"install the compose plugin, version {oldest} or newer")
+    return msgspec.structs.replace(found, help=f"install the compose plugin, version {OLDEST_COMPOSE} or newer")
 
 
-def _engine(engine: Engine) -> tuple[Finding, ...]:
+def _engine(engine: Engine) -> Iterator[Finding]:
     info = engine.info()
-    found = [_version(engine, info)]
+    yield _version(engine, info)
     if any("rootless" in option for option in info.get("SecurityOptions") or []):
         limited = bool(info.get("MemoryLimit")) and bool(info.get("PidsLimit"))
         help_ = "" if limited else "delegate the cgroup controllers memory and pids to your user, or run it as root"
-        found.append(Finding("docker", "rootless", limited, "the engine runs without root", help_))
+        yield Finding("docker", "rootless", limited, "the engine runs without root", help_)
     if doubt := other_clock(info):
-        found.append(_missing("clock", doubt))
+        yield _missing("clock", doubt)
     why = without_links(engine)
     works = "`straybit follow` works, but no trials" if doubt else "`straybit follow` and trials work"
-    return (*found, Finding("compose", "your own application", not why, why or works))
+    yield Finding("compose", "your own application", not why, why or works)
 
 
 def _version(engine: Engine, info: Mapping[str, Any]) -> Finding:
     seen = f"{info.get('ServerVersion')} at {engine.host}"
-    speaks = engine.ask(lambda api: api.version(), "the engine does not say its version").get("ApiVersion") or ""
-    numbers = tuple(map(int, re.findall(r"\d+", speaks)[:2]))
-    if not numbers or numbers >= OLDEST_API:
+    speaks = engine.version().get("ApiVersion") or ""
+    if not is_older(speaks, OLDEST_API):
         return Finding("docker", "engine", True, seen)
-    oldest = ".".join(map(str, OLDEST_API))
-    help_ = f"API {oldest} is the oldest that will do: install engine 20.10 or newer"
+    help_ = f"API {OLDEST_API} is the oldest that will do: install engine 20.10 or newer"
     return Finding("docker", "engine", False, f"{seen} speaks API {speaks}", help_)
 
 
-def _images(engine: Engine) -> tuple[Finding, ...]:
+def _images(engine: Engine) -> Iterator[Finding]:
     doubts = image_doubts(engine)
-    return tuple(
-        Finding("docker", f"image {name}", name not in doubts, doubts.get(name, "there"), "")
-        for name in images().values()
-    )
+    for name in images().values():
+        yield Finding("docker", f"image {name}", name not in doubts, doubts.get(name, "there"))

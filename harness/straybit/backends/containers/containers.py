@@ -4,15 +4,17 @@ from __future__ import annotations
 
 import re
 import signal
+import threading
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime
 from typing import Any
 
+from docker.types import CancellableStream
+
 from straybit.backends import BackendError
 from straybit.backends.containers.engine import Engine, EngineError
-from straybit.backends.containers.followers import EventFollower
 from straybit.backends.lives import Lives
 
 GRACE_S = 3
@@ -20,6 +22,8 @@ GRACE_S = 3
 GONE_S = 10.0
 """Time from SIGKILL until the engine must report that the container is gone."""
 LOOK_S = 1.0
+END_S = 2.0
+"""Time limit for the stream of events to end."""
 SERVICE, NUMBER, ONE_OFF = (f"com.docker.compose.{name}" for name in ("service", "container-number", "oneoff"))
 """Labels of the containers that compose creates."""
 TAIL = 10_000
@@ -29,14 +33,6 @@ TAIL = 10_000
 def service_of(name: str) -> str:
     """Return the service of a container: the first one has the name of its service, the second one is `web#2`."""
     return name.partition("#")[0]
-
-
-class _Container:
-    """The container of one service, and its published ports."""
-
-    def __init__(self, summary: Mapping[str, Any]) -> None:
-        self.id = str(summary["Id"])
-        self.ports = _ports(summary.get("Ports") or [])
 
 
 class Containers(Lives):
@@ -49,8 +45,10 @@ class Containers(Lives):
         super().__init__(harness)
         self._engine = engine
         self._label = label
-        self._containers: dict[str, _Container] = {}
-        self._events: EventFollower | None = None
+        self._containers: dict[str, str] = {}  # the id of each container
+        self._ports: dict[str, dict[int, int]] = {}  # for each container, where its ports are published
+        self._reader: threading.Thread | None = None
+        self._events: CancellableStream[dict[str, Any]] | None = None
 
     def __iter__(self) -> Iterator[str]:
         return iter(self._containers)
@@ -60,29 +58,41 @@ class Containers(Lives):
         for summary in sorted(self._engine.containers(self._label), key=lambda one: one["Labels"].get(NUMBER, "")):
             labels = summary["Labels"]
             if labels.get(ONE_OFF) == "False":  # not one of `docker compose run`, or of `docker run` with its image
-                name = labels[SERVICE]
-                self._containers[f"{name}#{labels[NUMBER]}" if name in self._containers else name] = _Container(summary)
+                name = f"{labels[SERVICE]}#{labels[NUMBER]}" if labels[SERVICE] in self._containers else labels[SERVICE]
+                self._containers[name] = summary["Id"]
+                published = [port for port in summary.get("Ports") or [] if port.get("PublicPort")]
+                self._ports[name] = {int(port["PrivatePort"]): int(port["PublicPort"]) for port in published}
         self.add(self._containers)
 
     def port(self, name: str, inner: int) -> int:
         """Return the port on 127.0.0.1 at which a container's port is published. Raises BackendError."""
-        container = self._containers.get(name)
-        if container is None or inner not in container.ports:
+        if inner not in self._ports.get(name, {}):
             raise BackendError(f"{name} does not publish its port {inner}; its last words:\n{self.last_words(name)}")
-        return container.ports[inner]
+        return self._ports[name][inner]
 
     def watch(self) -> None:
         """Follow the engine's events until `close`, and find the containers that have ended already."""
-        names = {container.id: name for name, container in self._containers.items()}
-        self._events = EventFollower(self._engine, self._label, names, self._event, self.lose_engine)
+        names = {id: name for name, id in self._containers.items()}
+        filters = {"label": self._label, "type": "container", "event": ["die", "oom", "start", "kill"]}
+        since = int(time.time()) - 1  # the engine answers a moment before it subscribes to its events
+        self._events = self._engine.ask(
+            lambda api: api.events(since=since, filters=filters, decode=True), "events cannot be followed"
+        )
+        self._reader = threading.Thread(
+            target=self._read_events, args=(self._events, names), name="straybit-engine-events", daemon=True
+        )
+        self._reader.start()
         for summary in self._engine.containers(self._label):
             if summary["State"] in {"created", "exited", "dead"} and summary["Id"] in names:
                 self._look_whether_ended(names[summary["Id"]])
 
     def close(self) -> None:
         """Stop following the engine's events."""
+        self.closing()
         if self._events is not None:
             self._events.close()
+        if self._reader is not None:
+            self._reader.join(END_S)
 
     def _look_whether_ended(self, name: str) -> None:
         """Check whether one container has ended, in case its event does not arrive."""
@@ -90,7 +100,18 @@ class Containers(Lives):
         if not state["Running"]:
             self.died(name, _status(state["ExitCode"]), time.monotonic(), oom=bool(state.get("OOMKilled")))
 
-    # -- what the engine tells -------------------------------------------------------------------------------------
+    # -- what the engine reports -----------------------------------------------------------------------------------
+
+    def _read_events(self, events: Iterable[Mapping[str, Any]], names: Mapping[str, str]) -> None:
+        """Handle events until their stream ends. `names` has the services by the ids of their containers."""
+        why = "it closed the connection"
+        try:
+            for event in events:
+                actor, ago_s = event["Actor"], max(0.0, time.time() - event["timeNano"] / 1e9)
+                self._event(event["Action"], names.get(actor["ID"], ""), actor["Attributes"], time.monotonic() - ago_s)
+        except Exception as error:
+            why = str(error)
+        self.lose_engine(why)
 
     def _event(self, kind: str, name: str, attributes: Mapping[str, str], t: float) -> None:
         if kind == "oom":
@@ -117,7 +138,7 @@ class Containers(Lives):
 
     def log(self, name: str, *, after: float = 0.0, tail: int = TAIL) -> list[tuple[float, str]]:
         """Return the last lines of a container's output, each with its time on the engine's wall clock."""
-        id = self._containers[name].id
+        id = self._containers[name]
         data: bytes = self._engine.ask(
             lambda api: api.logs(id, since=int(after) or None, tail=tail, timestamps=True), f"{name} has no log"
         )
@@ -129,7 +150,7 @@ class Containers(Lives):
         what = f"{words[-1]!r} failed in {name}"
         if name not in self._containers:
             raise EngineError(f"{what}: it has no container; start it")
-        made = self._engine.ask(lambda api: api.exec_create(self._containers[name].id, [*words]), what)
+        made = self._engine.ask(lambda api: api.exec_create(self._containers[name], [*words]), what)
         output: bytes = self._engine.ask(lambda api: api.exec_start(made["Id"]), what)
         text = output.decode(errors="backslashreplace")
         if check and self._engine.ask(lambda api: api.exec_inspect(made["Id"]), what)["ExitCode"]:
@@ -140,9 +161,9 @@ class Containers(Lives):
 
     def last_words(self, name: str) -> str:
         """Return the last lines of a container's output, for an error message."""
-        container = self._containers.get(name)
+        id = self._containers.get(name)
         try:
-            said = self._engine.api.logs(container.id, tail=4).decode(errors="replace") if container else ""
+            said = self._engine.api.logs(id, tail=4).decode(errors="replace") if id else ""
         except Exception as error:
             said = str(error)
         return "\n".join(f"  {line}" for line in said.splitlines()) or "  (it wrote nothing)"
@@ -156,18 +177,16 @@ class Containers(Lives):
 
     def pause(self, name: str) -> None:
         """See Services.pause."""
-        id = self._containers[name].id
         self.set_paused(name, True)
         try:
-            self._engine.ask(lambda api: api.pause(id), f"{name} cannot be paused")
+            self._engine.ask(lambda api: api.pause(self._containers[name]), f"{name} cannot be paused")
         except EngineError:
             self.set_paused(name, False)
             raise
 
     def unpause(self, name: str) -> None:
         """See Services.unpause."""
-        id = self._containers[name].id
-        self._engine.ask(lambda api: api.unpause(id), f"{name} cannot go on")
+        self._engine.ask(lambda api: api.unpause(self._containers[name]), f"{name} cannot go on")
         self.set_paused(name, False)
 
     def terminate(self, name: str) -> None:
@@ -180,29 +199,27 @@ class Containers(Lives):
 
     def start(self, name: str) -> None:
         """See Services.start."""
-        container = self._containers[name]
         if self.ended(name) is None:
             raise BackendError(f"{name} is still there; end it first")
         self.starting(name)
         try:
-            self._engine.ask(lambda api: api.start(container.id), f"{name} cannot be started")
+            self._engine.ask(lambda api: api.start(self._containers[name]), f"{name} cannot be started")
         except EngineError:
             self.ending(name)
             with suppress(EngineError):
                 self._look_whether_ended(name)
             raise
         ports = self.inspect(name)["NetworkSettings"]["Ports"] or {}
-        container.ports = {int(inner.partition("/")[0]): int(at[0]["HostPort"]) for inner, at in ports.items() if at}
+        self._ports[name] = {int(own.partition("/")[0]): int(at[0]["HostPort"]) for own, at in ports.items() if at}
 
     def pid(self, name: str) -> int:
         """See Services.pid. The id belongs to the engine's machine."""
         return int(self.inspect(name)["State"]["Pid"])
 
     def _ask_to_end(self, name: str) -> str:
-        id = self._containers[name].id
         if self.ending(name):  # a paused process does not handle signals
-            self._engine.ask(lambda api: api.unpause(id), f"{name} cannot go on")
-        return id
+            self.unpause(name)
+        return self._containers[name]
 
     def _await_gone(self, name: str) -> None:
         """Wait for the engine's event, and check the container directly in case the event does not arrive."""
@@ -216,14 +233,11 @@ class Containers(Lives):
 
     def inspect(self, name: str) -> dict[str, Any]:
         """Return all that the engine knows about a container."""
-        container = self._containers[name]
-        return self._engine.ask(lambda api: api.inspect_container(container.id), f"{name} cannot be looked at")
+        return self._engine.ask(
+            lambda api: api.inspect_container(self._containers[name]), f"{name} cannot be looked at"
+        )
 
 
 def _status(code: str | int) -> int:
     """Convert a container's exit code, which is 128 plus the number of the signal that killed it."""
     return int(code) if int(code) <= 128 else 128 - int(code)
-
-
-def _ports(published: list[dict[str, Any]]) -> dict[int, int]:
-    return {int(port["PrivatePort"]): int(port["PublicPort"]) for port in published if port.get("PublicPort")}

@@ -16,25 +16,18 @@ from urllib.parse import urlsplit
 
 import docker
 import docker.errors
-import docker.utils
 import msgspec
 import requests
 
-from straybit.backends import BackendError
+from straybit.backends import BackendError, clean_up_on_error
 
-OLDEST_COMPOSE = (2, 24)
+OLDEST_COMPOSE = "2.24"
 """The first version in which `configs` can have their content in the file, and merges leave `networks` unchanged."""
-OLDEST_API = (1, 41)
-"""The API of engine 20.10, the oldest one that was tried."""
 ANSWER_S = 20
 """Time limit for an answer. The engine serialises much of its work, and twenty containers may be waiting."""
 COMPOSE_S = 120.0
 VERSION_S = 20.0
 USUAL = "unix:///var/run/docker.sock"
-
-
-def _dotted(numbers: Sequence[int]) -> str:
-    return ".".join(map(str, numbers))
 
 
 _HINTS = (
@@ -105,6 +98,10 @@ class Engine:
         """Return the engine's description of itself."""
         return self.ask(lambda api: api.info(), "the engine says nothing of itself")
 
+    def version(self) -> dict[str, Any]:
+        """Return the versions of the engine, its components and its API."""
+        return self.ask(lambda api: api.version(), "the engine does not say its version")
+
     def close(self) -> None:
         """Close the connections."""
         self.api.close()
@@ -123,14 +120,9 @@ def find_engine(*, any_clock: bool = False) -> Engine:
     except (docker.errors.DockerException, requests.RequestException, OSError) as error:
         raise EngineError(_absent(place.host, _said(error)), _said(error)) from None
     engine = Engine(client, place.host)
-    try:
-        doubt = "" if any_clock else other_clock(engine.info())
-    except BaseException:
-        engine.close()
-        raise
-    if doubt:
-        engine.close()
-        raise EngineError(doubt)
+    with clean_up_on_error(engine.close):
+        if not any_clock and (doubt := other_clock(engine.info())):
+            raise EngineError(doubt)
     return engine
 
 
@@ -153,7 +145,7 @@ def without_links(engine: Engine) -> str:
     """Return why this engine cannot put proxies into a compose application; empty if it can."""
     if urlsplit(engine.host).hostname not in (None, "localhost", "127.0.0.1", "::1"):
         return "the engine is on another host, where the proxies cannot be reached; run straybit there"
-    is_podman = "podman" in str(engine.ask(lambda api: api.version(), "the engine does not say its version")).lower()
+    is_podman = "podman" in str(engine.version()).lower()
     return "Podman has no `links`, which lead services to the proxies; use Docker" if is_podman else ""
 
 
@@ -193,14 +185,12 @@ def _tls() -> docker.TLSConfig | None:
     if not verify and not os.environ.get("DOCKER_TLS"):
         return None
     folder = os.environ.get("DOCKER_CERT_PATH") or os.environ.get("DOCKER_CONFIG") or str(Path.home() / ".docker")
-    variables = {"DOCKER_HOST": os.environ["DOCKER_HOST"], "DOCKER_CERT_PATH": folder}
+    own = f"{folder}/cert.pem", f"{folder}/key.pem"
     try:
-        found = docker.utils.kwargs_from_env({**variables, **({"DOCKER_TLS_VERIFY": verify} if verify else {})})
+        return docker.TLSConfig(client_cert=own, ca_cert=f"{folder}/ca.pem", verify=bool(verify))
     except docker.errors.DockerException as error:
         why = " ".join(str(error).split()).partition(". ")[0]
         raise EngineError(f"TLS needs ca.pem, cert.pem and key.pem in {folder} (DOCKER_CERT_PATH): {why}") from None
-    tls: docker.TLSConfig | None = found.get("tls")
-    return tls
 
 
 def compose_version() -> str:
@@ -211,15 +201,20 @@ def compose_version() -> str:
     except EngineError as error:
         if not error.said:
             raise
-        why = f"no working Docker Compose plugin was found; install it, version {_dotted(OLDEST_COMPOSE)} or newer"
+        why = f"no working Docker Compose plugin was found; install it, version {OLDEST_COMPOSE} or newer"
         raise EngineError(why, error.said) from None  # without the plugin, the client only prints its own help
-    numbers = tuple(map(int, re.findall(r"\d+", found)[:2]))
-    if numbers and numbers < OLDEST_COMPOSE:
+    if is_older(found, OLDEST_COMPOSE):
         raise EngineError(
-            f"the compose plugin is version {found}, and {_dotted(OLDEST_COMPOSE)} is the oldest that will do; "
+            f"the compose plugin is version {found}, and {OLDEST_COMPOSE} is the oldest that will do; "
             "install that or a newer one"
         )
     return found
+
+
+def is_older(version: str, oldest: str) -> bool:
+    """Return whether a version is older than `oldest`, by their first two numbers. One without numbers is not."""
+    found, needed = ([int(number) for number in re.findall(r"\d+", text)[:2]] for text in (version, oldest))
+    return bool(found) and found < needed
 
 
 def ask_docker(

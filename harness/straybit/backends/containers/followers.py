@@ -1,25 +1,21 @@
-"""Threads that follow what the engine streams: each container's output into files, and events."""
+"""Follow the output of a container, and write it to files."""
 
 from __future__ import annotations
 
 import threading
-import time
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import Any
 
 from straybit.backends.containers.engine import Engine
 
-END_S = 2.0
-"""Time limit for the stream of events to end."""
 LAST_S = 10.0
 """Time limit for the rest of a container's output to arrive, before its output after a restart is read."""
 
 
 class LogFollower:
-    """Writes a container's output to `log` as it comes, and lines that are not JSON objects to `errors`.
+    """Writes a container's output to `log` as it arrives, and lines that are not JSON objects to `errors`.
 
-    After a restart the engine gives the whole log again; what was written already is skipped.
+    After a restart the engine sends the whole log again; what was written already is skipped.
     """
 
     def __init__(self, engine: Engine, id: str, log: Path, errors: Path) -> None:
@@ -73,53 +69,3 @@ class LogFollower:
                     log.write(structured)
                 if other:
                     errors.write(other)
-
-
-class EventFollower:
-    """Calls `on_event(kind, service, attributes, t)` for each event of containers with `label`, from now on.
-
-    `names` has the services by the ids of their containers.
-    `t` is on the monotonic clock. `on_end(why)` is called when the engine ends the stream.
-    """
-
-    def __init__(
-        self,
-        engine: Engine,
-        label: str,
-        names: Mapping[str, str],
-        on_event: Callable[[str, str, Mapping[str, str], float], None],
-        on_end: Callable[[str], None],
-    ) -> None:
-        self._names = names
-        self._on_event = on_event
-        self._on_end = on_end
-        self._closing = False
-        filters = {"label": label, "type": "container", "event": ["die", "oom", "start", "kill"]}
-        since = int(time.time()) - 1  # the engine answers a moment before it subscribes to its events
-        self._stream = engine.ask(
-            lambda api: api.events(since=since, filters=filters, decode=True), "events cannot be followed"
-        )
-        self._thread = threading.Thread(target=self._follow, name="straybit-engine-events", daemon=True)
-        self._thread.start()
-
-    def close(self) -> None:
-        """End the stream."""
-        self._closing = True
-        self._stream.close()
-        self._thread.join(END_S)
-
-    def _follow(self) -> None:
-        why = "it closed the connection"
-        try:
-            for event in self._stream:
-                self._take(event)
-        except Exception as error:
-            why = str(error)
-        if not self._closing:
-            self._on_end(why)
-
-    def _take(self, event: Mapping[str, Any]) -> None:
-        attributes = event["Actor"]["Attributes"]
-        ago_s = time.time() - event["timeNano"] / 1e9
-        name = self._names.get(event["Actor"]["ID"], "")
-        self._on_event(event["Action"], name, attributes, time.monotonic() - max(0.0, ago_s))

@@ -33,20 +33,18 @@ class Leftover(msgspec.Struct, frozen=True):
 def leftovers(engine: Engine) -> tuple[Leftover, ...]:
     """Return every run that has anything in the engine, sorted by name. Raises EngineError."""
     filters = {"label": RUN}
-    found: dict[str, dict[str, list[dict[str, Any]]]] = {}
     listed = {
         "containers": engine.containers(RUN),
         "networks": engine.ask(lambda api: api.networks(filters=filters), "networks cannot be listed"),
         "volumes": engine.ask(lambda api: api.volumes(filters=filters), "volumes cannot be listed")["Volumes"] or [],
     }
-    for kind, things in listed.items():
-        for thing in things:
-            found.setdefault(thing["Labels"][RUN], {}).setdefault(kind, []).append(thing)
-    return tuple(_leftover(run, kinds) for run, kinds in sorted(found.items()))
+    runs = {thing["Labels"][RUN] for things in listed.values() for thing in things}
+    return tuple(_leftover(run, listed) for run in sorted(runs))
 
 
-def _leftover(run: str, kinds: dict[str, list[dict[str, Any]]]) -> Leftover:
-    owner = next((t["Labels"].get(OWNER, "") for things in kinds.values() for t in things), "")
+def _leftover(run: str, listed: dict[str, list[dict[str, Any]]]) -> Leftover:
+    kinds = {kind: [thing for thing in things if thing["Labels"][RUN] == run] for kind, things in listed.items()}
+    owner = next(thing["Labels"].get(OWNER, "") for things in kinds.values() for thing in things)
     names = {kind: tuple(sorted(map(_name, things))) for kind, things in kinds.items()}
     return Leftover(run, owner, is_alive(owner), **names)
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import socket
+from contextlib import suppress
 from pathlib import Path
 
 RUN, OWNER = "straybit.run", "straybit.owner"
@@ -43,21 +44,13 @@ def is_alive(owner: str) -> bool | None:
 
 
 def _where() -> str:
-    return f"{_boot()}/{_namespace()}"
-
-
-def _boot() -> str:
-    try:
-        return BOOT.read_text().strip()
-    except OSError:
-        return ""
-
-
-def _namespace() -> str:
-    try:
-        return "".join(filter(str.isdigit, str(NUMBERS.readlink())))
-    except OSError:
-        return ""
+    """Return `BOOT/NAMESPACE` of this process."""
+    boot = namespace = ""
+    with suppress(OSError):
+        boot = BOOT.read_text().strip()
+    with suppress(OSError):
+        namespace = "".join(filter(str.isdigit, str(NUMBERS.readlink())))
+    return f"{boot}/{namespace}"
 
 
 def _state_and_start(pid: int) -> tuple[str, str]:

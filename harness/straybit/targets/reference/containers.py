@@ -69,9 +69,9 @@ class ClusterContainers(Containers):
         """Write every container's output to the log folder, and follow the engine's events."""
         self.on_exit = on_exit
         self.watch()
-        for name, container in self._containers.items():
+        for name, id in self._containers.items():
             log, errors = (self.home / "logs" / f"{name}.{end}" for end in _ENDINGS[name in _PROXIES])
-            self._followers[name] = LogFollower(self._engine, container.id, log, errors)
+            self._followers[name] = LogFollower(self._engine, id, log, errors)
             self._follow_log(name)
 
     def _follow_log(self, name: str) -> None:
@@ -118,7 +118,6 @@ class ClusterContainers(Containers):
 
     def clean(self, keep: bool) -> None:
         """See Services.clean. The data is always removed, because nobody can use the volume afterwards."""
-        self.closing()
         self.close()
         try:
             self._guardian.close()
