@@ -13,13 +13,36 @@ from pathlib import Path
 import msgspec
 
 from straybit.campaign.executors import Lanes
-from straybit.campaign.figures import Tally
-from straybit.campaign.space import Plan
 from straybit.campaign.stop import Stop
 from straybit.campaign.store import Store, journal_paths
 from straybit.journal import records
 from straybit.journal.file import Journal
 from straybit.journal.head import describe_run
+from straybit.outcome import DANGEROUS
+
+
+class Tally(msgspec.Struct, frozen=True):
+    """Progress of a campaign: `done` of `planned` trials have a result, which is `dangerous` for so many flips.
+
+    `played` and `elapsed_s` are about this session. `stopped` says why it stopped early, if it did.
+    """
+
+    planned: int
+    done: int
+    dangerous: int
+    played: int
+    elapsed_s: float
+    stopped: str = ""
+
+    @property
+    def per_second(self) -> float:
+        """Trials per second in this session."""
+        return self.played / self.elapsed_s if self.elapsed_s else 0.0
+
+    def line(self) -> str:
+        """Return the progress in one line, with the time that the rest takes at this session's rate."""
+        left = f", {(self.planned - self.done) * self.elapsed_s / self.played:.0f} s left" if self.played else ""
+        return f"{self.done} of {self.planned} trials, {self.per_second:.1f}/s{left}, {self.dangerous} dangerous"
 
 
 def conduct(
@@ -36,39 +59,48 @@ def conduct(
     Finished trials are saved even if an exception is raised, and a later call continues after them.
     Raises ExecutorError, OSError, KeyboardInterrupt, and what playing a trial raises (BackendError).
     """
-    if store.done() and not journal_paths(folder):  # the trials are only in the database, which `save` replaces
+    if store.done and not journal_paths(folder):  # the trials are only in the database, which `save` replaces
         with _open_journal(store, folder, command) as journal:
             for trial in store.trials():
                 journal.write(trial)
     store.save(folder)
-    plan = store.plan
-    done = store.done()
-    pending = [spec for spec in plan.trials() if spec.id not in done]
-    tally = Tally(len(plan.flips), store.trials(), time.monotonic)
-    tally.stopped = stop.reason(tally.counts, 0.0)
+    pending, began = store.pending(), time.monotonic()
+    tally = _count(store, stop, played=0, elapsed_s=0.0)
     if pending and not tally.stopped:
-        with (
-            _open_journal(store, folder, command) as journal,
-            closing(lanes.run(store.backend, pending)) as ended,
-        ):
-            for one in ended:
+        with _open_journal(store, folder, command) as journal, closing(lanes.run(store.backend, pending)) as ended:
+            for played, one in enumerate(ended, 1):
                 for trial in one.attempts:
                     journal.write(trial)
                     store.put(trial)
-                tally.add(one)
+                tally = _count(store, stop, played=played, elapsed_s=time.monotonic() - began)
                 progress(tally)
-                tally.stopped = stop.reason(tally.counts, tally.elapsed_s)
                 if tally.stopped:
                     break
     return tally
 
 
+def _count(store: Store, stop: Stop, *, played: int, elapsed_s: float) -> Tally:
+    dangerous = sum(store.counts[outcome] for outcome in DANGEROUS)
+    return Tally(len(store.plan.flips), store.done, dangerous, played, elapsed_s, stop.reason(store.counts, elapsed_s))
+
+
 @contextmanager
 def _open_journal(store: Store, folder: Path, command: str) -> Iterator[Journal]:
     """Start this session's journal with the plan in it. Exceptions of the block are recorded and raised again."""
-    with Journal(_next_journal(folder)) as journal:
-        journal.write(_head(folder.name, store.plan, store.backend, command))
-        journal.write(records.Campaign(backend=store.backend, plan=msgspec.to_builtins(store.plan)))
+    plan, number = store.plan, len(journal_paths(folder)) + 1
+    head = describe_run(
+        f"{'census' if plan.whole else 'sample'} {plan.message.aimed}",
+        command=command,
+        id=folder.name,
+        backend=store.backend,
+        seed=plan.setup.seed,
+        defences=plan.setup.defences,
+        servers={} if plan.setup.target else {"eu": (plan.setup.nodes, 0)},
+        target=plan.setup.target or "reference",
+    )
+    with Journal(folder / ("journal.ndjson" if number == 1 else f"journal-{number}.ndjson")) as journal:
+        journal.write(head)
+        journal.write(records.Campaign(backend=store.backend, plan=msgspec.to_builtins(plan)))
         try:
             yield journal
         except KeyboardInterrupt:
@@ -80,21 +112,3 @@ def _open_journal(store: Store, folder: Path, command: str) -> Iterator[Journal]
         finally:
             journal.write(records.RunEnded())
             store.save(folder)
-
-
-def _next_journal(folder: Path) -> Path:
-    number = len(journal_paths(folder)) + 1
-    return folder / ("journal.ndjson" if number == 1 else f"journal-{number}.ndjson")
-
-
-def _head(name: str, plan: Plan, backend: str, command: str) -> records.RunStarted:
-    return describe_run(
-        f"{'census' if plan.whole else 'sample'} {plan.message.aimed}",
-        command=command,
-        id=name,
-        backend=backend,
-        seed=plan.setup.seed,
-        defences=plan.setup.defences,
-        servers={} if plan.setup.target else {"eu": (plan.setup.nodes, 0)},
-        target=plan.setup.target or "reference",
-    )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
+from collections import Counter
 from contextlib import closing
 from pathlib import Path
 
@@ -10,8 +11,9 @@ import google_crc32c
 import msgspec
 
 from straybit.campaign.space import Plan
+from straybit.campaign.spec import TrialSpec
 from straybit.journal.file import intact_records
-from straybit.journal.records import Campaign, Trial
+from straybit.journal.records import Campaign, Trial, TrialKind
 from straybit.outcome import Outcome
 from straybit.released.campaigns import records_of
 
@@ -29,22 +31,34 @@ class StoreError(RuntimeError):
 
 
 class Store:
-    """The trials of a plan that have a result, each counted once."""
+    """The trials of a plan that have a result, each counted once. `counts` has their outcomes, without controls."""
 
     def __init__(self, plan: Plan, backend: str) -> None:
         self.plan = plan
         self.backend = backend
+        self.counts: Counter[Outcome] = Counter()
         self._trials: dict[int, Trial] = {}
 
     def put(self, trial: Trial) -> None:
         """Keep the last verdict of each trial. An INVALID attempt does not replace an earlier result."""
         number = int(trial.id.rpartition("-")[2])
-        if number not in self._trials or trial.outcome is not Outcome.INVALID:
+        earlier = self._trials.get(number)
+        if earlier is None or trial.outcome is not Outcome.INVALID:
             self._trials[number] = trial
+            if trial.kind is TrialKind.FAULT:
+                self.counts[trial.outcome] += 1
+            if earlier is not None and earlier.kind is TrialKind.FAULT:
+                self.counts[earlier.outcome] -= 1
 
-    def done(self) -> frozenset[str]:
-        """Return the ids of trials that have a result."""
-        return frozenset(trial.id for trial in self._trials.values())
+    @property
+    def done(self) -> int:
+        """Number of trials that have a result."""
+        return len(self._trials)
+
+    def pending(self) -> list[TrialSpec]:
+        """Return the trials of the plan that have no result yet."""
+        done = {trial.id for trial in self._trials.values()}
+        return [spec for spec in self.plan.trials() if spec.id not in done]
 
     def trials(self) -> tuple[Trial, ...]:
         """Return every trial's record, in the plan's order."""

@@ -11,9 +11,8 @@ from pathlib import Path
 import click
 from rich.console import Console
 
-from straybit.campaign.conduct import conduct
+from straybit.campaign.conduct import Tally, conduct
 from straybit.campaign.diff import check_comparable, newly_dangerous, read_map
-from straybit.campaign.figures import Tally
 from straybit.campaign.golden import golden
 from straybit.campaign.map import Map, draw_map
 from straybit.campaign.space import Margin, Plan, census, sample
@@ -134,7 +133,7 @@ def command(
                 check_comparable(before, str(plan.message.aimed))
             folder, store = _make_folder(out, aimed, plan), Store(plan, backend)
         with closing(open_executor(lanes, scheduler)) as executor, _show_progress(as_json=as_json) as progress:
-            if len(store.done()) < len(store.plan.flips) and not rebuild:
+            if store.done < len(store.plan.flips) and not rebuild:
                 golden(store.plan, executor, store.backend)
             ended = conduct(store, folder, executor, stop=stop, command=command_line(), progress=progress)
         words = defended(store.plan.setup.defences)

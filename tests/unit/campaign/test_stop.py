@@ -1,14 +1,11 @@
 """When a campaign stops early, and how it counts its progress."""
 
-import itertools
 from collections import Counter
 
 import pytest
-from campaign_samples import FIELDS, PLAN, one
 
-from straybit.campaign.figures import Tally
+from straybit.campaign.conduct import Tally
 from straybit.campaign.stop import Stop, read_duration, read_stop
-from straybit.campaign.worker import Attempts
 from straybit.outcome import Outcome
 
 
@@ -51,32 +48,11 @@ def test_a_duration_that_cannot_be_is_refused(text):
 
 def test_the_count_knows_its_rate_and_what_is_left():
     """The rate is that of this session, ten trials in ten seconds; trials of earlier sessions count as done."""
-    clock = itertools.count(start=3.0, step=1.0)
-    now = next(clock)
-    specs = PLAN.trials()
-    tally = Tally(len(specs), [one(spec, {}) for spec in specs[:11]], lambda: now)
-    for spec in specs[11:21]:
-        now = next(clock)
-        tally.add(Attempts((one(spec, dict.fromkeys(FIELDS, "SPREAD")),), 1))
-    assert (tally.done, tally.played) == (21, 10)
-    assert tally.left_s == pytest.approx(120)
-    assert (tally.elapsed_s, tally.per_second) == (10.0, 1.0)
-    assert tally.line() == f"21 of 141 trials, 1.0/s, 120 s left, {tally.dangerous} dangerous"
-    assert tally.dangerous == 9
-    assert sum(tally.counts.values()) == 19  # two were controls
+    tally = Tally(planned=141, done=21, dangerous=9, played=10, elapsed_s=10.0)
+    assert tally.line() == "21 of 141 trials, 1.0/s, 120 s left, 9 dangerous"
 
 
 def test_before_the_first_trial_there_is_no_rate():
     """There is no rate and no time left, and no division by zero."""
-    tally = Tally(141, [], lambda: 7.0)
-    assert (tally.left_s, tally.per_second, tally.elapsed_s) == (None, 0.0, 0.0)
+    tally = Tally(planned=141, done=0, dangerous=0, played=0, elapsed_s=0.0)
     assert tally.line() == "0 of 141 trials, 0.0/s, 0 dangerous"
-
-
-def test_a_trial_with_a_new_verdict_is_counted_once():
-    """The trial's damage appeared late, and was reported with the next trial."""
-    first, second = [spec for spec in PLAN.trials() if not spec.parsed()[0].control][:2]
-    tally = Tally(2, [one(first, {})], lambda: 7.0)
-    tally.add(Attempts((one(first, dict.fromkeys(FIELDS, "CRASH")), one(second, {})), 1))
-    assert (tally.done, tally.played, tally.dangerous) == (2, 1, 1)
-    assert tally.counts == Counter({Outcome.CRASH: 1, Outcome.MASKED: 1})

@@ -1,21 +1,24 @@
 """The results of a campaign: a trial counts once, nothing is played twice, and the database is a copy."""
 
+import itertools
 import sqlite3
+from collections import Counter
 from contextlib import closing, suppress
+from types import SimpleNamespace
 
 import google_crc32c
 import msgspec
 import pytest
 from campaign_samples import FIELDS, MESSAGE, PLAN, one, played, replace
 
-from straybit.campaign.conduct import conduct
+from straybit.campaign.conduct import Tally, conduct
 from straybit.campaign.space import census
 from straybit.campaign.spec import Setup
 from straybit.campaign.stop import Stop
 from straybit.campaign.store import DATABASE, Store, StoreError, journal_paths, read_campaign
 from straybit.campaign.worker import Attempts
 from straybit.journal.file import read_journal
-from straybit.journal.records import Interrupted
+from straybit.journal.records import Interrupted, Trial
 from straybit.outcome import Outcome
 
 
@@ -53,6 +56,35 @@ def test_a_trial_counts_once(store):
     store.put(one(second, dict.fromkeys(FIELDS, "INVALID")))
     store.put(one(second, dict.fromkeys(FIELDS, "HANG")))
     assert [str(trial.outcome) for trial in store.trials()] == ["SPREAD", "HANG"]
+    assert (store.done, store.counts) == (2, Counter({Outcome.SPREAD: 1, Outcome.HANG: 1}))
+
+
+def test_a_control_that_the_host_failed_once_does_not_stop_a_campaign(store, tmp_path):
+    """Such an attempt is not marked as a control. It used to count for `--stop-at INVALID` after a good one."""
+
+    class FailsOnce(Lanes):
+        def run(self, backend, specs):
+            for spec in specs:
+                yield Attempts((Trial(id=spec.id, outcome=Outcome.INVALID, flips=spec.flips), one(spec, {})), 1)
+
+    tally = conduct(store, tmp_path, FailsOnce(), stop=Stop({Outcome.INVALID: 1}))
+    assert (tally.stopped, tally.done) == ("", tally.planned)
+
+
+def test_progress_counts_earlier_sessions_and_new_verdicts_once(store, tmp_path, monkeypatch):
+    """The rate is that of this session. The damage of an earlier trial appears late, and comes with the next one."""
+    monkeypatch.setattr("straybit.campaign.conduct.time", SimpleNamespace(monotonic=itertools.count(3.0).__next__))
+    for trial in played(PLAN, {})[:11]:
+        store.put(trial)
+
+    class Late(Lanes):
+        def run(self, backend, specs):
+            for spec in specs[:10]:
+                yield Attempts((one(PLAN.trials()[1], dict.fromkeys(FIELDS, "CRASH")), one(spec, self.ends)), 1)
+
+    tally = conduct(store, tmp_path, Late(dict.fromkeys(FIELDS, "SPREAD")))
+    assert tally == Tally(planned=141, done=21, dangerous=10, played=10, elapsed_s=10.0)
+    assert store.counts == Counter({Outcome.MASKED: 9, Outcome.CRASH: 1, Outcome.SPREAD: 9})  # two were controls
 
 
 def test_rows_stand_in_the_plans_order_whatever_ended_first(store):
@@ -109,7 +141,7 @@ def test_what_a_worker_raises_ends_the_session_and_keeps_what_was_done(store, tm
     """The error is raised again and recorded in the journal."""
     with pytest.raises(OSError, match="disk full"):
         conduct(store, tmp_path, Lanes(dies_at=3, error=OSError("disk full")))
-    assert len(store.done()) == 3
+    assert store.done == 3
     assert b'"event":"error","what":"OSError: disk full"' in journal_paths(tmp_path)[0].read_bytes()
 
 
@@ -125,7 +157,7 @@ def test_a_campaign_is_read_from_its_journals_alone(store, tmp_path):
     first = journal_paths(tmp_path)[0]
     first.write_bytes(first.read_bytes()[:-300])
     again = read_campaign(tmp_path)
-    assert len(PLAN.flips) - 3 < len(again.done()) < len(PLAN.flips)
+    assert len(PLAN.flips) - 3 < again.done < len(PLAN.flips)
     conduct(again, tmp_path, Lanes(ends))
     assert again.trials() == store.trials()
 
