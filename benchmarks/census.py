@@ -14,7 +14,7 @@ import msgspec
 
 from straybit.campaign.conduct import conduct
 from straybit.campaign.executors import Here, Lanes, ProcessLanes
-from straybit.campaign.golden import golden
+from straybit.campaign.golden import play_golden_runs
 from straybit.campaign.map import draw_map
 from straybit.campaign.space import census
 from straybit.campaign.spec import Aimed, Setup, TrialSpec
@@ -75,7 +75,7 @@ def _one(backend: str, count: int, defences: str, nodes: int, *, repair: bool, o
     lanes = _lanes(count)
     with closing(lanes):
         store = Store(plan, backend)
-        golden(plan, lanes, backend)
+        play_golden_runs(plan, lanes, backend)
         tally = conduct(store, folder, lanes)
         found = draw_map(plan, store.trials(), backend=backend)
     write_map(found, folder)
@@ -101,7 +101,7 @@ def _controls(backend: str, count: int, trials: int, nodes: int) -> dict[str, ob
     began = time.monotonic()
     with closing(lanes):
         specs = [TrialSpec(id=f"control-{n}", flips=(flip,), setup=setup) for n, flip in enumerate(flips)]
-        played = [done.trial for done in lanes.run(backend, specs)]
+        played = [attempts[-1] for attempts in lanes.run(backend, specs)]
     took = time.monotonic() - began
     return {
         "what": f"{backend}: {trials} controls",

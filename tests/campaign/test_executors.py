@@ -1,8 +1,7 @@
 """Executors play every trial once, even if workers die."""
 
 import json
-import os
-import signal
+import multiprocessing
 import socket
 import subprocess
 import sys
@@ -23,7 +22,7 @@ SPECS = [TrialSpec(id=f"abcdef-{n}", flips=(FLIP.format(bit=n),), setup=Setup(ro
 
 
 def outcomes(played):
-    return {done.trial.id: done.trial for done in played}
+    return {trial.id: trial for *_, trial in played}
 
 
 @pytest.fixture(scope="module")
@@ -38,30 +37,30 @@ def alone():
 
 def test_lanes_change_nothing(alone):
     """Two processes give exactly the same records as one, and play each trial once."""
-    lanes = ProcessLanes(Player, 2)
+    others, lanes = {*multiprocessing.active_children()}, ProcessLanes(Player, 2)
     try:
         played = list(lanes.run("sim", SPECS))
+        assert 1 <= len({*multiprocessing.active_children()} - others) <= 2
     finally:
         lanes.close()
     assert len(played) == len(SPECS)
     assert outcomes(played) == alone
-    assert 1 <= len({done.pid for done in played}) <= 2
 
 
 @pytest.mark.slow
 def test_a_worker_that_dies_takes_no_trial_with_it(alone):
     """After a SIGKILL, the worker's trials are played again, and none counts twice."""
-    lanes = ProcessLanes(Player, 2)
+    others, lanes = {*multiprocessing.active_children()}, ProcessLanes(Player, 2)
     played = []
     try:
         with closing(lanes.run("sim", SPECS)) as ended:
             for done in ended:
                 played.append(done)
                 if len(played) == 3:
-                    os.kill(done.pid, signal.SIGKILL)
+                    ({*multiprocessing.active_children()} - others).pop().kill()
     finally:
         lanes.close()
-    assert sorted(done.trial.id for done in played) == sorted(alone)
+    assert sorted(trial.id for *_, trial in played) == sorted(alone)
     assert outcomes(played) == alone
 
 
@@ -154,7 +153,7 @@ def test_a_dask_cluster_that_loses_a_worker_plays_every_trial_once(cluster, alon
                     workers[0].kill()
     finally:
         lanes.close()
-    assert sorted(done.trial.id for done in played) == sorted(alone)
+    assert sorted(trial.id for *_, trial in played) == sorted(alone)
     assert outcomes(played) == alone
 
 

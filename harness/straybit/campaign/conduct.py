@@ -68,8 +68,8 @@ def conduct(
     tally = _count(store, stop, played=0, elapsed_s=0.0)
     if pending and not tally.stopped:
         with _open_journal(store, folder, command) as journal, closing(lanes.run(store.backend, pending)) as ended:
-            for played, one in enumerate(ended, 1):
-                for trial in one.attempts:
+            for played, attempts in enumerate(ended, 1):
+                for trial in attempts:
                     journal.write(trial)
                     store.put(trial)
                 tally = _count(store, stop, played=played, elapsed_s=time.monotonic() - began)

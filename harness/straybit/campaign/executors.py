@@ -8,15 +8,15 @@ after `DEATHS_MAX` deaths, that trial is INVALID.
 from __future__ import annotations
 
 import multiprocessing
-from abc import ABC, abstractmethod
 from collections.abc import Generator, Iterable
 from concurrent.futures import FIRST_COMPLETED, Executor, Future, ProcessPoolExecutor, wait
 from concurrent.futures.process import BrokenProcessPool
 from contextlib import suppress
 from importlib.metadata import version
 from itertools import islice
-from typing import Any, Protocol
+from typing import Any, Protocol, cast
 
+from straybit.backends import clean_up_on_error
 from straybit.campaign.spec import TrialSpec
 from straybit.campaign.worker import Attempts, NewPlayer, close_player, play, this_version
 from straybit.journal.records import Trial
@@ -59,13 +59,13 @@ class Here:
         close_player(self._new_player)
 
 
-class _Pooled(ABC):
-    """Submits trials to an executor, a few ahead of those that have finished."""
+class ProcessLanes:
+    """Plays trials in `lanes` processes, each with its own systems. It submits a few ahead of those that run."""
 
-    lanes = 1
-
-    def __init__(self, new_player: NewPlayer) -> None:
+    def __init__(self, new_player: NewPlayer, lanes: int) -> None:
+        self.lanes = lanes
         self._new_player = new_player
+        self._pool = self._open_pool()
 
     def run(self, backend: str, specs: Iterable[TrialSpec]) -> Generator[Attempts, None, None]:
         """See Lanes."""
@@ -74,7 +74,7 @@ class _Pooled(ABC):
         try:
             while True:
                 for spec in islice(left, AHEAD * self.lanes - len(running)):
-                    running[self._executor().submit(play, self._new_player, backend, spec)] = spec
+                    running[self._pool.submit(play, self._new_player, backend, spec)] = spec
                 if not running:
                     return
                 ended, _ = wait(running, return_when=FIRST_COMPLETED)
@@ -84,7 +84,7 @@ class _Pooled(ABC):
                 for future in ended & running.keys():
                     yield _result(future, running.pop(future))
                 if lost:
-                    self.close()  # only a pool of processes breaks; it starts again with the next trial
+                    self._replace_pool()
                 for spec in lost:
                     yield self._play_alone(backend, spec)
         finally:
@@ -94,19 +94,24 @@ class _Pooled(ABC):
     def _play_alone(self, backend: str, spec: TrialSpec) -> Attempts:
         """Replay a trial whose worker died. No other trial runs meanwhile, which shows whether it kills workers."""
         for _ in range(DEATHS_MAX):
-            future = self._executor().submit(play, self._new_player, backend, spec)
+            future = self._pool.submit(play, self._new_player, backend, spec)
             if not _is_broken(future):
                 return _result(future, spec)
-            self.close()
+            self._replace_pool()
         return _give_up(spec)
 
-    @abstractmethod
-    def _executor(self) -> Executor:
-        """Return the executor; it is created for the first trial."""
-
-    @abstractmethod
     def close(self) -> None:
-        """See Lanes."""
+        """Stop the pool when the running trials have ended."""
+        self._pool.shutdown(cancel_futures=True)
+
+    def _open_pool(self) -> Executor:
+        """Return a new pool. Its processes are spawned, because a fork would copy locks that our threads hold."""
+        return ProcessPoolExecutor(self.lanes, mp_context=multiprocessing.get_context("spawn"))
+
+    def _replace_pool(self) -> None:
+        """Replace a pool that is broken because one of its processes has died. That of Dask never breaks."""
+        self.close()
+        self._pool = self._open_pool()
 
 
 def _is_broken(future: Future[Attempts]) -> bool:
@@ -115,7 +120,7 @@ def _is_broken(future: Future[Attempts]) -> bool:
 
 def _give_up(spec: TrialSpec) -> Attempts:
     why = f"the host failed: {DEATHS_MAX} workers died at this trial"
-    return Attempts((Trial(id=spec.id, outcome=Outcome.INVALID, flips=spec.flips, why=why),), 0)
+    return (Trial(id=spec.id, outcome=Outcome.INVALID, flips=spec.flips, why=why),)
 
 
 def _result(future: Future[Attempts], spec: TrialSpec) -> Attempts:
@@ -125,34 +130,13 @@ def _result(future: Future[Attempts], spec: TrialSpec) -> Attempts:
     return future.result()
 
 
-class ProcessLanes(_Pooled):
-    """Plays trials in `lanes` processes on this machine, each with its own systems."""
-
-    def __init__(self, new_player: NewPlayer, lanes: int) -> None:
-        super().__init__(new_player)
-        self.lanes = lanes
-        self._pool: ProcessPoolExecutor | None = None
-
-    def close(self) -> None:
-        """Stop the pool when the running trials have ended."""
-        if self._pool is not None:
-            self._pool.shutdown(cancel_futures=True)
-            self._pool = None
-
-    def _executor(self) -> Executor:
-        if self._pool is None:  # spawned, because a fork would copy locks that threads of this process hold
-            self._pool = ProcessPoolExecutor(self.lanes, mp_context=multiprocessing.get_context("spawn"))
-        return self._pool
-
-
-class Dask(_Pooled):
+class Dask(ProcessLanes):
     """Plays trials on the workers of the Dask cluster whose scheduler is at `address`. Dask reassigns lost trials.
 
     Raises ExecutorError if the scheduler does not answer, has no workers, or a worker has another version of straybit.
     """
 
     def __init__(self, new_player: NewPlayer, address: str) -> None:
-        super().__init__(new_player)
         try:
             from distributed import Client  # noqa: PLC0415 - an extra
         except ImportError:
@@ -164,12 +148,8 @@ class Dask(_Pooled):
             raise ExecutorError(
                 f"no Dask scheduler answers at {address} ({why}); `dask scheduler` starts one"
             ) from None
-        try:
-            self.lanes = self._check_workers(address)
-        except BaseException:
-            self._client.close()
-            raise
-        self._pool: Executor = self._client.get_executor(pure=False, retries=0)
+        with clean_up_on_error(self._client.close):
+            super().__init__(new_player, self._check_workers(address))
 
     def close(self) -> None:
         """Disconnect, and leave the cluster as it was."""
@@ -177,8 +157,8 @@ class Dask(_Pooled):
             self._client.run(close_player, self._new_player)
         self._client.close()
 
-    def _executor(self) -> Executor:
-        return self._pool
+    def _open_pool(self) -> Executor:
+        return cast(Executor, self._client.get_executor(pure=False, retries=0))
 
     def _check_workers(self, address: str) -> int:
         """Check that all workers have this version of straybit, and return their number."""

@@ -14,7 +14,7 @@ from straybit.journal.records import Trial
 from straybit.outcome import Outcome
 
 
-def golden(plan: Plan, lanes: Lanes, backend: str) -> None:
+def play_golden_runs(plan: Plan, lanes: Lanes, backend: str) -> None:
     """Play the plan's first trial, which is a control, twice.
 
     Raises BackendError if the run is not steady: its outcome is not MASKED, it loses a request,
@@ -22,7 +22,7 @@ def golden(plan: Plan, lanes: Lanes, backend: str) -> None:
     """
     specs = [TrialSpec(id=f"golden-{number}", flips=plan.flips[:1], setup=plan.setup) for number in (1, 2)]
     with closing(lanes.run(backend, specs)) as played:
-        runs = [done.trial for done in played]
+        runs = [attempts[-1] for attempts in played]
     for run in runs:
         _check(run, "" if plan.setup.target else plan.message.crc)  # a target's messages may vary
     if backend == "sim" and runs[0] != msgspec.structs.replace(runs[1], id=runs[0].id):

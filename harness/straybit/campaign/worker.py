@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import threading
 from collections.abc import Callable
 from functools import cache
@@ -10,16 +9,17 @@ from importlib.metadata import version
 from multiprocessing import util
 from typing import Protocol
 
-import msgspec
-
 from straybit.campaign.spec import TrialSpec
 from straybit.journal.records import Trial
+
+Attempts = tuple[Trial, ...]
+"""All attempts at one trial, of which the last one counts."""
 
 
 class TrialPlayer(Protocol):
     """Plays trials on systems that keep running between trials."""
 
-    def attempts(self, backend: str, spec: TrialSpec) -> tuple[Trial, ...]:
+    def attempts(self, backend: str, spec: TrialSpec) -> Attempts:
         """Play a trial and return all attempts. The last one counts."""
 
     def close(self) -> None:
@@ -40,25 +40,13 @@ def _player(new_player: NewPlayer) -> TrialPlayer:
     return player
 
 
-class Attempts(msgspec.Struct, frozen=True):
-    """The result of one spec: all attempts, of which the last one counts, and the process id of the worker."""
-
-    attempts: tuple[Trial, ...]
-    pid: int
-
-    @property
-    def trial(self) -> Trial:
-        """The attempt that counts."""
-        return self.attempts[-1]
-
-
 def play(new_player: NewPlayer, backend: str, spec: TrialSpec) -> Attempts:
     """Play one trial in this process, on a system that keeps running for the next one.
 
     Raises FlipIdError and BackendError.
     """
     with _TURN:
-        return Attempts(_player(new_player).attempts(backend, spec), os.getpid())
+        return _player(new_player).attempts(backend, spec)
 
 
 def close_player(new_player: NewPlayer) -> None:

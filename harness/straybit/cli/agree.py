@@ -114,10 +114,10 @@ def _play(name: str, backend: str, specs: tuple[TrialSpec, ...], executor: Lanes
     with Journal(place / "journal.ndjson") as journal:
         journal.write(head)
         with closing(executor.run(backend, specs)) as ended:
-            for done in ended:
-                for trial in done.attempts:
+            for attempts in ended:
+                for trial in attempts:
                     journal.write(trial)
-                found[done.trial.id] = done.trial
+                found[attempts[-1].id] = attempts[-1]
         journal.write(RunEnded())
     return found
 

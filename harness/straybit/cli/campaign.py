@@ -13,7 +13,7 @@ from rich.console import Console
 
 from straybit.campaign.conduct import Tally, conduct
 from straybit.campaign.diff import check_comparable, newly_dangerous, read_map
-from straybit.campaign.golden import golden
+from straybit.campaign.golden import play_golden_runs
 from straybit.campaign.map import Map, draw_map
 from straybit.campaign.space import Margin, Plan, census, sample
 from straybit.campaign.spec import Aimed, Setup
@@ -134,7 +134,7 @@ def command(
             folder, store = _make_folder(out, aimed, plan), Store(plan, backend)
         with closing(open_executor(lanes, scheduler)) as executor, _show_progress(as_json=as_json) as progress:
             if store.done < len(store.plan.flips) and not rebuild:
-                golden(store.plan, executor, store.backend)
+                play_golden_runs(store.plan, executor, store.backend)
             ended = conduct(store, folder, executor, stop=stop, command=command_line(), progress=progress)
         words = defended(store.plan.setup.defences)
         found = draw_map(store.plan, store.trials(), backend=store.backend, defended=words)

@@ -5,10 +5,9 @@ import pytest
 from campaign_samples import MESSAGE, PLAN, one
 
 from straybit.backends import BackendError
-from straybit.campaign.golden import golden
+from straybit.campaign.golden import play_golden_runs
 from straybit.campaign.space import census
 from straybit.campaign.spec import Setup
-from straybit.campaign.worker import Attempts
 from straybit_faults.flip import Flip
 from straybit_faults.receipt import Receipt
 
@@ -26,13 +25,13 @@ class Lanes:
         for spec, change in zip(specs, self.changes, strict=True):
             self.specs.append(spec)
             trial = one(spec, {}, receipts=(RECEIPT,), why="all quiet", requests=6)
-            yield Attempts((msgspec.structs.replace(trial, **change),), 1)
+            yield (msgspec.structs.replace(trial, **change),)
 
 
 def test_it_is_the_plans_first_flip_as_a_control_twice():
     """The golden run has the same message and setup, and changes no bit."""
     lanes = Lanes()
-    golden(PLAN, lanes, "sim")
+    play_golden_runs(PLAN, lanes, "sim")
     assert [spec.id for spec in lanes.specs] == ["golden-1", "golden-2"]
     for spec in lanes.specs:
         assert (spec.flips, spec.setup) == (PLAN.flips[:1], PLAN.setup)
@@ -43,7 +42,7 @@ def test_the_messages_of_a_target_may_vary():
     """For example, a target's messages may contain the time."""
     other = (msgspec.structs.replace(RECEIPT, crc="deadbeef"),)
     plan = census(MESSAGE, Setup(target="shop:Shop"))
-    golden(plan, Lanes({"receipts": other}, {}), "process")
+    play_golden_runs(plan, Lanes({"receipts": other}, {}), "process")
 
 
 @pytest.mark.parametrize(
@@ -60,12 +59,12 @@ def test_what_is_not_steady_ends_the_campaign(change, says):
     change = {name: type(getattr(one(PLAN.trials()[0], {}), name))(value) for name, value in change.items()}
     for changes in ((change, {}), ({}, change)):
         with pytest.raises(BackendError, match=says):
-            golden(PLAN, Lanes(*changes), "process")
+            play_golden_runs(PLAN, Lanes(*changes), "process")
 
 
 def test_two_runs_of_one_seed_are_the_same_in_the_simulator_alone():
     """Two runs must be identical in virtual time, but not with real processes."""
     changes = ({}, {"reached": ("gossip-3",)})
-    golden(PLAN, Lanes(*changes), "process")
+    play_golden_runs(PLAN, Lanes(*changes), "process")
     with pytest.raises(BackendError, match="two golden runs of one seed differ"):
-        golden(PLAN, Lanes(*changes), "sim")
+        play_golden_runs(PLAN, Lanes(*changes), "sim")

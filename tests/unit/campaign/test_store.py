@@ -16,7 +16,6 @@ from straybit.campaign.space import census
 from straybit.campaign.spec import Setup
 from straybit.campaign.stop import Stop
 from straybit.campaign.store import DATABASE, Store, StoreError, journal_paths, read_campaign
-from straybit.campaign.worker import Attempts
 from straybit.journal.file import read_journal
 from straybit.journal.records import Interrupted, Trial
 from straybit.outcome import Outcome
@@ -36,7 +35,7 @@ class Lanes:
             if len(self.played) == self.dies_at:
                 raise self.error
             self.played.append(spec.id)
-            yield Attempts((one(spec, self.ends),), 77)
+            yield (one(spec, self.ends),)
 
     def close(self):
         pass
@@ -65,7 +64,7 @@ def test_a_control_that_the_host_failed_once_does_not_stop_a_campaign(store, tmp
     class FailsOnce(Lanes):
         def run(self, backend, specs):
             for spec in specs:
-                yield Attempts((Trial(id=spec.id, outcome=Outcome.INVALID, flips=spec.flips), one(spec, {})), 1)
+                yield (Trial(id=spec.id, outcome=Outcome.INVALID, flips=spec.flips), one(spec, {}))
 
     tally = conduct(store, tmp_path, FailsOnce(), stop=Stop({Outcome.INVALID: 1}))
     assert (tally.stopped, tally.done) == ("", tally.planned)
@@ -80,7 +79,7 @@ def test_progress_counts_earlier_sessions_and_new_verdicts_once(store, tmp_path,
     class Late(Lanes):
         def run(self, backend, specs):
             for spec in specs[:10]:
-                yield Attempts((one(PLAN.trials()[1], dict.fromkeys(FIELDS, "CRASH")), one(spec, self.ends)), 1)
+                yield (one(PLAN.trials()[1], dict.fromkeys(FIELDS, "CRASH")), one(spec, self.ends))
 
     tally = conduct(store, tmp_path, Late(dict.fromkeys(FIELDS, "SPREAD")))
     assert tally == Tally(planned=141, done=21, dangerous=10, played=10, elapsed_s=10.0)
@@ -209,7 +208,7 @@ def test_every_try_is_in_the_journal_and_one_counts(store, tmp_path):
             for spec in list(specs)[:1]:
                 bad = replace(one(spec, {}), outcome="INVALID", why="the host failed: no")
                 bad = msgspec.convert(msgspec.to_builtins(bad), type(bad))
-                yield Attempts((bad, bad, one(spec, {})), 1)
+                yield (bad, bad, one(spec, {}))
 
     conduct(store, tmp_path, Hard())
     assert journal_paths(tmp_path)[0].read_bytes().count(b'"event":"trial"') == 3

@@ -6,7 +6,7 @@ from weak_nodes import WrittenUnread, planted
 from straybit import DANGEROUS, stepped
 from straybit.backends import BackendError
 from straybit.campaign.executors import Here
-from straybit.campaign.golden import golden
+from straybit.campaign.golden import play_golden_runs
 from straybit.campaign.space import census
 from straybit.campaign.spec import Aimed, NeverCameError, Setup, TrialSpec
 from straybit.journal.records import Detection, Local, Trial, TrialPhases
@@ -367,10 +367,10 @@ def test_a_golden_run_that_is_not_steady_stops_a_campaign(monkeypatch):
     """A plan whose message is another than the one recorded proves nothing."""
     message = record_message(Aimed.parse("gossip-1:gossip-2/state"), Setup())
     plan = census(message, Setup(), fields=("load",))
-    golden(plan, Here(Player), "sim")
+    play_golden_runs(plan, Here(Player), "sim")
     other = type(message)(aimed=message.aimed, length=message.length, fields=message.fields, crc="00000000")
     with pytest.raises(BackendError, match="carried another message"):
-        golden(census(other, Setup(), fields=("load",)), Here(Player), "sim")
+        play_golden_runs(census(other, Setup(), fields=("load",)), Here(Player), "sim")
 
 
 # The script.
