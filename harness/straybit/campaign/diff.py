@@ -69,7 +69,9 @@ def newly_dangerous(old: Map | None, new: Map) -> frozenset[tuple[str, int]]:
 
     A bit that `old` did not try is left out, unless `old` does not have the field at all.
     """
-    return _dangerous(new) if old is None else _tried_in(_dangerous(new) - _dangerous(old), old)
+    safe = {row.name: {cell.bit for cell in row.cells if not cell.dangerous} for row in old.fields} if old else {}
+    dangerous = [(row.name, cell.bit) for row in new.fields for cell in row.cells if cell.dangerous]
+    return frozenset((field, bit) for field, bit in dangerous if field not in safe or bit in safe[field])
 
 
 def check_comparable(old: Map, message: str) -> None:
@@ -101,16 +103,6 @@ def _change(name: str, more: Iterable[tuple[str, int]], less: Iterable[tuple[str
     better = sorted(bit for bit in less if _bare(bit[0]) == name)
     where = tuple(f"{sign}{field}/{bit}" for sign, bits in (("+", worse), ("-", better)) for field, bit in bits)
     return FieldChange(name, len(worse), len(better), where)
-
-
-def _dangerous(found: Map) -> frozenset[tuple[str, int]]:
-    return frozenset((row.name, cell.bit) for row in found.fields for cell in row.cells if cell.dangerous)
-
-
-def _tried_in(bits: Iterable[tuple[str, int]], other: Map) -> frozenset[tuple[str, int]]:
-    """Return the bits that the other map tried as well, or whose field it does not have."""
-    tried = {row.name: {cell.bit for cell in row.cells} for row in other.fields}
-    return frozenset(each for each in bits if each[0] not in tried or each[1] in tried[each[0]])
 
 
 def _kind(message: str) -> str:

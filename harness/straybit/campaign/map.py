@@ -11,12 +11,11 @@ from collections.abc import Iterable, Sequence
 
 import msgspec
 
-from straybit.campaign.space import Plan, RecordedField
+from straybit.campaign.space import MessageField, Plan, RecordedField
 from straybit.journal.records import Trial, TrialKind
 from straybit.outcome import DANGEROUS, Outcome
 from straybit.stats import interval
 from straybit_faults.flip import FieldAim, Flip
-from straybit_faults.wire import FieldClass
 
 SCHEMA = 1
 
@@ -48,16 +47,12 @@ class BitCell(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
         return self.outcome is Outcome.DETECTED and not self.by_luck
 
 
-class FieldRow(msgspec.Struct, frozen=True, kw_only=True):
+class FieldRow(MessageField, frozen=True, kw_only=True):
     """One field: its position in the message, how many of its bits were tried, and their outcomes.
 
     `uncaught` counts bits that no check refused: they were dangerous, had no effect, or were noticed by luck.
     """
 
-    name: str
-    at: int
-    length: int
-    cls: FieldClass
     guard: bool
     number: bool
     tried: int
@@ -67,16 +62,6 @@ class FieldRow(msgspec.Struct, frozen=True, kw_only=True):
     takes_requests: int
     uncaught: int
     cells: tuple[BitCell, ...]
-
-    @property
-    def bits(self) -> int:
-        """Number of bits in the field."""
-        return 8 * self.length
-
-    @property
-    def bare(self) -> str:
-        """The field's name without its owner's."""
-        return self.name.rpartition(".")[2]
 
 
 class Dangerous(msgspec.Struct, frozen=True, kw_only=True):
@@ -147,6 +132,7 @@ def draw_map(plan: Plan, trials: Iterable[Trial], *, backend: str, defended: str
     controls = [trial for trial in every if trial.kind is TrialKind.CONTROL]
     valid_controls = [trial for trial in controls if trial.outcome is not Outcome.INVALID]
     counts = Counter(trial.outcome for trial in valid)
+    outcomes = {str(outcome): counts[outcome] for outcome in Outcome if outcome is not Outcome.INVALID}
     cells = [_cell(trial) for trial in valid]
     fields = tuple(_row(field, cells) for field in plan.message.fields if field.name in plan.sizes)
     return Map(
@@ -162,8 +148,8 @@ def draw_map(plan: Plan, trials: Iterable[Trial], *, backend: str, defended: str
         seed=plan.setup.seed,
         repair=plan.repair,
         dangerous=_dangerous(plan, cells, ended=len(every) >= len(plan.flips)),
-        outcomes={str(outcome): counts[outcome] for outcome in Outcome if outcome is not Outcome.INVALID},
-        intervals={str(o): interval(counts[o], len(valid)) for o in Outcome if o is not Outcome.INVALID},
+        outcomes=outcomes,
+        intervals={outcome: interval(count, len(valid)) for outcome, count in outcomes.items()},
         invalid=len(faults) - len(valid),
         controls=len(valid_controls),
         controls_invalid=len(controls) - len(valid_controls),

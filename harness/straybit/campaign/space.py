@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from random import Random
 
 import msgspec
@@ -19,13 +19,28 @@ FLIPS_LIMIT = 50_000
 """Maximum number of flips of a campaign that cannot end early. Their records and map fit into 300 MB of memory."""
 
 
-class RecordedField(msgspec.Struct, frozen=True, kw_only=True):
-    """One field of a recorded message. `at` is its offset in the message, in bytes; `value` is its bytes as hex."""
+class MessageField(msgspec.Struct, frozen=True, kw_only=True):
+    """One field of a message. `at` is its offset in the message, and `length` its size, in bytes."""
 
     name: str
     at: int
     length: int
     cls: FieldClass
+
+    @property
+    def bits(self) -> int:
+        """Number of bits in the field."""
+        return 8 * self.length
+
+    @property
+    def bare(self) -> str:
+        """The field's name without its owner's."""
+        return self.name.rpartition(".")[2]
+
+
+class RecordedField(MessageField, frozen=True, kw_only=True):
+    """One field of a recorded message. `value` is its bytes as hex."""
+
     number: bool
     value: str
 
@@ -33,11 +48,6 @@ class RecordedField(msgspec.Struct, frozen=True, kw_only=True):
     def guard(self) -> bool:
         """Whether its bits decide if a check runs at all."""
         return self.cls in GUARD_CLASSES
-
-    @property
-    def bits(self) -> int:
-        """Number of bits in the field."""
-        return 8 * self.length
 
 
 class Recorded(msgspec.Struct, frozen=True, kw_only=True):
@@ -47,18 +57,6 @@ class Recorded(msgspec.Struct, frozen=True, kw_only=True):
     length: int
     fields: tuple[RecordedField, ...]
     crc: str = ""
-
-    @property
-    def bits(self) -> int:
-        """Number of bits that belong to a field."""
-        return sum(field.bits for field in self.fields)
-
-
-class Bit(msgspec.Struct, frozen=True, order=True):
-    """One bit of one field of a message."""
-
-    field: str
-    bit: int
 
 
 class Margin(msgspec.Struct, frozen=True):
@@ -82,14 +80,9 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
     drawn: dict[str, int]
     repair: bool
 
-    @property
-    def word(self) -> str:
-        """The prefix of all trial ids of this plan."""
-        return setup_word(self.setup, self.flips)
-
     def trials(self) -> tuple[TrialSpec, ...]:
         """Return every trial. The number at the end of its id is its position in the plan."""
-        word = self.word
+        word = setup_word(self.setup, self.flips)
         return tuple(TrialSpec(id=f"{word}-{n}", flips=(flip,), setup=self.setup) for n, flip in enumerate(self.flips))
 
 
@@ -110,13 +103,6 @@ def describe_message(aimed: Aimed, message: wire.Message, frame: bytes, crc: str
     return Recorded(aimed=aimed, length=len(frame), fields=fields, crc=crc)
 
 
-def bits_of(fields: Iterable[RecordedField]) -> Iterator[Bit]:
-    """Yield every bit, field by field, from bit 0 up."""
-    for field in fields:
-        for bit in range(field.bits):
-            yield Bit(field.name, bit)
-
-
 def census(
     message: Recorded, setup: Setup, *, repair: bool = False, fields: Sequence[str] = (), ends_early: bool = False
 ) -> Plan:
@@ -126,8 +112,7 @@ def census(
     that does not end early.
     """
     chosen = _select_fields(message, fields)
-    _check_size(sum(field.bits for field in chosen), ends_early=ends_early)
-    return _plan(message, setup, tuple(bits_of(chosen)), whole=True, repair=repair, fields=chosen)
+    return _plan(message, setup, chosen, _count_bits(chosen), repair=repair, ends_early=ends_early)
 
 
 def sample(
@@ -146,33 +131,30 @@ def sample(
     Raises ValueError as `census` does, and for an invalid margin.
     """
     chosen = _select_fields(message, fields)
-    population = sum(field.bits for field in chosen)
-    wanted = size or sample_size(margin.error, margin.confidence, population=population)
-    if wanted >= population:
-        return census(message, setup, repair=repair, fields=fields, ends_early=ends_early)
-    _check_size(wanted, ends_early=ends_early)
-    draw = _draw_stratified if wanted >= len(chosen) else _draw_uniformly
-    return _plan(message, setup, draw(chosen, wanted, setup.seed), whole=False, repair=repair, fields=chosen)
+    wanted = size or sample_size(margin.error, margin.confidence, population=_count_bits(chosen))
+    return _plan(message, setup, chosen, min(wanted, _count_bits(chosen)), repair=repair, ends_early=ends_early)
 
 
-def _check_size(bits: int, *, ends_early: bool) -> None:
-    if bits > FLIPS_LIMIT and not ends_early:
-        why = f"{bits:,} flips are too many for a campaign without a limit ({FLIPS_LIMIT:,})"
-        raise ValueError(f"{why}; use --time, --stop-at, --sample or --field")
+def _count_bits(fields: Iterable[RecordedField]) -> int:
+    return sum(field.bits for field in fields)
 
 
-def _draw_stratified(fields: Sequence[RecordedField], wanted: int, seed: int) -> tuple[Bit, ...]:
+def _draw(fields: Sequence[RecordedField], wanted: int, seed: int) -> list[tuple[str, int]]:
+    """Return `wanted` bits, as (field, bit): all of them, or a share of each field.
+
+    A sample that is too small to have a bit of each field is drawn from all bits with equal probability.
+    """
+    every = ((field.name, bit) for field in fields for bit in range(field.bits))
+    if wanted == _count_bits(fields):
+        return list(every)
+    if wanted < len(fields):
+        return Random(f"{seed}/sample").sample(list(every), wanted)
     shares = allocate({field.name: field.bits for field in fields}, wanted)
-    drawn: list[Bit] = []
+    drawn = []
     for field in fields:
         rng = Random(f"{seed}/sample/{field.name}")
-        drawn += [Bit(field.name, bit) for bit in sorted(rng.sample(range(field.bits), shares[field.name]))]
-    return tuple(drawn)
-
-
-def _draw_uniformly(fields: Sequence[RecordedField], wanted: int, seed: int) -> tuple[Bit, ...]:
-    """Draw from all bits with equal probability, for samples too small to have a bit of each field."""
-    return tuple(Random(f"{seed}/sample").sample(list(bits_of(fields)), wanted))
+        drawn += [(field.name, bit) for bit in sorted(rng.sample(range(field.bits), shares[field.name]))]
+    return drawn
 
 
 def allocate(sizes: dict[str, int], wanted: int) -> dict[str, int]:
@@ -194,26 +176,27 @@ def allocate(sizes: dict[str, int], wanted: int) -> dict[str, int]:
 
 
 def _select_fields(message: Recorded, names: Sequence[str]) -> tuple[RecordedField, ...]:
-    known = {field.name for field in message.fields} | {field.name.rpartition(".")[2] for field in message.fields}
-    unknown = sorted(set(names) - known)
-    if unknown:
+    known = {name for field in message.fields for name in (field.name, field.bare)}
+    if unknown := sorted(set(names) - known):
         there = ", ".join(field.name for field in message.fields)
         raise ValueError(f"message {message.aimed} has no field {unknown[0]!r}; it has {there}")
-    wanted = set(names)
-    return tuple(f for f in message.fields if not wanted or wanted & {f.name, f.name.rpartition(".")[2]})
+    return tuple(field for field in message.fields if not names or field.name in names or field.bare in names)
 
 
 def _plan(
-    message: Recorded, setup: Setup, bits: Sequence[Bit], *, whole: bool, repair: bool, fields: Sequence[RecordedField]
+    message: Recorded, setup: Setup, fields: Sequence[RecordedField], wanted: int, *, repair: bool, ends_early: bool
 ) -> Plan:
-    """Shuffle the bits with the seed, and put a control before every tenth."""
-    aimed = message.aimed
+    """Draw `wanted` bits of these fields, shuffle them with the seed, and put a control before every tenth."""
+    if wanted > FLIPS_LIMIT and not ends_early:
+        why = f"{wanted:,} flips are too many for a campaign without a limit ({FLIPS_LIMIT:,})"
+        raise ValueError(f"{why}; use --time, --stop-at, --sample or --field")
+    aimed, bits = message.aimed, _draw(fields, wanted, setup.seed)
     order = Random(f"{setup.seed}/order").sample(bits, len(bits))
     # repairing the checksum would undo a flip in it, so those flips are not repaired
     checksums = {field.name for field in message.fields if field.cls is FieldClass.CHECKSUM and "." not in field.name}
     flips: list[Flip] = []
-    for number, bit in enumerate(order):
-        aim = FieldAim(aimed.kind, aimed.ordinal, bit.field, (bit.bit,), repair and bit.field not in checksums)
+    for number, (name, bit) in enumerate(order):
+        aim = FieldAim(aimed.kind, aimed.ordinal, name, (bit,), repair and name not in checksums)
         flip = Flip(Link.parse(aimed.link), aimed.direction, aim)
         if number % CONTROL_EVERY == 0:
             flips.append(msgspec.structs.replace(flip, control=True))
@@ -221,9 +204,9 @@ def _plan(
     return Plan(
         message=message,
         setup=setup,
-        whole=whole,
+        whole=wanted == _count_bits(fields),
         flips=tuple(map(str, flips)),
         sizes={field.name: field.bits for field in fields},
-        drawn={field.name: sum(bit.field == field.name for bit in bits) for field in fields},
+        drawn={field.name: sum(name == field.name for name, _ in bits) for field in fields},
         repair=repair,
     )

@@ -22,7 +22,7 @@ def faults(plan):
 def test_a_census_holds_every_bit_once_in_an_order_that_the_seed_decides():
     """A census has each of the 128 bits of 16 bytes once, and does not order them by field."""
     bits = [(flip.aim.field, flip.aim.bits) for flip in faults(PLAN)]
-    assert len(bits) == len(set(bits)) == 128 == MESSAGE.bits
+    assert len(bits) == len(set(bits)) == 128 == sum(PLAN.sizes.values())
     assert {field for field, _ in bits[:32]} == {field.name for field in MESSAGE.fields}
     assert census(MESSAGE, SETUP) == PLAN
     assert census(MESSAGE, replace(SETUP, seed=4)).flips != PLAN.flips
@@ -163,11 +163,11 @@ def test_too_few_draws_for_every_field_are_refused():
 
 def test_trial_ids_tell_campaigns_apart():
     """Another seed or defence gives another prefix; the number is the position in the plan."""
-    words = {
-        census(MESSAGE, replace(SETUP, **change)).word for change in ({}, {"seed": 9}, {"defences": ("gossip-crc",)})
-    }
+    plans = [census(MESSAGE, replace(SETUP, **change)) for change in ({}, {"seed": 9}, {"defences": ("gossip-crc",)})]
+    words = {plan.trials()[0].id.partition("-")[0] for plan in plans}
+    word = setup_word(SETUP, PLAN.flips)
     assert len(words) == 3
-    assert [spec.id for spec in PLAN.trials()][:2] == [f"{PLAN.word}-0", f"{PLAN.word}-1"]
+    assert [spec.id for spec in PLAN.trials()][:2] == [f"{word}-0", f"{word}-1"]
     assert {spec.setup for spec in PLAN.trials()} == {SETUP}
 
 
