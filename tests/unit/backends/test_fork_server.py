@@ -7,6 +7,7 @@ import socket
 import struct
 import subprocess
 import sys
+from contextlib import closing
 from pathlib import Path
 from queue import SimpleQueue
 
@@ -20,6 +21,8 @@ SOON_S = 5.0
 
 LISTENER = """
 import signal, socket
+import __main__
+__main__.GRACE_S = 0.1  # of the fork server, which imports this
 def ignore():
     signal.signal(signal.SIGTERM, signal.SIG_IGN)
     print("ready", flush=True)
@@ -46,11 +49,10 @@ signal.pause()  # until the test kills it
 """
 
 
-@pytest.fixture
+@pytest.fixture(scope="module")
 def fork_server():
-    fork_server = ForkServer()
-    yield fork_server
-    fork_server.close()
+    with closing(ForkServer()) as fork_server:
+        yield fork_server
 
 
 @pytest.fixture
@@ -209,15 +211,15 @@ def test_nobody_survives_the_harness(tmp_path):
     until((tmp_path / "temporary").exists, False)
 
 
-def test_nobody_survives_the_fork_server(fork_server, exits, tmp_path):
+def test_nobody_survives_the_fork_server(listener, exits, tmp_path):
     """SIGKILL of the fork server ends its children; they are reported as killed, and the next call fails."""
-    pid = fork_server.fork("signal:pause", errors=tmp_path / "err", on_exit=exits.put)
-    os.kill(fork_server.pid, signal.SIGKILL)
+    pid = listener.fork("signal:pause", errors=tmp_path / "err", on_exit=exits.put)
+    os.kill(listener.pid, signal.SIGKILL)
     until(lambda: gone(pid))
-    until(lambda: fork_server.alive, False)
+    until(lambda: listener.alive, False)
     assert exits.get(timeout=SOON_S).status == -signal.SIGKILL
     with pytest.raises(ForkServerError):
-        fork_server.reserve(1)
+        listener.reserve(1)
 
 
 def test_ctrl_c_does_not_reach_the_children(fork_server, tmp_path):

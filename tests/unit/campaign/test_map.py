@@ -109,14 +109,22 @@ def test_a_field_with_more_than_its_share_does_not_count_double():
     assert found.dangerous.count == pytest.approx(8, abs=0.1)
 
 
+@pytest.fixture(scope="module")
+def orders():
+    """The flips of a census, in the order of each of many seeds."""
+    return [census(MESSAGE, replace(SETUP, seed=seed)).flips for seed in range(CAMPAIGNS)]
+
+
 @pytest.mark.parametrize("dangerous", [2, 12, 44])
-def test_the_interval_of_a_campaign_that_ended_early_holds_the_truth(dangerous):
+def test_the_interval_of_a_campaign_that_ended_early_holds_the_truth(orders, dangerous):
     """Whether time or the first SPREAD ends it, the interval covers the true count in 95 of 100 campaigns."""
     ends = {("gossip-1.version", bit): "SPREAD" for bit in range(dangerous)}
     rng = Random(dangerous)
     held = {"time": 0, "first": 0, "third": 0}
-    for seed in range(CAMPAIGNS):
-        trials = played(census(MESSAGE, replace(SETUP, seed=seed)), ends)
+    faults = {trial.flips[0]: trial for trial in played(PLAN, ends) if trial.kind is TrialKind.FAULT}
+    control = one(PLAN.trials()[0], ends)
+    for order in orders:
+        trials = [faults.get(flip, control) for flip in order]
         spread = [n for n, trial in enumerate(trials, 1) if trial.outcome == "SPREAD"]
         stops = {"time": rng.randrange(1, len(trials)), "first": spread[0], "third": spread[min(2, dangerous - 1)]}
         for how, count in stops.items():
