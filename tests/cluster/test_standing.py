@@ -15,7 +15,7 @@ from botocore.exceptions import ClientError
 
 from straybit import BitFlip
 from straybit.backends.containers.engine import find_engine
-from straybit.backends.containers.leftovers import leftovers, remove
+from straybit.backends.containers.leftovers import find_leftovers, remove
 from straybit.targets.reference.restore_plan import staged_plan
 from straybit.targets.reference.standing import NoClusterError, attach, end, read_card
 from straybit_nodes.topology import GENERATION, Topology
@@ -107,7 +107,7 @@ def left_of(run):
     engine = find_engine()
 
     def found():
-        return [left for left in leftovers(engine) if left.run == run]
+        return [left for left in find_leftovers(engine) if left.run == run]
 
     try:
         yield lambda: [name for left in found() for name in (*left.containers, *left.networks, *left.volumes)]

@@ -14,10 +14,10 @@ from straybit.backends.containers.engine import (
     OLDEST_COMPOSE,
     Engine,
     compose_version,
+    explain_no_proxies,
+    explain_other_clock,
     find_engine,
     is_older,
-    other_clock,
-    without_links,
 )
 from straybit.backends.containers.images import image_doubts, images
 
@@ -86,9 +86,9 @@ def _engine(engine: Engine) -> Iterator[Finding]:
         limited = bool(info.get("MemoryLimit")) and bool(info.get("PidsLimit"))
         help_ = "" if limited else "delegate the cgroup controllers memory and pids to your user, or run it as root"
         yield Finding("docker", "rootless", limited, "the engine runs without root", help_)
-    if doubt := other_clock(info):
+    if doubt := explain_other_clock(info):
         yield _missing("clock", doubt)
-    why = without_links(engine)
+    why = explain_no_proxies(engine)
     works = "`straybit follow` works, but no trials" if doubt else "`straybit follow` and trials work"
     yield Finding("compose", "your own application", not why, why or works)
 

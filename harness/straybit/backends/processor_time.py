@@ -55,7 +55,7 @@ def _growth(now: Mapping[int, float], before: Mapping[int, float]) -> float:
     return sum(max(0, value - before.get(pid, 0)) for pid, value in now.items())
 
 
-def spent(proc: Path = PROC, *, on_process: Callable[[], object] = lambda: None) -> Spent:
+def measure_time(proc: Path = PROC, *, on_process: Callable[[], object] = lambda: None) -> Spent:
     """Return the processor time spent so far. Call `on_process` before reading each process."""
     try:
         user, nice, system, idle, waiting, *rest = map(int, (proc / "stat").read_text().splitlines()[0].split()[1:9])

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Protocol
 
-from tenacity import Retrying, retry_if_exception_type, stop_after_delay, stop_any, wait_fixed
+from tenacity import RetryCallState, Retrying, retry_if_exception_type, stop_after_delay, wait_fixed
 
 from straybit.backends import BackendError
 from straybit.target import Exit
@@ -34,9 +34,12 @@ def await_call(
     look: Callable[[], object], name: str, watched: Watched, budget_s: float, every_s: float, error: type[Exception]
 ) -> None:
     """Return when `look` no longer raises `error`. Raises BackendError if the service dies or `budget_s` pass."""
-    stop = stop_any(stop_after_delay(budget_s), lambda _: watched.ended(name) is not None)
+
+    def gives_up(state: RetryCallState) -> bool:
+        return stop_after_delay(budget_s)(state) or watched.ended(name) is not None
+
     try:
-        Retrying(retry=retry_if_exception_type(error), wait=wait_fixed(every_s), stop=stop, reraise=True)(look)
+        Retrying(retry=retry_if_exception_type(error), wait=wait_fixed(every_s), stop=gives_up, reraise=True)(look)
     except error as reason:
         exit = watched.ended(name)
         late = f"was not ready within {budget_s:g} s ({reason})"

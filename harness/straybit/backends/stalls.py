@@ -5,10 +5,9 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Callable
-from functools import partial
 from typing import Self
 
-from straybit.backends.processor_time import Spent, spent
+from straybit.backends.processor_time import measure_time
 from straybit.released.clusters import WatchAttributes
 
 TICK_S = 0.02
@@ -34,8 +33,7 @@ class HostWatch(WatchAttributes):
     `late_s` is the longest delay, and so the longest stall of this machine; one of more than `stall_s` is an `excuse`.
     `taken` is the largest share of the processors that other programs took between two looks, `look_s` apart.
     `full_s` is the longest time without idle processors.
-    `sleep` waits up to the given seconds and returns whether to stop; `clock` returns seconds. Both are for tests,
-    and so is `look`, which returns the processor time spent so far.
+    `sleep` waits up to the given seconds and returns whether to stop; `clock` returns seconds. Both are for tests.
     """
 
     def __init__(
@@ -45,14 +43,12 @@ class HostWatch(WatchAttributes):
         look_s: float = LOOK_S,
         sleep: Callable[[float], bool] | None = None,
         clock: Callable[[], float] = time.monotonic,
-        look: Callable[[], Spent] | None = None,
     ) -> None:
         self.stall_s = stall_s
         self._look_s = look_s
         self._stop = threading.Event()
         self._sleep = sleep or self._stop.wait
         self._clock = clock
-        self._look = look or partial(spent, on_process=self._tick)
         self._due = 0.0
         self._thread = threading.Thread(target=self._watch, name="straybit-host-watch", daemon=True)
         self.late_s = 0.0
@@ -89,7 +85,7 @@ class HostWatch(WatchAttributes):
         while not self._sleep(TICK_S):
             now = self._tick()
             if now - looked >= self._look_s:
-                after = self._look()
+                after = measure_time(on_process=self._tick)
                 self._tick()
                 self.taken = max(self.taken, after.others_since(before or after))
                 if after.idle_since(before or after) > SPARE:

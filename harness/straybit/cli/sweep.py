@@ -8,7 +8,7 @@ import click
 import msgspec
 
 from straybit.backends.containers.engine import find_engine
-from straybit.backends.containers.leftovers import leftovers, remove
+from straybit.backends.containers.leftovers import find_leftovers, remove
 from straybit.cli._options import emit, json_option
 
 
@@ -23,7 +23,7 @@ def command(runs: tuple[str, ...], dry_run: bool, as_json: bool) -> None:
     The exit code is 2 if something could not be removed.
     """
     engine = find_engine(any_clock=True)
-    found = leftovers(engine)
+    found = find_leftovers(engine)
     told: list[dict[str, object]] = []
     stuck: list[str] = []
     for left in found:

@@ -12,7 +12,7 @@ import pytest
 
 from straybit.backends.clock import LIVE
 from straybit.backends.containers import engine as engine_module
-from straybit.backends.containers.engine import EngineError, ask_docker, compose_version, engine_place, find_engine
+from straybit.backends.containers.engine import EngineError, ask_docker, compose_version, find_engine, locate_engine
 from straybit.backends.containers.guardian import ComposeCall, DockerCall, Guardian
 from straybit.backends.doctor import examine
 
@@ -243,14 +243,14 @@ def told(client, tmp_path):
 
 def test_the_engine_is_where_the_current_context_says(config, client, tmp_path):
     """The engine's address comes from the current context, which is also passed to the docker client."""
-    assert (engine_place().host, engine_place().tls) == ("unix:///here.sock", None)
+    assert (locate_engine().host, locate_engine().tls) == ("unix:///here.sock", None)
     assert told(client, tmp_path) == "none here"
 
 
 def test_a_context_that_is_named_goes_before_the_current_one(config, client, tmp_path, monkeypatch):
     """DOCKER_CONTEXT overrides the current context, and its certificates are used."""
     monkeypatch.setenv("DOCKER_CONTEXT", "away")
-    place = engine_place()
+    place = locate_engine()
     assert place.host == "tcp://away:2376"
     assert place.tls.verify is True
     assert place.tls.ca_cert.endswith("docker/ca.pem")
@@ -270,7 +270,7 @@ def test_certificates_are_shown_to_the_engine(config, monkeypatch):
     with pytest.raises(EngineError, match="no Docker engine answers at tcp://away:2376"):
         find_engine()
     assert asked[0]["base_url"] == "tcp://away:2376"
-    assert asked[0]["tls"].cert == engine_place().tls.cert
+    assert asked[0]["tls"].cert == locate_engine().tls.cert
 
 
 def test_a_host_that_is_named_goes_before_any_context(config, client, tmp_path, monkeypatch):
@@ -278,7 +278,7 @@ def test_a_host_that_is_named_goes_before_any_context(config, client, tmp_path, 
     monkeypatch.setenv("DOCKER_HOST", "tcp://there:2375")
     monkeypatch.setenv("DOCKER_CONTEXT", "away")
     monkeypatch.setenv("DOCKER_CERT_PATH", str(certificates(tmp_path / "certificates")))
-    assert (engine_place().host, engine_place().tls) == ("tcp://there:2375", None)
+    assert (locate_engine().host, locate_engine().tls) == ("tcp://there:2375", None)
     assert told(client, tmp_path) == "tcp://there:2375 none"
 
 
@@ -289,7 +289,7 @@ def test_a_hosts_certificates_are_used(config, tmp_path, monkeypatch, variable, 
     monkeypatch.setenv("DOCKER_HOST", "tcp://there:2376")
     monkeypatch.setenv("DOCKER_CERT_PATH", str(folder))
     monkeypatch.setenv(variable, "1")
-    tls = engine_place().tls
+    tls = locate_engine().tls
     assert (tls.verify, tls.cert) == (verify, (str(folder / "cert.pem"), str(folder / "key.pem")))
 
 
@@ -311,5 +311,5 @@ def test_a_context_that_is_not_there_is_one_line(config, monkeypatch):
 def test_the_default_is_the_usual_socket(config, client, tmp_path):
     """If no context is selected, the default socket is used."""
     (config / "config.json").write_text("{}")
-    assert engine_place().host == "unix:///var/run/docker.sock"
+    assert locate_engine().host == "unix:///var/run/docker.sock"
     assert told(client, tmp_path) == "none default"

@@ -1,10 +1,11 @@
 """Detecting a host that stalls or is busy with other programs."""
 
 import os
+from unittest.mock import patch
 
 import pytest
 
-from straybit.backends.processor_time import Spent, spent
+from straybit.backends.processor_time import Spent, measure_time
 from straybit.backends.stalls import STALL, TICK_S, HostWatch
 
 STALL_S = STALL * 0.5
@@ -28,8 +29,10 @@ class Time:
 def watch(*naps, looks=()):
     """Return a watch that has observed these naps and this processor time."""
     time, looks = Time(*naps), iter(looks)
-    look = lambda: next(looks, Spent())  # noqa: E731
-    with HostWatch(STALL_S, sleep=time.sleep, clock=lambda: time.now, look=look) as host:
+    with (
+        patch("straybit.backends.stalls.measure_time", lambda **_: next(looks, Spent())),
+        HostWatch(STALL_S, sleep=time.sleep, clock=lambda: time.now) as host,
+    ):
         pass
     return host
 
@@ -98,7 +101,7 @@ def test_a_stall_during_a_look_counts_and_its_usual_cost_does_not(tmp_path, monk
             time.now += 3.0 / processes
         return Spent()
 
-    monkeypatch.setattr("straybit.backends.stalls.spent", look)
+    monkeypatch.setattr("straybit.backends.stalls.measure_time", look)
     with HostWatch(3.0, sleep=time.sleep, clock=lambda: time.now) as host:
         pass
     assert host.late_s == pytest.approx(late_s, abs=1e-9)
@@ -132,9 +135,9 @@ def test_our_processes_are_our_descendants_the_kernel_and_containers(tmp_path, m
         (tmp_path / str(pid) / "stat").write_text(stat(pid, name, parent, of, ticks))
         (tmp_path / str(pid) / "schedstat").write_text(f"9 {pid * 10**9} 9\n")
     read = []
-    found = spent(tmp_path, on_process=lambda: read.append(1))
+    found = measure_time(tmp_path, on_process=lambda: read.append(1))
     assert (found.busy, found.idle, len(read)) == (136, 505, 12 + 3)
     assert found.ours == {2: 3, 3: 8, 20: 13, 21: 23, 22: 33, 30: 43, 31: 53}
     assert found.neighbours == {10: 4, 11: 5, 12: 6}
     assert found.waited_s == {20: 20.0, 21: 21.0, 22: 22.0}
-    assert spent(tmp_path / "nothing") == Spent()
+    assert measure_time(tmp_path / "nothing") == Spent()

@@ -84,7 +84,7 @@ class Containers(Lives):
         self._reader.start()
         for summary in self._engine.containers(self._label):
             if summary["State"] in {"created", "exited", "dead"} and summary["Id"] in names:
-                self._look_whether_ended(names[summary["Id"]])
+                self._check_exit(names[summary["Id"]])
 
     def close(self) -> None:
         """Stop following the engine's events."""
@@ -94,7 +94,7 @@ class Containers(Lives):
         if self._reader is not None:
             self._reader.join(END_S)
 
-    def _look_whether_ended(self, name: str) -> None:
+    def _check_exit(self, name: str) -> None:
         """Check whether one container has ended, in case its event does not arrive."""
         state = self.inspect(name)["State"]
         if not state["Running"]:
@@ -207,7 +207,7 @@ class Containers(Lives):
         except EngineError:
             self.ending(name)
             with suppress(EngineError):
-                self._look_whether_ended(name)
+                self._check_exit(name)
             raise
         ports = self.inspect(name)["NetworkSettings"]["Ports"] or {}
         self._ports[name] = {int(own.partition("/")[0]): int(at[0]["HostPort"]) for own, at in ports.items() if at}
@@ -227,7 +227,7 @@ class Containers(Lives):
         while time.monotonic() < deadline:
             if self.wait([name], LOOK_S):
                 return
-            self._look_whether_ended(name)
+            self._check_exit(name)
         if self.ended(name) is None:
             raise BackendError(f"{name} did not end within {GONE_S:g} s")
 

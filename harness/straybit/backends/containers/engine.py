@@ -64,7 +64,7 @@ class EngineError(BackendError):
 
 
 class EngineAddress(msgspec.Struct, frozen=True):
-    """The address of an engine, its TLS settings, and the variables that lead a docker client there.
+    """The address of an engine, its TLS settings, and the variables that point a docker client to it.
 
     `env` replaces variables of a child's environment; None removes one.
     """
@@ -112,7 +112,7 @@ def find_engine(*, any_clock: bool = False) -> Engine:
 
     An engine on another kernel is refused, unless `any_clock` says that no times are compared.
     """
-    place = engine_place()
+    place = locate_engine()
     try:
         _check_socket(place.host)
         client = docker.APIClient(base_url=place.host, tls=place.tls or False, version="auto", timeout=ANSWER_S)
@@ -121,12 +121,12 @@ def find_engine(*, any_clock: bool = False) -> Engine:
         raise EngineError(_absent(place.host, _said(error)), _said(error)) from None
     engine = Engine(client, place.host)
     with clean_up_on_error(engine.close):
-        if not any_clock and (doubt := other_clock(engine.info())):
+        if not any_clock and (doubt := explain_other_clock(engine.info())):
             raise EngineError(doubt)
     return engine
 
 
-def other_clock(info: Mapping[str, Any]) -> str:
+def explain_other_clock(info: Mapping[str, Any]) -> str:
     """Return why times in an engine's containers cannot be compared with ours, given its `info`; empty if they can.
 
     Every kernel counts its monotonic clock from its own boot; an engine that does not name its kernel is accepted.
@@ -141,7 +141,7 @@ def other_clock(info: Mapping[str, Any]) -> str:
     )
 
 
-def without_links(engine: Engine) -> str:
+def explain_no_proxies(engine: Engine) -> str:
     """Return why this engine cannot put proxies into a compose application; empty if it can."""
     if urlsplit(engine.host).hostname not in (None, "localhost", "127.0.0.1", "::1"):
         return "the engine is on another host, where the proxies cannot be reached; run straybit there"
@@ -157,7 +157,7 @@ def _check_socket(host: str) -> None:
             door.connect(host.removeprefix("unix://"))
 
 
-def engine_place() -> EngineAddress:
+def locate_engine() -> EngineAddress:
     """Return the address of the engine, chosen as the docker client chooses it. Raises EngineError.
 
     DOCKER_HOST, with DOCKER_TLS_VERIFY, DOCKER_TLS and DOCKER_CERT_PATH; else the context that DOCKER_CONTEXT names;
@@ -221,7 +221,7 @@ def ask_docker(
     arguments: Sequence[str], *, env: Mapping[str, str] = {}, budget_s: float = COMPOSE_S, what: str = ""
 ) -> str:
     """Run the docker client on the engine that `find_engine` finds; return its output. Raises EngineError."""
-    theirs = {**os.environ, **engine_place().env, **env}
+    theirs = {**os.environ, **locate_engine().env, **env}
     known = {name: value for name, value in theirs.items() if value is not None}
     return _run(["docker", *arguments], known, budget_s, what or f"docker {' '.join(arguments[:2])} failed")
 

@@ -18,7 +18,7 @@ from tempfile import TemporaryDirectory
 import msgspec
 
 from straybit.backends.containers.engine import COMPOSE_S, EngineError, ask_docker, find_engine
-from straybit.backends.containers.leftovers import IN_USE, leftovers, remove
+from straybit.backends.containers.leftovers import IN_USE, find_leftovers, remove
 
 _LOG = logging.getLogger(__name__)
 
@@ -101,7 +101,9 @@ def _perform(action: Action) -> Sequence[str]:
     try:
         if isinstance(action, Removal):
             with closing(find_engine(any_clock=True)) as engine:
-                return [line for left in leftovers(engine) if left.run == action.run for line in remove(engine, left)]
+                return [
+                    line for left in find_leftovers(engine) if left.run == action.run for line in remove(engine, left)
+                ]
         if isinstance(action, ComposeCall):
             _compose(action)
         else:

@@ -30,7 +30,7 @@ class Leftover(msgspec.Struct, frozen=True):
     volumes: tuple[str, ...] = ()
 
 
-def leftovers(engine: Engine) -> tuple[Leftover, ...]:
+def find_leftovers(engine: Engine) -> tuple[Leftover, ...]:
     """Return every run that has anything in the engine, sorted by name. Raises EngineError."""
     filters = {"label": RUN}
     listed = {

@@ -16,7 +16,7 @@ from zlib import crc32
 from straybit.backends import clean_up_on_error
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import ONE_OFF, SERVICE, Containers, service_of
-from straybit.backends.containers.engine import Engine, EngineError, ask_docker, compose_version, without_links
+from straybit.backends.containers.engine import Engine, EngineError, ask_docker, compose_version, explain_no_proxies
 from straybit.backends.containers.guardian import ComposeCall, DockerCall, Guardian, Removal
 from straybit.backends.containers.owner import OWNER, RUN, this_owner
 from straybit.backends.readiness import await_proxy
@@ -132,7 +132,7 @@ class Application:
 
     def check(self, permit: Permit) -> None:
         """Refuse an application that cannot be put behind proxies and back, or whose damage could reach others."""
-        if why := without_links(self.engine):
+        if why := explain_no_proxies(self.engine):
             raise EngineError(why)
         _refuse(permit, outside_hosts(self.model))
         for name, service in self.model["services"].items():
