@@ -2,13 +2,14 @@
 
 import ipaddress
 import threading
+from contextlib import closing
 from types import SimpleNamespace
 
 import pytest
 
 from straybit.backends import BackendError, clean_up_on_error
 from straybit.backends.containers import leftovers, subnets
-from straybit.backends.containers.containers import ONE_OFF, SERVICE
+from straybit.backends.containers.containers import ONE_OFF, SERVICE, Containers
 from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.followers import LogFollower
 from straybit.backends.containers.leftovers import IN_USE
@@ -181,6 +182,18 @@ def test_a_killed_container_is_checked_for_out_of_memory(engine, containers, exi
     engine.api.state = {"Running": False, "ExitCode": 137, "OOMKilled": looked}
     containers._event("die", NAME, {"exitCode": "137"}, float("inf"))
     assert [exit.host for exit in exits] == [host]
+
+
+def test_an_exit_arrives_as_an_event_and_so_does_the_loss_of_the_engine(engine, exits):
+    """The stream has one event, and then ends although nobody has closed it."""
+    died = {"Action": "die", "Actor": {"ID": "1", "Attributes": {"exitCode": "3"}}, "timeNano": 0}
+    engine.api.events = lambda **_: (event for event in [died])
+    with closing(Containers(engine, RUN)) as containers:
+        containers.on_exit = exits.append
+        containers.find()
+        containers.watch()
+        assert soon(lambda: len(exits) == 2)
+    assert [(exit.service, exit.status) for exit in exits] == [(NAME, 3), ("docker", -1)]
 
 
 def test_a_refused_pause_changes_nothing(engine, containers):

@@ -233,9 +233,8 @@ class Containers(Lives):
 
     def inspect(self, name: str) -> dict[str, Any]:
         """Return all that the engine knows about a container."""
-        return self._engine.ask(
-            lambda api: api.inspect_container(self._containers[name]), f"{name} cannot be looked at"
-        )
+        id = self._containers[name]
+        return self._engine.ask(lambda api: api.inspect_container(id), f"{name} cannot be looked at")
 
 
 def _status(code: str | int) -> int:
