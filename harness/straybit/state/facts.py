@@ -1,4 +1,4 @@
-"""What a test or command leaves behind, as facts, and how two runs differ; pure.
+"""The state of a system as facts, and how two runs differ; pure.
 
 Theory of operation.
 Unharmed runs show what can be compared. Four things may vary between them:
@@ -22,6 +22,8 @@ from operator import and_
 
 import msgspec
 
+from straybit.state.lines import split_lines
+
 SHOWN = 40
 """Number of characters of a value that are shown."""
 
@@ -32,7 +34,7 @@ NEAR_BYTES = 8
 """Bytes around a varying one that are ignored as well: the first bytes of a time vary less often than the last."""
 
 GAP = 64
-"""Size from which on an ignored fact is more than a time or an id, and may hide damage."""
+"""An ignored fact above this size is more than a time or an id, and may hide damage."""
 
 
 class StateError(RuntimeError):
@@ -45,11 +47,8 @@ StoredFacts = Mapping[str, str | bytes]
 
 # -- values of which a part varies -----------------------------------------------------------------------------------
 
-_LINE = re.compile(r"[^\n]*\n|[^\n]+")
-"""`splitlines` also splits at characters that a flip may produce."""
-
-_WORD = re.compile(r"""[^\s,;"'(){}\[\]=<>|&]+|\s+|.""", re.DOTALL)
-"""A word, spacing, or a sign between words. `09:59:59.123` is one word."""
+_split_words = re.compile(r"""[^\s,;"'(){}\[\]=<>|&]+|\s+|.""", re.DOTALL).findall
+"""Return the words of a text, and the spacing and signs between them. `09:59:59.123` is one word."""
 
 
 class Template(msgspec.Struct, frozen=True):
@@ -71,15 +70,15 @@ class Template(msgspec.Struct, frozen=True):
         """Return the right text for a run that left `found`, with the varying parts from there."""
         if not isinstance(found, str):
             return self.example
-        pattern = _LINE if self.by_line else _WORD
-        parts = pattern.findall(found)
+        split = split_lines if self.by_line else _split_words
+        parts = split(found)
         if self.is_open:
             place = self.parts.index(None)
             after = self.parts[place + 1 :]
             middle = parts[place : max(place, len(parts) - len(after))]
             return "".join((*map(str, self.parts[:place]), *self._complete(middle), *map(str, after)))
         if len(parts) < len(self.parts):
-            parts += pattern.findall(self.example)[len(parts) :]
+            parts += split(self.example)[len(parts) :]
         return "".join(map(_expected, self.parts, parts))
 
     @property
@@ -92,7 +91,7 @@ class Template(msgspec.Struct, frozen=True):
     @property
     def has_other_lines(self) -> bool:
         """Return whether lines come and go, rather than only change their order."""
-        return self.is_open and sorted(_LINE.findall(self.example)) != sorted(_LINE.findall(self.other))
+        return self.is_open and sorted(split_lines(self.example)) != sorted(split_lines(self.other))
 
     def _complete(self, lines: list[str]) -> list[str]:
         """Return the lines as they are, or with the first missing one in place of the new one that resembles it."""
@@ -157,7 +156,7 @@ def template_of(values: Sequence[str | bytes]) -> Template | Bytes | None:
 
 def _template(texts: Sequence[str], *, by_line: bool = True) -> Template | None:
     other = next(text for text in texts if text != texts[0])
-    split = [(_LINE if by_line else _WORD).findall(text) for text in texts]
+    split = [(split_lines if by_line else _split_words)(text) for text in texts]
     always = reduce(and_, map(Counter, split)) if by_line else Counter[str]()
     is_even = len({len(parts) for parts in split}) == 1
     if by_line and (not is_even or always.total() > sum(len(set(one)) == 1 for one in zip(*split, strict=True))):
@@ -281,7 +280,7 @@ class Difference(msgspec.Struct, frozen=True):
 
 def _first_line(found: str, right: str) -> tuple[int, str, str]:
     """Return the number of the first line that differs, and the line in both texts."""
-    pairs = zip_longest(_LINE.findall(found), _LINE.findall(right), fillvalue="")
+    pairs = zip_longest(split_lines(found), split_lines(right), fillvalue="")
     number, one, other = next((number, one, other) for number, (one, other) in enumerate(pairs, 1) if one != other)
     return (number, one[:-1], other[:-1]) if one[-1:] == other[-1:] == "\n" else (number, one, other)
 

@@ -29,6 +29,7 @@ import msgspec
 
 from straybit.passwords import without_password
 from straybit.state.facts import StateError, StoredFacts
+from straybit.state.lines import number_lines
 from straybit_faults.values import about_wire, known_schemes
 from straybit_faults.wires.snapshot import data_at
 
@@ -309,4 +310,4 @@ def command_state(command: str) -> Iterator[tuple[str, str]]:
     try:
         yield from _members(done.stdout).items()
     except (msgspec.MsgspecError, UnicodeDecodeError):
-        yield from ((f"line {number}", line) for number, line in enumerate(_text(done.stdout).split("\n"), 1))
+        yield from number_lines(f"{_text(done.stdout)}\n").items()  # one more line shows whether the last one ended

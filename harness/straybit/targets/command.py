@@ -12,6 +12,7 @@ from contextlib import suppress
 
 import msgspec
 
+from straybit.state.lines import number_lines
 from straybit.target import Address, Answer, Host, State, System
 from straybit_faults.flip import Flip
 from straybit_faults.wire import Direction
@@ -95,8 +96,7 @@ class _Running(System):
         if not self._command.state:
             return {}
         ended = self._run(self._command.state, self._direct)
-        lines = {f"line {number}": line for number, line in enumerate(ended.stdout.splitlines(), 1)}
-        return {"server": lines if ended.returncode == 0 else None}
+        return {"server": number_lines(ended.stdout) if ended.returncode == 0 else None}
 
     def close(self) -> None:
         """Kill the client if it is still running, for example after Ctrl-C."""

@@ -30,6 +30,12 @@ def test_lines_in_another_order_are_not_taken_for_ids():
     assert usual.count("2450\n9999") != usual.lines
 
 
+def test_a_line_end_that_became_another_character_is_seen():
+    """One flipped bit turns a line feed into a vertical tab, at which Python splits lines as well."""
+    usual = UsualLines("a\nb\r\n", "a\nb\r\n", is_reset=True)
+    assert usual.count("a\x0bb\r\n") != usual.lines == {"a": 1, "b": 1}
+
+
 @pytest.mark.parametrize(
     ("before", "after", "is_reset"),
     [

@@ -186,13 +186,10 @@ class ComposeSystem(System):
     def _is_damaged(self) -> bool:
         return any(self.state().values())
 
-    def _differences(self, service: str) -> dict[str, object] | None:
+    def _differences(self, service: str) -> dict[str, str] | None:
         try:
-            found, right = self._services.read_state(service), self._services.usual[service].lines
+            found = self._services.read_state(service)
         except BackendError:
             return None
-        mask = self._services.application.secrets.mask
-        if new := found.keys() - right.keys():
-            return {"a wrong line": mask(min(new))}
-        counts = {"a line too many": found - right, "a line too few": right - found} if self._is_exact else {}
-        return {fact: mask(min(lines)) for fact, lines in counts.items() if lines}
+        wrong = self._services.usual[service].compare(found, is_exact=self._is_exact)
+        return {fact: self._services.application.secrets.mask(line) for fact, line in wrong.items()}
