@@ -11,6 +11,9 @@ from straybit.target import Answer
 from straybit.targets.compose.hints import Hints
 from straybit.targets.compose.services import ComposeServices
 from straybit.targets.compose.system import ComposeSystem
+from straybit.trial.trial import Trial
+
+from ..trial.conftest import FakeCluster
 
 FLIP = BitFlip("web:queue", value="19.99")
 WRONG = Answer(request="", wrong="billed 99.99")
@@ -80,3 +83,21 @@ def test_a_wrong_answer_during_the_recovery_is_damage(shop, system, answers, dam
     assert [*system.reread()] == damage
     system.prepare([FLIP])
     assert [*system.reread()] == []
+
+
+def test_a_wrong_value_that_a_service_writes_to_its_database_has_not_spread(shop):
+    """The outcome is SILENT, although the database did not receive the flipped message itself."""
+    backend = FakeCluster()
+    backend.services, backend.recognise = shop, Mock()
+
+    def send():
+        backend.proxy.flow()
+        shop.rows.append("99.99" if backend.proxy.book else "19.99")
+        return []
+
+    system = ComposeSystem(backend, send)
+    system.learn()
+    system.prepare, system.felt = Mock(return_value=[]), Mock(return_value=None)  # this proxy records no traffic
+    flip = BitFlip("gossip-1:gossip-2", message="state", field="version", bit=62)
+    record = Trial(system, flip, raises=False).play()
+    assert (record.outcome, record.why) == ("SILENT", "db holds a wrong line = 99.99")

@@ -33,7 +33,7 @@ class ComposeSystem(System):
 
     backend: ComposeHost
     steady_s = 0.0
-    replicas = ()
+    application_replicas = ()
 
     def __init__(self, host: ComposeHost, send: Callable[[], Iterable[Answer]]) -> None:
         self.backend = host
