@@ -3,24 +3,33 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from straybit.passwords import without_password
 from straybit_faults.values import known_schemes
 
-_HOST = r"(?P<host>\[[\da-fA-F:.]+\]|[\w.-]+)"
-_URL = re.compile(
-    rf"(?:(?:j|r2)dbc:(?=\w+:))?(?:(?P<scheme>[a-z]\w*)[\w+.:-]*://(?:[^/?#]*@)?)?{_HOST}(?::(?P<port>\d{{1,5}}))?(?=[/?#;]|$)"
-)
-_CALL = re.compile(rf"(?:.*@)?tcp\({_HOST}(?::(?P<port>\d{{1,5}}))?\)(?=[/?]|$)")
+_NAME = r"(?:\w[\w.-]*|\[[\da-fA-F:.]+\])"
+"""A host name or an IP address."""
+_SERVER = rf"(?P<host>{_NAME})(?::(?P<port>\d{{1,5}}))?"
+_URL = re.compile(rf"(?:(?:j|r2)dbc:(?=\w+:))?(?:(?P<scheme>[a-z]\w*)[\w+.:-]*://(?:[^/?#]*@)?)?{_SERVER}(?=[/?#;]|$)")
+_CALL = re.compile(rf"(?:.*@)?tcp\({_SERVER}\)(?=[/?]|$)")
 """The form of Go's driver for MySQL: `user:password@tcp(host:port)/database`."""
-_KEYS = re.compile(
-    r"(?:^|[;\s])(?P<key>host|hostaddr|server|data source|port)\s*=\s*'?(?:tcp:)?"
-    r"(?P<value>[\w.-]+|[^;,\s'/]+)(?P<port>[,:]\d+)?(?=[;\s']|$)",
-    re.IGNORECASE,
+_KEY = r"(?<![^;\s])(?P<key>(?i:{}))\s*=\s*'?(?i:tcp:)?"
+"""The beginning of a setting in the forms of libpq (`host=db port=5432`) and .NET (`Server=db,1433`)."""
+_HOST_KEYS = "host|hostaddr|server"
+_SETTING = re.compile(
+    _KEY.format(f"{_HOST_KEYS}|data source|port") + r"(?P<value>[\w.-]+|[^;,\s'/]+)(?P<port>[,:]\d+)?(?=[;\s']|$)"
 )
-"""One setting in the forms of libpq (`host=db port=5432`) and .NET (`Server=db,1433`, `Host=db:5432`)."""
+_HOST_LIST = re.compile(
+    rf"\b(?!file|s3|unix|sqlite)[a-z][\w+]*://(?:[^\s/]*@)?({_NAME}(?:(?::\d+)?,(?![\w+.-]*(?:=|://)){_NAME})*)"
+)
+"""The hosts of a URL, with commas between them. Another URL or an option after a comma is no host."""
+
+_ABOUT_ADDRESS = re.compile(r"HOST|ADDR|URL|URI|SERVER|SERVICE|ENDPOINT|BROKER|BACKEND|UPSTREAM|NODE", re.I)
+"""Words in the name of a variable whose value may be a host without a port."""
+_PORT_OF = re.compile(r"(?<=.)(?:HOSTNAME|HOST|ADDRESS|ADDR|SERVER)?$")
+"""The end of a variable's name that the variable with the port does not have: `DB_HOST` and `DB_PORT`."""
 
 
 class _Place(NamedTuple):
@@ -37,12 +46,18 @@ def address_in(text: str) -> tuple[str, int]:
     return host, port
 
 
-def addresses_in(settings: Mapping[str, str]) -> dict[str, tuple[str, int]]:
-    """Return the server that each setting names. Raises ValueError.
+def addresses_of(variables: Iterable[str], environment: Mapping[str, str]) -> dict[str, tuple[str, int]]:
+    """Return the server that each environment variable names. Raises ValueError.
 
-    A host and a port in settings of their own, such as PGHOST and PGPORT, belong together.
+    A host and a port in variables of their own, such as PGHOST and PGPORT, belong together.
     """
-    hosts = [name for name, text in settings.items() if re.fullmatch(_HOST, text) and not text.isdecimal()]
+    try:
+        settings = {variable: environment[variable] for variable in variables}
+    except KeyError as unset:
+        raise ValueError(
+            f"the environment variable {unset.args[0]} is not set; set it to the server's address"
+        ) from None
+    hosts = [name for name, text in settings.items() if re.fullmatch(_NAME, text) and not text.isdecimal()]
     ports = [name for name, text in settings.items() if text.isdecimal()]
     if len(hosts) != len(ports):
         lonely, what = (hosts[-1], "port") if len(hosts) > len(ports) else (ports[-1], "host")
@@ -53,24 +68,48 @@ def addresses_in(settings: Mapping[str, str]) -> dict[str, tuple[str, int]]:
     return {name: found.get(name) or address_in(text) for name, text in settings.items()}
 
 
-def addresses_of(variables: Iterable[str], environment: Mapping[str, str]) -> dict[str, tuple[str, int]]:
-    """Return the server that each environment variable names. Raises ValueError."""
-    try:
-        return addresses_in({variable: environment[variable] for variable in variables})
-    except KeyError as error:
-        raise ValueError(
-            f"the environment variable {error.args[0]} is not set; set it to the server's address"
-        ) from None
-
-
 def with_address(text: str, address: tuple[str, int]) -> str:
     """Return `text` with another host and port; it may be only one of them. Raises ValueError."""
-    if text.isdecimal() or re.fullmatch(_HOST, text):
+    if text.isdecimal() or re.fullmatch(_NAME, text):
         return str(address[text.isdecimal()])
     _, _, places = _parts(text)
     for place in sorted(places, reverse=True):
         text = text[: place.start] + place.form.format(*address) + text[place.stop :]
     return text
+
+
+def hosts_in(variable: str, text: str) -> Iterator[str]:
+    """Yield every host that a setting names. Outside a URL, only a name with a dot counts as a host."""
+    for hosts in _HOST_LIST.findall(text):
+        yield from (host.strip("[]") for host in re.findall(rf"(?:^|,)({_NAME})", hosts))
+    if call := _CALL.match(text):
+        yield call["host"].strip("[]")
+    if variable.upper().endswith("HOST"):
+        yield from re.findall(r"^([\w-]+\.[\w.-]+)(?::\d+)?$", text)
+    yield from (host for _, host in re.findall(_KEY.format(_HOST_KEYS) + r"([\w-]+\.[\w.-]+)", text))
+
+
+def find_ports(names: Sequence[str], settings: Mapping[str, str], default: int) -> Iterator[tuple[int, str]]:
+    """Yield each port at which the settings name a host with one of these names, and the words that do so."""
+    plain = {name.upper().replace("_", ""): value for name, value in settings.items()}
+    for name, value in settings.items():
+        for found in _mentions(value, names):
+            is_host = found.span("host") == (0, len(value)) and _ABOUT_ADDRESS.search(name)
+            if not (found["port"] or found["scheme"] or found["user"] or found["key"] or is_host):
+                continue
+            beside = plain.get(_PORT_OF.sub("PORT", name.upper().replace("_", ""), count=1), "")
+            if found["key"] and (inside := re.search(_KEY.format("port") + r"(?P<port>\d+)", value)):
+                beside = inside["port"]
+            port = int(found["port"] or (beside if beside.isdigit() else _usual_port(found["scheme"]) or default))
+            if 0 < port < 65_536:
+                shown = found[0].replace(found["user"] or "@", "***@")  # the rest may have more secrets
+                yield port, f"{name}={shown}" if name else f"command: {shown}"
+
+
+def _mentions(text: str, names: Sequence[str]) -> Iterator[re.Match[str]]:
+    host, key = "|".join(map(re.escape, names)), _KEY.format(f"{_HOST_KEYS}|data source")
+    pattern = rf"(?:(?P<scheme>[a-z][a-z0-9]*)(?:\+\w+)?://)?(?P<user>[^\s/@,'\"]*@)?(?:(?<=[/@])|(?<![\w./-]))(?P<host>{host})(?:(?(key)[:,]|:)(?P<port>\d+))?(?![\w.-])"
+    return re.finditer(rf"(?:{key})?{pattern}(?![^\s/,;?'\"]*@)", text)  # before an @, it is the name of a user
 
 
 def _usual_port(scheme: str | None) -> int:
@@ -88,18 +127,14 @@ def _parts(text: str) -> tuple[str, int, list[_Place]]:
 
 
 def _in_url(text: str) -> Iterator[tuple[str, int, list[_Place]]]:
-    found, usual = _URL.match(text), 0
-    if found is not None:
-        usual = _usual_port(found["scheme"])
-    else:
-        found, usual = _CALL.match(text), _usual_port("mysql")
-    if found is not None:
+    if found := _URL.match(text) or _CALL.match(text):
+        usual = _usual_port(found["scheme"] if found.re is _URL else "mysql")
         stop = found.end("host") if found["port"] is None else found.end("port")
         yield found["host"].strip("[]"), int(found["port"] or usual), [_Place(found.start("host"), stop, "{}:{}")]
 
 
 def _in_settings(text: str) -> Iterator[tuple[str, int, list[_Place]]]:
-    found = {each["key"].lower(): each for each in _KEYS.finditer(text)}
+    found = {each["key"].lower(): each for each in _SETTING.finditer(text)}
     port = found.pop("port", None)
     if not found:
         return

@@ -7,7 +7,7 @@ import sys
 
 import pytest
 
-from straybit.check.address import address_in, addresses_in, with_address
+from straybit.check.address import address_in, addresses_of, with_address
 from straybit.check.command import CommandRunner, Output, UsualOutput, compare
 from straybit.check.ignore import suggestions
 
@@ -251,8 +251,9 @@ def test_a_setting_without_one_address_is_refused(text):
 
 def test_a_host_and_a_port_may_have_settings_of_their_own():
     """The host and the port may be in separate variables, such as PGHOST and PGPORT."""
-    found = addresses_in({"PGHOST": "db", "PGPORT": "25432", "CACHE_URL": "redis://cache"})
+    environment = {"PGHOST": "db", "PGPORT": "25432", "CACHE_URL": "redis://cache"}
+    found = addresses_of(environment, environment)
     assert found == {"PGHOST": ("db", 25432), "PGPORT": ("db", 25432), "CACHE_URL": ("cache", 6379)}
     assert [with_address(text, ("127.0.0.1", 9)) for text in ("db", "25432")] == ["127.0.0.1", "9"]
     with pytest.raises(ValueError, match="PGHOST does not name the port"):
-        addresses_in({"PGHOST": "db"})
+        addresses_of(["PGHOST"], environment)

@@ -35,6 +35,7 @@ def found(settings, **callee):
         ({"Shop": "User Id=me; Server=tcp:db,1434"}, 1434),
         ({"Shop": "Data Source=db;Database=shop"}, 99),
         ({"DSN": "port=5433 host=db"}, 5433),
+        ({"DSN": "host='db' port='5433'"}, 5433),
     ],
 )
 def test_a_setting_names_the_server_and_its_port(settings, port):
@@ -120,6 +121,10 @@ def test_hosts_that_are_no_services_are_outside():
         ("http://db,http://[::]:80", set()),
         ("Host=far.invalid;Port=5432", {"far.invalid"}),
         ("Data Source=shop.db", set()),
+        ("host='far.invalid' dbname=shop", {"far.invalid"}),
+        ("hostaddr=192.0.2.1 dbname=shop", {"192.0.2.1"}),
+        ("me:x@tcp(far.invalid:3306)/shop", {"far.invalid"}),
+        ("me:x@tcp(db:3306)/shop", set()),
     ],
 )
 def test_every_host_of_a_url_is_checked(url, hosts):

@@ -12,25 +12,11 @@ from typing import Any
 
 import msgspec
 
+from straybit.check.address import find_ports, hosts_in
 from straybit_faults.values import known_schemes
 
 Model = Mapping[str, Any]
 """A compose application, or one of its services."""
-
-_ABOUT_ADDRESS = re.compile(r"HOST|ADDR|URL|URI|SERVER|SERVICE|ENDPOINT|BROKER|BACKEND|UPSTREAM|NODE", re.I)
-"""What the name of a setting says if its value may be a host without a port."""
-
-_PORT_OF = re.compile(r"(?<=.)(?:HOSTNAME|HOST|ADDRESS|ADDR|SERVER)?$")
-"""The end of a setting's name that the setting with the port does not have: `DB_HOST` and `DB_PORT`."""
-
-_KEY = r"(?<![^;\s])(?i:{})\s*=\s*(?:tcp:)?"
-"""The beginning of a part of a connection string, such as `Host=db;Port=5432` or `host=db port=5432`."""
-
-_HOST = r"(?:\w[\w.-]*|\[[\da-fA-F:]+\])"
-_URL = re.compile(
-    rf"\b(?!file|s3|unix|sqlite)[a-z][\w+]*://(?:[^\s/]*@)?({_HOST}(?:(?::\d+)?,(?![\w+.-]*(?:=|://)){_HOST})*)"
-)
-"""The hosts of a URL, with commas between them. Another URL or an option after a comma is no host."""
 
 
 class ComposeLink(msgspec.Struct, frozen=True, order=True):
@@ -55,14 +41,12 @@ def find_links(model: Model, exposed: Mapping[str, Sequence[int]] = {}) -> dict[
         if service.get("network_mode") == "host":
             continue
         for callee, other in model["services"].items():
-            if (
-                callee == caller
-                or other.get("network_mode")
-                or not networks_of(model, caller) & networks_of(model, callee)
-            ):
+            shares_network = networks_of(model, caller) & networks_of(model, callee)
+            if callee == caller or other.get("network_mode") or not shares_network:
                 continue
             ports = sorted(ports_of(other, exposed.get(callee, ())), key=lambda port: port not in usual)
-            links = dict(_addresses(service, names_of(callee, other, service.get("links", ())), ports))
+            names = names_of(callee, other, service.get("links", ()))
+            links = dict(find_ports(names, settings_of(service), default=ports[0] if ports else 0))
             if not links and callee in service.get("depends_on", {}) and ports:
                 links = {ports[0]: "depends_on"}
             found |= {ComposeLink(caller, callee, port): reason for port, reason in links.items()}
@@ -93,8 +77,8 @@ def names_of(name: str, service: Model, links: Sequence[str] = ()) -> tuple[str,
 
 def ports_of(service: Model, exposed: Sequence[int] = ()) -> tuple[int, ...]:
     """Return the TCP ports on which a service listens, as far as its settings and its image tell."""
-    told = [str(port) for port in service.get("expose", ())]
-    declared = [int(port.partition("/")[0]) for port in told if port.partition("/")[0].isdigit() and "/udp" not in port]
+    entries = (str(entry).partition("/") for entry in service.get("expose", ()))
+    declared = [int(port) for port, _, protocol in entries if port.isdigit() and protocol != "udp"]
     published = [port["target"] for port in service.get("ports", ()) if port.get("protocol", "tcp") == "tcp"]
     return tuple(dict.fromkeys((*exposed, *declared, *published)))
 
@@ -114,40 +98,8 @@ def outside_hosts(model: Model) -> dict[str, str]:
         inside |= {*names_of(name, service), *(link.rpartition(":")[2] for link in service.get("links", ()))}
         inside |= {(network or {}).get("ipv4_address", "") for network in (service.get("networks") or {}).values()}
         for key, value in settings_of(service).items():
-            alone = re.findall(r"^([\w-]+\.[\w.-]+)(?::\d+)?$", value) if key.upper().endswith("HOST") else []
-            alone += re.findall(_KEY.format("host|server") + r"([\w-]+\.[\w.-]+)", value)
-            hosts = (host.strip("[]") for host in re.findall(rf"(?:^|,)({_HOST})", ",".join(_URL.findall(value))))
-            found |= dict.fromkeys((*hosts, *alone), f"{key or 'the command'} of {name} names")
+            found |= dict.fromkeys(hosts_in(key, value), f"{key or 'the command'} of {name} names")
     return {host: setting for host, setting in found.items() if host not in inside}
-
-
-def _addresses(service: Model, names: Sequence[str], known: Sequence[int]) -> Iterator[tuple[int, str]]:
-    """Yield the ports of the host `names` that settings of a service mention, the last one being the surest."""
-    settings = settings_of(service)
-    plain = {name.upper().replace("_", ""): value for name, value in settings.items()}
-    for name, value in settings.items():
-        for found in _mentions(value, names):
-            is_host = found.span("host") == (0, len(value)) and _ABOUT_ADDRESS.search(name)
-            if not (found["port"] or found["scheme"] or found["user"] or found["key"] or is_host):
-                continue
-            beside = plain.get(_PORT_OF.sub("PORT", name.upper().replace("_", ""), count=1), "")
-            if found["key"] and (inside := re.search(_KEY.format("port") + r"(\d+)", value)):
-                beside = inside[1]
-            port = (
-                found["port"]
-                or (beside if beside.isdigit() else "")
-                or known_schemes().get(found["scheme"] or "", ("", 0))[1]
-                or next(iter(known), 0)
-            )
-            if 0 < int(port) < 65_536:
-                shown = found[0].replace(found["user"] or "@", "***@")  # the rest may have more secrets
-                yield int(port), f"{name}={shown}" if name else f"command: {shown}"
-
-
-def _mentions(text: str, names: Sequence[str]) -> Iterator[re.Match[str]]:
-    host, key = "|".join(map(re.escape, names)), _KEY.format("host|server|data source")
-    pattern = rf"(?:(?P<scheme>[a-z][a-z0-9]*)(?:\+\w+)?://)?(?P<user>[^\s/@,'\"]*@)?(?:(?<=[/@])|(?<![\w./-]))(?P<host>{host})(?:(?(key)[:,]|:)(?P<port>\d+))?(?![\w.-])"
-    return re.finditer(rf"(?P<key>{key})?{pattern}(?![^\s/,;?'\"]*@)", text)  # before an @, it is the name of a user
 
 
 def connections_in(tables: str) -> Iterator[tuple[str, int]]:
