@@ -14,7 +14,7 @@ import msgspec
 
 from straybit.released.modules import finder_of
 from straybit.target import Answer, System, Target
-from straybit.targets.effects import unreported
+from straybit.targets.effects import find_unreported
 from straybit.targets.start import start_target
 from straybit.trial.guard import Guard
 from straybit_faults.aim import check_aim
@@ -131,7 +131,7 @@ def check_target(target: Target) -> None:
             assert after == before, f"state() changes although nothing is wrong: from {before} to {after}"
         notices = [*asked.notices()]
         assert not notices, f"notices() returns something although nothing is wrong: {notices[0]}"
-    for line in unreported(target):
+    for line in find_unreported(target):
         warnings.warn(line, stacklevel=2)
 
 

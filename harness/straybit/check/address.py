@@ -53,10 +53,9 @@ def addresses_of(variables: Iterable[str], environment: Mapping[str, str]) -> di
     """
     try:
         settings = {variable: environment[variable] for variable in variables}
-    except KeyError as unset:
-        raise ValueError(
-            f"the environment variable {unset.args[0]} is not set; set it to the server's address"
-        ) from None
+    except KeyError as error:
+        (unset,) = error.args
+        raise ValueError(f"the environment variable {unset} is not set; set it to the server's address") from None
     hosts = [name for name, text in settings.items() if re.fullmatch(_NAME, text) and not text.isdecimal()]
     ports = [name for name, text in settings.items() if text.isdecimal()]
     if len(hosts) != len(ports):
@@ -102,7 +101,8 @@ def find_ports(names: Sequence[str], settings: Mapping[str, str], default: int) 
                 beside = inside["port"]
             port = int(found["port"] or (beside if beside.isdigit() else _usual_port(found["scheme"]) or default))
             if 0 < port < 65_536:
-                shown = found[0].replace(found["user"] or "@", "***@")  # the rest may have more secrets
+                # Only the match is shown: the rest may have more secrets.
+                shown = found[0].replace(found["user"] or "@", "***@").replace("'", "")
                 yield port, f"{name}={shown}" if name else f"command: {shown}"
 
 

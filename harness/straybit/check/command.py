@@ -12,6 +12,7 @@ import time
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import KW_ONLY, dataclass, field
 from functools import reduce
 from io import BufferedRandom
 from itertools import zip_longest
@@ -87,40 +88,34 @@ class UsualOutput(msgspec.Struct, frozen=True):
         return cls(outputs[-1].code, printed, errors, reduce(or_, map(_alarms, outputs)))
 
 
+@dataclass(repr=False)  # the command and its environment may have passwords
 class CommandRunner:
     """Runs one command repeatedly; see `runner.Runner`.
 
     `ignore` has patterns to remove from the output, and from what the command leaves behind, before it is compared.
-    `folder`, if given, is emptied before each run. Its content and `state` are what the command leaves behind.
+    `folder`, if given, is emptied before each run. The command leaves its data there, and in `stored_in`:
+    any place that `source_of` can read.
     With `is_test`, a failure of the command does not count as noticing: test suites fail because they compare results.
 
     A command with a flip may take `limit_s`, by default a few times as long as usual.
     The first one that takes longer gets `patience_s` more. If it ends by itself, others may take as long.
     """
 
-    def __init__(
-        self,
-        command: Sequence[str],
-        *,
-        environment: Mapping[str, str] | None = None,
-        ignore: Sequence[re.Pattern[str]] = (),
-        state: Callable[[], StoredFacts] | None = None,
-        folder: Path | None = None,
-        is_test: bool = False,
-        limit_s: float | None = None,
-        patience_s: float = PATIENCE_S,
-    ) -> None:
-        self.command = command
-        self.environment = {**os.environ, **(environment or {})}
-        self.ignore = ignore
-        self.sources = [*([] if folder is None else [source_of(folder)]), *([] if state is None else [state])]
-        self.folder = folder
-        self.is_test = is_test
-        self.limit_s = limit_s
-        self.patience_s = 0.0 if limit_s is not None else patience_s
+    command: Sequence[str]
+    _: KW_ONLY
+    environment: Mapping[str, str] = field(default_factory=dict)
+    ignore: Sequence[re.Pattern[str]] = ()
+    stored_in: str | None = None
+    folder: Path | None = None
+    is_test: bool = False
+    limit_s: float | None = None
+    patience_s: float = PATIENCE_S
+
+    def __post_init__(self) -> None:
+        self.environment = {**os.environ, **self.environment}
+        self.sources = [source_of(where) for where in (self.folder, self.stored_in) if where is not None]
         self.usual_s = 0.0
         self.runs = 0
-        self.unharmed = UNHARMED_RUNS + bool(self.sources)
         self.outputs: list[Output] = []
         self.model: UsualOutput | None = None
 
@@ -144,7 +139,7 @@ class CommandRunner:
     def call(self, limit_s: float, cut: Callable[[], None]) -> Failure | None:
         """Run the command and compare it with its unharmed runs, which come first."""
         began = time.monotonic()
-        is_unharmed = self.runs <= self.unharmed
+        is_unharmed = self.runs <= UNHARMED_RUNS + bool(self.sources)  # see `CheckSession.record`
         output = self._run(limit_s if is_unharmed else self.limit_s or SLOW * self.usual_s + SPARE_S, cut)
         if output is None:
             return Failure(what="did not end", notices=True)
@@ -170,13 +165,14 @@ class CommandRunner:
         """Return what the command left behind. Raises StateError."""
         if not self.sources:
             return None
-        return {name: self._kept(value) for source in self.sources for name, value in source().items()}
+        facts = (fact for source in self.sources for fact in source().items())
+        return {name: self._strip(value) if isinstance(value, str) else value for name, value in facts}
 
-    def _kept(self, value: str | bytes) -> str | bytes:
-        if isinstance(value, str):
-            for pattern in self.ignore:
-                value = pattern.sub("", value)
-        return value
+    def _strip(self, text: str) -> str:
+        """Remove what is to be ignored."""
+        for pattern in self.ignore:
+            text = pattern.sub("", text)
+        return text
 
     def finish(self, limit_s: float, cut: Callable[[], None]) -> None:
         """Do nothing: the next run empties the folder."""
@@ -198,7 +194,7 @@ class CommandRunner:
             try:
                 with suppress(subprocess.TimeoutExpired):
                     process.wait(limit_s)
-                if process.returncode is None and not self._ends(process, limit_s):
+                if process.returncode is None and not self._ends_by_itself(process, limit_s):
                     cut()
                 code = process.wait(GRACE_S)
             except subprocess.TimeoutExpired:
@@ -209,9 +205,10 @@ class CommandRunner:
                 process.wait()
             return Output(code, self._text(out), tuple(self._text(err).split("\n")))
 
-    def _ends(self, process: subprocess.Popen[bytes], limit_s: float) -> bool:
+    def _ends_by_itself(self, process: subprocess.Popen[bytes], limit_s: float) -> bool:
         """Return whether a command that takes too long ends by itself. Only the first one gets time for that."""
-        patience_s, self.patience_s = self.patience_s, 0.0
+        patience_s = self.patience_s if self.limit_s is None else 0.0
+        self.patience_s = 0.0
         began = time.monotonic()
         with suppress(subprocess.TimeoutExpired):
             process.wait(patience_s)
@@ -223,9 +220,13 @@ class CommandRunner:
         text = file.read(MAX_OUTPUT).decode("utf-8", "backslashreplace")
         if os.fstat(file.fileno()).st_size > MAX_OUTPUT:
             text += f"\nthe rest has SHA-256 {hashlib.file_digest(file, 'sha256').hexdigest()}"
-        for pattern in self.ignore:
-            text = pattern.sub("", text)
-        return text
+        return self._strip(text)
+
+
+def require_program(name: str) -> None:
+    """Raise ValueError unless a program of that name can be run."""
+    if shutil.which(name) is None:
+        raise ValueError(f"there is no command {name!r}; check its name, and PATH")
 
 
 def compare(model: UsualOutput, output: Output, *, is_test: bool = False) -> Failure | None:
@@ -235,7 +236,7 @@ def compare(model: UsualOutput, output: Output, *, is_test: bool = False) -> Fai
     If it is a test, only its exit code matters, and it may have noticed only because it compared a result.
     """
     if is_test:
-        return None if output.code == model.code else _failed(model, output)
+        return None if output.code == model.code else _describe_failed_suite(model, output)
     complaint = _complaint(model, output)
     if output.code != model.code:
         what = f"ended with exit code {output.code}{f': {complaint}' if complaint else ''}"
@@ -243,11 +244,11 @@ def compare(model: UsualOutput, output: Output, *, is_test: bool = False) -> Fai
     if complaint:
         return Failure(what=f"said {complaint!r}", notices=True, by_check=_is_check(complaint))
     for difference in differ(model.printed, {PRINTED: output.text}):
-        return Failure(what="printed {} instead of {}".format(*near(*_telling(difference))), silent=True)
+        return Failure(what="printed {} instead of {}".format(*near(*_first_real_change(difference))), silent=True)
     return None
 
 
-def _failed(model: UsualOutput, output: Output) -> Failure:
+def _describe_failed_suite(model: UsualOutput, output: Output) -> Failure:
     """Describe a failed test suite by its first failed test, or else by its error message."""
     first = first_failure([*output.text.split("\n"), *output.errors])
     if first is None:
@@ -282,7 +283,7 @@ def _general(line: str) -> str:
     return re.sub(r"\d+", "*", line.strip())
 
 
-def _telling(difference: Difference) -> tuple[str, str]:
+def _first_real_change(difference: Difference) -> tuple[str, str]:
     """Return the first line that differs in more than its spacing, as one wider value changes every line of a table."""
     found, right = (value if isinstance(value, str) else "" for value in (difference.found, difference.right))
     pairs = zip_longest(found.split("\n"), right.split("\n"), fillvalue="")

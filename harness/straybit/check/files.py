@@ -36,11 +36,11 @@ def write_files(
     folder.mkdir(parents=True, exist_ok=True)
     (folder / "result.json").write_bytes(msgspec.json.format(msgspec.json.encode(run), indent=2))
     (folder / "report.html").write_text(check_html(result, command=started.command), encoding="utf-8")
-    (folder / "summary.md").write_text("\n".join(summary_md(result, gates, trouble)) + "\n", encoding="utf-8")
+    (folder / "summary.md").write_text("\n".join(_summary_lines(result, gates, trouble)) + "\n", encoding="utf-8")
     (folder / "junit.xml").write_bytes(junit_xml(run))
 
 
-def summary_md(result: Result, gates: tuple[Expectation, ...] = (), trouble: str = "") -> Iterator[str]:
+def _summary_lines(result: Result, gates: tuple[Expectation, ...], trouble: str) -> Iterator[str]:
     """Yield the lines of the summary for a CI's web page."""
     coverage = coverage_of(result.repetitions)
     yield f"## {headline(result, coverage)}"

@@ -12,7 +12,7 @@ MOST = 4
 _PARTS = re.compile(r"(\d+)|(\s+)|([^\w\s])\3*|.", re.DOTALL)
 
 
-def suggestions(one: str, other: str) -> tuple[str, ...]:
+def suggest_patterns(one: str, other: str) -> tuple[str, ...]:
     """Return multi-line patterns for what differs between two outputs; numbers match any number.
 
     Whole lines are ignored if only one of the outputs has them.

@@ -6,7 +6,6 @@ import gc
 import os
 import re
 import shlex
-import shutil
 import sys
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -20,12 +19,12 @@ from rich.console import Console
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeRemainingColumn
 
 from straybit.check.address import address_in, addresses_of, with_address
-from straybit.check.command import PATIENCE_S, CommandRunner
+from straybit.check.command import PATIENCE_S, CommandRunner, require_program
 from straybit.check.coverage import coverage_of
 from straybit.check.files import remove_files, write_files
 from straybit.check.findings import confirm
 from straybit.check.gates import judge_gates
-from straybit.check.ignore import suggestions
+from straybit.check.ignore import suggest_patterns
 from straybit.check.links import ProxyLinks, ProxyProcess
 from straybit.check.names import is_down
 from straybit.check.passed_on import as_a_whole, passed_on
@@ -41,7 +40,6 @@ from straybit.cli._systems import or_system
 from straybit.journal.head import describe_run
 from straybit.passwords import without_passwords
 from straybit.state.facts import StateError, Template, UsualFacts
-from straybit.state.sources import source_of
 from straybit.target import Address
 from straybit.targets.command import filled
 from straybit_faults.client import ProxyError
@@ -152,13 +150,12 @@ def command(
         places: dict[str, object] = {"dir": folder}
         if server is not None:
             places["host"], places["port"] = links.through(*server)
+        listens = {name: links.through(*address) for name, address in variables.items()}
         runner = CommandRunner(
             filled(words, **places),
-            environment={
-                name: with_address(os.environ[name], links.through(*address)) for name, address in variables.items()
-            },
+            environment={name: with_address(os.environ[name], listen) for name, listen in listens.items()},
             ignore=ignore,
-            state=None if state is None else source_of(state),
+            stored_in=state,
             folder=folder,
             is_test=is_test,
             limit_s=timeout_s,
@@ -203,15 +200,14 @@ def _arguments() -> tuple[str, ...]:
 def _servers(
     words: Sequence[str], to: str | None, through: Iterable[str], permit: Permit
 ) -> tuple[Address | None, dict[str, Address]]:
-    """The servers that `--to` and the variables name. Raises ValueError if the command cannot be checked."""
+    """Return the servers that `--to` and the variables name. Raises ValueError if the command cannot be checked."""
     server = None if to is None else address_in(to)
     variables = addresses_of(through, os.environ)
     if server is None and not variables:
         raise ValueError("name the server: --to HOST:PORT, or --through VARIABLE if COMMAND reads it from there")
     if server is not None and not any("{port}" in word for word in words):
         raise ValueError("COMMAND must name the server as {host} and {port}: a proxy stands between them")
-    if shutil.which(words[0]) is None:
-        raise ValueError(f"there is no command {words[0]!r}; check its name, and PATH")
+    require_program(words[0])
     permit.require(host for host, _ in filter(None, (server, *variables.values())))
     return server, variables
 
@@ -233,23 +229,22 @@ def _record(session: CheckSession, runner: CommandRunner, name: str, servers: It
         )
     recording, count = session.recordings[name], len(session.targets())
     click.echo(f"{name} takes {recording.took_s:.2g} s and exchanges {count} messages with its server", err=True)
-    for line in _moving(filter(None, (runner.printed, session.states[name]))):
+    for line in _advise_on_lines(filter(None, (runner.printed, session.states[name]))):
         click.echo(line, err=True)
 
 
-def _moving(compared: Iterable[UsualFacts]) -> Iterator[str]:
-    """Say which texts do not have the same lines in each run, and what to do."""
+def _advise_on_lines(compared: Iterable[UsualFacts]) -> Iterator[str]:
+    """Yield advice for each text that does not have the same lines in each run."""
     for expected in compared:
         for name, template in expected.partly.items():
             if isinstance(template, Template) and template.has_other_lines:
-                advice = " ".join(
-                    f"--ignore {shlex.quote(text)}" for text in suggestions(template.example, template.other)
-                )
+                patterns = suggest_patterns(template.example, template.other)
+                advice = " ".join(f"--ignore {shlex.quote(pattern)}" for pattern in patterns)
                 yield f"{name} has other lines in each run; to compare the order of the rest too, add {advice}"
 
 
 def _flip(session: CheckSession, runner: CommandRunner, flips: int, time_s: float | None) -> None:
-    """Flip bits of the data that the command passes on, and then as many others at most."""
+    """Flip bits of the data that the command passes on, and then at most as many other bits."""
     began = time.monotonic()
     ((name, recording),) = session.recordings.items()
     if not any(target.values for target in recording.targets):

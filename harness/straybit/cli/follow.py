@@ -3,30 +3,27 @@
 from __future__ import annotations
 
 import shlex
-import shutil
 import sys
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from itertools import takewhile
 from pathlib import Path
-from typing import Any, TypeVar
 
 import click
 import msgspec
 from rich.console import Console
 from rich.text import Text
 
+from straybit.check.command import require_program
 from straybit.check.safety import Permit
 from straybit.cli._campaigns import one_line
-from straybit.cli._options import checked
-from straybit.follow.hops import HopVerdict, Way, headline, lines, lost_protection, words_for
+from straybit.cli._options import F, checked
+from straybit.follow.hops import HopVerdict, Way, format_way, headline, lost_protection, words_for
 from straybit.follow.page import way_html, way_svg
 from straybit.follow.search import MOST, SearchError
 from straybit.follow.subjects import through_containers, through_servers
 from straybit.targets.compose.hints import Hints
 from straybit_faults.client import ProxyError
-
-F = TypeVar("F", bound=Callable[..., Any])
 
 _WAY = msgspec.json.Decoder(Way)
 
@@ -93,8 +90,7 @@ def command(
         for name in ("way.json", "way.svg", "report.html"):  # they would be taken for the result of this run
             if baseline is None or (out / name).resolve() != baseline.resolve():
                 (out / name).unlink(missing_ok=True)
-        if shutil.which(words[0]) is None:
-            raise ValueError(f"there is no command {words[0]!r}; check its name, and PATH")
+        require_program(words[0])
         if through and (files or reset or state or notices):
             raise ValueError("--file, --reset, --state and --notices are for containers; leave them out with --through")
         before = None if baseline is None else _read(baseline)
@@ -151,7 +147,7 @@ def _show(way: Way, others: Iterable[str], out: Path, *, as_json: bool) -> None:
     if as_json:
         click.echo((out / "way.json").read_text())
         return
-    for line in lines(way):
+    for line in format_way(way):
         click.echo(line)
     more = [f"--follow {shlex.quote(other)}" for other in others][:3]
     if more:

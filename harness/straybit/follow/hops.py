@@ -23,7 +23,7 @@ class HopVerdict(StrEnum):
 
 
 OPEN = (HopVerdict.UNNOTICED, HopVerdict.TEST)
-"""What users would get: damage that no service notices."""
+"""Verdicts on damage that no service notices, so that it would reach users."""
 
 PROOF = 2
 """Number of flips that prove a hole."""
@@ -152,20 +152,20 @@ def headline(way: Way) -> str:
     return f"{value} could change on {where} without anybody noticing."
 
 
-def lines(way: Way) -> Iterator[str]:
+def format_way(way: Way) -> Iterator[str]:
     """Yield the report for a terminal."""
     yield headline(way)
     yield ""
     hops = way.hops
     sender = max((len(hop.sender) for hop in hops), default=0)
     receiver = max((len(hop.receiver) for hop in hops), default=0)
-    message = max((len(shown(hop)) for hop in hops), default=0)
+    message = max((len(label_of(hop)) for hop in hops), default=0)
     for number, hop in enumerate(hops, 1):
         ends = f"{hop.sender:<{sender}} -> {hop.receiver:<{receiver}}"
-        yield f"{number:>3}  {ends}  {shown(hop):<{message}}  {words_for(hop)}"
+        yield f"{number:>3}  {ends}  {label_of(hop):<{message}}  {words_for(hop)}"
 
 
-def shown(hop: Hop) -> str:
+def label_of(hop: Hop) -> str:
     """Return the message, and how the value is written in it unless that is plain text."""
     text = hop.message if len(hop.message) <= 40 else f"{hop.message[:37]}..."
     return text if hop.spelling in ("text", "") else f"{text} ({hop.spelling})"

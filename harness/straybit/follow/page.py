@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import msgspec
 from markupsafe import Markup
 
-from straybit.follow.hops import OPEN, Hop, HopVerdict, Way, headline, shown, words_for
+from straybit.follow.hops import OPEN, Hop, HopVerdict, Way, headline, label_of, words_for
 from straybit.report.template import template
 
 STEP = 76
@@ -56,7 +56,7 @@ def _stops(way: Way) -> Iterator[_Stop]:
         if last not in ("", hop.sender):
             yield _Stop(last, y)
             y += STEP // 2
-        yield _Stop(hop.sender, y, hop, _cut(shown(hop)), _cut(words_for(hop)))
+        yield _Stop(hop.sender, y, hop, _cut(label_of(hop)), _cut(words_for(hop)))
         y, last = y + STEP, hop.receiver
     yield _Stop(last, y)
 

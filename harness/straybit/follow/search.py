@@ -6,6 +6,7 @@ import os
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
 
 import msgspec
 
@@ -22,14 +23,15 @@ from straybit.follow.way import (
     Contents,
     Kind,
     Place,
-    changed,
-    common,
-    contents,
+    common_contents,
+    contents_of,
+    find_changes,
+    find_encrypted,
     find_places,
-    hidden,
     kind_of,
     kinds_with,
     place_of_change,
+    read_values,
     values_of,
 )
 from straybit.passwords import Secrets
@@ -37,13 +39,12 @@ from straybit.targets.compose.links import ComposeLink
 from straybit.targets.compose.services import ComposeServices, Said
 from straybit.targets.compose.traffic import TEST, ComposeTraffic, ends_of, link_name
 from straybit_faults.receipt import Receipt
-from straybit_faults.values import values_in
 from straybit_faults.wire import Direction
 
 IDLE_S = 1.0
 """How long the application is watched before the test runs, and after its first run."""
 ENOUGH = 4
-"""Number of flips that only the test noticed, or that were harmless, after which a hop is left."""
+"""Number of flips that only the test noticed, or that were harmless, after which the search goes on to the next hop."""
 MOST = 12
 """Number of flips that must all be noticed before a hop counts as protected, unless it has fewer plausible ones."""
 PATIENCE = 5
@@ -66,27 +67,21 @@ class CommandRun(msgspec.Struct, frozen=True):
     said: tuple[Said, ...] = ()
 
 
+@dataclass
 class Search:
-    """The test, the traffic and the services of an application.
+    """Repeats a test with flips in the traffic of an application; `services` are its containers, if it has any.
 
     `control` does everything except change the bits. `on_hop` is called with the hop after each flip.
     """
 
-    def __init__(
-        self,
-        test: Sequence[str],
-        traffic: ComposeTraffic,
-        services: ComposeServices | None = None,
-        *,
-        environment: dict[str, str] | None = None,
-        control: bool = False,
-    ) -> None:
-        self.runner = CommandRunner(test, environment=environment, is_test=True)
-        self.traffic = traffic
-        self.services = services
-        self.secrets = Secrets(os.environ.items()) if services is None else services.application.secrets
+    runner: CommandRunner
+    traffic: ComposeTraffic
+    services: ComposeServices | None = None
+    control: bool = False
+
+    def __post_init__(self) -> None:
+        self.secrets = Secrets(os.environ.items()) if self.services is None else self.services.application.secrets
         self.bypasses: Sequence[ComposeLink] = ()
-        self.control = control
         self.on_hop: Callable[[Hop], None] = lambda _: None
         self.flips = 0
         self.usual: Contents = {}
@@ -135,7 +130,7 @@ class Search:
             raise SearchError("no message of the test or of a service passed a proxy; `straybit links` shows the links")
         if self.services is not None:
             self.services.learn_state(*states[-2:])
-        self.usual = common([contents(run.messages) for run in self.runs[1:]])
+        self.usual = common_contents([contents_of(run.messages) for run in self.runs[1:]])
 
     def _listen(self) -> tuple[Sent, ...]:
         """Return what is sent while no test runs."""
@@ -158,13 +153,10 @@ class Search:
         failure = self.runner.call(600.0, lambda: None)
         time.sleep(self._linger_s)
         exchange = self.traffic.exchange()
-        self.secrets.learn(
-            (value.name, sent.data[value.at : value.at + value.length].decode(errors="replace"))
-            for sent in exchange.messages
-            if TEST in ends_of(sent)
-            for value in values_in(sent.wire, sent)
-        )
-        said = [*(() if services is None else _said(services, exits)), *_errors(exchange)]
+        for sent in exchange.messages:
+            if TEST in ends_of(sent):
+                self.secrets.learn((name, data.decode(errors="replace")) for name, data in read_values(sent))
+        said = [*(() if services is None else _complaints_of(services, exits)), *_errors(exchange)]
         if place is None and failure is None:
             self._earlier = exchange.messages
             self._normal |= {one.kind for one in said if one.code or not self.flips}
@@ -200,7 +192,8 @@ class Search:
             if kind not in tried and (place := place_of_change(value, kind, now, was, messages)):
                 places.append(place)
                 tried[kind] = self._try_hop(kind, places)
-        dark = ((sent.at, hop_of(kind_of(sent), value, unseen=why)) for sent, why in hidden(messages, places))
+        encrypted = find_encrypted(messages, places)
+        dark = ((sent.at, hop_of(kind_of(sent), value, unseen="encrypted with TLS")) for sent in encrypted)
         way = [hop for _, hop in sorted((*tried.values(), *dark), key=lambda one: one[0])]
         way += [_bypass(link, value) for link in self.bypasses if any(link.caller == hop.receiver for hop in way)]
         return [msgspec.structs.replace(hop, message=self.secrets.mask(hop.message)) for hop in way]
@@ -251,9 +244,7 @@ class Search:
         elif hit.verdict is HopVerdict.HARMLESS:
             late = self.run()
             if late.failure is not None:
-                hit = msgspec.structs.replace(
-                    hit, verdict=HopVerdict.TEST, by=TEST, words=f"the next run failed: {late.failure}"
-                )
+                hit = Hit(now, HopVerdict.TEST, TEST, f"the next run failed: {late.failure}")
                 self._recover(place)
         else:
             self._is_clean = False
@@ -308,10 +299,10 @@ class Search:
     def _trace(self, run: CommandRun, place: Place, now: str) -> bool:
         """Remember the other messages that a flip has changed, and return whether there are any."""
         others = (sent for sent in run.exchange.messages if kind_of(sent) != place.kind)
-        found = changed(self.usual, others, self._earlier)
+        found = find_changes(self.usual, others, self._earlier)
         sure = {kind for (kind, _), data in found.items() if any(find_value(now, data))}
         if any(kind not in sure and kind not in self._traced for kind, _ in found):  # such as the time of day
-            anyway = changed(self.usual, self.run().exchange.messages)
+            anyway = find_changes(self.usual, self.run().exchange.messages)
             found = {key: data for key, data in found.items() if key[0] in sure or key not in anyway}
         for (kind, field), data in found.items():
             self._traced.setdefault(kind, (data, min(self.usual[kind, field])))
@@ -336,7 +327,7 @@ def _bypass(link: ComposeLink, value: str) -> Hop:
     return hop_of(kind, value, unseen="no proxy is on this link")
 
 
-def _said(services: ComposeServices, known: int) -> Iterator[Said]:
+def _complaints_of(services: ComposeServices, known: int) -> Iterator[Said]:
     """Yield the exits after the first `known` ones, then complaints. Raises SearchError if the machine failed."""
     for exit in services.exits()[known:]:
         if exit.host:

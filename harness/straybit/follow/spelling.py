@@ -51,7 +51,7 @@ class Excerpt(str):
         return found
 
 
-def spellings(value: str) -> Iterator[Spelling]:
+def spellings_of(value: str) -> Iterator[Spelling]:
     """Yield the ways in which a value may be written, except base64."""
     texts: dict[str, Callable[[bytes], str]] = {
         quote(value, safe=""): _from_url,
@@ -97,7 +97,7 @@ def find_value(value: str, data: bytes) -> Iterator[tuple[int, Spelling]]:
         changed = Spelling("text", value.data, lambda _: "a changed byte")
         yield from ((at, changed) for at in places_of(value.data, data))
         return
-    for spelling in spellings(value):
+    for spelling in spellings_of(value):
         if spelling.name.startswith("text"):
             yield from ((at, spelling) for at in places_of(spelling.data, data))
         elif spelling.data in data:
@@ -143,19 +143,12 @@ def is_like(value: str, other: str) -> bool:
     if _NUMBER.fullmatch(value):
         with suppress(InvalidOperation):
             was, now = Decimal(value), Decimal(other)
-            return (
-                was != now
-                and was * now > 0
-                and abs(was) / 10 < abs(now) < abs(was) * 10
-                and not re.match(r"-?0\d", other)
-            )
+            has_same_magnitude = was * now > 0 and abs(was) / 10 < abs(now) < abs(was) * 10
+            return was != now and has_same_magnitude and not re.match(r"-?0\d", other)
         return False
-    pairs = [*zip(value, other, strict=False)]
-    return (
-        value != other
-        and len(value) == len(other)
-        and all(was == now or _kind(was) == _kind(now) != 0 for was, now in pairs)
-    )
+    if value == other or len(value) != len(other):
+        return False
+    return all(was == now or _kind(was) == _kind(now) != 0 for was, now in zip(value, other, strict=True))
 
 
 def _kind(character: str) -> int:

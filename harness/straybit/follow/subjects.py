@@ -9,14 +9,15 @@ from contextlib import closing, contextmanager
 
 from straybit.backends.containers.engine import find_engine
 from straybit.check.address import addresses_of, with_address
+from straybit.check.command import CommandRunner
 from straybit.check.links import ProxyProcess
 from straybit.check.safety import Permit
 from straybit.follow.search import Search, SearchError
 from straybit.targets.compose.application import Application
 from straybit.targets.compose.hints import Hints, hints_in
-from straybit.targets.compose.image import proxy_image
 from straybit.targets.compose.services import ComposeServices
 from straybit.targets.compose.traffic import TEST, ComposeTraffic, link_ends
+from straybit_faults.client import ProxyServer
 
 _ADDRESS = ("url", "uri", "dsn", "host", "addr", "address")
 """Endings of variables that do not belong to the name of a server."""
@@ -33,14 +34,13 @@ def through_containers(
     with closing(find_engine(any_clock=True)) as engine:
         application = Application(engine, files)
         hints = hints_in(application.model, hints)
-        permit = Permit(hints.may_damage)
-        application.check(permit)
-        image = proxy_image(engine, say)
-        say(f"putting proxies between the services of {application.project}")
-        with application.behind_proxies(image) as proxies, closing(ComposeServices(application, hints)) as services:
-            search = Search(test, ComposeTraffic(proxies), services, control=control)
+        with (
+            application.behind_proxies(hints.may_damage, say) as proxies,
+            closing(ComposeServices(application, hints)) as services,
+        ):
+            search = Search(CommandRunner(test, is_test=True), ComposeTraffic(proxies), services, control=control)
             search.record()
-            search.bypasses = application.check_connections(permit)
+            search.bypasses = application.check_connections()
             links = {(link.caller, link.callee) for link in application.links() if link.caller in services.names}
             used = {link_ends(sent.link) for run in search.runs for sent in run.messages}
             if silent := ", ".join(map(" -> ".join, sorted(links - used))):
@@ -68,11 +68,11 @@ def through_servers(
     permit.require(host for host, _ in servers.values())
     say(f"flipped bits may damage the data of {', '.join(f'{host}:{port}' for host, port in servers.values())}")
     with closing(ProxyProcess()) as proxy:
-        traffic = ComposeTraffic([proxy.address])
+        traffic = ComposeTraffic(ProxyServer(*proxy.address))
         names = {server: _name(name) for name, server in servers.items() if not os.environ[name].isdecimal()}
         listens = {server: traffic.through(server, name) for server, name in names.items()}
         environment = {name: with_address(os.environ[name], listens[server]) for name, server in servers.items()}
-        search = Search(test, traffic, environment=environment)
+        search = Search(CommandRunner(test, environment=environment, is_test=True), traffic)
         search.record()
         yield search
 

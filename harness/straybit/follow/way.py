@@ -26,7 +26,10 @@ from straybit_faults.wire import Direction, FieldClass
 Kind = tuple[str, Direction, str, str]
 """What equal messages of two runs have in common: their link, direction, kind, and identity without ids."""
 
-Contents = Mapping[tuple[Kind, str], frozenset[bytes]]
+Spot = tuple[Kind, str]
+"""A field or a value of a kind of message."""
+
+Contents = Mapping[Spot, frozenset[bytes]]
 """What each field, and each value, held in one run."""
 
 SHORTEST, LONGEST = 2, 200
@@ -36,7 +39,7 @@ MOST_PLACES = 3
 """Number of places of the value that are flipped in one kind of message."""
 
 UNKNOWN = "in another form"
-"""The spelling of a value that nobody can read."""
+"""The name of the spelling of a value that cannot be read, such as a compressed one."""
 
 _IGNORED = re.compile(r"header\.(date|content-length|host|user-agent|etag)|status|reason|version", re.I)
 """Fields that say nothing about a value."""
@@ -83,29 +86,33 @@ def kinds_with(value: str, messages: Iterable[Sent]) -> Counter[Kind]:
     return Counter(kind_of(sent) for sent in messages for _ in find_value(value, sent.data))
 
 
-def contents(messages: Iterable[Sent]) -> Contents:
+def read_values(sent: Sent) -> Iterator[tuple[str, bytes]]:
+    """Yield the name and the bytes of each value in a message."""
+    return ((value.name, sent.data[value.at : value.at + value.length]) for value in values_in(sent.wire, sent))
+
+
+def contents_of(messages: Iterable[Sent]) -> Contents:
     """Return what the messages of a run hold, by kind of message and field or value."""
-    found: dict[tuple[Kind, str], set[bytes]] = defaultdict(set)
+    found: dict[Spot, set[bytes]] = defaultdict(set)
     for sent in messages:
         kind = kind_of(sent)
         for field in sent.fields:
             if _IGNORED.match(field.name) is None and field.cls not in (FieldClass.LENGTH, FieldClass.PROTOCOL):
-                found[kind, field.name].add(
-                    sent.data[field.at : None if field.length is None else field.at + field.length]
-                )
-        for value in values_in(sent.wire, sent):
-            found[kind, f"{value.name} "].add(sent.data[value.at : value.at + value.length])
+                stop = None if field.length is None else field.at + field.length
+                found[kind, field.name].add(sent.data[field.at : stop])
+        for name, data in read_values(sent):
+            found[kind, f"{name} "].add(data)  # the space keeps it apart from a field of that name
     return {key: frozenset(said) for key, said in found.items()}
 
 
-def common(runs: Sequence[Contents]) -> Contents:
+def common_contents(runs: Sequence[Contents]) -> Contents:
     """Return what all runs have in common."""
     return {key: said for key, said in runs[0].items() if all(run.get(key) == said for run in runs)}
 
 
-def changed(usual: Contents, messages: Iterable[Sent], earlier: Iterable[Sent] = ()) -> dict[tuple[Kind, str], bytes]:
+def find_changes(usual: Contents, messages: Iterable[Sent], earlier: Iterable[Sent] = ()) -> dict[Spot, bytes]:
     """Return what these messages hold and neither an unharmed run nor `earlier` did, where unharmed runs agree."""
-    now, old = contents(messages), contents(earlier)
+    now, old = contents_of(messages), contents_of(earlier)
     return {key: min(new) for key in now if key in usual and (new := now[key].difference(usual[key], old.get(key, ())))}
 
 
@@ -114,27 +121,17 @@ def values_of(runs: Sequence[Exchange]) -> list[str]:
 
     The best one to follow comes first: one that travels on to other services and looks like an amount.
     """
-    found = [
-        {
-            text: _score(text)
-            for sent in run.messages
-            if TEST in ends_of(sent) and not is_setup(sent)
-            for text in _texts(sent)
-        }
-        for run in runs
-    ]
-    scores = {text: score for text, score in found[-1].items() if all(text in one for one in found)}
-    ways = {text: find_places(text, runs[-1].messages) for text in scores}
+    found = [dict.fromkeys(_texts(run)) for run in runs]
+    ways = {text: find_places(text, runs[-1].messages) for text in found[-1] if all(text in one for one in found)}
     travels = {text: len({name for place in way for name in ends_of(place.sent)}) > 2 for text, way in ways.items()}
     repeated = (text for text, way in ways.items() if len({place.kind for place in way}) > 1)
-    return sorted(repeated, key=lambda text: (not travels[text], -scores[text]))
+    return sorted(repeated, key=lambda text: (not travels[text], -_score(text)))
 
 
-def _texts(sent: Sent) -> Iterator[str]:
-    for value in values_in(sent.wire, sent):
-        if _SECRET.search(value.name):
-            continue
-        data = sent.data[value.at : value.at + value.length]
+def _texts(run: Exchange) -> Iterator[str]:
+    """Yield the values that the test sends or gets back, except for secrets."""
+    messages = (sent for sent in run.messages if TEST in ends_of(sent) and not is_setup(sent))
+    for data in (data for sent in messages for name, data in read_values(sent) if not _SECRET.search(name)):
         if len(data) > LONGEST:
             yield Excerpt.of(data)
         elif len(data) >= SHORTEST and is_text(data):
@@ -196,8 +193,8 @@ def _holds_data(sent: Sent, at: int) -> bool:
     return True
 
 
-def hidden(messages: Iterable[Sent], places: Sequence[Place]) -> Iterator[tuple[Sent, str]]:
-    """Yield a message of each encrypted link that the value probably takes, and the reason why it can't be seen.
+def find_encrypted(messages: Iterable[Sent], places: Sequence[Place]) -> Iterator[Sent]:
+    """Yield a message of each encrypted link that the value probably takes.
 
     It goes from the service that got it last to one that has not got it yet, or longer ago, and not back at once.
     Unless the test sends it in the clear, the test may have had it from the start.
@@ -209,7 +206,7 @@ def hidden(messages: Iterable[Sent], places: Sequence[Place]) -> Iterator[tuple[
         sender, receiver = ends_of(sent)
         is_dark = sent.kind in about_wire(sent.wire).opaque
         if is_dark and sender in got and got[sender][1] != receiver and got[sender] > got.get(receiver, (-inf, "")):
-            yield sent, "encrypted with TLS"
+            yield sent
         elif kind_of(sent) not in kinds:
             continue
         got[receiver] = (sent.at, sender)

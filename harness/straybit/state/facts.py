@@ -168,8 +168,8 @@ def _template(texts: Sequence[str], *, by_line: bool = True) -> Template | None:
         )
         found = Template(texts[0], other, tuple(common), by_line=by_line)
     else:
-        start = _common(split)
-        stop = _common([parts[start:][::-1] for parts in split])
+        start = common_length(split)
+        stop = common_length([parts[start:][::-1] for parts in split])
         parts = split[0]
         ends = (*parts[:start], None, *parts[len(parts) - stop :])
         found = Template(texts[0], other, ends, is_open=True)
@@ -177,8 +177,8 @@ def _template(texts: Sequence[str], *, by_line: bool = True) -> Template | None:
     return found if says_something else None
 
 
-def _common(split: Sequence[Sequence[str]]) -> int:
-    """Return how many parts all texts begin with."""
+def common_length(split: Sequence[Sequence[object]]) -> int:
+    """Return the length of the beginning that all sequences have in common."""
     return sum(1 for _ in takewhile(lambda one: len(set(one)) == 1, zip(*split, strict=False)))
 
 
@@ -337,7 +337,6 @@ def differences(expected: UsualFacts | None, found: StoredFacts | None) -> tuple
 
 def near(one: str | bytes, other: str | bytes) -> tuple[str, str]:
     """Return the parts of two values around the first character in which they differ."""
-    place = next((at for at, (a, b) in enumerate(zip(one, other, strict=False)) if a != b), min(len(one), len(other)))
-    start = 0 if one == other else max(0, place - SHOWN // 2)
+    start = 0 if one == other else max(0, common_length((one, other)) - SHOWN // 2)
     shown = [repr(value[start : start + SHOWN]).removeprefix("b") for value in (one, other)]
     return (f"...{shown[0]}", f"...{shown[1]}") if start else (shown[0], shown[1])

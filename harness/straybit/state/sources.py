@@ -1,4 +1,4 @@
-"""Readers of the state that a test or command leaves behind: Redis, PostgreSQL, S3, folders, or any command's output.
+"""Readers of a system's state: Redis, PostgreSQL, S3, folders, or any command's output.
 
 Each returns facts by name; `facts` compares them.
 Each fact is as small as possible, such as one field of a row or key, so that ignoring a timestamp hides nothing else.
@@ -21,6 +21,7 @@ from contextlib import closing, contextmanager, suppress
 from importlib import import_module
 from itertools import islice
 from pathlib import Path
+from pkgutil import resolve_name
 from types import ModuleType
 from typing import IO, Any
 from urllib.parse import parse_qs, urlsplit
@@ -88,20 +89,18 @@ def _reader_of(scheme: str) -> Callable[[str], Iterator[tuple[str, str | bytes]]
     if scheme == "s3":
         return s3_state
     wire, _ = known_schemes().get(scheme, ("", 0))
-    module, _, name = about_wire(wire).state.partition(":") if wire else ("", "", "")
-    if not module:
+    reader = about_wire(wire).state if wire else ""
+    if not reader:
         raise StateError(f"{scheme}: URLs cannot be read; use a command that prints the data")
-    read: Callable[[str], Iterator[tuple[str, str | bytes]]] = getattr(import_module(module), name)
+    read: Callable[[str], Iterator[tuple[str, str | bytes]]] = resolve_name(reader)
     return read
 
 
 def _library(*names: str) -> ModuleType:
     """Import the first of those packages that is installed in the user's environment."""
     for name in names:
-        try:
+        with suppress(ImportError):
             return import_module(name)
-        except ImportError:
-            continue
     raise StateError(f"this needs the package {names[0]}: pip install {names[0]}")
 
 
@@ -110,7 +109,7 @@ def _text(value: object) -> str:
 
 
 def _members(text: str | bytes) -> dict[str, str]:
-    """The members of a JSON object as they are written: a float would round 0.1234567890123456789.
+    """Return the members of a JSON object as they are written: a float would round 0.1234567890123456789.
 
     Raises MsgspecError for anything else.
     """
@@ -136,9 +135,8 @@ _VALUES: dict[bytes, Callable[[Any, bytes], object]] = {
 
 def redis_state(url: str) -> Iterator[tuple[str, str]]:
     """Yield every key of a Redis or Valkey database, by field and element, and whether it expires."""
-    with closing(
-        _library("redis", "valkey").from_url(re.sub("^valkey", "redis", url), socket_timeout=TIMEOUT_S)
-    ) as client:
+    library = _library("redis", "valkey")
+    with closing(library.from_url(re.sub("^valkey", "redis", url), socket_timeout=TIMEOUT_S)) as client:
         keys = sorted(set(client.scan_iter(count=1_000)))
         pipeline = client.pipeline(transaction=False)
         for key in keys:
@@ -278,13 +276,13 @@ def _blocks(name: str, file: IO[bytes], most: int) -> Iterator[tuple[str, str | 
     with file:
         content = file.read(most)
         if most:
-            yield name, content.decode("utf-8", "backslashreplace") if _is_text(content) else _compared(content)
+            yield name, content.decode("utf-8", "backslashreplace") if _is_text(content) else _strip_snapshot(content)
         while block := file.read(BLOCK):
             yield f"{name} after byte {file.tell() - len(block)}", f"SHA-256 {hashlib.sha256(block).hexdigest()[:16]}"
 
 
 def _is_text(content: bytes) -> bool:
-    """Return whether that is text, even if a flip put a sign there that no text has."""
+    """Return whether the content is text, even if a flip put a control character into it."""
     start = content[:BLOCK]
     return len(start.translate(None, _CONTROLS)) >= len(start) - 1 - len(start) // 1_000
 
@@ -292,7 +290,7 @@ def _is_text(content: bytes) -> bool:
 _CONTROLS = bytes({*range(32), 127} - {*b"\t\n\f\r\x1b"})
 
 
-def _compared(content: bytes) -> bytes:
+def _strip_snapshot(content: bytes) -> bytes:
     """Return binary content without what differs between all snapshots of Redis: their header and their checksum."""
     start = data_at(content)
     return content[start:-8] if start else content

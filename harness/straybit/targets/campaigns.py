@@ -81,7 +81,7 @@ class TargetPlayer:
         """Return corrected records if the effect of `spec`, played last, may come from an earlier flip."""
         if self._system is None or not self._played or self._played[-1].spec is not spec:
             return ()
-        return attributed(self._played, self._system.backend.clock.now(), self._play_alone)
+        return attribute_effect(self._played, self._system.backend.clock.now(), self._play_alone)
 
     def _play_alone(self, spec: TrialSpec, watch_s: float) -> Record:
         """Play a trial on a new system, as `play` does. If that fails, it is INVALID."""
@@ -96,7 +96,7 @@ class TargetPlayer:
         self._pool.close()
 
 
-def attributed(
+def attribute_effect(
     played: Sequence[PlayedTrial], until: float, play_alone: Callable[[TrialSpec, float], Record]
 ) -> tuple[Record, ...]:
     """Make sure that the effect of the last trial comes from its own flip, and return the corrected records.

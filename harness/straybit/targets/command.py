@@ -12,10 +12,10 @@ from contextlib import suppress
 
 import msgspec
 
+from straybit.check.logins import UNKNOWN
 from straybit.state.lines import number_lines
 from straybit.target import Address, Answer, Host, State, System
 from straybit_faults.flip import Flip
-from straybit_faults.wire import Direction
 from straybit_faults.wires import recognise_wire
 
 CLIENT_S = 10.0
@@ -24,8 +24,6 @@ KILLED = -1000
 """The exit code of a command that was killed because of the time limit; no process has it."""
 LINK = "client:server"
 AUTO = "auto"
-UNKNOWN = "turns"
-"""The wire for protocols that are not recognised: its messages end when the other side answers."""
 
 
 class Command(msgspec.Struct, frozen=True, kw_only=True):
@@ -48,19 +46,17 @@ class Command(msgspec.Struct, frozen=True, kw_only=True):
 
     def start(self, backend: Host) -> System:
         """Start the server, and its link `client:server`."""
-        direct = ("127.0.0.1", backend.port())
-        backend.run("server", _words(self.server, direct))
-        proxied = backend.link(LINK, direct, UNKNOWN if self.wire == AUTO else self.wire)
-        return _Running(self, backend, direct, proxied)
+        return _Running(self, backend)
 
 
 class _Running(System):
-    def __init__(self, command: Command, host: Host, direct: Address, proxied: Address) -> None:
+    def __init__(self, command: Command, host: Host) -> None:
         self._command = command
         self._host = host
         self._is_recognised = command.wire != AUTO
-        self._direct = direct
-        self._proxied = proxied
+        self._direct = ("127.0.0.1", host.port())
+        host.run("server", _words(command.server, self._direct))
+        self._proxied = host.link(LINK, self._direct, command.wire if self._is_recognised else UNKNOWN)
         self._right: str | None = None
         self._client: subprocess.Popen[str] | None = None
 
@@ -74,7 +70,8 @@ class _Running(System):
         client, ended = self._command.client, self._run(self._command.client, self._direct)
         if ended.returncode:
             how = "was killed" if ended.returncode == KILLED else f"ended with {ended.returncode}"
-            return [f"{client} {how}: {_line(ended)}"]
+            last_line = (ended.stderr or ended.stdout).strip().rpartition("\n")[2]
+            return [f"{client} {how}: {last_line}"]
         if not self._is_recognised:
             self._recognise()
         self._right = ended.stdout if self._right is None else self._right
@@ -104,15 +101,14 @@ class _Running(System):
             _kill(self._client)
 
     def _recognise(self) -> None:
-        """Run the client through the proxy, and replace that by a proxy for the protocol that the client speaks."""
+        """Run the client through the proxy, then replace the proxy with one for the protocol that the client speaks."""
         proxy = self._host.proxy
         proxy.add_toxic(LINK, "observe", {}, name=AUTO)
         self._run(self._command.client, self._proxied)
-        sent = next((one for one in proxy.traffic().passages if one.proxy == LINK and one.event == "data"), None)
+        sent = (one.data for one in proxy.traffic().passages if one.proxy == LINK and one.event == "data")
+        wire = recognise_wire(next(sent, b""))
         proxy.remove_toxic(LINK, AUTO)
-        texts = (b"", b"") if sent is None else (sent.data, b"") if sent.direction is Direction.UP else (b"", sent.data)
-        name = recognise_wire(*texts)
-        self._proxied = self._host.link(LINK, self._direct, name or UNKNOWN)
+        self._proxied = self._host.link(LINK, self._direct, wire or UNKNOWN)
         self._is_recognised = True
 
     def _run(self, command: str, address: Address) -> subprocess.CompletedProcess[str]:
@@ -141,7 +137,3 @@ def _words(command: str, address: Address) -> list[str]:
 def filled(words: Iterable[str], **values: object) -> list[str]:
     """Return `words` with each {name} of `values` replaced. Other braces, as in JSON, stay."""
     return [re.sub(r"\{(\w+)\}", lambda found: str(values.get(found[1], found[0])), word) for word in words]
-
-
-def _line(ended: subprocess.CompletedProcess[str]) -> str:
-    return (ended.stderr or ended.stdout).strip().rpartition("\n")[2]

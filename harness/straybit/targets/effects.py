@@ -6,9 +6,9 @@ In a reply, it gives a client wrong data. In a request, it gives the server wron
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-
-import msgspec
+from collections import Counter
+from collections.abc import Iterable, Iterator
+from itertools import takewhile
 
 from straybit.check.reading import Sent, TrafficReader
 from straybit.outcome import Outcome
@@ -25,42 +25,26 @@ TRIES = 3
 """Number of values that are changed in each direction, one after the other, until the target reports an effect."""
 
 
-class Tried(msgspec.Struct, frozen=True):
-    """A flip, and what it does to the value that it hits."""
-
-    flip: Flip
-    message: str
-    before: str
-    after: str
-
-    def __str__(self) -> str:
-        reply = "the reply to " if self.flip.direction is Direction.DOWN else ""
-        return f"{reply}{self.message} was changed from {self.before!r} to {self.after!r}"
-
-
-def unreported(target: Target) -> Iterator[str]:
+def find_unreported(target: Target) -> Iterator[str]:
     """Yield a line for each direction in which the target reports none of the changes.
 
     Each change is made on a new system. Raises TargetError and BackendError.
     """
     with start_target(target) as system:
-        sent = [message for link in system.backend.links.wires() for message in messages_on(system, link)]
+        sent = [message for link in system.backend.links.wires() for message in _messages_on(system, link)]
     for direction in (Direction.DOWN, Direction.UP):
-        changes = [*changes_in([one for one in sent if one.direction is direction])][:TRIES]
-        lines = []
-        for change in changes:
-            if not (line := _unreported(target, change)):
-                break
-            lines.append(line)
-        else:
+        changes = [*_changes_in(one for one in sent if one.direction is direction)]
+        chosen = changes[::-1][:TRIES]  # the last ones, since keys and names come before what they name
+        lines = [*takewhile(bool, (_try_change(target, flip, change) for flip, change in chosen))]
+        if len(lines) == len(chosen):
             yield from lines[:1]
 
 
-def _unreported(target: Target, change: Tried) -> str:
-    """Make the change, and return what is wrong with the target, or an empty string."""
+def _try_change(target: Target, flip: Flip, change: str) -> str:
+    """Play the flip, and return what is wrong with the target, or an empty string."""
     with start_target(target) as system:
         try:
-            record = Trial(system, change.flip, raises=False).play()
+            record = Trial(system, flip, raises=False).play()
         except TargetError:  # an exception in one of its methods cannot be missed either
             return ""
     if record.outcome is Outcome.INVALID:
@@ -69,13 +53,13 @@ def _unreported(target: Target, change: Tried) -> str:
         return ""
     advice = (
         "let drive() compare what its clients get"
-        if change.flip.direction is Direction.DOWN
+        if flip.direction is Direction.DOWN
         else "return what is stored from state(), or read it again in reread()"
     )
     return f"{change}, and the target reported nothing: {advice}"
 
 
-def messages_on(system: System, link: str) -> tuple[Sent, ...]:
+def _messages_on(system: System, link: str) -> tuple[Sent, ...]:
     """Return the messages that one call of `drive` sends over new connections of `link`, and their replies."""
     proxy = system.backend.proxy
     with proxy.observe(link):
@@ -85,20 +69,18 @@ def messages_on(system: System, link: str) -> tuple[Sent, ...]:
     return TrafficReader(system.backend.links.wires()).read(passages).messages
 
 
-def changes_in(messages: list[Sent]) -> Iterator[Tried]:
-    """Yield a change for each value in the messages, the last one first: keys and names come before what they name."""
-    numbers: dict[tuple[str, str], int] = {}
-    changes: list[Tried] = []
+def _changes_in(messages: Iterable[Sent]) -> Iterator[tuple[Flip, str]]:
+    """Yield the changes of all messages that do not set up a connection."""
+    numbers = Counter[tuple[str, str]]()
     for sent in messages:
-        number = numbers.get((sent.link, sent.kind), 0)
-        numbers[sent.link, sent.kind] = number + 1
         if not about_wire(sent.wire).is_setup(sent):
-            changes += _changes_of(sent, number)
-    return reversed(changes)
+            yield from _changes_of(sent, numbers[sent.link, sent.kind])
+        numbers[sent.link, sent.kind] += 1
 
 
-def _changes_of(sent: Sent, number: int) -> Iterator[Tried]:
-    """Yield a change for each value that stays plausible with one flipped bit. `number` counts messages of the kind."""
+def _changes_of(sent: Sent, number: int) -> Iterator[tuple[Flip, str]]:
+    """Yield a flip for each value that can stay plausible, and what it does. `number` counts messages of the kind."""
+    message = f"the reply to {sent.identity}" if sent.direction is Direction.DOWN else sent.identity
     for value in values_in(sent.wire, sent):
         if not (bits := [*plausible_bits(sent, value)]):
             continue
@@ -109,9 +91,9 @@ def _changes_of(sent: Sent, number: int) -> Iterator[Tried]:
         data[field.at + byte] ^= 1 << place
         before, after = (bytes(text[value.at : value.at + value.length]) for text in (sent.data, data))
         flip = Flip(Link.parse(sent.link), sent.direction, FieldAim(sent.kind, number, field.name, (bit,)))
-        yield Tried(flip, sent.identity, _shown(before), _shown(after))
+        yield flip, f"{message} was changed from {_shorten(before)!r} to {_shorten(after)!r}"
 
 
-def _shown(data: bytes) -> str:
+def _shorten(data: bytes) -> str:
     text = data.decode(errors="backslashreplace")
     return text if len(text) <= 40 else f"{text[:40]}..."

@@ -15,7 +15,7 @@ from straybit.workload.s3_clients import MODES, S3
 
 BUCKET = "straybit"
 BODY_BYTES = 512
-THERE = {"BucketAlreadyExists", "BucketAlreadyOwnedByYou"}
+BUCKET_EXISTS = {"BucketAlreadyExists", "BucketAlreadyOwnedByYou"}
 DEADLINE_S = 5.0
 
 
@@ -49,11 +49,9 @@ class _Running(System):
     def steady(self) -> Iterable[str]:
         """Create the bucket, unless it exists already."""
         reply = self._s3.create_bucket(BUCKET)
-        return (
-            []
-            if reply.ok or reply.code in THERE
-            else [f"no bucket can be made: {reply.status or 'no reply'} {reply.code}"]
-        )
+        if reply.ok or reply.code in BUCKET_EXISTS:
+            return []
+        return [f"no bucket can be made: {reply.status or 'no reply'} {reply.code}"]
 
     def drive(self, link: str) -> Iterator[Answer]:
         """Write an object and read it."""

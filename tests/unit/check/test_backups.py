@@ -23,7 +23,6 @@ from straybit.check.links import ProxyLinks, ProxyProcess
 from straybit.check.passed_on import as_a_whole, passed_on
 from straybit.check.plan import draw
 from straybit.check.session import CheckSession
-from straybit.state.sources import source_of
 
 pytestmark = [pytest.mark.fetched, pytest.mark.timeout(1800)]
 
@@ -60,7 +59,7 @@ def measure(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Iterator[Meas
                 servers.named(command, links.through(*server), folder),
                 environment=KEYS,
                 folder=folder,
-                state=None if state is None else source_of(state),
+                stored_in=state,
             )
             session = Once(links, runner, seed=1)
             name = Path(command[0]).name

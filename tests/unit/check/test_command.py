@@ -9,7 +9,7 @@ import pytest
 
 from straybit.check.address import address_in, addresses_of, with_address
 from straybit.check.command import CommandRunner, Output, UsualOutput, compare
-from straybit.check.ignore import suggestions
+from straybit.check.ignore import suggest_patterns
 
 TABLE = " id | name\n----+-----\n  1 | ann\n"
 MODEL = UsualOutput.of([Output(0, TABLE)])
@@ -96,7 +96,7 @@ def test_only_the_exit_code_of_tests_matters():
 )
 def test_the_suggested_pattern_removes_what_changes_and_little_else(was, now, pattern):
     """The suggested pattern removes what varies but not the checked values, and has no tab, which looks like spaces."""
-    (found,) = suggestions(was, now)
+    (found,) = suggest_patterns(was, now)
     one, other = (re.sub(found, "", text, flags=re.MULTILINE) for text in (was, now))
     assert one == other
     assert found == pattern

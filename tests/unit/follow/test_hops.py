@@ -7,7 +7,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from straybit.follow.hops import Hop, HopVerdict, Way, headline, lines, lost_protection, weigh_flips
+from straybit.follow.hops import Hop, HopVerdict, Way, format_way, headline, lost_protection, weigh_flips
 from straybit.follow.page import way_html, way_svg
 
 DOCS = Path(__file__).parents[3] / "docs"
@@ -94,4 +94,4 @@ def test_the_picture_in_the_documentation_is_what_straybit_draws():
     """The documentation's picture is what straybit draws from the way it found in examples/shop."""
     way = msgspec.json.decode((Path(__file__).parent / "shop.json").read_bytes(), type=Way)
     assert way_svg(way) == (DOCS / "follow.svg").read_text()
-    assert "4 of its 6 hops" in next(lines(way))
+    assert "4 of its 6 hops" in next(format_way(way))

@@ -6,7 +6,7 @@ import re
 import pytest
 
 from straybit.targets.compose.links import ComposeLink
-from straybit.targets.compose.override import override
+from straybit.targets.compose.override import build_override
 from straybit.trial.errors import TargetError
 
 
@@ -17,7 +17,7 @@ def service(**settings):
 
 def merged(services, *links, **options):
     """The services of the override, as JSON, and the override."""
-    found = override({"name": "shop", "services": services}, links, "straybit:1", **options)
+    found = build_override({"name": "shop", "services": services}, links, "straybit:1", **options)
     return json.loads(re.sub(r"!override (\[)", r"\1", found.text)), found
 
 

@@ -102,8 +102,7 @@ def no_idle_time(monkeypatch):
 def recorded(play, services=None):
     """A search that has run its test without a flip."""
     network = Network(play)
-    search = Search(["true"], network, services)
-    search.runner = network
+    search = Search(network, network, services)
     search.record()
     return search
 
@@ -203,7 +202,7 @@ def test_the_request_of_somebody_else_is_quoted_without_its_token(monkeypatch):
     network = Network(None)
     monkeypatch.setattr("straybit.follow.search.time.sleep", lambda _: network.post("test:web", b"", b"/?token=sesame"))
     with pytest.raises(SearchError, match=r"somebody else .*\(POST /\?token=\*\*\*\)"):
-        Search(["true"], network).record()
+        Search(network, network).record()
 
 
 @pytest.mark.parametrize(

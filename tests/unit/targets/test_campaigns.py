@@ -12,7 +12,7 @@ from straybit.campaign.spec import Aimed, NeverCameError, Setup, TrialSpec
 from straybit.journal.records import Trial, TrialKind
 from straybit.outcome import Outcome
 from straybit.target import Answer, System
-from straybit.targets.campaigns import PlayedTrial, attributed, record_message
+from straybit.targets.campaigns import PlayedTrial, attribute_effect, record_message
 from straybit.targets.reference.campaigns import Player, is_served, play_steps
 from straybit.targets.reference.stepped.on_cores import CoreMembers
 from straybit.targets.reference.stepped.record import record_message as record_gossip
@@ -51,7 +51,7 @@ def attribute(trials, **alone):
         repeated.append((spec.id, watch_s))
         return record(spec.id, alone.get(f"t{spec.id}", "MASKED"))
 
-    found = attributed(trials, 3.0 * len(trials), play_alone)
+    found = attribute_effect(trials, 3.0 * len(trials), play_alone)
     return [(one.id, one.outcome) for one in found], repeated, found
 
 

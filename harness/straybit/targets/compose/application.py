@@ -6,7 +6,7 @@ import fcntl
 import json
 import os
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from tempfile import gettempdir
@@ -22,9 +22,10 @@ from straybit.backends.containers.owner import OWNER, RUN, this_owner
 from straybit.backends.readiness import await_proxy
 from straybit.check.safety import Permit
 from straybit.passwords import Secrets
-from straybit.target import Address
+from straybit.targets.compose.image import proxy_image
 from straybit.targets.compose.links import ComposeLink, Model, connections_in, find_links, outside_hosts, settings_of
-from straybit.targets.compose.override import API, Override, override
+from straybit.targets.compose.override import API, Override, build_override
+from straybit.targets.compose.proxies import Proxies
 from straybit_faults.client import ProxyServer
 
 PROJECT = "com.docker.compose.project"
@@ -130,11 +131,11 @@ class Application:
 
     # -- what is refused -----------------------------------------------------------------------------------------
 
-    def check(self, permit: Permit) -> None:
+    def _check(self) -> None:
         """Refuse an application that cannot be put behind proxies and back, or whose damage could reach others."""
         if why := explain_no_proxies(self.engine):
             raise EngineError(why)
-        _refuse(permit, outside_hosts(self.model))
+        self._refuse(outside_hosts(self.model))
         for name, service in self.model["services"].items():
             if service.get("network_mode") == "host":
                 raise EngineError(f"{name} has `network_mode: host`, which bypasses the proxies; give it a network")
@@ -148,12 +149,21 @@ class Application:
                         "set the variables with which it was started, or run `docker compose up` again"
                     )
 
-    def check_connections(self, permit: Permit) -> list[ComposeLink]:
+    def check_connections(self) -> list[ComposeLink]:
         """Refuse connections to servers outside the application. Return the links that no proxy carries."""
         links = sorted(self.connections())
         others = (link for link in links if link.callee not in self.model["services"])
-        _refuse(permit, {link.callee: f"{link.caller} connects to" for link in others})
+        self._refuse({link.callee: f"{link.caller} connects to" for link in others})
         return links
+
+    def _refuse(self, hosts: dict[str, str]) -> None:
+        """Raise EngineError unless all hosts may be damaged; each comes with the words that lead up to its name."""
+        if refused := [host for host in hosts if not self._permit.allows(host)]:
+            options = " ".join(f"--may-damage {host}" for host in refused)
+            raise EngineError(
+                f"{hosts[refused[0]]} {refused[0]}, where wrong values could damage data; "
+                f"allow that with {options}, or with `may_damage` in x-straybit"
+            )
 
     def _await_health(self) -> None:
         def having(*words: str) -> list[str]:
@@ -167,12 +177,16 @@ class Application:
     # -- proxies -------------------------------------------------------------------------------------------------
 
     @contextmanager
-    def behind_proxies(self, image: str) -> Iterator[list[Address]]:
-        """Lead all links through proxies and yield the addresses of their API; put everything back afterwards.
+    def behind_proxies(self, may_damage: Sequence[str], say: Callable[[str], None]) -> Iterator[Proxies]:
+        """Lead all links through proxies and yield them; put everything back afterwards.
 
         If no service runs, the application is started. Otherwise, the services that run are used.
-        Also raises TargetError.
+        It is refused if it names other servers than its own and `may_damage`. Also raises TargetError.
         """
+        self._permit = Permit(may_damage)
+        self._check()
+        image = proxy_image(self.engine, say)
+        say(f"putting proxies between the services of {self.project}")
         guardian = self._lock()
         with clean_up_on_error(guardian.close):
             self._start(guardian)
@@ -202,10 +216,10 @@ class Application:
             self._find_files()
         self._await_health()
 
-    def _interpose(self, guardian: Guardian, image: str) -> list[Address]:
+    def _interpose(self, guardian: Guardian, image: str) -> Proxies:
         running = self._summaries("running")
         counts = Counter(one["Labels"][SERVICE] for one in running)
-        self.added = found = override(
+        self.added = found = build_override(
             {"services": {name: one for name, one in self.model["services"].items() if name in counts}},
             [link for link in {*self.connections(), *self.links()} if counts[link.caller] and counts[link.callee]],
             image,
@@ -235,17 +249,7 @@ class Application:
             await_proxy(ProxyServer(*server), name, containers, budget_s=READY_S)
         guardian.do(self._compose(*up, "--detach", *found.changed, added=found.text))
         self._await_health()
-        return servers
+        return Proxies(servers)
 
     def _compose(self, *arguments: str, added: str = "") -> ComposeCall:
         return ComposeCall(arguments, options=tuple(self._options), added=added, budget_s=BUILD_S)
-
-
-def _refuse(permit: Permit, hosts: dict[str, str]) -> None:
-    """Raise EngineError unless all hosts may be damaged; each comes with the words that lead up to its name."""
-    if refused := [host for host in hosts if not permit.allows(host)]:
-        options = " ".join(f"--may-damage {host}" for host in refused)
-        raise EngineError(
-            f"{hosts[refused[0]]} {refused[0]}, where wrong values could damage data; "
-            f"allow that with {options}, or with `may_damage` in x-straybit"
-        )

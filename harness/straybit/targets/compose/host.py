@@ -12,6 +12,7 @@ from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.backends.processes.host import STALL_S
 from straybit.backends.stalls import HostWatch
+from straybit.check.logins import UNKNOWN
 from straybit.check.reading import TrafficReader
 from straybit.target import Exit
 from straybit.targets.compose.proxies import Proxies
@@ -22,7 +23,7 @@ from straybit_faults.values import known_schemes
 
 
 class ComposeHost:
-    """See `straybit.target.Backend`. A fault of a service strikes all of its containers."""
+    """See `straybit.target.Backend`. A fault of a service affects all of its containers."""
 
     name = "docker"
     clock = LIVE
@@ -42,7 +43,7 @@ class ComposeHost:
         seen = {sent.link: sent.wire for sent in TrafficReader().read(self.proxy.traffic().passages).messages}
         usual = {str(port): wire for wire, port in reversed([*known_schemes().values()])}
         for link, proxy in self.proxy.proxies().items():
-            self._wires[link] = seen.get(link) or usual.get(proxy.upstream.rpartition(":")[2]) or "turns"
+            self._wires[link] = seen.get(link) or usual.get(proxy.upstream.rpartition(":")[2]) or UNKNOWN
         self.proxy.reset()
 
     def wires(self, caller: str | None = None) -> Mapping[str, str]:
@@ -68,7 +69,7 @@ class ComposeHost:
         return tuple(f"{name} is not in service" for name in self.services.names if self.services.taken_away(name))
 
     def doubts(self) -> tuple[str, ...]:
-        """See Backend. A toxic that only records is none."""
+        """See Backend. Toxics that only record do not count."""
         return (*(line for line in self.proxy.doubts() if " toxic observe-" not in line), *self.away())
 
     def watch_host(self) -> HostWatch:

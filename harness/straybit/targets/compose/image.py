@@ -29,7 +29,7 @@ CMD ["--host", "0.0.0.0"]
 """
 
 
-def proxy_image(engine: Engine, say: Callable[[str], None] = lambda _: None) -> str:
+def proxy_image(engine: Engine, say: Callable[[str], None]) -> str:
     """Return the image that STRAYBIT_PROXY_IMAGE names, or the one of this version, which is built if it is missing.
 
     Raises EngineError.

@@ -45,7 +45,7 @@ class _Proxy(msgspec.Struct):
     published: list[dict[str, Any]] = []
 
 
-def override(
+def build_override(
     model: Model,
     links: Iterable[ComposeLink],
     image: str,

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from typing import Any, Literal, TypeVar
+from collections.abc import Sequence
+from typing import Any
 
 import msgspec
 
@@ -11,8 +11,6 @@ from straybit.target import Address
 from straybit_faults.client import ProxyInfo, ProxyServer
 from straybit_faults.receipt import Receipt
 from straybit_faults.traffic import ObservedTraffic, Passage
-
-T = TypeVar("T")
 
 
 class Proxies(ProxyServer):
@@ -57,12 +55,6 @@ class Proxies(ProxyServer):
                 found.append(msgspec.structs.replace(passage, seq=since + len(found)))
         return ObservedTraffic(passages=found, receipts=self.receipts(since=receipts))
 
-    def _call(
-        self,
-        method: Literal["get", "post", "delete"],
-        path: str,
-        answer: Callable[[bytes], T] | None,
-        **rest: Any,  # noqa: ANN401 - see ProxyServer
-    ) -> T:
+    def _call(self, method: Any, path: str, *more: Any, **rest: Any) -> Any:  # noqa: ANN401 - see ProxyServer
         link = path.removeprefix("/proxies/").partition("/")[0]
-        return self._owners.get(link, next(iter(self._next)))._call(method, path, answer, **rest)
+        return self._owners.get(link, next(iter(self._next)))._call(method, path, *more, **rest)

@@ -45,15 +45,13 @@ class ComposeSystem(System):
         self._passages: list[Passage] = []
         self._state: State = {}
         self._read_at = 0.0
-        self._failure = ""
-        """What went wrong in the last run of the traffic."""
         self._is_settled = True
         """Whether nothing can still arrive from a run that failed, or from what a test sent during a fault."""
         self._wrong: list[Answer] = []
         """The last wrong answers during the recovery."""
         self._is_exact = False
         """Whether the state comes from exactly one run that passed."""
-        self._works = True
+        self._has_recovered = True
         """Whether the traffic has passed since the last trial or fault of a service began."""
 
     def learn(self) -> None:
@@ -61,9 +59,8 @@ class ComposeSystem(System):
         states = []
         for _ in range(UNHARMED_RUNS):
             self._services.reset()
-            self._run()
-            if self._failure:
-                raise TargetError(f"without any fault, {self._failure}; make it pass every time")
+            if failure := _failure_in(self._run()):
+                raise TargetError(f"without any fault, {failure}; make it pass every time")
             states.append(self._services.print_state())
             new = [said for said in self._services.complaints() if said.kind not in self._normal]
             self._normal |= {said.kind for said in new}
@@ -77,7 +74,7 @@ class ComposeSystem(System):
 
     def fault(self, fault: HostFault) -> AbstractContextManager[HostReceipt]:
         """Return a context manager that applies `Kill`, `Pause` or `Restart` to a service, and yields the receipt."""
-        self._is_settled = self._is_exact = self._works = False
+        self._is_settled = self._is_exact = self._has_recovered = False
         return struck(self.backend, fault)
 
     def toxic(
@@ -94,9 +91,8 @@ class ComposeSystem(System):
             for restart in ((), self._services.application.added.changed):
                 self._services.revive(restart)
                 self._services.reset()
-                self._run()
-                if not (self._failure or self._is_damaged()):
-                    self._works = True
+                if not (_failure_in(self._run()) or self._is_damaged()):
+                    self._has_recovered = True
                     return True
         return False
 
@@ -110,18 +106,20 @@ class ComposeSystem(System):
             self._services.reset()
             self._run()
         doubts = [*self.steady(), *(["`reset` does not remove earlier damage"] if self._is_damaged() else [])]
-        self._passages, self._wrong, self._works, self._is_exact = [], [], False, False
+        self._passages, self._wrong, self._has_recovered, self._is_exact = [], [], False, False
         return doubts
 
     def steady(self) -> Iterable[str]:
         """See System."""
         troubles = [*filter(None, map(self._services.trouble, self._services.names))]
-        if troubles or self._works or self._is_damaged():
+        if troubles or self._has_recovered or self._is_damaged():
             return troubles
         is_settled = self._is_settled
-        self._wrong = [one for one in self.drive("") if one.wrong and is_settled] or self._wrong
-        self._works = not self._failure
-        return [self._failure] if self._failure else []
+        answers = self.drive("")
+        self._wrong = [one for one in answers if one.wrong and is_settled] or self._wrong
+        failure = _failure_in(answers)
+        self._has_recovered = not failure
+        return [failure] if failure else []
 
     def drive(self, link: str) -> Iterable[Answer]:
         """See System. The traffic is the same for all links."""
@@ -133,7 +131,7 @@ class ComposeSystem(System):
                 self._services.reset()
                 is_reset = self._is_settled
         answers = self._run()
-        self._is_exact = is_reset and not self._failure
+        self._is_exact = is_reset and not _failure_in(answers)
         return answers
 
     def reread(self) -> Iterable[Answer]:
@@ -169,17 +167,13 @@ class ComposeSystem(System):
         """Return when the receiver of a changed message next sent something on that connection, or closed it."""
         self._passages += self.backend.proxy.traffic().passages
         link, sent = [one for one in self._passages if one.proxy == receipt.proxy], receipt.sent or 0.0
-        last = [one.connection for one in link if one.data and one.direction is receipt.direction and one.t <= sent][
-            -1:
-        ]
-        back = (one for one in link if one.connection in last and one.direction is not receipt.direction)
+        earlier = [one.connection for one in link if one.data and one.direction is receipt.direction and one.t <= sent]
+        back = (one for one in link if one.connection in earlier[-1:] and one.direction is not receipt.direction)
         return next((one.t for one in back if one.t > sent), None)
 
     def _run(self) -> list[Answer]:
         answers = [*self._send()]
-        failed = [one for one in answers if one.wrong or one.noticed_by or one.lost or one.hung]
-        self._is_settled = all(one.wrong for one in failed)
-        self._failure = next((f"{one.request} {one.wrong or 'failed'}".strip() for one in failed), "")
+        self._is_settled = all(one.wrong for one in answers if _has_failed(one))
         self._read_at = 0.0
         return answers
 
@@ -193,3 +187,12 @@ class ComposeSystem(System):
             return None
         wrong = self._services.usual[service].compare(found, is_exact=self._is_exact)
         return {fact: self._services.application.secrets.mask(line) for fact, line in wrong.items()}
+
+
+def _has_failed(answer: Answer) -> bool:
+    return bool(answer.wrong or answer.noticed_by or answer.lost or answer.hung)
+
+
+def _failure_in(answers: Iterable[Answer]) -> str:
+    """Return what went wrong in a run of the traffic; empty if it passed."""
+    return next((f"{one.request} {one.wrong or 'failed'}".strip() for one in answers if _has_failed(one)), "")

@@ -14,14 +14,11 @@ import msgspec
 
 from straybit.backends.containers.engine import find_engine
 from straybit.check.command import CommandRunner
-from straybit.check.safety import Permit
 from straybit.passwords import Secrets
 from straybit.target import Answer, System
 from straybit.targets.compose.application import Application
 from straybit.targets.compose.hints import Hints, hints_in
 from straybit.targets.compose.host import ComposeHost
-from straybit.targets.compose.image import proxy_image
-from straybit.targets.compose.proxies import Proxies
 from straybit.targets.compose.services import ComposeServices
 from straybit.targets.compose.system import ComposeSystem
 from straybit.trial.errors import TargetError
@@ -60,16 +57,14 @@ def start_compose(target: Compose, seed: int) -> Iterator[System]:
             send = partial(_run, CommandRunner(words, ignore=[_DURATION], limit_s=TRAFFIC_S), application.secrets)
         else:
             raise TargetError(f"{file} does not say how to use the application; add x-straybit: {{traffic: COMMAND}}")
-        permit = Permit(hints.may_damage)
-        application.check(permit)
         with (
-            application.behind_proxies(proxy_image(engine)) as proxies,
+            application.behind_proxies(hints.may_damage, say=lambda _: None) as proxies,
             closing(ComposeServices(application, hints)) as services,
         ):
-            system = ComposeSystem(ComposeHost(services, Proxies(proxies), seed), send)
+            system = ComposeSystem(ComposeHost(services, proxies, seed), send)
             system.found_as = "" if target.traffic else os.path.relpath(file)
             system.learn()
-            application.check_connections(permit)
+            application.check_connections()
             yield system
 
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import base64
 import time
-from collections.abc import Sequence
 
 from straybit.check.links import OBSERVE, ProxyLinks
 from straybit.check.reading import Exchange, Sent
 from straybit.target import Address
+from straybit_faults.client import ProxyServer
 from straybit_faults.proxy.address import format_address
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction
@@ -43,39 +43,38 @@ def ends_of(sent: Sent) -> tuple[str, str]:
 
 
 class ComposeTraffic:
-    """The links of several proxy servers."""
+    """The messages on the links of a proxy server, or of `Proxies`, and one flip at a time."""
 
-    def __init__(self, servers: Sequence[Address]) -> None:
-        self._links = [ProxyLinks(server) for server in servers]
-        self._armed: ProxyLinks | None = None
+    def __init__(self, server: ProxyServer) -> None:
+        self._links = ProxyLinks((server.host, server.port))
+        self._links.server = server
+        self._is_armed = False
         self.receipt: Receipt | None = None
         """The receipt of the flip that the last `exchange` removed, if the changed byte was delivered."""
 
     def through(self, server: Address, callee: str) -> Address:
-        """Return the address that leads the test to a server through the first proxy server."""
-        proxy, link = self._links[0].server, link_name(TEST, callee, server[1])
-        return proxy.create(link, format_address(*server), wire="auto", toxics=OBSERVE).address
+        """Return the address that leads the test to a server through a new link."""
+        link = link_name(TEST, callee, server[1])
+        return self._links.server.create(link, format_address(*server), wire="auto", toxics=OBSERVE).address
 
     def exchange(self) -> Exchange:
         """Return everything that was sent since the last call, when nothing more comes. An armed flip is removed."""
-        if self._armed is not None:
+        if self._is_armed:
             time.sleep(QUIET_S)  # what services do after the test may be flipped as well
-        passages = [links.passages() for links in self._links]
-        self.receipt = None if self._armed is None else self._armed.receipt()
-        self._armed = None
+        passages = self._links.passages()
+        self.receipt = self._links.receipt() if self._is_armed else None
+        self._is_armed = False
         deadline = time.monotonic() + MOST_S
         while time.monotonic() < deadline:
             time.sleep(QUIET_S)
-            more = [links.passages() for links in self._links]
-            if not any(more):
+            more = self._links.passages()
+            if not more:
                 break
-            passages = [one + new for one, new in zip(passages, more, strict=True)]
-        found = [links.read(one) for links, one in zip(self._links, passages, strict=True)]
-        messages = sorted((sent for one in found for sent in one.messages), key=lambda sent: sent.at)
-        return Exchange(tuple(messages), tuple(closed for one in found for closed in one.closed))
+            passages += more
+        return self._links.read(passages)
 
     def arm(self, like: Sent, content: bytes, ordinal: int, bit: int, *, control: bool = False) -> None:
         """Flip a bit of `content`, after it was sent `ordinal` times over the link and in the direction of `like`."""
         aim = {"find": base64.b64encode(content).decode(), "ordinal": ordinal, "bit": bit, "control": control}
-        self._armed = next(links for links in self._links if like.link in links.server.proxies())
-        self._armed.arm_at(like.link, like.direction, aim)
+        self._links.arm_at(like.link, like.direction, aim)
+        self._is_armed = True
