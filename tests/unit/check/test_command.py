@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import re
 import sys
+import time
+from types import SimpleNamespace
 
 import pytest
 
@@ -16,9 +18,16 @@ MODEL = UsualOutput.of([Output(0, TABLE)])
 PROGRESS = UsualOutput.of([Output(0, TABLE, ("12% done",)), Output(0, TABLE, ("7% done",))])
 
 
+@pytest.fixture(autouse=True)
+def no_wait_for_the_next_second(monkeypatch):
+    """No command here prints the time."""
+    clock = SimpleNamespace(time=time.time, monotonic=time.monotonic, sleep=lambda _: None)
+    monkeypatch.setattr("straybit.check.command.time", clock)
+
+
 def runner(code, **options):
     """A runner of a Python program."""
-    return CommandRunner([sys.executable, "-c", code], **options)
+    return CommandRunner([sys.executable, "-S", "-c", code], **options)
 
 
 @pytest.mark.parametrize(

@@ -84,9 +84,12 @@ def test_a_command_s_output():
 
 def test_an_unreachable_server_is_one_line_without_its_password():
     """The error for an unreachable server is one line without the password, so it is safe to show in CI."""
-    with pytest.raises(StateError) as caught:
-        source_of("redis://me:secret@127.0.0.1:1/0")()
-    assert "redis://me:***@127.0.0.1:1/0" in str(caught.value)
+    with socket.socket() as refusing:
+        refusing.bind(("127.0.0.1", 0))
+        server = "{}:{}".format(*refusing.getsockname())
+        with pytest.raises(StateError) as caught:
+            source_of(f"redis://me:secret@{server}/0")()
+    assert f"redis://me:***@{server}/0" in str(caught.value)
     assert "secret" not in str(caught.value)
     assert "\n" not in str(caught.value)
 

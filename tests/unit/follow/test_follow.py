@@ -75,6 +75,13 @@ def follow(*options, command=(sys.executable, "-c", TEST), **environment):
     return subprocess.run(words, env=env, capture_output=True, text=True, timeout=120, check=False)
 
 
+def refusal(*arguments, **environment):
+    """Run the command in this process, and return its error message."""
+    done = CliRunner().invoke(follow_command, arguments, env=environment)
+    assert (done.exit_code, done.stdout) == (2, "")
+    return done.stderr.splitlines()[-1]
+
+
 @pytest.fixture
 def shop(tmp_path):
     """The options and environment that lead the test through its two servers."""
@@ -118,29 +125,25 @@ def test_a_server_checksum_protects_a_hop_and_a_test_does_not(shop, tmp_path):
 
 
 @pytest.mark.parametrize(
+    ("arguments", "message"),
+    [
+        (["--", "no-such-program"], "there is no command 'no-such-program'"),
+        (["--", "true"], "the environment variable NOWHERE is not set"),
+        (["--reset", "db", "--", "true"], "'db' is not SERVICE=TEXT"),
+    ],
+)
+def test_wrong_arguments_are_reported_in_one_line(tmp_path, arguments, message):
+    """Wrong arguments give one error line and exit code 2."""
+    assert message in refusal("--through", "NOWHERE", "--out", str(tmp_path), *arguments)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
     ("options", "command", "message"),
     [
-        ([], ["no-such-program"], "there is no command 'no-such-program'"),
-        pytest.param(
-            [],
-            [sys.executable, "-c", "raise SystemExit('broken')"],
-            "the test does not pass without a flip",
-            marks=pytest.mark.slow,
-        ),
-        pytest.param(
-            [],
-            [sys.executable, "-c", ""],
-            "no message of the test or of a service passed a proxy",
-            marks=pytest.mark.slow,
-        ),
-        pytest.param(
-            ["--follow", "20.01"],
-            [sys.executable, "-c", TEST],
-            "20.01 was not found in any message",
-            marks=pytest.mark.slow,
-        ),
-        (["--through", "NOWHERE"], ["true"], "the environment variable NOWHERE is not set"),
-        (["--reset", "db"], ["true"], "'db' is not SERVICE=TEXT"),
+        ([], [sys.executable, "-c", "raise SystemExit('broken')"], "the test does not pass without a flip"),
+        ([], [sys.executable, "-c", ""], "no message of the test or of a service passed a proxy"),
+        (["--follow", "20.01"], [sys.executable, "-c", TEST], "20.01 was not found in any message"),
     ],
 )
 def test_what_cannot_be_followed_is_reported_in_one_line(shop, options, command, message):
@@ -151,14 +154,13 @@ def test_what_cannot_be_followed_is_reported_in_one_line(shop, options, command,
     assert message in done.stderr.splitlines()[-1]
 
 
-def test_servers_elsewhere_need_a_permission(tmp_path):
+def test_servers_elsewhere_need_a_permission(monkeypatch, tmp_path):
     """A non-loopback address needs permission (0.0.0.0 reaches this test's server), and old reports are removed."""
     (tmp_path / "report.html").write_text("all is well")
+    monkeypatch.setattr("docker.from_env", Mock(side_effect=OSError("no engine")))
     with served() as url:
-        env = {"URL": url.replace("127.0.0.1", "0.0.0.0"), "DOCKER_HOST": f"unix://{tmp_path}/none"}
-        done = follow("--through", "URL", "--out", str(tmp_path), command=["true"], **env)
-    assert done.returncode == 2
-    assert "allow it with --may-damage 0.0.0.0" in done.stderr
+        message = refusal("--through", "URL", "--out", str(tmp_path), "true", URL=url.replace("127.0.0.1", "0.0.0.0"))
+    assert "allow it with --may-damage 0.0.0.0" in message
     assert not (tmp_path / "report.html").exists()
 
 
@@ -188,14 +190,14 @@ def test_a_check_of_the_range_protects_nothing_and_secrets_stay_out(shop, tmp_pa
 )
 def test_a_server_is_named_after_the_variable_with_its_host(monkeypatch, variables, names):
     """Each server gets a link of its own, and none is called like the test."""
-    links = Mock(**{"server.create.return_value.address": ("127.0.0.1", 3)})
-    monkeypatch.setattr("straybit.targets.compose.traffic.ProxyLinks", lambda _: links)
-    monkeypatch.setattr("straybit.follow.subjects.ProxyProcess", Mock())
+    server = Mock(host="127.0.0.1", port=3, **{"create.return_value.address": ("127.0.0.1", 3)})
+    monkeypatch.setattr("straybit.follow.subjects.ProxyServer", lambda *_: server)
+    monkeypatch.setattr("straybit.follow.subjects.ProxyProcess", lambda: Mock(address=("127.0.0.1", 3)))
     monkeypatch.setattr("straybit.follow.subjects.Search", Mock())
     for name, value in variables.items():
         monkeypatch.setenv(name, value)
     with through_servers(["true"], [*variables], Permit(()), print):
-        created = {call.args[0] for call in links.server.create.call_args_list}
+        created = {call.args[0] for call in server.create.call_args_list}
     assert [link_ends(link)[1] for link in created] == names
 
 
