@@ -1,7 +1,7 @@
 """June's plan: enough damage in every mode, computed before anything runs."""
 
 from collections import Counter
-from functools import cache
+from functools import cache, partial
 
 import pytest
 
@@ -14,20 +14,24 @@ SEEDS = range(200)
 
 
 @cache
-def planned(seed, unit="byte"):
+def planned_in(unit, seed):
     """The plan for a seed on the default cluster. It is cached, since many tests need two hundred plans."""
     return june_plan(Topology(), seed, unit=unit)
+
+
+planned = partial(planned_in, "byte")
 
 
 @pytest.mark.parametrize("unit", ["byte", "bit"])
 def test_enough_is_damaged_in_every_mode(unit):
     """A plan has 300 requests despite refusals, 24 damaged writes (12 with a checksum, 2 per mode), 2 controls."""
     for seed in SEEDS:
-        plan = planned(seed, unit)
+        plan = planned_in(unit, seed)
         assert len(plan.writes) + (len(plan.writes) - len(plan.damaged)) // 3 >= 300
         assert len(plan.damaged) >= 24
         assert sum(bool(MODES[write.mode].checksum) for write in plan.damaged) >= 12
-        assert min(Counter(write.mode for write in plan.damaged)[mode] for mode in MODES) >= 2
+        by_mode = Counter(write.mode for write in plan.damaged)
+        assert min(by_mode[mode] for mode in MODES) >= 2
         assert len(plan.controls) >= 2
 
 

@@ -60,6 +60,7 @@ def test_home_is_the_region_of_the_write(run):
 
 def test_scan_tries_errors_again_and_nothing_else(run, world):
     """A read is retried after an error, but not if it is right, wrong or lost."""
+    run.cluster.clock = SimClock()
     for key in ("right", "wrong", "lost", "slow"):
         run.put(key, b"body", balancer="lb-1")
     world.objects["wrong"] = b"other"
@@ -79,6 +80,7 @@ def test_scan_tries_errors_again_and_nothing_else(run, world):
 
 def test_scan_gives_up_in_time(run, world, monkeypatch):
     """A key that cannot be read is reported as an error after the time limit."""
+    run.cluster.clock = SimClock()
     monkeypatch.setattr(run_module, "SCAN_S", 0.25)
     world.say("k", *[BUSY] * 100)
     (found,) = run.scan([("k", "lb-1")])
@@ -111,6 +113,7 @@ def test_samples_are_put_into_their_bins(run):
 
 def test_bucket_that_a_region_does_not_take_ends_the_run(run, world, monkeypatch):
     """Each region is asked through one balancer, with retries; the error names a region that keeps refusing."""
+    run.cluster.clock = SimClock()
     monkeypatch.setattr("straybit.scenarios.run.SCAN_S", 0.12)
     run.create_buckets()
     assert [(call, endpoint) for call, endpoint, _, _ in world.calls] == [

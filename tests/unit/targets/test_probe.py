@@ -1,19 +1,18 @@
 """A system is steady after a series of evenly spaced good probes; a bad probe restarts the series."""
 
 import itertools
-import time
 from types import SimpleNamespace
 
 import pytest
 
-from straybit.backends.clock import LIVE
 from straybit.targets.reference import probe as steady
 from straybit.targets.reference.probe import wait_steady
+from straybit.targets.reference.virtual.clock import SimClock
 from straybit.trial.steady import NotSteadyError
 from straybit.workload.s3_clients import Reply
 
-NOBODY = SimpleNamespace(clock=LIVE)
-"""A cluster that nobody looks at."""
+NOBODY = SimpleNamespace(clock=SimClock())
+"""A cluster that has only a clock, on which waiting takes no time."""
 
 
 @pytest.fixture
@@ -25,7 +24,7 @@ def probed(monkeypatch):
         left = itertools.chain(answers, itertools.repeat(answers[-1]))
 
         def probe(_cluster, _names):
-            made.append(time.monotonic())
+            made.append(NOBODY.clock.now())
             return next(left)
 
         monkeypatch.setattr(steady, "probe_steady", probe)
