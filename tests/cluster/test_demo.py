@@ -137,7 +137,7 @@ def test_july_undefended_goes_as_published(demo):
     (trial,) = [t for t in july.trials if t.kind == "fault"]
     assert trial.outcome == "SPREAD"
     assert trial.sticky
-    assert sorted(trial.flips) == sorted(july_plan(Topology(), SEED).lines())
+    assert sorted(trial.flips) == sorted(map(str, july_plan(Topology(), SEED)))
 
 
 def down(series, since_s, until_s):

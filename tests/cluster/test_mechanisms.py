@@ -54,7 +54,7 @@ def july(backend, tmp_path):
 
 def flipped(july, load):
     """Deliver six flips, then wait for as long as a collapse would take."""
-    trial = july.run.trial("july", *july.plan.flips)
+    trial = july.run.trial("july", *july.flips)
     trial.begin()
     assert july.bring_about(trial)
     trial.revert()

@@ -17,7 +17,6 @@ from straybit.targets.reference.probe import wait_steady
 from straybit.trial.flips import BitFlip
 from straybit.trial.steady import NotSteadyError
 from straybit_faults.flip import Flip
-from straybit_nodes.topology import Topology
 
 LINK = "gossip-1:gossip-2"
 LATENCY_MS = 200
@@ -36,11 +35,8 @@ _GENERATION_FLIP = BitFlip(LINK, message="state", field="generation", bit=40)
 def _record_toxics(run: Run, shown: Sequence[Shown], links: Iterable[str]) -> None:
     """Record which toxics were active, as reported by the server that applied them. It must list every link."""
     server = f"Toxiproxy {run.cluster.network.version()}" if run.cluster.fronted else "straybit's own proxy"
-    run.record(
-        records.Table(
-            name=f"toxics of {server}", columns=("link", "toxic", "stream", "attributes"), rows=tuple(shown[:SHOWN])
-        )
-    )
+    columns = ("link", "toxic", "stream", "attributes")
+    run.record(records.Table(name=f"toxics of {server}", columns=columns, rows=tuple(shown[:SHOWN])))
     wanted = set(links)
     met = {link for link, *_ in shown} == wanted
     run.expect(f"{server} itself lists a toxic on each bad link", met, f"{len(shown)} of {len(wanted)}")
@@ -94,10 +90,7 @@ def _steady(run: Run) -> tuple[bool, str]:
 
 
 def _scenario(name: str, title: str, flip: Flip, play: Callable[[Run], None], gap: str) -> Scenario:
-    def plan(_topology: Topology, _seed: int) -> tuple[str, ...]:
-        return (str(flip),)
-
-    return Scenario(name=name, title=title, incident="", plan=plan, play=play, not_tested=(gap,))
+    return Scenario(name=name, title=title, incident="", plan=lambda *_: (str(flip),), play=play, not_tested=(gap,))
 
 
 FLIP_UNDER_LATENCY = _scenario(

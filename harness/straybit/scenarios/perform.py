@@ -48,30 +48,46 @@ def perform(
     Raises OSError if the folder cannot be written.
     """
     folder.mkdir(parents=True, exist_ok=True)
+    replay = settings.run_command(scenario.source or scenario.name)
+    budgets = {name: budget_s * settings.pace for name, budget_s in settings.budgets.items()}
+    head = describe_run(
+        scenario.name,
+        command=command or replay,
+        id=folder.name,
+        backend=settings.backend,
+        seed=settings.seed,
+        date=backend.clock.date(),
+        recovery=settings.recovery,
+        budgets=budgets,
+        bin_s=BIN_S,
+        replay=replay,
+        not_tested=scenario.not_tested,
+        **describe_cluster(settings.topology, settings.defences),
+    )
+    rules = Rules().slowed(settings.pace).patient(scenario.patience)
     journal = Journal(folder / "journal.ndjson", clock=backend.clock.now)
     try:
         with journal:
-            replay = settings.run_command(scenario.source or scenario.name)
-            journal.write(
-                describe_run(
-                    scenario.name,
-                    command=command or replay,
-                    id=folder.name,
-                    backend=settings.backend,
-                    seed=settings.seed,
-                    date=backend.clock.date(),
-                    recovery=settings.recovery,
-                    budgets=_slowed_budgets(settings),
-                    bin_s=BIN_S,
-                    replay=replay,
-                    not_tested=scenario.not_tested,
-                    **describe_cluster(settings.topology, settings.defences),
-                )
-            )
-            for record in before:
+            for record in (head, *before):
                 journal.write(record)
-            with on_record(journal, scenario.name):
-                _play(scenario, settings, backend, folder, journal, replay, progress)
+            with on_record(journal, scenario.name), ExitStack() as stack:
+                with journal.phase("start"):
+                    progress("starting the cluster")
+                    cluster = backend.start(
+                        settings.topology, defences=settings.defences, rules=rules, seed=settings.seed, folder=folder
+                    )
+                    stack.enter_context(cluster)
+                run = Run(
+                    cluster,
+                    journal,
+                    seed=settings.seed,
+                    recovery=settings.recovery,
+                    budgets=budgets,
+                    pace=settings.pace,
+                    replay=replay,
+                    progress=progress,
+                )
+                _play(scenario, run)
     except BaseException:
         with suppress(OSError):  # the first error is the one to report
             write_reports(folder)
@@ -111,52 +127,19 @@ def _error_record(error: BaseException, what: str) -> records.Error:
     return records.Error(what=f"{what} raised {line} ({Path(frame.filename).name}, line {frame.lineno})")
 
 
-def _slowed_budgets(settings: Settings) -> dict[str, float]:
-    return {name: budget_s * settings.pace for name, budget_s in settings.budgets.items()}
-
-
-def _play(
-    scenario: Scenario,
-    settings: Settings,
-    backend: ClusterBackend,
-    folder: Path,
-    journal: Journal,
-    replay: str,
-    progress: Callable[[str], None],
-) -> None:
-    with ExitStack() as stack:
-        with journal.phase("start"):
-            progress("starting the cluster")
-            cluster = stack.enter_context(
-                backend.start(
-                    settings.topology,
-                    defences=settings.defences,
-                    rules=Rules().slowed(settings.pace).patient(scenario.patience),
-                    seed=settings.seed,
-                    folder=folder,
-                )
-            )
-        run = Run(
-            cluster,
-            journal,
-            seed=settings.seed,
-            recovery=settings.recovery,
-            budgets=_slowed_budgets(settings),
-            pace=settings.pace,
-            replay=replay,
-            progress=progress,
-        )
-        try:
-            scenario.play(run)
-            for id_ in run.unrecorded():
-                what = f"trial {id_} was begun and never recorded: write run.record(trial.finish()) in the scenario"
-                journal.write(records.Error(what=what))
-        finally:
-            run.close()
-            for exit_ in cluster.exits():
-                what = f"exited unasked with status {exit_.status}"
-                journal.write(records.LogLine(at_s=exit_.t - journal.start, service=exit_.service, what=what))
-                if exit_.host:
-                    journal.write(records.Error(what=f"{exit_.service}: {exit_.host}", host=True))
-            for gap in cluster.system.lost():
-                journal.write(records.Error(what=gap, host=True))
+def _play(scenario: Scenario, run: Run) -> None:
+    """Play the scenario. Then record the trials that it forgot, services that exited, and gaps in their logs."""
+    try:
+        scenario.play(run)
+        for id_ in run.unrecorded():
+            what = f"trial {id_} was begun and never recorded: write run.record(trial.finish()) in the scenario"
+            run.record(records.Error(what=what))
+    finally:
+        run.close()
+        for exit_ in run.cluster.exits():
+            what = f"exited unasked with status {exit_.status}"
+            run.record(records.LogLine(at_s=exit_.t - run.started, service=exit_.service, what=what))
+            if exit_.host:
+                run.record(records.Error(what=f"{exit_.service}: {exit_.host}", host=True))
+        for gap in run.cluster.system.lost():
+            run.record(records.Error(what=gap, host=True))

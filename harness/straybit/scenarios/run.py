@@ -74,8 +74,7 @@ class Run(RunAttributes):
         self._homes: dict[str, str] = {}
         self._lock = threading.Lock()
         self._trials: list[Trial] = []
-        self._recorded: Counter[str] = Counter()
-        self._dangerous: list[records.Trial] = []
+        self._recorded: list[records.Trial] = []
 
     # -- time ----------------------------------------------------------------------------------------------
 
@@ -116,21 +115,20 @@ class Run(RunAttributes):
     def record(self, record: records.Record) -> None:
         """Write a record, such as that of a trial, to the journal."""
         if isinstance(record, records.Trial):
-            self._recorded[record.id] += 1
-            if record.outcome in DANGEROUS:
-                self._dangerous.append(record)
+            self._recorded.append(record)
         self._journal.write(record)
 
     def unrecorded(self) -> tuple[str, ...]:
         """Return the ids of trials that were started but not recorded."""
-        return tuple((Counter(trial.id for trial in self._trials if trial.begun) - self._recorded).elements())
+        begun = Counter(trial.id for trial in self._trials if trial.begun)
+        return tuple((begun - Counter(trial.id for trial in self._recorded)).elements())
 
     def expect(self, text: str, met: bool, detail: str = "") -> bool:
         """Record whether an expectation was met, and return it.
 
         A dangerous outcome of a recorded trial counts as expected if `text` or `detail` names it, as in "it spreads".
         """
-        about = tuple(trial.id for trial in self._dangerous if _mentions(f"{text}: {detail}", trial))
+        about = tuple(t.id for t in self._recorded if t.outcome in DANGEROUS and _mentions(f"{text}: {detail}", t))
         self.record(records.Expectation(text=text, met=met, detail=detail, about=about))
         return met
 
@@ -226,15 +224,8 @@ class Run(RunAttributes):
 
         def on_stage(stage: StageResult) -> None:
             self._progress(stage.name)
-            self.record(
-                records.RestoreStage(
-                    name=stage.name,
-                    at_s=round(stage.began - self.started, 3),
-                    until_s=round(stage.ended - self.started, 3),
-                    ok=stage.ok,
-                    note=stage.note,
-                )
-            )
+            at_s, until_s = round(stage.began - self.started, 3), round(stage.ended - self.started, 3)
+            self.record(records.RestoreStage(name=stage.name, at_s=at_s, until_s=until_s, ok=stage.ok, note=stage.note))
 
         try:
             restore(self.cluster, recovery, budget_s=budget_s, on_stage=on_stage)

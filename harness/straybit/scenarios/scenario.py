@@ -2,17 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 
 import msgspec
 
+from straybit.journal.records import Table
 from straybit.scenarios.run import Run
 from straybit_nodes.topology import Topology
 
 COMPARISON = "compared with 2008"
 """Name of the table that compares a run with the published incident, row by row."""
-
-
 UNSTEADY = "the golden run was not steady"
 """Start of the error message if requests failed before any fault. A slow machine can cause that, so it is retried."""
 
@@ -34,6 +33,12 @@ class Scenario(msgspec.Struct, frozen=True):
     patience: float = 1.0
     not_tested: tuple[str, ...] = ()
     source: str = ""
+
+
+def comparison_table(incident: str, rows: Iterable[tuple[str, bool]]) -> Table:
+    """Return the table `COMPARISON`. Each row says what happened in the incident, and whether the run repeated it."""
+    cells = tuple((text, "yes" if repeated else "no") for text, repeated in rows)
+    return Table(name=COMPARISON, columns=(f"in {incident}", "in this run"), rows=cells)
 
 
 def scenario(

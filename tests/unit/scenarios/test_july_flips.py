@@ -27,7 +27,7 @@ def july():
 @pytest.mark.parametrize(("answers", "times"), [(9, 4), (2, 3)])
 def test_an_owner_is_asked_for_news_as_long_as_it_answers(july, answers, times):
     """The sender contacts the receiver every time, because other members may have passed on the owner's state."""
-    asked, flip, waits = [], july.plan.flips[0], iter([False] * 4 + [True])
+    asked, flip, waits = [], july.flips[0], iter([False] * 4 + [True])
 
     def exchange(peer):
         asked.append(peer)
@@ -43,7 +43,7 @@ def test_nobody_is_asked_any_more_once_the_time_is_over(july):
     """Otherwise a flip whose message never comes would keep the run from ending."""
     july.run.wait_until = lambda is_over, *_, **__: is_over()
     july.run.together = lambda *calls: [call() for call in calls]
-    flips = july.plan.flips
+    flips = july.flips
     trial = SimpleNamespace(flips=flips, unsent=lambda: flips[1:], look=list, wait_delivered=lambda _: True)
     assert not july.bring_about(trial)
 
@@ -55,7 +55,7 @@ def test_flips_that_nobody_acknowledges_are_not_brought_about(july, arrived):
     july.run.wait_until = lambda is_over, *_, **__: is_over()
     july.run.together = lambda *calls: [call() for call in calls]
     trial = SimpleNamespace(
-        flips=july.plan.flips, unsent=tuple, look=lambda: looks.append(1), wait_delivered=lambda _: arrived
+        flips=july.flips, unsent=tuple, look=lambda: looks.append(1), wait_delivered=lambda _: arrived
     )
     assert july.bring_about(trial) is arrived
     assert looks

@@ -1,6 +1,7 @@
 """July's six bits follow the rules of the design for every seed."""
 
 from collections import Counter
+from functools import cache
 
 import pytest
 
@@ -12,15 +13,21 @@ SEEDS = range(200)
 SIZES = [Topology(), Topology.sized(eu=(6, 2), us=(18, 3))]
 
 
+@cache
+def planned(topology, seed):
+    """The flips for a seed, and the owners of the addresses that they damage. Several tests need every seed."""
+    flips = july_plan(topology, seed)
+    return flips, {owner_of(flip) for flip in flips}
+
+
 @pytest.mark.parametrize("topology", SIZES)
 def test_two_messages_about_each_of_three_owners(topology):
     """One owner of eu and two of us, each in two messages, with a different bit in each."""
     for seed in SEEDS:
-        plan = july_plan(topology, seed)
-        assert Counter(f.aim.field for f in plan.flips) == {f"{owner}.address": 2 for owner in plan.owners}
-        assert len({(f.aim.field, f.aim.bits) for f in plan.flips}) == 6
-        assert {owner_of(flip) for flip in plan.flips} == set(plan.owners)
-        regions = [topology.service(owner).region for owner in plan.owners]
+        flips, owners = planned(topology, seed)
+        assert Counter(f.aim.field for f in flips) == {f"{owner}.address": 2 for owner in owners}
+        assert len({(f.aim.field, f.aim.bits) for f in flips}) == 6
+        regions = [topology.service(owner).region for owner in owners]
         assert Counter(regions) == {"eu": 1, "us": 2}
 
 
@@ -29,10 +36,10 @@ def test_every_damaged_address_leads_nowhere(topology):
     """Each bit goes from 0 to 1, and one or both bits of an owner give an unused address."""
     taken = {service.address for service in topology.services()}
     for seed in SEEDS:
-        plan = july_plan(topology, seed)
-        for owner in plan.owners:
+        flips, owners = planned(topology, seed)
+        for owner in owners:
             address = topology.service(owner).address
-            one, other = (f.aim.bits[0] for f in plan.flips if f.aim.field == f"{owner}.address")
+            one, other = (f.aim.bits[0] for f in flips if f.aim.field == f"{owner}.address")
             assert max(one, other) < 32
             assert not address >> one & 1
             assert not address >> other & 1
@@ -44,10 +51,11 @@ def test_senders_and_receivers_are_others_of_the_region():
     topology = Topology()
     links = {spec.name for spec in topology.links()}
     for seed in SEEDS:
-        for flip in july_plan(topology, seed).flips:
+        flips, owners = planned(topology, seed)
+        for flip in flips:
             owner = flip.aim.field.split(".")[0]
             assert str(flip.link) in links
-            assert not {flip.link.caller, flip.link.callee} & set(july_plan(topology, seed).owners)
+            assert not {flip.link.caller, flip.link.callee} & owners
             home = topology.service(owner).region
             assert {topology.service(n).region for n in (flip.link.caller, flip.link.callee)} == {home}
 
@@ -55,8 +63,8 @@ def test_senders_and_receivers_are_others_of_the_region():
 def test_the_same_seed_gives_the_same_plan():
     """A plan depends only on topology and seed, in later versions too; otherwise replay commands would break."""
     assert july_plan(Topology(), 7) == july_plan(Topology(), 7)
-    assert len({july_plan(Topology(), seed).lines() for seed in SEEDS}) > 150
-    assert july_plan(Topology(), 7).lines() == (
+    assert len({planned(Topology(), seed)[0] for seed in SEEDS}) > 150
+    assert tuple(map(str, july_plan(Topology(), 7))) == (
         "1/lb-1:gossip-2/up/state/0/gossip-3.address/12",
         "1/gossip-2:gossip-1/up/state/0/gossip-3.address/23",
         "1/gossip-5:gossip-6/up/state/0/gossip-4.address/10",

@@ -76,7 +76,7 @@ def test_the_end_is_looked_at_too(monkeypatch):
     """A balancer may have refused its first request a moment ago."""
     monkeypatch.setattr(alarm_module, "EVERY_S", 3600)
     cluster = FakeCluster(lb2=faulty())
-    with BadDigestMonitor(cluster, clock=float) as monitor:
+    with BadDigestMonitor(cluster, clock=float).watch() as monitor:
         assert named(monitor) == []
     assert named(monitor) == ["lb-2"]
 
@@ -121,7 +121,7 @@ def test_good_balancers_are_not_named():
 def test_switched_off_it_does_nothing():
     """Without the defence, neither a direct call nor the thread scrapes a balancer."""
     cluster = FakeCluster(on=False, lb2=faulty())
-    with BadDigestMonitor(cluster, clock=lambda: 0.0) as monitor:
+    with BadDigestMonitor(cluster, clock=lambda: 0.0).watch() as monitor:
         monitor.look()
     assert named(monitor) == []
     assert [control.scrapes for control in cluster.controls.values()] == [0, 0, 0]
@@ -198,7 +198,7 @@ def test_the_thread_looks_by_itself(monkeypatch, first):
             yield (100.0, 50.0)
 
     threads = threading.active_count()
-    with BadDigestMonitor(FakeCluster(lb3=pairs()), clock=lambda: 0.0) as monitor:
+    with BadDigestMonitor(FakeCluster(lb3=pairs()), clock=lambda: 0.0).watch() as monitor:
         assert enough.wait(10)
     assert threading.active_count() == threads
     assert named(monitor) == ["lb-3"]

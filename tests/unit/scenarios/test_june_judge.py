@@ -9,9 +9,8 @@ from straybit.backends.observers import Observation
 from straybit.journal.records import Alarm, Detection, TrialKind, TrialPhases
 from straybit.journal.result import fold
 from straybit.outcome import Outcome
-from straybit.scenarios.june_2008.judge import comparison, expectations, false_alarms, modes, trials
+from straybit.scenarios.june_2008.judge import Seen, comparison, expectations, false_alarms, modes, trials
 from straybit.scenarios.june_2008.plan import june_plan
-from straybit.scenarios.june_2008.seen import Answered, Seen
 from straybit.targets.reference.felt import request_felt
 from straybit.trial.budgets import budgets_with
 from straybit.workload.checked_client import Stored
@@ -73,19 +72,19 @@ def seen(defended, **changed):
     """The observations of a June that goes as expected, undefended or defended."""
     caught = {w.key for w in PLAN.damaged if defended and MODES[w.mode].checksum}
     damaged = {w.key for w in PLAN.damaged} - caught
-    answered, scan, lines = {}, [], []
+    replies, scan, lines = {}, [], []
     for w in PLAN.writes:
         body = b"damaged" if w.key in damaged else b"as sent"
         etag = hashlib.md5(body, usedforsecurity=False).hexdigest()
         put = Reply(False, 400, "BadDigest") if w.key in caught else Reply(True, etag=etag)
-        answered[w.key] = Answered(2.0, put)
+        replies[w.key] = put
         got = Reply(False, 404, "NoSuchKey") if w.key in caught else Reply(True, etag=etag, body=body)
         scan.append(Stored(w.key, "wrong" if w.key in damaged else "right", got))
         lines += [refused(w)] if w.key in caught else []
         lines.append(request(w))
     facts = Seen(
         plan=PLAN,
-        answered=answered,
+        replies=replies,
         scan=scan,
         receipts=[receipt(w) for w in (*PLAN.damaged, *PLAN.controls)],
         lines=lines,
@@ -145,7 +144,7 @@ def test_undefended_june_goes_as_published():
         (lambda f: {"lines": [*f.lines, refused(PLAN.writes[0])]}, "nobody notices"),
         (lambda f: {"alarms": [Alarm(name="bad-digest-alarm", culprit="lb-1", at_s=3.0)]}, "nobody notices"),
         (
-            lambda f: {"answered": {**f.answered, BARE.key: Answered(2.0, Reply(True, etag="other"))}},
+            lambda f: {"replies": {**f.replies, BARE.key: Reply(True, etag="other")}},
             "ETag",
         ),
         (lambda f: {"reads": [NOTICED]}, "nobody notices"),
@@ -251,10 +250,10 @@ def test_a_slow_host_leaves_no_verdict(status):
     excuse = "other programs took 60% of the processors"
     facts = seen(defended=True, excuse=excuse, replay="straybit run june-2008")
     assert not facts.spoiled  # every request was answered all the same
-    first = next(iter(facts.answered))
-    lost = msgspec.structs.replace(facts.answered[first].reply, status=status)
-    unanswered = {**facts.answered, first: msgspec.structs.replace(facts.answered[first], reply=lost)}
-    facts = msgspec.structs.replace(facts, answered=unanswered)
+    first = next(iter(facts.replies))
+    lost = msgspec.structs.replace(facts.replies[first], status=status)
+    unanswered = {**facts.replies, first: lost}
+    facts = msgspec.structs.replace(facts, replies=unanswered)
     judged = trials(facts)
     assert {t.outcome for t in judged} == {Outcome.INVALID}
     assert {(t.why, t.host, t.replay) for t in judged} == {(excuse, True, "straybit run june-2008")}
@@ -318,11 +317,3 @@ def test_table_of_modes_adds_up():
     assert sum(row[2] for row in rows) == len(PLAN.writes)
     assert sum(row[3] for row in rows) == len(PLAN.damaged)
     assert all(row[4 if row[1] != "-" else 5] == row[3] >= 2 for row in rows)
-
-
-def test_samples_begin_when_their_request_did():
-    """Each write is one sample in its balancer's region, at the time when it began."""
-    samples = seen(defended=True).samples({"lb-1": "eu", "lb-2": "us", "lb-3": "us"})
-    assert len(samples) == len(PLAN.writes)
-    assert {s.at_s for s in samples} == {2.0}
-    assert {s.region for s in samples} == {"eu", "us"}

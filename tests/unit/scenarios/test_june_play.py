@@ -10,7 +10,7 @@ from straybit.backends.clock import LIVE
 from straybit.journal.records import Alarm, Error, FalseAlarm
 from straybit.scenarios.june_2008 import play as june_2008
 from straybit.scenarios.june_2008.plan import june_plan
-from straybit.scenarios.june_2008.play import GOLDEN, June, judge_and_record
+from straybit.scenarios.june_2008.play import GOLDEN, June
 from straybit.trial.budgets import budgets_with
 from straybit.trial.steady import NotSteadyError
 from straybit.workload.checked_client import Stored
@@ -95,7 +95,7 @@ def test_every_third_acknowledged_key_is_read_at_once(plan):
     assert len(run.gets) == (len(plan.writes) - len(refused)) // 3
     assert not refused & set(run.gets)
     assert {write.balancer for write in plan.writes if write.key in run.gets} == set(REGIONS)
-    assert june.answered.keys() == {write.key for write in plan.writes}
+    assert june.seen.replies.keys() == {write.key for write in plan.writes}
 
 
 def test_scan_reads_what_the_ledger_knows(plan):
@@ -131,8 +131,8 @@ def test_golden_failure_is_a_reason_for_no_verdict(plan, monkeypatch):
     good = June(run, plan)
     assert good.golden()
     assert run.told == []
-    assert len(good.answered) >= GOLDEN
-    key = next(iter(good.answered))
+    assert len(good.seen.replies) >= GOLDEN
+    key = next(iter(good.seen.replies))
     run = FakeRun(key.__eq__)
     bad = June(run, plan)
     assert not bad.golden()
@@ -149,7 +149,7 @@ def test_the_golden_stretch_lasts_as_long_as_it_must(plan):
     run._seconds = count(0.0, 0.02)  # of a clock that is asked once for each write
     june = June(run, plan)
     assert june.golden()
-    assert len(june.answered) == 3 * GOLDEN
+    assert len(june.seen.replies) == 3 * GOLDEN
 
 
 @pytest.mark.parametrize(("unit", "kind"), [("byte", "setbyte"), ("bit", "bitflip")])
@@ -158,17 +158,21 @@ def test_the_fault_is_on_every_request_that_the_balancer_relays(monkeypatch, uni
     plan = june_plan(Topology(), 2, unit=unit)
     run, armed = FakeRun(), {}
     run.cluster = SimpleNamespace(
+        observers=FakeRun.cluster.observers,
         proxy=SimpleNamespace(
             add_toxic=lambda link, kind, attributes, *, stream, name: armed.update({link: kind}),
             remove_toxic=lambda link, name: armed.pop(link),
             receipts=lambda link: [SimpleNamespace(link=link, toxic=name) for name in ("june", "another")],
-        )
+        ),
     )
     june = June(run, plan)
+    run.now()
     june.arm()
+    assert june.seen.armed_s == 1.0
     assert armed == {link.name: kind for link in Topology().links() if link.name.startswith(f"{plan.balancer}:storage")}
-    assert [receipt.link for receipt in june.receipts()] == [*armed]
-    assert {receipt.toxic for receipt in june.receipts()} == {"june"}
+    june.collect(SimpleNamespace(alarms=[], errors=[]), SimpleNamespace(excuse=""))
+    assert [receipt.link for receipt in june.seen.receipts] == [*armed]
+    assert {receipt.toxic for receipt in june.seen.receipts} == {"june"}
     monkeypatch.setattr(june_2008, "wait_steady", lambda *_, **__: SimpleNamespace(since=0.0))
     june.take_out()
     assert armed == {}
@@ -185,13 +189,13 @@ def test_recovery_counts_from_when_the_balancer_was_taken_out(plan, monkeypatch,
         assert budget_s == 2 * run.budgets["recovered"]
         if late_s is None:
             raise NotSteadyError(budget_s, ("lb-1 does not answer",))
-        return SimpleNamespace(since=run.started + june.reverted_s + late_s)
+        return SimpleNamespace(since=run.started + june.seen.reverted_s + late_s)
 
     monkeypatch.setattr(june_2008, "wait_steady", wait_steady)
     run.now()
     june = June(run, plan)
     june.take_out()
-    assert june.recovered_s == recovered_s
+    assert june.seen.recovered_s == recovered_s
     assert ["lb-1 does not answer" in record.what for record in run.told] == [True] * (late_s is None)
 
 
@@ -205,26 +209,33 @@ def test_lines_that_were_just_written_are_judged_too(plan):
     monitor = SimpleNamespace(alarms=[], errors=[])
     for excuse in ("", "the machine stalled for 0.4 s"):
         june = June(run, plan)
-        june.armed_s, june.reverted_s, june.recovered_s = 2.0, 5.0, 0.5
-        june.reads = [Stored("a", "wrong", Reply(True))]
-        seen = june.seen((), monitor, SimpleNamespace(excuse=excuse))
-        assert (seen.lines, seen.reads, seen.excuse, seen.started) == (["a refusal"], june.reads, excuse, 100.0)
-        assert (seen.armed_s, seen.reverted_s, seen.recovered_s) == (2.0, 5.0, 0.5)
+        june.collect(monitor, SimpleNamespace(excuse=excuse))
+        assert (june.seen.lines, june.seen.excuse, june.seen.started) == (["a refusal"], excuse, 100.0)
 
 
 def test_what_the_monitor_tripped_over_is_on_record(plan):
     """Errors in the monitor's thread are reasons for no verdict; an alarm about a good balancer is a false alarm."""
     run = FakeRun()
     june = June(run, plan)
-    june.armed_s = june.reverted_s = 0.0
     june.load(plan.writes)
     innocent = next(name for name in REGIONS if name != plan.balancer)
     alarm = Alarm(name="bad-digest-alarm", culprit=innocent, at_s=0.5)
     monitor = SimpleNamespace(alarms=[alarm], errors=["ValueError: torn"])
-    judge_and_record(run, june.seen((), monitor, SimpleNamespace(excuse="")))
+    june.collect(monitor, SimpleNamespace(excuse=""))
+    june.judge()
     (error,) = [record for record in run.told if isinstance(record, Error)]
     assert "ValueError: torn" in error.what
     assert alarm in run.told
     (false,) = [record for record in run.told if isinstance(record, FalseAlarm)]
     assert innocent in false.detail
     assert sum(type(record).__module__ == "straybit.workload.load" for record in run.told) == len(plan.writes)
+
+
+def test_samples_begin_when_their_request_did(plan):
+    """Each write is a sample in its balancer's region, at the time when it began, and says whether it succeeded."""
+    run = FakeRun({plan.writes[1].key}.__contains__)
+    june = June(run, plan)
+    for write in plan.writes[:3]:
+        june.request(write)
+    samples = [(sample.region, sample.at_s, sample.ok) for sample in june.samples.values()]
+    assert samples == [("eu", 0.0, True), ("us", 1.0, False), ("us", 2.0, True)]

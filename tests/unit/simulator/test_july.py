@@ -42,7 +42,7 @@ def july(backend, tmp_path):
         one = July(run)
         load = run.load(one.request, per_storage=PER_STORAGE)
         with load:
-            trial = run.trial("july", *one.plan.flips)
+            trial = run.trial("july", *one.flips)
             trial.begin()
             assert one.bring_about(trial)
             trial.revert()

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from straybit.journal.records import Expectation, Table, Trial
 from straybit.outcome import Outcome
 from straybit.scenarios.run import Stored
-from straybit.scenarios.scenario import COMPARISON
+from straybit.scenarios.scenario import comparison_table
 
 
 def expectations(
@@ -25,38 +25,19 @@ def expectations(
     by = f" by {', '.join(trial.detected_by)}" if trial.detected_by else ""
     lost = sum(stored.verdict in {"wrong", "lost"} for stored in found)
     unread = sum(stored.verdict == "error" for stored in found)
-    return (
-        Expectation(
-            text="a defence detects every flip in time",
-            met=len(in_time) == len(trial.flips) and not trial.by_luck,
-            detail=f"{len(caught)} of {len(trial.flips)} detected{by}",
-        ),
-        Expectation(
-            text="no server accepts a wrong value",
-            met=trial.outcome in {Outcome.DETECTED, Outcome.MASKED, Outcome.DEGRADED},
-            detail=trial.why,
-        ),
-        Expectation(
-            text="every request succeeds in each region",
-            met=through == 1,
-            detail=f"{through:.0%} in the worse region",
-        ),
-        Expectation(
-            text="the cluster is steady again within budget",
-            met=steady_s is not None and steady_s <= limit_s,
-            detail="never" if steady_s is None else f"after {steady_s:.1f} s, budget {limit_s:g} s",
-        ),
-        Expectation(
-            text="every request succeeds at the end",
-            met=verified == 1,
-            detail=f"{verified:.0%} in the worse region",
-        ),
-        Expectation(
-            text="no acknowledged object is lost",
-            met=_all_intact(found),
-            detail=f"{lost} of {len(found)} lost, {unread} could not be read",
-        ),
+    all_detected = len(in_time) == len(trial.flips) and not trial.by_luck
+    contained = trial.outcome in {Outcome.DETECTED, Outcome.MASKED, Outcome.DEGRADED}
+    recovered = steady_s is not None and steady_s <= limit_s
+    took = "never" if steady_s is None else f"after {steady_s:.1f} s, budget {limit_s:g} s"
+    rows = (
+        ("a defence detects every flip in time", all_detected, f"{len(caught)} of {len(trial.flips)} detected{by}"),
+        ("no server accepts a wrong value", contained, trial.why),
+        ("every request succeeds in each region", through == 1, f"{through:.0%} in the worse region"),
+        ("the cluster is steady again within budget", recovered, took),
+        ("every request succeeds at the end", verified == 1, f"{verified:.0%} in the worse region"),
+        ("no acknowledged object is lost", _intact(found), f"{lost} of {len(found)} lost, {unread} could not be read"),
     )
+    return tuple(Expectation(text=text, met=met, detail=detail) for text, met, detail in rows)
 
 
 def comparison(trial: Trial, found: Sequence[Stored], *, down: bool, down_again: bool, restored: bool) -> Table:
@@ -67,11 +48,10 @@ def comparison(trial: Trial, found: Sequence[Stored], *, down: bool, down_again:
         ("almost no request succeeds, in any region, for at least 5 s", down),
         ("restarting every server, one by one, does not help", down_again),
         ("stopping all servers, clearing their state and restoring in stages helps", restored),
-        ("no object is lost", _all_intact(found)),
+        ("no object is lost", _intact(found)),
     )
-    cells = tuple((text, "yes" if came else "no") for text, came in rows)
-    return Table(name=COMPARISON, columns=("in July 2008", "in this run"), rows=cells)
+    return comparison_table("July 2008", rows)
 
 
-def _all_intact(found: Sequence[Stored]) -> bool:
+def _intact(found: Sequence[Stored]) -> bool:
     return bool(found) and all(stored.verdict == "right" for stored in found)

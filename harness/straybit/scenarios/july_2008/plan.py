@@ -5,8 +5,6 @@ from __future__ import annotations
 import random
 from itertools import combinations
 
-import msgspec
-
 from straybit_faults.flip import FieldAim, Flip, Link
 from straybit_faults.wire import Direction
 from straybit_nodes.topology import Service, ServiceKind, Topology
@@ -27,18 +25,7 @@ def owner_of(flip: Flip) -> str:
     return flip.aim.field.partition(".")[0]
 
 
-class JulyPlan(msgspec.Struct, frozen=True):
-    """`flips` are armed together; `owners` are the members whose addresses they damage."""
-
-    flips: tuple[Flip, ...]
-    owners: tuple[str, ...]
-
-    def lines(self) -> tuple[str, ...]:
-        """Return what a dry run prints: one flip id per line."""
-        return tuple(str(flip) for flip in self.flips)
-
-
-def july_plan(topology: Topology, seed: int) -> JulyPlan:
+def july_plan(topology: Topology, seed: int) -> tuple[Flip, ...]:
     """Draw six `state` messages: two about each of three owners, with different bits of the owner's address to flip.
 
     Every bit changes from 0 to 1, so that the damaged value wins a tie.
@@ -52,7 +39,7 @@ def july_plan(topology: Topology, seed: int) -> JulyPlan:
         owner for region, count in OWNERS_PER_REGION.items() for owner in rng.sample(_servers(topology, region), count)
     ]
     names = tuple(owner.name for owner in owners)
-    return JulyPlan(tuple(flip for owner in owners for flip in _flips(topology, owner, names, rng)), names)
+    return tuple(flip for owner in owners for flip in _flips(topology, owner, names, rng))
 
 
 def _servers(topology: Topology, region: str) -> list[Service]:

@@ -57,7 +57,7 @@ SIZE = 1024
 
 
 class July:
-    """The state of one run of July 2008: its plan and what is known so far."""
+    """The state of one run of July 2008: its flips and what is known so far."""
 
     sticky: bool
     """Whether wrong values outlasted the flips; set by `recover`."""
@@ -68,7 +68,7 @@ class July:
 
     def __init__(self, run: Run) -> None:
         self.run = run
-        self.plan = july_plan(run.topology, run.seed)
+        self.flips = july_plan(run.topology, run.seed)
         self.flips_s = run.slowed(FLIPS_S)
         self.balancers = {region: run.balancers(region) for region in run.regions()}
         self.homes: dict[str, str] = {}
@@ -104,11 +104,11 @@ class July:
         """
         over: set[Flip] = set()
 
-        def watch() -> bool:
-            def all_sent() -> bool:
-                over.update(set(trial.flips) - set(trial.unsent()))
-                return len(over) == len(trial.flips)
+        def all_sent() -> bool:
+            over.update(set(trial.flips) - set(trial.unsent()))
+            return len(over) == len(trial.flips)
 
+        def watch() -> bool:
             try:
                 return self.run.wait_until(all_sent, self.flips_s)
             finally:
@@ -139,7 +139,7 @@ class July:
 
         Return the control's record and the golden share of success, in the worse region.
         """
-        flip = msgspec.structs.replace(self.plan.flips[0], control=True)
+        flip = msgspec.structs.replace(self.flips[0], control=True)
         control = self.run.trial("control", flip, title="the first message as it is")
         control.begin()
         try:
@@ -232,7 +232,7 @@ class July:
 def _play(run: Run) -> None:
     july = July(run)
     run.create_buckets()
-    trial = run.trial("july", *july.plan.flips, title="six single-bit flips in state messages")
+    trial = run.trial("july", *july.flips, title="six single-bit flips in state messages")
     with run.watch_host() as host, run.load(july.request, per_storage=PER_STORAGE) as load:
         with run.phase("steady state"):
             control, golden = july.steady_state(load)
@@ -269,7 +269,7 @@ JULY_2008 = Scenario(
     name="july-2008",
     title="flipped bits in gossip messages take S3 down for eight hours",
     incident="Amazon S3 Availability Event, July 20, 2008",
-    plan=lambda topology, seed: july_plan(topology, seed).lines(),
+    plan=lambda topology, seed: tuple(map(str, july_plan(topology, seed))),
     play=_play,
     not_tested=(
         "bits of version, generation, status and load, and the bits that decide whether a check runs",

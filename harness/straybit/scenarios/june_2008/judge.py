@@ -2,20 +2,20 @@
 
 from __future__ import annotations
 
-import hashlib
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 import msgspec
 
+from straybit.backends.observers import Observation
 from straybit.journal import records
 from straybit.journal.records import Detection, Local, TrialKind
 from straybit.outcome import Evidence, Outcome
-from straybit.scenarios.june_2008.plan import PlannedWrite
-from straybit.scenarios.june_2008.seen import Seen
-from straybit.scenarios.scenario import COMPARISON
+from straybit.scenarios.june_2008.plan import JunePlan, PlannedWrite
+from straybit.scenarios.scenario import comparison_table
 from straybit.targets.reference.felt import identity, request_felt
 from straybit.trial.record import Course, trial_record
 from straybit.workload.checked_client import Stored
+from straybit.workload.ledger import digest
 from straybit.workload.s3_clients import MODES, Reply
 from straybit_faults.receipt import Receipt
 
@@ -27,25 +27,65 @@ BAD = frozenset({"wrong", "lost"})
 """Verdicts of a read that was answered, but not with what had been acknowledged."""
 
 
+class Seen(msgspec.Struct, kw_only=True):
+    """What has been observed during a run of June 2008, which fills it in; `plan` says what is injected.
+
+    `replies` are those to the writes, by key. Clients made `reads` during the fault and `scan` after it.
+    `receipts` come from the proxy, `lines` (`refused` and `request`) from the services.
+    Their times are on the monotonic clock, on which the run began at `started`.
+    The balancer was faulty from `armed_s` to `reverted_s` after that; `recovered_s` counts from the revert.
+    `excuse` says why the machine may have caused a timeout; it is empty if it cannot have.
+    `blind` has the reasons why the alarm's monitor may have missed something.
+    """
+
+    plan: JunePlan
+    started: float
+    budgets: Mapping[str, float]
+    replay: str = ""
+    replies: dict[str, Reply] = {}
+    reads: list[Stored] = []
+    scan: Sequence[Stored] = ()
+    receipts: Sequence[Receipt] = ()
+    lines: Sequence[Observation] = ()
+    alarms: Sequence[records.Alarm] = ()
+    armed_s: float = 0.0
+    reverted_s: float = 0.0
+    recovered_s: float | None = None
+    blind: Sequence[str] = ()
+    excuse: str = ""
+
+    @property
+    def spoiled(self) -> bool:
+        """Whether the machine was slow and a request got no answer. Otherwise a slow machine is harmless."""
+        return bool(self.excuse) and any(reply.status == 0 or reply.status >= 500 for reply in self.replies.values())
+
+
 def trials(seen: Seen) -> tuple[records.Trial, ...]:
     """Return a record for each damaged request and for each control."""
     found = {stored.key: stored for stored in seen.scan}
-    return tuple(
-        _trial(seen, write, tuple(_receipts(seen, write)), tuple(_noticed(seen, write)), found.get(write.key))
-        for write in (*seen.plan.damaged, *seen.plan.controls)
-    )
+    return tuple(_trial(seen, write, found.get(write.key)) for write in (*seen.plan.damaged, *seen.plan.controls))
 
 
 def expectations(seen: Seen, judged: Sequence[records.Trial]) -> Iterator[records.Expectation]:
     """Yield what the scenario expects of any cluster; nothing if a slow host may have caused the result."""
     if seen.spoiled:
         return
-    yield _all_refused([t for t in judged if t.expected is Outcome.DETECTED])
-    yield _scan_finds(seen, {t.id for t in judged if t.expected is Outcome.SILENT})
-    unread = [s.key for s in seen.scan if s.verdict == "error"]
+    covered = [t for t in judged if t.expected is Outcome.DETECTED]
+    # such a trial is DETECTED only if a later read shows that nothing of it was stored
+    refused = [t for t in covered if t.outcome is Outcome.DETECTED and "content-checksum" in t.detected_by]
     yield _expect(
-        "every key that was written could be read", not unread, f"{len(unread)} of {len(seen.scan)} could not"
+        "every damaged write with a checksum is rejected, and none of it is stored",
+        len(refused) == len(covered) > 0,
+        f"{len(refused)} of {len(covered)}",
     )
+    bare, wrong = {t.id for t in judged if t.expected is Outcome.SILENT}, _bad(seen)
+    yield _expect(
+        "the scan afterwards finds every damaged write without a checksum, and no others",
+        wrong == bare,
+        f"{len(wrong & bare)} of {len(bare)} found, {len(wrong - bare)} others",
+    )
+    unread = sum(s.verdict == "error" for s in seen.scan)
+    yield _expect("every key that was written could be read", not unread, f"{unread} of {len(seen.scan)} could not")
     if not seen.blind:
         named = sorted({alarm.culprit for alarm in seen.alarms})
         yield _expect(
@@ -63,9 +103,8 @@ def false_alarms(seen: Seen) -> Iterator[records.FalseAlarm]:
     for alarm in seen.alarms:
         detail = f"named {alarm.culprit} at {alarm.at_s:g} s"
         if alarm.culprit != seen.plan.balancer:
-            yield records.FalseAlarm(
-                trial=THE_RUN, name=alarm.name, detail=f"{detail}; {seen.plan.balancer} is the faulty one"
-            )
+            faulty = f"{seen.plan.balancer} is the faulty one"
+            yield records.FalseAlarm(trial=THE_RUN, name=alarm.name, detail=f"{detail}; {faulty}")
         elif alarm.at_s < seen.armed_s:
             yield records.FalseAlarm(trial=THE_RUN, name=alarm.name, detail=f"{detail}, before anything was armed")
 
@@ -86,10 +125,8 @@ def comparison(seen: Seen, judged: Sequence[records.Trial]) -> records.Table:
     """Return what must happen in an undefended cluster for it to have failed as in 2008."""
     faults = [t for t in judged if t.kind is TrialKind.FAULT]
     silent = {t.id for t in faults if t.outcome is Outcome.SILENT}
-    found = {s.key: s for s in seen.scan}
-    matching = {
-        key for key in silent if seen.answered[key].reply.etag == found[key].reply.etag == _md5(found[key].reply.body)
-    }
+    read = {s.key: s.reply for s in seen.scan}
+    matching = {key for key in silent if seen.replies[key].etag == read[key].etag == digest(read[key].body).md5}
     refusals = [line for line in seen.lines if line.kind == "refused"]
     noticed = refusals or seen.alarms or any(t.detected_by for t in judged)
     every = len(silent) == len(faults) >= PUBLISHED
@@ -99,40 +136,19 @@ def comparison(seen: Seen, judged: Sequence[records.Trial]) -> records.Table:
         ("nobody notices: nothing is rejected, and no alarm is raised", bool(seen.scan) and not noticed),
         ("reading everything back finds them, and no others", bool(silent) and _bad(seen) == silent),
     )
-    cells = tuple((text, "yes" if came else "no") for text, came in rows)
-    return records.Table(name=COMPARISON, columns=("in June 2008", "in this run"), rows=cells)
-
-
-def _all_refused(covered: Sequence[records.Trial]) -> records.Expectation:
-    """Expect that `content-checksum` refused every damaged write with a checksum.
-
-    Such a trial is DETECTED only if a later read shows that nothing of it was stored.
-    """
-    refused = [t for t in covered if t.outcome is Outcome.DETECTED and "content-checksum" in t.detected_by]
-    return _expect(
-        "every damaged write with a checksum is rejected, and none of it is stored",
-        len(refused) == len(covered) > 0,
-        f"{len(refused)} of {len(covered)}",
-    )
-
-
-def _scan_finds(seen: Seen, bare: set[str]) -> records.Expectation:
-    wrong = _bad(seen)
-    return _expect(
-        "the scan afterwards finds every damaged write without a checksum, and no others",
-        wrong == bare,
-        f"{len(wrong & bare)} of {len(bare)} found, {len(wrong - bare)} others",
-    )
+    return comparison_table("June 2008", rows)
 
 
 def _bad(seen: Seen) -> set[str]:
     return {stored.key for stored in seen.scan if stored.verdict in BAD}
 
 
-def _trial(
-    seen: Seen, write: PlannedWrite, receipts: Sequence[Receipt], noticed: Sequence[Detection], stored: Stored | None
-) -> records.Trial:
+def _trial(seen: Seen, write: PlannedWrite, stored: Stored | None) -> records.Trial:
     """Return the record of one request. It proves nothing unless the object could be read afterwards."""
+    own = [receipt for receipt in seen.receipts if receipt.identity == write.identity]
+    receipts = [msgspec.structs.replace(receipt, felt=request_felt(receipt, seen.lines)) for receipt in own]
+    refusals = [line for line in seen.lines if line.kind == "refused" and identity(line) == write.identity]
+    noticed = [Detection(by=r.fields["defence"], service=r.source, at_s=r.t, detail=r.fields["why"]) for r in refusals]
     by_client = {s.reply.noticed_by for s in (*seen.reads, *seen.scan) if s.key == write.key and s.reply.noticed_by}
     evidence = Evidence(
         delivered=any(r.delivered is not None for r in receipts),
@@ -158,23 +174,10 @@ def _trial(
         noticed,
         kind=TrialKind.CONTROL if control else TrialKind.FAULT,
         expected=Outcome.MASKED if control else Outcome.DETECTED if checksum else Outcome.SILENT,
-        why=_why(evidence, seen, seen.answered[write.key].reply, stored),
+        why=_why(evidence, seen, seen.replies[write.key], stored),
         flips=tuple(receipt.flip for receipt in receipts),
         local=_local(evidence, noticed),
     )
-
-
-def _receipts(seen: Seen, write: PlannedWrite) -> Iterator[Receipt]:
-    """Yield the request's receipts with their `felt` times."""
-    for receipt in seen.receipts:
-        if receipt.identity == write.identity:
-            yield msgspec.structs.replace(receipt, felt=request_felt(receipt, seen.lines))
-
-
-def _noticed(seen: Seen, write: PlannedWrite) -> Iterator[Detection]:
-    for line in seen.lines:
-        if line.kind == "refused" and identity(line) == write.identity:
-            yield Detection(by=line.fields["defence"], service=line.source, at_s=line.t, detail=line.fields["why"])
 
 
 def _local(evidence: Evidence, noticed: Sequence[Detection]) -> Local:
@@ -196,7 +199,3 @@ def _why(evidence: Evidence, seen: Seen, reply: Reply, stored: Stored | None) ->
 
 def _expect(text: str, met: bool, detail: str) -> records.Expectation:
     return records.Expectation(text=text, met=met, detail=detail)
-
-
-def _md5(body: bytes) -> str:
-    return hashlib.md5(body, usedforsecurity=False).hexdigest()

@@ -86,7 +86,7 @@ def june_plan(topology: Topology, seed: int, *, unit: str = "byte") -> JunePlan:
     balancers = [s.name for s in topology.services() if s.kind is ServiceKind.BALANCER]
     faulty = rng.choice(balancers)
     writes: list[PlannedWrite] = []
-    while not _enough(writes):
+    while len(writes) < WRITES or not _has_enough_damage(writes):
         number = len(writes) // len(balancers)
         for balancer in balancers:
             mode = list(MODES)[number % len(MODES)]
@@ -98,10 +98,9 @@ def june_plan(topology: Topology, seed: int, *, unit: str = "byte") -> JunePlan:
     return JunePlan(faulty, seed, unit, tuple(writes))
 
 
-def _enough(writes: list[PlannedWrite]) -> bool:
+def _has_enough_damage(writes: list[PlannedWrite]) -> bool:
     hit = Counter(write.mode for write in writes if write.verdict == "hit")
     covered = sum(hit[mode.name] for mode in MODES.values() if mode.checksum)
     spread = all(hit[mode] >= DAMAGED_PER_MODE for mode in MODES)
     controls = sum(write.verdict == "control" for write in writes)
-    damaged = hit.total() >= DAMAGED and covered >= COVERED and spread
-    return len(writes) >= WRITES and damaged and controls >= CONTROLS
+    return hit.total() >= DAMAGED and covered >= COVERED and spread and controls >= CONTROLS

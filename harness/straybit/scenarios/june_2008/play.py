@@ -6,23 +6,22 @@ Sources: Amazon's posts in its developer forum of June 2008, and Data Center Kno
 from __future__ import annotations
 
 import itertools
-from collections.abc import Collection, Iterable
+from collections.abc import Iterable
 from functools import partial
 
 import msgspec
 
 from straybit.backends.stalls import HostWatch
 from straybit.journal import records
-from straybit.scenarios.june_2008.judge import comparison, expectations, false_alarms, modes, trials
+from straybit.scenarios.june_2008.judge import Seen, comparison, expectations, false_alarms, modes, trials
 from straybit.scenarios.june_2008.plan import CONTROL_RATE, RATE, JunePlan, PlannedWrite, june_plan
-from straybit.scenarios.june_2008.seen import Answered, Seen
 from straybit.scenarios.run import Run
 from straybit.scenarios.scenario import UNSTEADY, Scenario
 from straybit.targets.reference.alarms import BadDigestMonitor
 from straybit.targets.reference.probe import wait_steady
 from straybit.trial.steady import NotSteadyError
 from straybit.workload.checked_client import Stored
-from straybit_faults.receipt import Receipt
+from straybit.workload.load import RequestResult
 
 GOLDEN = 42
 """Minimum number of writes before arming: two in each mode through each balancer of the default cluster."""
@@ -40,19 +39,13 @@ TOXIC = "june"
 
 
 class June:
-    """The state of one run of June 2008: its plan and the replies that clients got so far."""
-
-    armed_s: float
-    """When the balancer became faulty; set by `arm`."""
-    reverted_s: float
-    """When the fault was removed; set by `take_out`."""
+    """One run of June 2008: its plan, and what has been `seen` so far."""
 
     def __init__(self, run: Run, plan: JunePlan) -> None:
         self.run = run
         self.plan = plan
-        self.answered: dict[str, Answered] = {}
-        self.reads: list[Stored] = []
-        self.recovered_s: float | None = None
+        self.seen = Seen(plan=plan, started=run.started, budgets=run.budgets, replay=run.replay)
+        self.samples: dict[str, RequestResult] = {}
         self.links = [s.name for s in run.topology.links() if s.caller == plan.balancer and s.wire == "http1"]
         self._acknowledged = itertools.count(1)
 
@@ -65,8 +58,8 @@ class June:
             some = [msgspec.structs.replace(w, key=f"{prefix}{w.key}") for w in self.plan.writes[:GOLDEN]]
             self.load(some)
             writes += some
-        failed = [w.key for w in writes if not self.answered[w.key].reply.ok]
-        failed += [read.key for read in self.reads if read.verdict != "right"]
+        failed = [w.key for w in writes if not self.seen.replies[w.key].ok]
+        failed += [read.key for read in self.seen.reads if read.verdict != "right"]
         if failed:
             what = f"{UNSTEADY}: {len(failed)} requests failed, the first of {failed[0]}"
             self.run.record(records.Error(what=what, host=True))
@@ -81,27 +74,28 @@ class June:
         began_s = self.run.now()
         body = self.run.ledger.payload(write.key, write.size)
         reply = self.run.put(write.key, body, balancer=write.balancer, mode=write.mode)
-        self.answered[write.key] = Answered(began_s, reply)
+        self.seen.replies[write.key] = reply
+        self.samples[write.key] = RequestResult(self.run.home(write.key), began_s, reply.ok)
         if reply.ok and next(self._acknowledged) % READ_EVERY == 0:
-            self.reads.append(self.run.get(write.key, balancer=write.balancer, mode=write.mode))
+            self.seen.reads.append(self.run.get(write.key, balancer=write.balancer, mode=write.mode))
 
     def arm(self) -> None:
         """Make the balancer faulty."""
         kind = "setbyte" if self.plan.unit == "byte" else "bitflip"
-        attributes = {"wire": "http1", "message": "request", "field": "body", "seed": self.plan.seed}
-        self.armed_s = self.run.now()
+        aim = {"wire": "http1", "message": "request", "field": "body"}
+        chance = {"seed": self.plan.seed, "rate": RATE, "control_rate": CONTROL_RATE}
+        self.seen.armed_s = self.run.now()
         for link in self.links:
-            rates = {"rate": RATE, "control_rate": CONTROL_RATE}
-            self.run.cluster.proxy.add_toxic(link, kind, attributes | rates, stream="upstream", name=TOXIC)
+            self.run.cluster.proxy.add_toxic(link, kind, aim | chance, stream="upstream", name=TOXIC)
 
     def take_out(self) -> None:
         """Remove the fault, and wait until the cluster is steady."""
         for link in self.links:
             self.run.cluster.proxy.remove_toxic(link, TOXIC)
-        self.reverted_s = self.run.now()
+        self.seen.reverted_s = self.run.now()
         try:
             steady = wait_steady(self.run.cluster, budget_s=2 * self.run.budgets["recovered"])
-            self.recovered_s = max(0.0, steady.since - self.run.started - self.reverted_s)
+            self.seen.recovered_s = max(0.0, steady.since - self.run.started - self.seen.reverted_s)
         except NotSteadyError as error:
             self.run.record(records.LogLine(at_s=self.run.now(), service="steady", what=str(error)))
 
@@ -112,66 +106,45 @@ class June:
         Balancers that an alarm `named` are skipped if the region has others.
         """
         suspects = frozenset(named)
+        turns = {}
+        for region in self.run.regions():
+            balancers = self.run.balancers(region)
+            turns[region] = itertools.cycle([name for name in balancers if name not in suspects] or balancers)
         tried = self.run.ledger.keys()
         keys = [key for key in tried if not key.startswith(GOLDEN_PREFIX)]
-        balancers = {region: itertools.cycle(self.usable_balancers(region, suspects)) for region in self.run.regions()}
-        return self.run.scan([(key, next(balancers[self.run.home(key)])) for key in keys])
+        return self.run.scan([(key, next(turns[self.run.home(key)])) for key in keys])
 
-    def usable_balancers(self, region: str, named: Collection[str]) -> list[str]:
-        """Return the region's balancers that no alarm `named`, or all of them if there are no others."""
-        there = self.run.balancers(region)
-        return [name for name in there if name not in named] or there
-
-    def receipts(self) -> list[Receipt]:
-        """Return the proxy's receipts for this fault."""
-        proxy = self.run.cluster.proxy
-        return [receipt for link in self.links for receipt in proxy.receipts(link) if receipt.toxic == TOXIC]
-
-    def seen(self, scan: tuple[Stored, ...], monitor: BadDigestMonitor, host: HostWatch) -> Seen:
-        """Collect everything that is needed to judge the run."""
-        observers = self.run.cluster.observers
+    def collect(self, monitor: BadDigestMonitor, host: HostWatch) -> None:
+        """Add what the proxy, the services' logs, the monitor and the watch on the host have seen."""
+        proxy, observers = self.run.cluster.proxy, self.run.cluster.observers
         observers.catch_up()
-        return Seen(
-            plan=self.plan,
-            answered=self.answered,
-            reads=self.reads,
-            scan=scan,
-            receipts=self.receipts(),
-            lines=[o for kind in ("refused", "request") for o in observers.seen(kind)],
-            alarms=monitor.alarms,
-            started=self.run.started,
-            armed_s=self.armed_s,
-            reverted_s=self.reverted_s,
-            recovered_s=self.recovered_s,
-            blind=monitor.errors,
-            excuse=host.excuse,
-            budgets=self.run.budgets,
-            replay=self.run.replay,
+        self.seen.receipts = [one for link in self.links for one in proxy.receipts(link) if one.toxic == TOXIC]
+        self.seen.lines = [line for kind in ("refused", "request") for line in observers.seen(kind)]
+        self.seen.alarms, self.seen.blind = monitor.alarms, monitor.errors
+        self.seen.excuse = host.excuse
+
+    def judge(self) -> None:
+        """Judge what was seen, and record trials, alarms, tables and expectations."""
+        seen, judged = self.seen, trials(self.seen)
+        blind = (records.Error(what=f"bad-digest-alarm may have missed something: {error}") for error in seen.blind)
+        results: Iterable[records.Record] = (
+            *judged,
+            *seen.alarms,
+            *false_alarms(seen),
+            *blind,
+            modes(seen, judged),
+            *expectations(seen, judged),
+            comparison(seen, judged),
         )
-
-
-def judge_and_record(run: Run, seen: Seen) -> None:
-    """Judge what was seen, and record trials, alarms, tables and expectations."""
-    judged = trials(seen)
-    blind = (records.Error(what=f"bad-digest-alarm may have missed something: {error}") for error in seen.blind)
-    results: Iterable[records.Record] = (
-        *judged,
-        *seen.alarms,
-        *false_alarms(seen),
-        *blind,
-        modes(seen, judged),
-        *expectations(seen, judged),
-        comparison(seen, judged),
-    )
-    for record in results:
-        run.record(record)
-    run.record_samples(seen.samples({name: run.topology.service(name).region for name in run.balancers()}))
+        for record in results:
+            self.run.record(record)
+        self.run.record_samples([self.samples[write.key] for write in self.plan.writes])
 
 
 def _play(run: Run, *, unit: str) -> None:
     june = June(run, june_plan(run.topology, run.seed, unit=unit))
     run.create_buckets()
-    with run.watch_host() as host, BadDigestMonitor(run.cluster, clock=run.now) as monitor:
+    with run.watch_host() as host, BadDigestMonitor(run.cluster, clock=run.now).watch() as monitor:
         with run.phase("steady state"):
             if not june.golden():
                 return
@@ -181,8 +154,9 @@ def _play(run: Run, *, unit: str) -> None:
         with run.phase("balancer taken out"):
             june.take_out()
     with run.phase("read everything again"):
-        found = june.scan(alarm.culprit for alarm in monitor.alarms)
-    judge_and_record(run, june.seen(found, monitor, host))
+        june.seen.scan = june.scan(alarm.culprit for alarm in monitor.alarms)
+    june.collect(monitor, host)
+    june.judge()
 
 
 def _scenario(name: str, unit: str) -> Scenario:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import threading
 from collections import Counter
-from collections.abc import Callable, Iterable
-from contextlib import ExitStack
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from typing import Self
 
 from straybit.journal.records import Alarm
@@ -26,7 +26,6 @@ ERRORS = 10
 class BadDigestMonitor:
     """Compares the balancers' counts, and raises `bad-digest-alarm` once for each culprit.
 
-    It checks several times a second, and once more at the end.
     Does nothing if that defence is off. `clock` returns the time of the run in seconds.
     Never raises an exception: `errors` collects each different error once, for the caller to record.
     """
@@ -36,46 +35,39 @@ class BadDigestMonitor:
         self._clock = clock
         self._balancers = [s.name for s in cluster.topology.services() if s.kind is ServiceKind.BALANCER]
         self._lock = threading.Lock()
-        self._looking = ExitStack()
-        self._on = NAME in cluster.defences
         self.alarms: list[Alarm] = []
         self.errors: list[str] = []
 
-    def __enter__(self) -> Self:
-        self._looking.enter_context(self._cluster.clock.often(self.look, EVERY_S))
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self._looking.close()
+    @contextmanager
+    def watch(self) -> Iterator[Self]:
+        """Compare the balancers several times a second during the block, and once more at its end."""
+        with self._cluster.clock.often(self.look, EVERY_S):
+            yield self
         self.look()
 
     def look(self) -> None:
-        """Compare the balancers now."""
-        if not self._on:
+        """Compare the balancers that answer now. Several threads may call this at the same time."""
+        if NAME not in self._cluster.defences:
             return
         try:
-            self._raise_alarms(culprits(self._read_all_counts()))
+            counts = self._cluster.each(_read_counts, self._balancers)
+            found = culprits({name: pair for name, pair in counts.items() if not isinstance(pair, ControlError)})
+            with self._lock:
+                named = {alarm.culprit for alarm in self.alarms}
+                at_s = round(self._clock(), 3)
+                self.alarms += [Alarm(name=NAME, culprit=name, at_s=at_s) for name in found if name not in named]
         except Exception as error:  # an exception would end the watch silently
             text = f"{type(error).__name__}: {error}"
             with self._lock:
                 if text not in self.errors and len(self.errors) < ERRORS:
                     self.errors.append(text)
 
-    def _raise_alarms(self, found: Iterable[str]) -> None:
-        """Raise an alarm for each culprit that has none yet. Several threads may call this at the same time."""
-        with self._lock:
-            named = {alarm.culprit for alarm in self.alarms}
-            at_s = round(self._clock(), 3)
-            self.alarms += [Alarm(name=NAME, culprit=name, at_s=at_s) for name in found if name not in named]
-
-    def _read_all_counts(self) -> dict[str, tuple[int, int]]:
-        """Return both counts of each balancer that answers. They come from one scrape, so that they match."""
-        found = self._cluster.each(_read_counts, self._balancers)
-        return {name: pair for name, pair in found.items() if not isinstance(pair, ControlError)}
-
 
 def _read_counts(control: Control) -> tuple[int, int]:
-    """Return requests and rejections, without the rejections of the worst client: that client may be broken."""
+    """Return requests and rejections, without the rejections of the worst client: that client may be broken.
+
+    Both come from one scrape, so that they match.
+    """
     counts: Counter[str] = Counter()
     for sample in control.metrics():
         counts[sample.name] += int(sample.value)
