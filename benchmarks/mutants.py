@@ -26,7 +26,7 @@ from defects import Defect
 from noticed import Project, Runner
 
 REFERENCE = ("agreement", "alarms", "beliefs", "campaigns", "cluster", "control", "felt", "notices", "probe")
-REFERENCE += ("restore", "restore_plan", "system", "traffic", "views")
+REFERENCE += ("restore", "restore_plan", "system", "traffic")
 STRAYBIT = Project(
     root=Path(__file__).parents[1],
     decides=(

@@ -53,6 +53,7 @@ RENAMED = {
     "straybit.ledger.Digest": "ValueDigest",
     "straybit.ledger.Verdict": "ReadVerdict",
     "straybit.load.Sample": "RequestResult",
+    "straybit.oracle.Believed": "Entry",
     "straybit.restore.Stage": "StageResult",
     "straybit.runner.started": "describe_run",
 }

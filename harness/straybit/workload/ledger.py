@@ -43,7 +43,6 @@ class ValueDigest(msgspec.Struct, frozen=True):
 class Write(msgspec.Struct, frozen=True):
     """A write that has started, or a delete if `value` is None. Pass it to `ack` or `refuse` once that is certain."""
 
-    id: int
     key: str
     value: ValueDigest | None
     began: int
@@ -72,7 +71,7 @@ class Ledger:
         self.seed = seed
         self._lock = threading.Lock()
         self._clock = itertools.count(1)
-        self._open: dict[str, dict[int, Write]] = {}
+        self._open: dict[str, set[Write]] = {}
         self._acked: dict[str, list[_Settled]] = {}
 
     def payload(self, key: str, size: int, number: int = 0) -> bytes:
@@ -83,21 +82,20 @@ class Ledger:
         """Record that a write of `data` starts; None means a delete."""
         value = None if data is None else digest(data)
         with self._lock:
-            now = next(self._clock)
-            write = Write(now, key, value, now)
-            self._open.setdefault(key, {})[write.id] = write
+            write = Write(key, value, began=next(self._clock))
+            self._open.setdefault(key, set()).add(write)
         return write
 
     def ack(self, write: Write) -> None:
         """Record that the write was acknowledged."""
         with self._lock:
-            del self._open[write.key][write.id]
+            self._open[write.key].remove(write)
             self._acked.setdefault(write.key, []).append(_Settled(write, next(self._clock)))
 
     def refuse(self, write: Write) -> None:
         """Record that the write was certainly refused (a 4xx): its value is never valid. Leave other failures open."""
         with self._lock:
-            del self._open[write.key][write.id]
+            self._open[write.key].remove(write)
 
     def mark(self) -> int:
         """Return the current count: pass it as `since` for a read during which others may write."""
@@ -111,7 +109,7 @@ class Ledger:
             settled = [b for b in acked if since is None or b.ended <= since]
             latest = max((b.write.began for b in settled), default=0)
             values = {a.write.value for a in acked if a.ended >= latest}
-            values |= {write.value for write in self._open.get(key, {}).values()}
+            values |= {write.value for write in self._open.get(key, ())}
         return frozenset(values if latest else values | {None})
 
     def check(self, key: str, outcome: Outcome, since: int | None = None) -> ReadVerdict:

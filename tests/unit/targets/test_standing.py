@@ -17,7 +17,7 @@ from straybit.targets.reference.standing.cluster_file import Card, NoClusterErro
 from straybit.targets.reference.standing.keeper import Door
 from straybit.targets.reference.standing.remote import Remote, ask, end
 from straybit.targets.reference.standing.start import start
-from straybit.targets.reference.standing.status import raised
+from straybit.targets.reference.standing.status import read_alarms
 from straybit_nodes.topology import Topology
 
 CARD = Card(
@@ -145,7 +145,7 @@ def test_alarms_are_read_from_the_ends_of_logs(tmp_path):
     for name, times in (("gossip-1", (5.0, 8.0)), ("gossip-2", (6.0,))):
         lines = [json.dumps({**alarm, "t": t}) for t in times]
         (tmp_path / f"{name}.ndjson").write_text("\n".join(['half"}', *lines, '{"event": "state"}', ""]))
-    (found,) = raised(tmp_path, ["gossip-1", "gossip-2", "gossip-9"], 10.0)
+    (found,) = read_alarms(tmp_path, ["gossip-1", "gossip-2", "gossip-9"], 10.0)
     assert (found.name, found.culprit, found.by, found.ago_s) == (
         "gossip-alarm",
         "gossip-3",
@@ -180,7 +180,7 @@ def test_a_keeper_says_where_all_is_and_what_it_could_not_end(tmp_path, monkeypa
 
         def ready(_):
             card = read_card(tmp_path)
-            asked = [json.loads(bytes(ask(card, *call))) for call in (("controls",), ("restart", "gossip-1"))]
+            asked = [ask(card, *call) for call in (("controls",), ("restart", "gossip-1"))]
             found.append((card.network, card.run, card.restart_s, *asked))
             found.append(pool.submit(end, tmp_path))
 

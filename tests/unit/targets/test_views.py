@@ -2,21 +2,19 @@
 
 import pytest
 
-from straybit.targets.reference.beliefs import Entry, Originated
-from straybit.targets.reference.control import View
-from straybit.targets.reference.views import disagreements
+from straybit.targets.reference.beliefs import Entry, Originated, disagreements
 
 TRUTH = {"gossip-1": Originated(1, 1, 7, 4), "gossip-2": Originated(2, 1, 7, 4)}
 GOOD = {"gossip-1": Entry(1, 1, 0, 7, 4), "gossip-2": Entry(2, 1, 9, 7, 2)}
 
 
-def view(**entries) -> View:
-    return View("gossip-1", 0.0, "running", {**GOOD, **{k.replace("_", "-"): v for k, v in entries.items()}})
+def view(**entries):
+    return {**GOOD, **{k.replace("_", "-"): v for k, v in entries.items()}}
 
 
 def test_a_correct_view_has_no_disagreements():
     """Load and older versions do not count as disagreements."""
-    assert disagreements(view(), TRUTH) == ()
+    assert disagreements("gossip-1", view(), TRUTH) == ()
 
 
 @pytest.mark.parametrize(
@@ -29,25 +27,25 @@ def test_a_correct_view_has_no_disagreements():
 )
 def test_value_nobody_originated_is_named(entry, said):
     """A wrong address, status or generation is named with holder, owner and value."""
-    (line,) = disagreements(view(gossip_2=entry), TRUTH)
+    (line,) = disagreements("gossip-1", view(gossip_2=entry), TRUTH)
     assert line.startswith(said)
 
 
 def test_missing_and_strange_members_are_named():
     """A missing member and an unknown member are both disagreements."""
-    stranger = View("gossip-1", 0.0, "running", {"gossip-1": GOOD["gossip-1"], "gossip-x": GOOD["gossip-2"]})
-    lines = disagreements(stranger, TRUTH)
+    stranger = {"gossip-1": GOOD["gossip-1"], "gossip-x": GOOD["gossip-2"]}
+    lines = disagreements("gossip-1", stranger, TRUTH)
     assert "gossip-1's view lacks gossip-2" in lines
     assert any("gossip-x" in line for line in lines)
 
 
 def test_a_version_from_the_future_is_named():
     """A version beyond its owner's heartbeats is a disagreement like any other."""
-    assert len(disagreements(view(gossip_2=Entry(2, 1, 0, 7, 5)), TRUTH)) == 1
+    assert len(disagreements("gossip-1", view(gossip_2=Entry(2, 1, 0, 7, 5)), TRUTH)) == 1
 
 
 def test_what_an_owner_no_longer_says_is_named():
     """A view is compared with the owner's current values, so earlier ones are reported as outdated."""
     returned = {**TRUTH, "gossip-2": Originated(2, 1, 8, 4, frozenset({(7, 1), (7, 254)}))}
-    (line,) = disagreements(view(), returned)
+    (line,) = disagreements("gossip-1", view(), returned)
     assert "gossip-2.generation = 7" in line

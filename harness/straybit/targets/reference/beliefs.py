@@ -8,31 +8,10 @@ Load and timing are not compared.
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from ipaddress import IPv4Address
-from typing import Protocol
 
 import msgspec
-
-
-class Believed(Protocol):
-    """The fields that the oracle reads from an entry, either of a node's view or of a gossip core."""
-
-    @property
-    def address(self) -> int:
-        """As on the wire."""
-
-    @property
-    def status(self) -> int:
-        """As on the wire."""
-
-    @property
-    def generation(self) -> int:
-        """As on the wire."""
-
-    @property
-    def version(self) -> int:
-        """As on the wire."""
 
 
 class Entry(msgspec.Struct, frozen=True):
@@ -75,18 +54,16 @@ class Oracle:
         self.said[owner] = msgspec.structs.replace(now, heartbeats=heartbeats, earlier=earlier)
         self._heard[owner] = at
 
-    def allowing(self, answered: Container[str], at: float) -> dict[str, Originated]:
+    def allowing(self, answered: Iterable[str], at: float) -> dict[str, Originated]:
         """Return what was said, plus the heartbeats that owners not in `answered` may have counted until `at`."""
-        return {
-            owner: said if owner in answered else self._continued(said, at - self._heard[owner])
-            for owner, said in self.said.items()
-        }
-
-    def _continued(self, said: Originated, silent_s: float) -> Originated:
-        return msgspec.structs.replace(said, heartbeats=said.heartbeats + 1 + int(max(0.0, silent_s) / self._beat_s))
+        allowed = dict(self.said)
+        for owner in allowed.keys() - answered:
+            unheard = 1 + int(max(0.0, at - self._heard[owner]) / self._beat_s)
+            allowed[owner] = msgspec.structs.replace(allowed[owner], heartbeats=allowed[owner].heartbeats + unheard)
+        return allowed
 
 
-Beliefs = Mapping[str, Believed]
+Beliefs = Mapping[str, Entry]
 """One member's entries by owner."""
 
 
@@ -125,6 +102,15 @@ def wrong_values(
     return tuple(sorted(_wrong(views, said, outdated)))
 
 
+def disagreements(holder: str, view: Beliefs, said: Mapping[str, Originated]) -> tuple[str, ...]:
+    """Return a line for each member that `view` lacks, and for each value that its owner does not say now."""
+    lines = [f"{holder}'s view lacks {owner}" for owner in sorted(said.keys() - view.keys())]
+    for wrong in wrong_values({holder: view}, said, outdated=True):
+        value = f"{wrong.owner}.{wrong.field} = {wrong.value}"
+        lines.append(f"{holder}'s view has {value}, which its owner does not announce")
+    return tuple(lines)
+
+
 def _wrong(views: Mapping[str, Beliefs], said: Mapping[str, Originated], outdated: bool) -> Iterable[Wrong]:
     for holder, view in views.items():
         for owner, entry in view.items():
@@ -142,7 +128,7 @@ def _wrong(views: Mapping[str, Beliefs], said: Mapping[str, Originated], outdate
                 yield Wrong(holder, owner, "version", entry.version)
 
 
-def _never_said(entry: Believed, pairs: frozenset[tuple[int, int]]) -> Iterable[str]:
+def _never_said(entry: Entry, pairs: frozenset[tuple[int, int]]) -> Iterable[str]:
     """Yield the fields of `entry` that match no pair of generation and status."""
     statuses = {status for generation, status in pairs if generation == entry.generation}
     if not statuses:

@@ -13,25 +13,16 @@ import msgspec
 
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE, Clock
-from straybit.backends.observers import Observers
+from straybit.backends.observers import Follower, Observers
 from straybit.backends.services import PROXY, Services
 from straybit.backends.stalls import STALL, HostWatch
 from straybit.backends.threads import HeldBack
 from straybit.released.clusters import ClusterMethods, compares_versions
 from straybit.target import Exit, System
-from straybit.targets.reference.beliefs import Oracle, Originated, Wrong, wrong_values
+from straybit.targets.reference.beliefs import Oracle, Originated, Wrong, disagreements, wrong_values
 from straybit.targets.reference.control import Control, ControlError, View
-from straybit.targets.reference.host_faults import (
-    BitRot,
-    FullDisk,
-    HostFault,
-    HostReceipt,
-    SlowDisk,
-    WrongClock,
-    struck,
-)
+from straybit.targets.reference.host_faults import HostFault, HostReceipt, StorageFault, struck
 from straybit.targets.reference.network_toxics import Shown, network_toxic
-from straybit.targets.reference.views import disagreements
 from straybit.workload.s3_clients import MODES, S3, S3Like
 from straybit_faults.client import ProxyError, ProxyServer, Stream
 from straybit_faults.flip import FlipIdError
@@ -79,6 +70,7 @@ class Cluster(ClusterMethods):
     `run` is the label of its containers, if it has any.
     `proxy` flips bits. `network` injects network toxics: it is Toxiproxy if that runs in front, otherwise `proxy`.
     `folder` contains `logs/<service>.ndjson`, and `logs/<service>.err` with the standard streams of a process.
+    `observers` read those logs, by default from their beginning.
     `serials` numbers its trials, and `struck` has the receipts of all host faults.
     Usable from several threads; close it, or use it as a context manager.
     """
@@ -100,7 +92,7 @@ class Cluster(ClusterMethods):
         network: ProxyServer | None = None,
         run: str = "",
         endpoints: Mapping[str, str],
-        observers: Observers,
+        observers: Observers | None = None,
         clock: Clock = LIVE,
     ) -> None:
         self.spec = spec
@@ -110,7 +102,7 @@ class Cluster(ClusterMethods):
         self.run = run
         self.proxy = proxy
         self.network = network or proxy
-        self.observers = observers
+        self.observers = observers or Observers(Follower({n: self.logs / f"{n}.ndjson" for n in controls}), clock)
         self.clock = clock
         self._servers = {service.name: service.member for service in spec.topology.services()}
         self.serials = itertools.count()
@@ -143,7 +135,7 @@ class Cluster(ClusterMethods):
         Raises FlipIdError if the host cannot have this fault: only storage nodes have a disk and a clock.
         """
         stores = [service.name for service in self.topology.services() if service.kind is ServiceKind.STORAGE]
-        if isinstance(fault, BitRot | SlowDisk | FullDisk | WrongClock) and fault.host not in stores:
+        if isinstance(fault, StorageFault) and fault.host not in stores:
             raise FlipIdError(
                 f"{type(fault).__name__} needs a storage node; {what_there_is(fault.host, stores, 'there are')}"
             )
@@ -282,7 +274,7 @@ class Cluster(ClusterMethods):
         def compare(said: Mapping[str, Originated]) -> list[str]:
             known = {name: said[name] for name in expected if name in said}
             running = (view for view in views.values() if isinstance(view, View) and view.state == "running")
-            return [line for view in running for line in disagreements(view, known)]
+            return [line for view in running for line in disagreements(view.name, view.entries, known)]
 
         return (*lines, *self._confirm(compare))
 
@@ -335,12 +327,12 @@ class Cluster(ClusterMethods):
 
     def kill(self, name: str) -> None:
         """Kill a service immediately, as SIGKILL does, and return when it is gone."""
-        self._listen_once_more(name)
+        self._take_last_view(name)
         self._services.kill(name)
 
     def pause(self, name: str) -> None:
         """Suspend a service; its connections stay open, but it does not answer."""
-        self._frozen |= self._listen_once_more(name)
+        self._frozen |= self._take_last_view(name)
         self._services.pause(name)
 
     def unpause(self, name: str) -> None:
@@ -350,7 +342,7 @@ class Cluster(ClusterMethods):
 
     def terminate(self, name: str) -> None:
         """Stop a service with SIGTERM, or kill it if that takes too long; return when it is gone."""
-        self._listen_once_more(name)
+        self._take_last_view(name)
         self._services.terminate(name)
 
     def restart(self, name: str) -> None:
@@ -361,7 +353,7 @@ class Cluster(ClusterMethods):
         self.terminate(name)
         self._services.start(name)
 
-    def _listen_once_more(self, name: str) -> dict[str, View]:
+    def _take_last_view(self, name: str) -> dict[str, View]:
         """Record what a service says before it stops answering, and return its view if there is one."""
         self._frozen.pop(self._named(name), None)
         views = self.views([name] if self.in_service(name) else [])

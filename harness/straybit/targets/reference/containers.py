@@ -19,7 +19,7 @@ from straybit.backends.containers.subnets import free_nets
 from straybit.backends.threads import Workers
 from straybit.target import Exit
 from straybit.targets.reference.control import Control
-from straybit.targets.reference.readiness import await_answer
+from straybit.targets.reference.readiness import await_held
 from straybit_nodes.contained import BACK, CONTROL, FRONT
 
 LOGS_S = 3.0
@@ -90,7 +90,7 @@ class ClusterContainers(Containers):
         control = self.controls[name]
         control.move((control.address[0], self.port(name, CONTROL)))
         self._follow_log(name)
-        await_answer(control, self, state="held", budget_s=RESTART_S)
+        await_held(control, self, budget_s=RESTART_S)
         control.resume()
 
     def end(self) -> None:
@@ -99,9 +99,11 @@ class ClusterContainers(Containers):
         names = [name for name in self._containers if self.ended(name) is None]
         errors: list[str] = []
 
-        def one(name: str) -> None:
+        def stop(name: str) -> None:
             try:
-                self._signal_to_end(name)
+                id = self._ask_to_end(name)
+                with suppress(EngineError):  # if it is not gone already, the wait below fails
+                    self._engine.ask(lambda api: api.kill(id, "SIGTERM"), f"{name} cannot be told to end")
                 if not self.wait([name], GRACE_S):
                     self.kill(name)
             except BackendError as error:
@@ -109,7 +111,7 @@ class ClusterContainers(Containers):
 
         if self._events is not None and not self.lost:  # without events, `clean` stops them
             with closing(Workers(ENDING, "straybit-containers")) as workers:
-                workers.each(one, names)
+                workers.each(stop, names)
         until = time.monotonic() + LOGS_S
         for follower in self._followers.values():
             follower.close(max(0.0, until - time.monotonic()))
@@ -131,8 +133,3 @@ class ClusterContainers(Containers):
         finally:
             if self._is_temporary and not keep:
                 rmtree(self.home, ignore_errors=True)
-
-    def _signal_to_end(self, name: str) -> None:
-        id = self._ask_to_end(name)
-        with suppress(EngineError):  # if it is not gone already, the wait below fails
-            self._engine.ask(lambda api: api.kill(id, "SIGTERM"), f"{name} cannot be told to end")

@@ -132,11 +132,10 @@ _VIEW = msgspec.json.Decoder(View)
 _FRAMES = msgspec.json.Decoder(ReceivedFrames)
 _EXCHANGE = msgspec.json.Decoder(ExchangeResult)
 _OBJECTS = msgspec.json.Decoder(list[StoredObject])
-_SETTING = msgspec.json.Decoder(dict[str, Any])
+_DICT = msgspec.json.Decoder(dict[str, Any])
 _SCRUBBED = msgspec.json.Decoder(Scrubbed)
 _MENDED = msgspec.json.Decoder(Mended)
 _STORE_HEALTH = msgspec.json.Decoder(StoreHealth)
-_JSON = msgspec.json.Decoder()
 
 
 class Control:
@@ -231,15 +230,15 @@ class Control:
     def rot(self, bucket: str, key: str, offset: int, bit: int) -> dict[str, Any]:
         """Flip one bit in a file on a storage node's disk, and return the byte before and after."""
         body = {"bucket": bucket, "key": key, "offset": offset, "bit": bit}
-        return self._call("POST", "/rot", _SETTING, body)
+        return self._call("POST", "/rot", _DICT, body)
 
     def disk(self, *, delay_ms: int = 0, free: int = -1) -> dict[str, Any]:
         """Slow down a storage node's disk, or leave only `free` bytes (-1: no limit); return old and new settings."""
-        return self._call("POST", "/disk", _SETTING, {"delay_ms": delay_ms, "free": free})
+        return self._call("POST", "/disk", _DICT, {"delay_ms": delay_ms, "free": free})
 
     def clock(self, offset_s: int) -> dict[str, Any]:
         """Set a storage node's clock ahead or back, and return the setting before and after."""
-        return self._call("POST", "/clock", _SETTING, {"offset_s": offset_s})
+        return self._call("POST", "/clock", _DICT, {"offset_s": offset_s})
 
     def scrub(self) -> Scrubbed:
         """Make a storage node check all its files now."""
@@ -296,6 +295,6 @@ def _reason(error: Exception) -> str:
 
 def _error(data: bytes) -> str:
     try:
-        return str(_JSON.decode(data)["error"])
-    except (msgspec.DecodeError, KeyError, TypeError):
+        return str(_DICT.decode(data)["error"])
+    except (msgspec.DecodeError, KeyError):
         return " ".join(data[:200].decode(errors="replace").split()) or "no reason given"

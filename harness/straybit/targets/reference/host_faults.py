@@ -84,7 +84,9 @@ class Restart(msgspec.Struct, frozen=True, tag=True):
     host: str
 
 
-HostFault = BitRot | SlowDisk | FullDisk | WrongClock | Kill | Pause | Restart
+StorageFault = BitRot | SlowDisk | FullDisk | WrongClock
+"""The faults that only a storage node can have."""
+HostFault = StorageFault | Kill | Pause | Restart
 
 
 class HostReceipt(msgspec.Struct, frozen=True):
@@ -98,8 +100,25 @@ class HostReceipt(msgspec.Struct, frozen=True):
 
 def strike(hosts: Hosts, fault: HostFault) -> HostReceipt:
     """Apply a fault and return its receipt. Raises ControlError, ValueError, BackendError."""
-    before, after = _bring_about(hosts, fault)
-    return HostReceipt(fault, time.monotonic(), before, after)
+    match fault:
+        case BitRot(host, bucket, key, offset, bit):
+            changed = hosts.control(host).rot(bucket, key, offset, bit)
+        case SlowDisk(host, delay_ms):
+            changed = hosts.control(host).disk(delay_ms=delay_ms)
+        case FullDisk(host, free):
+            changed = hosts.control(host).disk(free=free)
+        case WrongClock(host, offset_s):
+            changed = hosts.control(host).clock(offset_s)
+        case Kill(host):
+            hosts.kill(host)
+            changed = {"before": "running", "after": "killed"}
+        case Pause(host):
+            hosts.pause(host)
+            changed = {"before": "running", "after": "paused"}
+        case Restart(host):
+            hosts.restart(host)
+            changed = {"before": "running", "after": "running"}
+    return HostReceipt(fault, time.monotonic(), changed["before"], changed["after"])
 
 
 def heal(hosts: Hosts, fault: HostFault) -> None:
@@ -125,25 +144,3 @@ def struck(hosts: Hosts, fault: HostFault) -> Iterator[HostReceipt]:
         yield receipt
     finally:
         heal(hosts, fault)
-
-
-def _bring_about(hosts: Hosts, fault: HostFault) -> tuple[Any, Any]:
-    match fault:
-        case BitRot(host, bucket, key, offset, bit):
-            changed = hosts.control(host).rot(bucket, key, offset, bit)
-        case SlowDisk(host, delay_ms):
-            changed = hosts.control(host).disk(delay_ms=delay_ms)
-        case FullDisk(host, free):
-            changed = hosts.control(host).disk(free=free)
-        case WrongClock(host, offset_s):
-            changed = hosts.control(host).clock(offset_s)
-        case Kill(host):
-            hosts.kill(host)
-            changed = {"before": "running", "after": "killed"}
-        case Pause(host):
-            hosts.pause(host)
-            changed = {"before": "running", "after": "paused"}
-        case Restart(host):
-            hosts.restart(host)
-            changed = {"before": "running", "after": "running"}
-    return changed["before"], changed["after"]

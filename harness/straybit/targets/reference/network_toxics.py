@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Iterable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from typing import Any
 
-from straybit_faults.client import ProxyError, ProxyServer, Stream
+from straybit_faults.client import ProxyServer, Stream
 
 Shown = tuple[str, str, str, str]
 """Link, type, stream and attributes of a toxic, as the server's API lists it."""
@@ -24,23 +24,13 @@ def network_toxic(
     Raises ProxyError after removing all of them, except those that cannot be removed.
     """
     name = f"network-{next(_SERIAL)}"
-    on: list[str] = []
-    try:
+    with ExitStack() as stack:
         for link in links:
             server.add_toxic(link, kind, attributes, stream=stream, name=name)
-            on.append(link)
+            stack.callback(server.remove_toxic, link, name)
         yield tuple(
             (link, toxic.type, toxic.stream, ", ".join(f"{k}={v}" for k, v in sorted(toxic.attributes.items())))
             for link, proxy in server.proxies().items()
             for toxic in proxy.toxics
             if toxic.name == name
         )
-    finally:
-        failed: ProxyError | None = None
-        for link in on:
-            try:
-                server.remove_toxic(link, name)
-            except ProxyError as error:
-                failed = error
-        if failed is not None:
-            raise failed

@@ -15,7 +15,6 @@ from straybit.backends.containers.engine import Engine, compose_version, find_en
 from straybit.backends.containers.guardian import Guardian
 from straybit.backends.containers.images import require_images
 from straybit.backends.folders import cluster_folder
-from straybit.backends.observers import Follower, Observers
 from straybit.backends.readiness import await_proxy
 from straybit.targets.reference.backends import ClusterBackend
 from straybit.targets.reference.cluster import Cluster, Spec
@@ -69,7 +68,7 @@ class DockerBackend(ClusterBackend):
         containers = ClusterContainers(engine, cluster_folder(folder), Guardian(), is_temporary=folder is None)
         with clean_up_on_error(partial(containers.clean, keep=False)):
             containers.up(text, _environment(spec, token))
-            cluster = _cluster(spec, containers, token)
+            cluster = _connect(spec, containers, token)
         with clean_up_on_error(cluster.close):
             patience = {"budget_s": self.start_s, "every_s": LOOK_EVERY_S}
             await_proxy(cluster.network, FRONT, containers, **patience)
@@ -100,11 +99,10 @@ def _environment(spec: Spec, token: str) -> dict[str, str]:
     }
 
 
-def _cluster(spec: Spec, containers: ClusterContainers, token: str) -> Cluster:
+def _connect(spec: Spec, containers: ClusterContainers, token: str) -> Cluster:
     """Return the cluster in containers that were started, and follow their logs and events."""
     names, ports = [service.name for service in spec.topology.services()], Layout(spec.topology).ports
     containers.controls = {name: Control(name, (HOST, containers.port(name, CONTROL)), token) for name in names}
-    observers = Observers(Follower({name: containers.home / "logs" / f"{name}.ndjson" for name in names}))
     cluster = Cluster(
         spec,
         containers.home,
@@ -119,8 +117,7 @@ def _cluster(spec: Spec, containers: ClusterContainers, token: str) -> Cluster:
             for link in spec.topology.links()
             if link.caller == CLIENT
         },
-        observers=observers,
     )
     cluster.restart_s = RESTART_S
-    containers.follow(observers.exited)
+    containers.follow(cluster.observers.exited)
     return cluster

@@ -9,14 +9,13 @@ from pathlib import Path
 
 from straybit.backends import clean_up_on_error
 from straybit.backends.clock import LIVE
-from straybit.backends.observers import Follower, Observers
 from straybit.backends.processes.fork_server import ForkServer
 from straybit.backends.processes.host import ProcessHost
 from straybit.backends.processes.processes import HOST
 from straybit.targets.reference.backends import ClusterBackend
 from straybit.targets.reference.cluster import Cluster, Spec
 from straybit.targets.reference.control import Control
-from straybit.targets.reference.readiness import await_answer, make_ready
+from straybit.targets.reference.readiness import await_held, make_ready
 from straybit.targets.reference.wiring import configs, ports_needed, share_out
 
 RESTART_S = 10.0
@@ -34,15 +33,13 @@ class ProcessBackend(ClusterBackend):
 
     def __init__(self) -> None:
         super().__init__()
-        self._lock = threading.Lock()
+        self._lock = threading.RLock()
         self._fork_server: ForkServer | None = None
 
     def _launch(self, spec: Spec, folder: Path | None) -> Cluster:
         host = ProcessHost(self._get_fork_server(), folder, ports=1 + ports_needed(spec.topology), keep=spec.keep)
         wiring, token = share_out(spec.topology, host.ports[1:]), secrets.token_hex(16)
         controls = {name: Control(name, (HOST, ports.control), token) for name, ports in wiring.services.items()}
-        observers = Observers(Follower({name: host.logs / f"{name}.ndjson" for name in controls}))
-        host.on_exit = observers.exited
         cluster = Cluster(
             spec,
             host.home,
@@ -51,8 +48,8 @@ class ProcessBackend(ClusterBackend):
             controls=controls,
             proxy=host.proxy,
             endpoints=wiring.endpoints(),
-            observers=observers,
         )
+        host.on_exit = cluster.observers.exited
         with clean_up_on_error(cluster.close):
             host.proxy.populate(wiring.proxies())
             for name, config in configs(spec, wiring, token=token, data=host.data, logs=host.logs).items():
@@ -71,12 +68,11 @@ class ProcessBackend(ClusterBackend):
         """Return the fork server. Start it on first use, and again if it has ended."""
         with self._lock:
             if self._fork_server is None or not self._fork_server.alive:
-                if self._fork_server is not None:
-                    self._fork_server.close()
+                self._release()
                 self._fork_server = ForkServer(PROGRAMS)
             return self._fork_server
 
 
 def _resume(control: Control, host: ProcessHost) -> None:
-    await_answer(control, host, state="held", budget_s=RESTART_S)
+    await_held(control, host, budget_s=RESTART_S)
     control.resume()

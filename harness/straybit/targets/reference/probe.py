@@ -53,27 +53,27 @@ class _Prober:
         self._balancer = balancer
         self._s3 = s3
         self._numbers = itertools.count()
-        self._bucket = False
+        self._has_bucket = False
         self._lock = threading.Lock()
 
     def probe(self) -> str:
         """Return what went wrong, or an empty string."""
         with self._lock:
             body = payload(next(self._numbers), self._balancer, BODY_BYTES)
-            if not self._bucket:
+            if not self._has_bucket:
                 created = self._s3.create_bucket(BUCKET)
                 if not created.ok:
                     return self._line("create bucket", created)
-                self._bucket = True
+                self._has_bucket = True
             put = self._s3.put(BUCKET, self._balancer, body)
             if not put.ok:
                 return self._line("put", put)
             got = self._s3.get(BUCKET, self._balancer)
             if not got.ok:
                 return self._line("get", got)
-            return (
-                "" if got.body == body else f"a get through {self._balancer} returned a different body than was written"
-            )
+            if got.body != body:
+                return f"a get through {self._balancer} returned a different body than was written"
+            return ""
 
     def close(self) -> None:
         self._s3.close()

@@ -10,22 +10,21 @@ from straybit.targets.reference.stepped.script import introductions
 from straybit.trial.steady import await_nothing_wrong
 
 
-def await_answer(control: Control, watched: Watched, *, state: str, budget_s: float, every_s: float = POLL_S) -> None:
-    """Return when the service's control port reports `state`. Raises BackendError if it dies or `budget_s` pass."""
+def await_held(control: Control, watched: Watched, *, budget_s: float, every_s: float = POLL_S) -> None:
+    """Return when a service has started and waits to be resumed. Raises BackendError if it dies or `budget_s` pass."""
 
     def look() -> None:
-        health = control.healthz()
-        if health.state != state:
-            raise NodeSilentError(f"{control.name} is {health.state}, not {state}")
+        state = control.healthz().state
+        if state != "held":
+            raise NodeSilentError(f"{control.name} is {state}, not held")
 
     await_call(look, control.name, watched, budget_s, every_s, NodeSilentError)
 
 
 def await_agreement(cluster: Cluster, *, budget_s: float) -> None:
     """Return when every view lists every member as that member describes itself. Raises BackendError."""
-    if lines := await_nothing_wrong(
-        cluster.disagreements, cluster.clock, budget_s, give_up=cluster.exits, every_s=POLL_S
-    ):
+    lines = await_nothing_wrong(cluster.disagreements, cluster.clock, budget_s, give_up=cluster.exits, every_s=POLL_S)
+    if lines:
         crashed = [f"{exit.service} ended with {exit.status}" for exit in cluster.exits()]
         lines = (*crashed, *lines)
         more = f" and {len(lines) - 3} more" if len(lines) > 3 else ""
@@ -38,8 +37,7 @@ def await_agreement(cluster: Cluster, *, budget_s: float) -> None:
 def make_ready(cluster: Cluster, watched: Watched, *, budget_s: float, every_s: float = POLL_S) -> None:
     """Wait until every service answers, then let them run. Raises BackendError and ControlError."""
     names = [service.name for service in cluster.topology.services()]
-    patience = {"budget_s": budget_s, "every_s": every_s}
-    cluster.side_by_side(lambda name: await_answer(cluster.control(name), watched, state="held", **patience), names)
+    cluster.side_by_side(lambda n: await_held(cluster.control(n), watched, budget_s=budget_s, every_s=every_s), names)
     let_run(cluster, budget_s=budget_s)
 
 

@@ -22,11 +22,11 @@ import msgspec
 
 from straybit.backends import BackendError
 from straybit.target import Time
+from straybit.targets.reference.beliefs import disagreements
 from straybit.targets.reference.cluster import Cluster
-from straybit.targets.reference.control import Control, ControlError, View
+from straybit.targets.reference.control import Control, ControlError
 from straybit.targets.reference.probe import wait_steady
 from straybit.targets.reference.restore_plan import RestoreStep, servers, staged_plan
-from straybit.targets.reference.views import disagreements
 from straybit.trial.steady import NotSteadyError
 
 Recovery = Literal["none", "rolling", "staged"]
@@ -201,7 +201,8 @@ def _wait_silent(cluster: Cluster, log: _Stages, names: list[str]) -> str:
 
     def find_problems() -> dict[str, str]:
         found: dict[str, str] = {}
-        for name, look in cluster.each(_traffic, names).items():
+        looks = cluster.each(lambda control: (control.view(), control.metric("straybit_frames_total")), names)
+        for name, look in looks.items():
             if isinstance(look, ControlError):
                 found[name] = str(look)
                 continue
@@ -217,23 +218,17 @@ def _wait_silent(cluster: Cluster, log: _Stages, names: list[str]) -> str:
     return f"no new messages after {sum(before.values()):.0f}"
 
 
-def _traffic(control: Control) -> tuple[View, float]:
-    return control.view(), control.metric("straybit_frames_total")
-
-
 def _check_cleared(cluster: Cluster, names: list[str]) -> str:
     """Check once that no service remembers other members, or wrong values of its own."""
-    owners = {s.name: s.member for s in cluster.topology.services()}
-    views = cluster.views(names)
     kept: dict[str, str] = {}
-    for name, view in views.items():
+    for name, view in cluster.views(names).items():
+        owner = cluster.server(name)
+        own = {n: said for n, said in cluster.said.items() if n == owner}
         if isinstance(view, ControlError):
             kept[name] = str(view)
-            continue
-        others = sorted(view.entries.keys() - {owners[name]})
-        own = {n: said for n, said in cluster.said.items() if n == owners[name] and n in view.entries}
-        lines = [f"{name} still remembers {', '.join(others)}"] if others else disagreements(view, own)
-        if lines:
+        elif others := sorted(view.entries.keys() - {owner}):
+            kept[name] = f"{name} still remembers {', '.join(others)}"
+        elif view.entries and (lines := disagreements(name, view.entries, own)):
             kept[name] = lines[0]
     if kept:
         raise RestoreError(f"not cleared: {'; '.join(kept.values())}", tuple(kept))

@@ -22,8 +22,6 @@ BITS_MAX = 3
 """Candidates have at most this many of a flip's bits: larger combinations are rarely worse or needed."""
 _MEMBER = "gossip-"
 
-Play = Callable[[TrialSpec], Trial]
-
 
 class Shrunk(msgspec.Struct, frozen=True):
     """The smallest trial found, its record, and the number of candidates that were played."""
@@ -33,7 +31,7 @@ class Shrunk(msgspec.Struct, frozen=True):
     played: int
 
 
-def shrink(spec: TrialSpec, play: Play) -> Shrunk:
+def shrink(spec: TrialSpec, play: Callable[[TrialSpec], Trial]) -> Shrunk:
     """Return the smallest trial with the same outcome as `spec`. Raises ValueError if `spec` is INVALID."""
     first = play(spec)
     if first.outcome is Outcome.INVALID:
@@ -57,7 +55,7 @@ def _candidates(spec: TrialSpec) -> Iterator[TrialSpec]:
         if renamed is not None:
             yield renamed
     single = [(flip,) for flip in spec.flips] if len(spec.flips) > 1 else []
-    for flips in (*single, *_earlier(spec), *_fewer_bits(spec)):
+    for flips in (*single, *_smaller_aims(spec)):
         yield msgspec.structs.replace(spec, flips=flips)
     if setup.aftershock:
         yield _replace_setup(spec, aftershock=False)
@@ -93,20 +91,16 @@ def _rename_flip(flip: Flip, names: dict[str, str]) -> Flip:
     return msgspec.structs.replace(flip, link=link, aim=aim)
 
 
-def _earlier(spec: TrialSpec) -> Iterator[tuple[str, ...]]:
-    """Yield flips of earlier messages of the same kind."""
-    for place, flip in enumerate(spec.parsed()):
-        if isinstance(flip.aim, FieldAim):
-            for ordinal in range(flip.aim.ordinal):
-                yield _replace_aim(spec, place, flip, ordinal=ordinal)
-
-
-def _fewer_bits(spec: TrialSpec) -> Iterator[tuple[str, ...]]:
-    for place, flip in enumerate(spec.parsed()):
-        if isinstance(flip.aim, FieldAim):
-            for count in range(1, min(len(flip.aim.bits), BITS_MAX + 1)):
-                for bits in itertools.combinations(flip.aim.bits, count):
-                    yield _replace_aim(spec, place, flip, bits=bits)
+def _smaller_aims(spec: TrialSpec) -> Iterator[tuple[str, ...]]:
+    """Yield the flips with one of them aimed at an earlier message of its kind, then with one of them at fewer bits."""
+    aimed = [(place, flip, flip.aim) for place, flip in enumerate(spec.parsed()) if isinstance(flip.aim, FieldAim)]
+    for place, flip, aim in aimed:
+        for ordinal in range(aim.ordinal):
+            yield _replace_aim(spec, place, flip, ordinal=ordinal)
+    for place, flip, aim in aimed:
+        for count in range(1, min(len(aim.bits), BITS_MAX + 1)):
+            for bits in itertools.combinations(aim.bits, count):
+                yield _replace_aim(spec, place, flip, bits=bits)
 
 
 def _replace_aim(spec: TrialSpec, place: int, flip: Flip, **changes: object) -> tuple[str, ...]:
@@ -117,9 +111,16 @@ def _replace_aim(spec: TrialSpec, place: int, flip: Flip, **changes: object) -> 
 def paste(shrunk: Shrunk) -> str:
     """Return a test of at most 15 lines that fails while the outcome is dangerous, or once a harmless one changes."""
     spec, trial = shrunk.spec, shrunk.trial
-    setup = spec.setup
+    setup, name = spec.setup, _test_name(spec)
+    docstring = f'    """It ended {trial.outcome}: {_shorten(trial.why)}"""\n'
     if setup.target:
-        return _paste_for_target(spec, trial)
+        flips = "".join(f'        Flip.parse("{flip}"),\n' for flip in spec.flips)
+        return (
+            "from straybit import Flip\n\n\n"
+            f"def test_{name}(cluster):  # pytest --straybit-target={setup.target}\n{docstring}"
+            f"    with cluster.trial(\n{flips}    ):\n"
+            "        pass\n"
+        )
     options = [f"nodes={setup.nodes}", f'defences="{defences_word(setup.defences)}"']
     options += [f"seed={setup.seed}", f"rounds={setup.rounds}"] + ([] if setup.aftershock else ["aftershock=False"])
     flips = "".join(f'        "{flip}",\n' for flip in spec.flips)
@@ -128,21 +129,9 @@ def paste(shrunk: Shrunk) -> str:
     names = "DANGEROUS, stepped" if dangerous else "stepped"
     return (
         f"from straybit import {names}\n\n\n"
-        f"def test_{_test_name(spec)}():\n"
-        f'    """It ended {trial.outcome}: {_shorten(trial.why)}"""\n'
+        f"def test_{name}():\n{docstring}"
         f"    trial = stepped(\n{flips}        {', '.join(options)},\n    )\n"
         f"    assert {check}, trial.why\n"
-    )
-
-
-def _paste_for_target(spec: TrialSpec, trial: Trial) -> str:
-    flips = "".join(f'        Flip.parse("{flip}"),\n' for flip in spec.flips)
-    return (
-        f"from straybit import Flip\n\n\n"
-        f"def test_{_test_name(spec)}(cluster):  # pytest --straybit-target={spec.setup.target}\n"
-        f'    """It ended {trial.outcome}: {_shorten(trial.why)}"""\n'
-        f"    with cluster.trial(\n{flips}    ):\n"
-        f"        pass\n"
     )
 
 

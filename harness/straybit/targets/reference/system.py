@@ -57,8 +57,7 @@ class ClusterSystem(System):
         self._keys = keys
         self._frames: dict[str, int] = {}
         self._unwritten: Mapping[str, int] = {}
-        self._mark = self._told = self._struck = 0
-        self._lines: list[Observation] = []
+        self._first_line = self._first_unread = self._first_fault = 0
         self.trials = Trials(self)
 
     def apart(self) -> ClusterSystem:
@@ -89,9 +88,8 @@ class ClusterSystem(System):
             self._traffic = traffic_for(self._cluster, flips[0].link, name=name)
         self._frames = {name: self._next_frame(name) for name in {flip.receiver for flip in flips} - {CLIENT}}
         self._unwritten = self._count_unwritten()
-        self._mark, self._told = self._cluster.observers.mark(), 0
-        self._lines = []
-        self._struck = len(self._cluster.struck)
+        self._first_line = self._first_unread = self._cluster.observers.mark()
+        self._first_fault = len(self._cluster.struck)
         return doubts
 
     def steady(self) -> Iterable[str]:
@@ -106,7 +104,7 @@ class ClusterSystem(System):
     def reread(self) -> Iterator[Answer]:
         """Read again what the traffic wrote, and each object in which a bit rotted during the trial."""
         yield from () if self._traffic is None else self._traffic.reread() or ()
-        for receipt in self._cluster.struck[self._struck :]:
+        for receipt in self._cluster.struck[self._first_fault :]:
             if isinstance(receipt.fault, BitRot):
                 yield from self._read_rotten(receipt.fault, receipt.after)
 
@@ -137,15 +135,14 @@ class ClusterSystem(System):
 
     def notices(self) -> Iterable[Notice]:
         """Return what nodes rejected or could not parse, according to their logs."""
-        self._collect()
-        new, self._told = self._lines[self._told :], len(self._lines)
+        new = self._read_logs(self._first_unread)
+        self._first_unread += len(new)
         return [notice for line in new if (notice := notice_of(line)) is not None]
 
     def felt(self, receipt: Receipt) -> float | None:
         """Return when the receiver read the message. Every member lists the gossip frames that it has read."""
         if self._wires.get(receipt.proxy) == "http1":
-            self._collect()
-            return request_felt(receipt, self._lines)
+            return request_felt(receipt, self._read_logs(self._first_line))
         name = receiver_of(receipt)
         with suppress(ControlError):
             frames = self._cluster.control(name).frames(self._frames.get(name, 0)).frames
@@ -174,11 +171,9 @@ class ClusterSystem(System):
             self._cluster.restart(service.name)
             yield None
 
-    def _collect(self) -> None:
+    def _read_logs(self, since: int) -> list[Observation]:
         self._cluster.observers.catch_up()
-        lines = self._cluster.observers.seen(since=self._mark)
-        self._mark += len(lines)
-        self._lines += lines
+        return self._cluster.observers.seen(since=since)
 
     def _next_frame(self, name: str) -> int:
         try:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Iterable, Iterator
+from functools import partial
 from typing import Protocol
 
 from straybit.target import Answer
@@ -61,14 +62,10 @@ class S3Traffic:
 
     def __init__(self, cluster: Cluster, balancers: Iterable[str], *, name: str) -> None:
         self._ledger = Ledger(cluster.spec.seed)
-        self._clients = {
-            balancer: LedgerClient(
-                cluster.keep(f"trial:{balancer}", lambda at=balancer: cluster.s3(at)),  # type: ignore[misc]
-                self._ledger,
-                bucket=BUCKET,
-            )
-            for balancer in balancers
-        }
+        self._clients: dict[str, LedgerClient] = {}
+        for balancer in balancers:
+            s3 = cluster.keep(f"trial:{balancer}", partial(cluster.s3, balancer))
+            self._clients[balancer] = LedgerClient(s3, self._ledger, bucket=BUCKET)
         self._turns = itertools.cycle(self._clients)
         self._numbers = itertools.count()
         self._name = name

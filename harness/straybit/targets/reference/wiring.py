@@ -10,7 +10,7 @@ import msgspec
 from straybit.targets.reference.cluster import Spec
 from straybit_faults.client import NewProxy
 from straybit_nodes.config import Dial, NodeConfig
-from straybit_nodes.topology import CLIENT, LinkSpec, ServiceKind, Topology
+from straybit_nodes.topology import CLIENT, ServiceKind, Topology
 
 HOST = "127.0.0.1"
 
@@ -22,6 +22,10 @@ class Ports(msgspec.Struct, frozen=True):
     control: int
     gossip: int | None = None
 
+    def for_role(self, role: ServiceKind) -> int:
+        """Return the port on which the service is called in this role."""
+        return self.gossip if role is ServiceKind.GOSSIP and self.gossip is not None else self.listen
+
 
 class Wiring(msgspec.Struct, frozen=True):
     """All ports of a cluster: those of each service, and of the proxy on each link."""
@@ -32,11 +36,11 @@ class Wiring(msgspec.Struct, frozen=True):
 
     def proxies(self) -> list[NewProxy]:
         """Return the proxy of each link, in the form that `populate` expects."""
-        upstreams = {link: f"{HOST}:{_callee_port(link, self.services[link.callee])}" for link in self.topology.links()}
-        return [
-            NewProxy(link.name, f"{HOST}:{self.links[link.name]}", upstream, link.wire)
-            for link, upstream in upstreams.items()
-        ]
+        proxies = []
+        for link in self.topology.links():
+            listen, upstream = self.links[link.name], self.services[link.callee].for_role(link.role)
+            proxies.append(NewProxy(link.name, f"{HOST}:{listen}", f"{HOST}:{upstream}", link.wire))
+        return proxies
 
     def endpoints(self) -> dict[str, str]:
         """Return the URL of each balancer for clients, which leads through the proxy."""
@@ -74,9 +78,9 @@ def configs(spec: Spec, wiring: Wiring, *, token: str, data: Path, logs: Path) -
                 Dial(addresses[link.callee], link.role, HOST, wiring.links[link.name])
                 for link in spec.topology.links(service.name)
             ),
-            listen=(HOST, wiring.services[service.name].listen),
-            control=(HOST, wiring.services[service.name].control),
-            gossip_listen=_gossip_listen(wiring.services[service.name]),
+            listen=(HOST, ports.listen),
+            control=(HOST, ports.control),
+            gossip_listen=None if ports.gossip is None else (HOST, ports.gossip),
             token=token,
             data_dir=str(data / service.name),
             defences=tuple(sorted(spec.defences)),
@@ -87,13 +91,5 @@ def configs(spec: Spec, wiring: Wiring, *, token: str, data: Path, logs: Path) -
             secret_key=spec.keys[1],
             log=str(logs / f"{service.name}.ndjson"),
         )
-        for service in spec.topology.services()
+        for service, ports in zip(spec.topology.services(), wiring.services.values(), strict=True)
     }
-
-
-def _gossip_listen(ports: Ports) -> tuple[str, int] | None:
-    return None if ports.gossip is None else (HOST, ports.gossip)
-
-
-def _callee_port(link: LinkSpec, ports: Ports) -> int:
-    return ports.gossip if link.role is ServiceKind.GOSSIP and ports.gossip is not None else ports.listen

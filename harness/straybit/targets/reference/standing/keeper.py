@@ -28,6 +28,7 @@ from straybit.targets.reference.backends import open_backend
 from straybit.targets.reference.cluster import Cluster
 from straybit.targets.reference.settings import Settings
 from straybit.targets.reference.standing.cluster_file import KEYS, make_card, remove_card, write_card
+from straybit.targets.reference.standing.remote import KeeperCall, KeeperReply
 
 CALLS = ("kill", "pause", "unpause", "terminate", "restart", "pid", "exits", "in_service", "controls", "end")
 """The methods of the cluster that a caller may use, and `end`, which stops the keeper.
@@ -36,24 +37,10 @@ CALLS = ("kill", "pause", "unpause", "terminate", "restart", "pid", "exits", "in
 """
 ASK_WITHIN_S = 5.0
 ASK_BYTES = 4096
-
-
-class KeeperCall(msgspec.Struct, frozen=True):
-    """One call: a line of JSON."""
-
-    token: str
-    call: str
-    names: tuple[str, ...] = ()
-
+STOP_POLL_S = 0.05
+"""Interval at which the server checks whether it has to stop, which delays `straybit cluster down`."""
 
 _CALL = msgspec.json.Decoder(KeeperCall)
-
-
-class KeeperReply(msgspec.Struct, frozen=True):
-    """The result of a call: a line of JSON."""
-
-    result: Any = None
-    error: str = ""
 
 
 class Door(socketserver.ThreadingTCPServer):
@@ -73,7 +60,7 @@ class Door(socketserver.ThreadingTCPServer):
     def open(self, token: str, answer: Callable[[KeeperCall], Any]) -> None:
         """Answer calls on other threads, until `shutdown`."""
         self.token, self.answer = token, answer
-        threading.Thread(target=self.serve_forever, name="straybit-door", daemon=True).start()
+        threading.Thread(target=self.serve_forever, args=(STOP_POLL_S,), name="straybit-door", daemon=True).start()
 
 
 class _Handler(socketserver.StreamRequestHandler):

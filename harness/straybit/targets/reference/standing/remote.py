@@ -7,6 +7,7 @@ import socket
 import time
 from collections.abc import Mapping
 from pathlib import Path
+from typing import Any
 
 import msgspec
 
@@ -27,29 +28,33 @@ Stopping 21 containers takes 5 s, and much longer on a busy machine.
 """
 
 
-class _Answer(msgspec.Struct, frozen=True):
-    result: msgspec.Raw = msgspec.Raw(b"null")
+class KeeperCall(msgspec.Struct, frozen=True):
+    """One call: a line of JSON."""
+
+    token: str
+    call: str
+    names: tuple[str, ...] = ()
+
+
+class KeeperReply(msgspec.Struct, frozen=True):
+    """The result of a call: a line of JSON."""
+
+    result: Any = None
     error: str = ""
 
 
-_ANSWER = msgspec.json.Decoder(_Answer)
-_ADDRESS = msgspec.json.Decoder(tuple[str, int])
-_ADDRESSES = msgspec.json.Decoder(dict[str, tuple[str, int]])
-_EXITS = msgspec.json.Decoder(tuple[Exit, ...])
-_NUMBER = msgspec.json.Decoder(int)
-_YES = msgspec.json.Decoder(bool)
+_REPLY = msgspec.json.Decoder(KeeperReply)
 
 
-def ask(card: Card, call: str, *names: str) -> msgspec.Raw:
-    """Make one call to the keeper, and return its result as JSON.
+def ask(card: Card, call: str, *names: str) -> Any:  # noqa: ANN401 - depends on the call
+    """Make one call to the keeper, and return its result, decoded from JSON.
 
     Raises NoClusterError if the keeper is gone, and BackendError if it refuses or does not answer in time.
     """
-    asked = {"token": card.token, "call": call, "names": names}
     try:
         with socket.create_connection(card.keeper, ANSWER_S) as line, line.makefile("rb") as answers:
-            line.sendall(msgspec.json.encode(asked) + b"\n")
-            answer = _ANSWER.decode(answers.readline())
+            line.sendall(msgspec.json.encode(KeeperCall(card.token, call, names)) + b"\n")
+            answer = _REPLY.decode(answers.readline())
     except TimeoutError:
         then = "; `straybit sweep` then removes what is left" if card.run else ""
         why = f"the keeper (process {card.pid}) did not answer {call} within {ANSWER_S:g} s"
@@ -78,17 +83,12 @@ def attach(folder: Path) -> Cluster:
     """Connect to the cluster in `folder`. Closing the result does not stop the cluster. Raises NoClusterError."""
     folder = folder.resolve()
     card = read_card(folder)
-    addresses = _ADDRESSES.decode(ask(card, "controls"))
     wanted = card.wanted
-    controls = {name: Control(name, address, card.token) for name, address in addresses.items()}
+    controls = {name: Control(name, tuple(address), card.token) for name, address in ask(card, "controls").items()}
     logs = {name: folder / "logs" / f"{name}.ndjson" for name in controls}
+    keys = card.access_key, card.secret_key
     cluster = Cluster(
-        Spec(
-            topology=wanted.topology,
-            defences=wanted.defences,
-            seed=wanted.seed,
-            keys=(card.access_key, card.secret_key),
-        ),
+        Spec(topology=wanted.topology, defences=wanted.defences, seed=wanted.seed, keys=keys),
         folder,
         backend=wanted.backend,
         services=Remote(card, controls),
@@ -133,20 +133,20 @@ class Remote:
 
     def start(self, name: str) -> None:
         """See Services.start."""
-        address = _ADDRESS.decode(ask(self._card, "restart", name))
-        self._controls[name].move(address)
+        address = ask(self._card, "restart", name)
+        self._controls[name].move(tuple(address))
 
     def pid(self, name: str) -> int:
         """See Services.pid."""
-        return _NUMBER.decode(ask(self._card, "pid", name))
+        return int(ask(self._card, "pid", name))
 
     def exits(self) -> tuple[Exit, ...]:
         """See Services.exits."""
-        return _EXITS.decode(ask(self._card, "exits"))
+        return tuple(Exit(**fields) for fields in ask(self._card, "exits"))
 
     def running(self, name: str) -> bool:
         """See Services.running."""
-        return _YES.decode(ask(self._card, "in_service", name))
+        return bool(ask(self._card, "in_service", name))
 
     def end(self) -> None:
         """Do nothing: another process owns the cluster."""

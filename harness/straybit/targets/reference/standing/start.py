@@ -48,11 +48,7 @@ def _prepare_folder(folder: Path) -> None:
     except OSError as error:
         raise BackendError(f"{folder} cannot be made: {error.strerror}; name another folder with --cluster") from None
     try:
-        card = read_card(folder)
-    except NoClusterError:
-        return
-    try:
-        ask(card, "exits")
+        ask(read_card(folder), "exits")
     except NoClusterError:
         remove_card(folder)
         return

@@ -65,7 +65,7 @@ def read_status(cluster: Cluster) -> Status:
     views = cluster.views()
     wrong = Counter(each.holder for each in cluster.wrong())
     nodes = tuple(_node(s, views.get(s.name), wrong[s.name]) for s in services)
-    alarms = (*raised(cluster.logs, [s.name for s in services], time.monotonic()), *_balancers(cluster))
+    alarms = (*read_alarms(cluster.logs, [s.name for s in services], time.monotonic()), *_balancer_alarms(cluster))
     lines = cluster.disagreements(tolerate_away=True)
     recent = [alarm for alarm in alarms if alarm.ago_s <= RECENT_S]
     return Status(
@@ -78,7 +78,7 @@ def read_status(cluster: Cluster) -> Status:
     )
 
 
-def raised(logs: Path, services: Iterable[str], now: float) -> tuple[RaisedAlarm, ...]:
+def read_alarms(logs: Path, services: Iterable[str], now: float) -> tuple[RaisedAlarm, ...]:
     """Return the alarms at the end of the logs, one per name and culprit. `now` is on the monotonic clock."""
     found: dict[tuple[str, str], dict[str, float]] = {}
     for service in services:
@@ -92,7 +92,7 @@ def raised(logs: Path, services: Iterable[str], now: float) -> tuple[RaisedAlarm
     )
 
 
-def _balancers(cluster: Cluster) -> tuple[RaisedAlarm, ...]:
+def _balancer_alarms(cluster: Cluster) -> tuple[RaisedAlarm, ...]:
     monitor = BadDigestMonitor(cluster, clock=time.monotonic)
     monitor.look()
     return tuple(RaisedAlarm(name=a.name, culprit=a.culprit, by=("all balancers",), ago_s=0.0) for a in monitor.alarms)
@@ -102,7 +102,7 @@ def _node(service: Service, view: View | ControlError | None, wrong: int) -> Nod
     status = partial(NodeStatus, name=service.name, kind=str(service.kind), region=service.region)
     if not isinstance(view, View):
         return status(state="out of service" if view is None else "silent")
-    return status(state=view.state, knows=len(view.entries), marked=tuple(view.marked), queued=view.queued, wrong=wrong)
+    return status(state=view.state, knows=len(view.entries), marked=view.marked, queued=view.queued, wrong=wrong)
 
 
 _FIELDS = msgspec.json.Decoder(dict[str, Any])
