@@ -8,12 +8,14 @@ from unittest.mock import Mock
 import pytest
 from msgspec.structs import replace
 
-from straybit import BitFlip
+from straybit import BitFlip, BitRot
 from straybit.backends import BackendError
 from straybit.targets.reference.beliefs import Entry, Wrong
 from straybit.targets.reference.cluster import Cluster, Spec
 from straybit.targets.reference.control import ControlError, Originated, StoredObject, View
+from straybit.targets.reference.host_faults import HostReceipt
 from straybit.targets.reference.virtual.backend import SimBackend
+from straybit.workload.s3_clients import Reply
 from straybit_faults.client import ProxyError
 from straybit_nodes.gossip.rules import Rules
 from straybit_nodes.topology import Region, Topology
@@ -358,3 +360,19 @@ def test_a_second_proxy_in_front_is_known(make):
     """A cluster knows if a second proxy is in front, which hides whether a caller received a reply."""
     with make() as alone, make(network=SimpleNamespace()) as both:
         assert (alone.fronted, both.fronted) == (False, True)
+
+
+@pytest.mark.parametrize(("bits", "is_rotten"), [([1], True), ([1, 1], False), ([1, 1, 1], True), ([1, 2, 1], True)])
+def test_a_bit_that_rots_twice_is_right_again(bits, is_rotten):
+    """An object is rotten only if its byte differs from the one that was written."""
+    body, flip = bytearray(b"19.99"), BitFlip("gossip-1:gossip-2", message="state", field="version", bit=62)
+    with SimBackend() as backend:
+        cluster = backend.start(Topology.gossip_only(2))
+        cluster.endpoints = lambda: {"lb-1": ""}
+        cluster.s3 = lambda _: SimpleNamespace(get=lambda *_: Reply(True, body=bytes(body)), close=tuple)
+        cluster.system.prepare([flip])
+        for bit in bits:
+            before = body[1]
+            body[1] ^= 1 << bit
+            cluster.struck.append(HostReceipt(BitRot("storage-1", "box", "price", 1, bit), 0.0, before, body[1]))
+        assert any(answer.wrong for answer in cluster.system.reread()) is is_rotten

@@ -17,7 +17,7 @@ from straybit.target import Answer, Notice, State, Step, System
 from straybit.targets.reference.cluster import Cluster
 from straybit.targets.reference.control import ControlError, NodeSilentError, View
 from straybit.targets.reference.felt import felt, request_felt
-from straybit.targets.reference.host_faults import BitRot
+from straybit.targets.reference.host_faults import BitRot, HostReceipt
 from straybit.targets.reference.notices import notice_of
 from straybit.targets.reference.probe import probe_steady
 from straybit.targets.reference.settings import Settings
@@ -104,9 +104,8 @@ class ClusterSystem(System):
     def reread(self) -> Iterator[Answer]:
         """Read again what the traffic wrote, and each object in which a bit rotted during the trial."""
         yield from () if self._traffic is None else self._traffic.reread() or ()
-        for receipt in self._cluster.struck[self._first_fault :]:
-            if isinstance(receipt.fault, BitRot):
-                yield from self._read_rotten(receipt.fault, receipt.after)
+        for rot, after in _find_rotten(self._cluster.struck, self._first_fault):
+            yield from self._read_rotten(rot, after)
 
     def _read_rotten(self, rot: BitRot, after: int) -> Iterator[Answer]:
         """Read an object through every balancer. It is damaged if it has the byte that rotted."""
@@ -183,3 +182,16 @@ class ClusterSystem(System):
 
     def _count_unwritten(self) -> dict[str, int]:
         return {name: view.unwritten for name, view in self._cluster.views().items() if isinstance(view, View)}
+
+
+def _find_rotten(receipts: Sequence[HostReceipt], since: int) -> Iterator[tuple[BitRot, int]]:
+    """Yield each rot from receipt number `since` on with the byte that it left, unless it undid earlier rot."""
+    originals: dict[tuple[object, int], int] = {}  # by the place of a rotten byte and its value
+    for number, receipt in enumerate(receipts):
+        rot = receipt.fault
+        if isinstance(rot, BitRot):
+            place = rot.host, rot.bucket, rot.key, rot.offset
+            original = originals.pop((place, receipt.before), receipt.before)
+            originals[place, receipt.after] = original
+            if number >= since and receipt.after != original:
+                yield rot, receipt.after
