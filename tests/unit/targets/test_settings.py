@@ -1,11 +1,17 @@
 """Replay lines: each is read back by the command it names, and means what was played."""
 
 import shlex
+from contextlib import closing
+from types import SimpleNamespace
 
 import click
 import pytest
 
+from straybit.campaign.spec import Setup, TrialSpec
 from straybit.cli import cli
+from straybit.journal.records import Trial
+from straybit.outcome import Outcome
+from straybit.targets.reference import campaigns
 from straybit.targets.reference.settings import Settings, defences_word, sizes_of
 from straybit.trial.budgets import BUDGETS
 from straybit_nodes.defences import GROUPS
@@ -74,3 +80,17 @@ def test_a_group_of_defences_goes_by_its_name():
     for word, names in GROUPS.items():
         assert defences_word(names) == word
     assert defences_word(["value-bounds", "gossip-crc"]) == "gossip-crc,value-bounds"
+
+
+@pytest.mark.parametrize("aftershock", [True, False])
+def test_the_line_of_a_campaigns_flip_in_a_request_has_its_aftershock(monkeypatch, aftershock):
+    """Latent damage shows only in the aftershock, so the line has to ask for it."""
+
+    def unplayed(*_, id, replay, **__):
+        return SimpleNamespace(play=lambda: Trial(id=id, outcome=Outcome.MASKED, replay=replay))
+
+    monkeypatch.setattr(campaigns, "Trial", unplayed)
+    with closing(campaigns.Player()) as player:
+        (trial,) = player.attempts("sim", TrialSpec(id="a-7", flips=FLIPS[1:], setup=Setup(aftershock=aftershock)))
+    assert parsed(trial.replay)["ids"] == FLIPS[1:]
+    assert ("--aftershock" in shlex.split(trial.replay)) is aftershock

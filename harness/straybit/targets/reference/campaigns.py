@@ -94,7 +94,7 @@ class Player:
         self._written.add((cluster.folder, keys))
         system = ClusterSystem(cluster, keys=keys)
         flips = spec.parsed()
-        replay = system.replay_command(flips, {})
+        replay = system.replay_command(flips, {}) + (" --aftershock" if setup.aftershock else "")
         return Trial(system, *flips, id=spec.id, replay=replay, aftershock=setup.aftershock, raises=False).play()
 
     def close(self) -> None:
