@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import contextlib
 import json
+import logging
 import os
 import resource
 import signal
@@ -21,6 +22,8 @@ import pytest
 import requests
 
 from straybit_faults.client import ProxyError, ProxyServer
+from straybit_faults.proxy.__main__ import main
+from straybit_faults.proxy.api import Api
 
 
 def until(condition: Any, timeout_s: float = 5.0) -> None:
@@ -416,14 +419,21 @@ def test_a_wire_is_given_by_hand(start_proxy: Any, tmp_path: Path, monkeypatch: 
 
 
 @pytest.mark.parametrize("text", ["", "{}", '[{"name": "x"}]', '[{"name": "x", "upstream": "nonsense"}]'])
-def test_a_bad_configuration_is_one_line(tmp_path: Path, text: str) -> None:
+def test_a_bad_configuration_is_one_line(
+    tmp_path: Path, text: str, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
+) -> None:
     """A bad configuration gives one error line and exit code 2."""
     config = tmp_path / "proxies.json"
     config.write_text(text)
-    result = run("--port", "0", "--config", str(config))
-    assert result.returncode == 2
-    assert str(config) in result.stderr
-    assert result.stderr.count("\n") == 1
+    monkeypatch.setattr(sys, "argv", ["proxy", "--port", "0", "--config", str(config)])
+    monkeypatch.setattr(sys, "setswitchinterval", lambda _: None)  # the settings of this process stay as they are
+    monkeypatch.setattr(resource, "setrlimit", lambda *_: None)
+    monkeypatch.setattr(logging.getLogger(), "handlers", [])
+    monkeypatch.setattr(Api, "start", lambda _: pytest.fail("the proxy has started"))
+    assert main() == 2
+    errors = capfd.readouterr().err
+    assert str(config) in errors
+    assert errors.count("\n") == 1
 
 
 def hits(proxy: ProxyServer) -> list[bool]:
@@ -440,17 +450,18 @@ def hits(proxy: ProxyServer) -> list[bool]:
     return found
 
 
-def test_the_seed_decides_toxicity(start_proxy: Any) -> None:
+def test_the_seed_decides_toxicity(start_proxy: Any, proxy: Any) -> None:
     """The same seed selects the same connections, another seed selects others, and about half are selected."""
-    one, same, other = (hits(start_proxy("--seed", seed)) for seed in ("5", "5", "6"))
+    one, same = (hits(start_proxy("--seed", "5")) for _ in range(2))
+    other = hits(proxy)  # its seed is 0
     assert one == same
     assert one != other
     assert 2 < sum(one) < 14
 
 
-def test_two_servers_are_told_apart(proxy: Any, start_proxy: Any) -> None:
+def test_two_servers_are_told_apart(proxy: Any, local_proxy: Any) -> None:
     """Each client keeps its own server address."""
-    other = start_proxy()
+    other = local_proxy()
     other.populate([("only:here", "127.0.0.1:0", "127.0.0.1:9")])
     assert "only:here" in other.proxies()
     assert "only:here" not in proxy.proxies()

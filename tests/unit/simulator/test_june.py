@@ -32,13 +32,23 @@ def flip(**how):
     return BitFlip("lb-1:storage-1", **aim)
 
 
+class Clients(dict):
+    """Clients of lb-1 by mode, each created on first use, since boto3 is slow to create one."""
+
+    def __init__(self, cluster):
+        self.cluster = cluster
+
+    def __missing__(self, mode):
+        return self.setdefault(mode, self.cluster.s3("lb-1", mode))
+
+
 @pytest.fixture
 def s3(cluster):
     """A running cluster with these defences, the bucket in it, and clients of lb-1 by mode."""
 
     def start(defences=()):
         here = cluster(defences=defences)
-        clients = {mode: here.s3("lb-1", mode) for mode in MODES}
+        clients = Clients(here)
         assert clients["today-default"].create_bucket(BUCKET).ok
         return here, clients
 
