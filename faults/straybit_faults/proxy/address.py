@@ -6,8 +6,6 @@ import ipaddress
 import re
 import socket
 
-from straybit_faults.proxy.errors import ApiError
-
 LOCALHOST = ("127.0.0.1", "::1")
 
 
@@ -24,15 +22,6 @@ def known_addresses(upstream: str) -> tuple[str, ...]:
         return LOCALHOST
     host, _ = parse_address(upstream)
     return (host,) if is_numeric(host) else ()
-
-
-def look_up(host: str) -> str:
-    """Resolve a host to listen on; this blocks until the name server answers. Raises ApiError."""
-    try:
-        return resolve(host)[0]
-    except (OSError, UnicodeError) as error:  # UnicodeError: not a valid host name
-        why = error.strerror if isinstance(error, OSError) else error
-        raise ApiError(500, f"listen: lookup {host}: {why}") from error
 
 
 def parse_address(text: str) -> tuple[str, int]:

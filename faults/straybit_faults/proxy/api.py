@@ -107,18 +107,27 @@ class Api:
         """Host names that clients may use to reach the server, besides IP addresses and those of `is_safe_name`."""
         self.address = listener.getsockname()[0]
         self.patience_s = patience_s
-        self.next_mishap = 0.0
+        self.next_error_at = 0.0
         self.listener = listener
         self.loop = asyncio.new_event_loop()
+        self.loop.set_exception_handler(self._log_error)
+        self.runner = web.AppRunner(
+            self._app(),
+            access_log=None,
+            logger=_LOG,
+            keepalive_timeout=patience_s,
+            shutdown_timeout=0.1,
+            handler_cancellation=True,  # stops an event stream as soon as its client disconnects
+        )
         self.thread = threading.Thread(target=self._run, name="api", daemon=True)
-        self.ready = threading.Event()
         self.served: dict[web.RequestHandler, float] = {}
         """When each connection was last answered, or was accepted; infinite for event streams, which have no limit."""
 
     def start(self) -> None:
-        """Start the thread and wait until the API answers."""
+        """Start to accept calls. No event loop may be running in the calling thread."""
+        self.loop.run_until_complete(self.runner.setup())
+        self.loop.run_until_complete(web.SockSite(self.runner, self.listener, backlog=1024).start())
         self.thread.start()
-        self.ready.wait()
 
     def stop(self) -> None:
         """Stop the thread and abort calls that are in progress."""
@@ -126,54 +135,41 @@ class Api:
         self.thread.join(STOP_S)
 
     def _run(self) -> None:
-        asyncio.set_event_loop(self.loop)
-        self.loop.set_exception_handler(self._mishap)
-        runner = web.AppRunner(
-            self._app(),
-            access_log=None,
-            logger=_LOG,
-            keepalive_timeout=self.patience_s,
-            shutdown_timeout=0.1,
-            handler_cancellation=True,  # stops an event stream as soon as its client disconnects
-        )
-        self.loop.run_until_complete(runner.setup())
-        self.loop.run_until_complete(web.SockSite(runner, self.listener, backlog=1024).start())
-        self.ready.set()
-        sweeper = self.loop.create_task(self._sweep(runner))
+        sweeper = self.loop.create_task(self._sweep())
         self.loop.run_forever()
         sweeper.cancel()
-        self.loop.run_until_complete(runner.cleanup())
+        self.loop.run_until_complete(self.runner.cleanup())
         self.loop.close()
 
     def _app(self) -> web.Application:
-        app = web.Application(client_max_size=MAX_BODY, middlewares=[self._contract])
+        app = web.Application(client_max_size=MAX_BODY, middlewares=[self._guard])
         for (methods, path), command in COMMANDS.items():
             for method in methods.split("|"):
-                app.router.add_route(method, path, partial(self._obey, command))
+                app.router.add_route(method, path, partial(self._execute, command))
         app.router.add_route("POST", "/populate", self.populate)
         for answer in (self.version, self.metrics, self.receipts, self.traffic, self.events):
             app.router.add_route("GET", f"/{answer.__name__}", answer)
         return app
 
-    def _mishap(self, loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+    def _log_error(self, loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
         """Log an event instead of writing to stderr as asyncio does, which would block if nobody reads it.
 
         Logs at most one event per second: without free descriptors, accept() fails thousands of times in a row.
         """
-        if loop.time() < self.next_mishap:
+        if loop.time() < self.next_error_at:
             return
-        self.next_mishap = loop.time() + 1.0
+        self.next_error_at = loop.time() + 1.0
         error = context.get("exception")
         event, reason = "full" if isinstance(error, OSError) else "error", f"API: {context['message']}: {error!r}"
         self.server.loop.submit(lambda: self.server.events.add(Event(event=event, reason=reason)))
 
-    async def _sweep(self, runner: web.AppRunner) -> None:
+    async def _sweep(self) -> None:
         """Abort connections that do not complete a request or do not read the answer."""
         pause = min(1.0, self.patience_s / 4)
         while True:
             await asyncio.sleep(pause)
             now = self.loop.time()
-            connections = runner.server.connections if runner.server is not None else []
+            connections = self.runner.server.connections if self.runner.server is not None else []
             self.served = {protocol: self.served.get(protocol, now) for protocol in connections}
             for protocol, since in self.served.items():
                 late = now - since > self.patience_s + pause  # later than aiohttp's own 408
@@ -181,7 +177,7 @@ class Api:
                     protocol.transport.abort()
 
     @web.middleware
-    async def _contract(self, request: web.Request, handler: Handler) -> web.StreamResponse:
+    async def _guard(self, request: web.Request, handler: Handler) -> web.StreamResponse:
         """Handle every call: reject browsers, add a request id, and return errors in Toxiproxy's format."""
         if request.headers.get("User-Agent", "").startswith("Mozilla/"):
             return web.Response(status=403, text="User agent not allowed\n")
@@ -222,7 +218,7 @@ class Api:
         self.server.loop.submit(run)
         return await asyncio.wrap_future(future)
 
-    async def _obey(self, command: ApiCall, request: web.Request) -> web.Response:
+    async def _execute(self, command: ApiCall, request: web.Request) -> web.Response:
         """Run a command from the table; if it has no answer, the query of GET /traffic also returns the traffic."""
         arguments: list[object] = [*request.match_info.values()]
         if command.body is not None:

@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from contextlib import suppress
 from typing import Annotated, Any, TypeVar, get_origin
 
 import msgspec
 
-from straybit_faults.proxy.address import format_address, is_numeric, look_up, parse_address
+from straybit_faults.proxy.address import format_address, is_numeric, parse_address, resolve
 from straybit_faults.proxy.errors import ApiError
 from straybit_faults.proxy.proxy import Proxy
 from straybit_faults.receipt import Receipt
@@ -39,11 +38,6 @@ class ToxicBody(msgspec.Struct, kw_only=True):
     connections: list[int] | None = None
     lease_s: LeaseTime | None = None
     flip: str = ""
-
-    @property
-    def title(self) -> str:
-        """Return the toxic's name, or Toxiproxy's default name."""
-        return self.name or f"{self.type}_{self.stream}"
 
 
 class ToxicPatch(msgspec.Struct, kw_only=True):
@@ -90,10 +84,9 @@ class ReceiptQuery(msgspec.Struct, kw_only=True, forbid_unknown_fields=True):
     since: Natural = 0
 
     def wants(self, receipt: Receipt) -> bool:
-        """Return whether the query selects `receipt`."""
+        """Return whether the query selects `receipt`, which is numbered `since` or later."""
         return (
-            receipt.seq >= self.since
-            and self.proxy in (None, receipt.proxy)
+            self.proxy in (None, receipt.proxy)
             and self.toxic in (None, receipt.toxic)
             and self.connection in (None, receipt.connection)
             and self.delivered in (None, receipt.delivered is not None)
@@ -118,13 +111,20 @@ def look_up_hosts(bodies: Iterable[ProxyBody]) -> None:
     """Replace host names to listen on with addresses; this blocks until a name server answers. Raises ApiError."""
     left = MAX_NAMES
     for body in bodies:
-        with suppress(ValueError):  # the server reports an invalid address later
+        try:
             host, port = parse_address(body.listen)
-            if not is_numeric(host):
-                left -= 1
-                if left < 0:
-                    raise ApiError.bad_body(f"more than {MAX_NAMES} hosts to look up; give addresses")
-                body.listen = format_address(look_up(host), port)
+        except ValueError:  # the server reports an invalid address later
+            continue
+        if is_numeric(host):
+            continue
+        left -= 1
+        if left < 0:
+            raise ApiError.bad_body(f"more than {MAX_NAMES} hosts to look up; give addresses")
+        try:
+            body.listen = format_address(resolve(host)[0], port)
+        except (OSError, UnicodeError) as error:  # UnicodeError: not a valid host name
+            why = error.strerror if isinstance(error, OSError) else error
+            raise ApiError(500, f"listen: lookup {host}: {why}") from error
 
 
 def read_query(query: Mapping[str, str], kind: type[T]) -> T:

@@ -16,7 +16,7 @@ from straybit_faults.proxy.loop import Loop
 from straybit_faults.proxy.proxy import Proxy
 from straybit_faults.proxy.reader import Reader, UnreadableError
 from straybit_faults.proxy.receipts import LAST_POLL_S
-from straybit_faults.proxy.recorder import Reasons
+from straybit_faults.proxy.recorder import Recorder
 from straybit_faults.proxy.stream import TcpStream
 from straybit_faults.wire import Direction, Wire
 from straybit_faults.wires import find_wire, recognise_wire
@@ -133,15 +133,8 @@ class TcpConnection:
             wires.add(self.proxy.wire.name)
         if wires or self.guesses or any(matchers.values()):
             for stream in streams:
-                stream.reasons = stream.reasons or Reasons()
-                stream.editor = stream.editor or Editor(
-                    stream,
-                    server.book,
-                    server.events,
-                    proxy=self.proxy.name,
-                    base=stream.received,
-                    reasons=stream.reasons,
-                )
+                stream.record = stream.record or Recorder(stream, server.book, server.events, self.proxy.name)
+                stream.editor = stream.editor or Editor(stream.record, stream.received)
             if self.up.editor is not None:
                 self.up.editor.back = self.down.editor  # only callers wait for an answer in the middle of a message
         self._seek(wires)
@@ -234,8 +227,8 @@ class TcpConnection:
         del self.sought[name]
         self.followed.add(name)
         for stream in (self.up, self.down):
-            if stream.reasons is not None:
-                stream.reasons.unread[name] = reason
+            if stream.record is not None:
+                stream.record.unread[name] = reason
         self.proxy.event("lost", connection=self.number, reason=f"{name}: {reason}")
 
     # -- the end -------------------------------------------------------------------------------------------------

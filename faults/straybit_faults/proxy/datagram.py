@@ -22,6 +22,7 @@ from straybit_faults.proxy.address import family_of
 from straybit_faults.proxy.editor import Editor
 from straybit_faults.proxy.errors import ApiError
 from straybit_faults.proxy.proxy import Proxy
+from straybit_faults.proxy.recorder import Recorder
 from straybit_faults.proxy.shared import Shared
 from straybit_faults.receipt import Receipt
 from straybit_faults.toxics import Content, Matcher, Timer, Toxic
@@ -55,11 +56,11 @@ class UdpProxy(Proxy):
     def __init__(self, server: Shared, name: str, listen: str, upstream: str) -> None:
         super().__init__(server, name, listen, upstream)
         self.flows: OrderedDict[Address, Flow] = OrderedDict()
-        self.waiting = 0
+        self.waiting: set[_Wait] = set()
 
     def open_listener(self, host: str, port: int) -> socket.socket:
         """Return a bound socket. Raises OSError, and ApiError if the upstream is a host name."""
-        if not self.is_numeric:
+        if not self.addresses:
             raise ApiError.bad_body(f"the upstream of a udp proxy needs a numeric address, not {self.upstream}")
         listener = socket.socket(family_of(host), socket.SOCK_DGRAM)
         try:
@@ -72,7 +73,7 @@ class UdpProxy(Proxy):
 
     def stop(self) -> None:
         """Close the listener and every flow."""
-        super().stop()
+        self.close_listener()
         for flow in tuple(self.flows.values()):
             flow.close()
         self.flows.clear()
@@ -90,7 +91,7 @@ class UdpProxy(Proxy):
     @property
     def is_busy(self) -> bool:
         """Return whether any datagram is delayed."""
-        return self.waiting > 0
+        return bool(self.waiting)
 
     def ready(self) -> None:
         """Receive datagrams from clients."""
@@ -123,10 +124,10 @@ class UdpProxy(Proxy):
             self.number += 1
             if self.server.verbose:
                 self.event("connected", connection=flow.number, reason=f"from {flow.source}")
-        self.seen(flow)
+        self.mark_used(flow)
         return flow
 
-    def seen(self, flow: Flow) -> None:
+    def mark_used(self, flow: Flow) -> None:
         """Mark a flow as the most recently used, and close those that have been silent for `IDLE_S`."""
         self.flows.move_to_end(flow.address)
         flow.used = time.monotonic()
@@ -174,7 +175,7 @@ class Flow:
                 self.refusals += 1
                 self.proxy.event("refused", connection=self.number, reason=f"{self.proxy.upstream}: {error.strerror}")
                 continue
-            self.proxy.seen(self)
+            self.proxy.mark_used(self)
             self.pass_on(bytearray(data), Direction.DOWN)
         self.proxy.server.loop.soon.append(self._ready)
 
@@ -204,7 +205,7 @@ class Flow:
             wait += armed.attributes.delay_s(self.proxy.server.random.random())
         if not wait:
             self._send(data, direction, receipts)
-        elif self.proxy.waiting < MAX_WAITING:
+        elif len(self.proxy.waiting) < MAX_WAITING:
             _Wait(self.proxy, time.monotonic() + wait, lambda: self._send(data, direction, receipts))
         else:
             self.proxy.event("full", connection=self.number, reason=f"more than {MAX_WAITING} datagrams waiting")
@@ -258,7 +259,7 @@ class Datagram:
         self.receipts: list[Receipt] = []
         self.joined = bytearray()
         server = flow.proxy.server
-        self.editor = Editor(self, server.book, server.events, proxy=flow.proxy.name)
+        self.editor = Editor(Recorder(self, server.book, server.events, flow.proxy.name))
         self.editor.next = self
 
     def change(self, data: bytearray, matchers: list[Matcher]) -> None:
@@ -307,7 +308,7 @@ class Datagram:
     def at(self, when: float, callback: Callable[[], None]) -> Timer:
         """Call `callback` at `when`, or immediately if too many datagrams are delayed."""
         proxy = self.flow.proxy
-        if proxy.waiting >= MAX_WAITING:
+        if len(proxy.waiting) >= MAX_WAITING:
             proxy.event("full", connection=self.number, reason=f"more than {MAX_WAITING} datagrams waiting")
             when = 0.0
         return _Wait(proxy, when, callback)
@@ -324,22 +325,17 @@ class _Wait:
     def __init__(self, proxy: UdpProxy, when: float, callback: Callable[[], None]) -> None:
         self.proxy = proxy
         self.callback = callback
-        self.waits = True
-        proxy.waiting += 1
+        proxy.waiting.add(self)
         self.timer = proxy.server.loop.at(when, self._due)
 
     def cancel(self) -> None:
         """Cancel the callback; has no effect after it has run."""
         self.timer.cancel()
-        self._end()
+        self.proxy.waiting.discard(self)
 
     def _due(self) -> None:
-        self._end()
+        self.proxy.waiting.discard(self)
         self.callback()
-
-    def _end(self) -> None:
-        self.proxy.waiting -= self.waits
-        self.waits = False
 
 
 def _drops(port: int) -> int | None:

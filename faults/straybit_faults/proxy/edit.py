@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import partial
 
-from straybit_faults.proxy.application import Alteration
+from straybit_faults.proxy.alteration import Alteration
 from straybit_faults.proxy.reader import ENDLESS, Reader
 from straybit_faults.proxy.recorder import Recorder
 from straybit_faults.toxics import Whole
@@ -38,13 +38,9 @@ class Edit:
         self.runs: dict[str, list[FieldPiece]] = {}
         self._claim: Claim | None = None
         for field in message.fields:
-            end = ENDLESS if field.length is None else field.at + field.length
-            if message.open and end > (message.size or 0):  # it comes in parts
-                self.runs.setdefault(field.name, [])
-            else:
-                self.runs.setdefault(
-                    field.name, [FieldPiece(0, field.at, ENDLESS if field.length is None else field.length)]
-                )
+            length = ENDLESS if field.length is None else field.length
+            comes_in_parts = message.open and field.at + length > (message.size or 0)
+            self.runs.setdefault(field.name, [] if comes_in_parts else [FieldPiece(0, field.at, length)])
 
     @property
     def needs_whole(self) -> bool:
@@ -98,7 +94,7 @@ class Edit:
     def _flip(self, step: Alteration, copy: Copy) -> None:
         try:
             field = step.aim(copy.message)
-            changes = [one for run in copy.runs.get(field.name, ()) for one in step.fall(run)]
+            changes = [one for run in copy.runs.get(field.name, ()) for one in step.locate(run)]
         except ValueError as error:
             self.record.missed(step, f"{self.message.kind} {step.decision.ordinal}: {error}")
             return
@@ -155,8 +151,8 @@ class Edit:
         self._claim = None
         after = [copy] if is_control else list(claim.answer)
         if copy not in after and not toxic.exchanges:
-            for application in copy.carried:
-                self.record.missed(application, f"its message was not sent: {step.matcher.name} kept it back")
+            for earlier in copy.carried:
+                self.record.missed(earlier, f"its message was not sent: {step.matcher.name} kept it back")
         if claim.decision is not None or after != [copy]:
             if after:
                 after[0].start = after[0].start if toxic.exchanges else self.start

@@ -23,13 +23,11 @@ from collections.abc import Callable, Iterable
 
 from straybit_faults.aim import keep_beginning
 from straybit_faults.draw import draw
-from straybit_faults.proxy.application import Alteration
+from straybit_faults.proxy.alteration import Alteration
 from straybit_faults.proxy.bulk import KEPT, Bulk
 from straybit_faults.proxy.edit import Edit
-from straybit_faults.proxy.events import EventLog, Log
 from straybit_faults.proxy.reader import ENDLESS, MAX_HELD, Reader, UnreadableError
-from straybit_faults.proxy.recorder import EditorStream, Reasons, Recorder
-from straybit_faults.receipt import Receipt
+from straybit_faults.proxy.recorder import Recorder
 from straybit_faults.toxics import Content, Matcher, Next, Timer, Whole
 from straybit_faults.toxics.content import Change, Decision
 from straybit_faults.toxics.copies import Copy, FieldPiece
@@ -48,30 +46,20 @@ class Editor:
 
     next: Next
 
-    def __init__(
-        self,
-        stream: EditorStream,
-        book: Log[Receipt],
-        events: EventLog,
-        *,
-        proxy: str,
-        base: int = 0,
-        reasons: Reasons | None = None,
-    ) -> None:
-        self.stream = stream
-        self.record = Recorder(stream, book, events, proxy=proxy)
+    def __init__(self, record: Recorder, base: int = 0) -> None:
+        self.record = record
+        self.stream = record.stream
         self.base = base  # stream offset of the first byte that was not passed on yet
         self.start = base  # stream offset of the last message
         self.last_size = 0  # its size, as far as it is known
         self._last: Message | None = None  # that message, if it began while a toxic searched
         self.bulk = Bulk()
         self.is_observed = False  # whether a recording asks for the bulk
-        self.out = stream.accepted  # number of bytes passed on, as the receiver counts them
+        self.out = self.stream.accepted  # number of bytes passed on, as the receiver counts them
         self.kept = bytearray()  # bytes that were received, but not passed on yet
         self.readers: list[Reader] = []
         self.back: Editor | None = None
         """The editor of the other direction."""
-        self.reasons = reasons or Reasons()
         self.matchers: dict[Matcher, int] = {}
         """Toxics in order, each with the stream offset from which it counts messages."""
         self.searching: dict[Matcher, bytes] = {}
@@ -107,7 +95,7 @@ class Editor:
     def follow(self, wire: Wire, parser: Parser, past: bytes = b"", *, unnamed: str = "") -> None:
         """Add a wire that reads from the next byte on, or from the beginning of `past`, which was passed on already.
 
-        `unnamed` says why nobody knows the identities of its messages, if so.
+        `unnamed` is the reason why its messages have no identity, if there is one.
         """
         reader = Reader(wire, parser, self.fed - len(past), unnamed=unnamed)
         self.readers.append(reader)
@@ -168,7 +156,7 @@ class Editor:
             self._let_go(self.held[0], f"more than {MAX_HELD} bytes would be held back")
             self.drain()
 
-    def clear(self) -> int:
+    def count_bypassable(self) -> int:
         """Return how many of the next bytes may bypass the editor."""
         if self.kept or self.finished or self.searching:
             return 0
@@ -182,7 +170,10 @@ class Editor:
             self.bulk.append((first, last))
 
     def skip(self, count: int, copy: memoryview | None = None) -> None:
-        """Count bytes that bypassed the editor, as `clear` allowed; if it `only_reads`, a `copy` allows any."""
+        """Count bytes that bypassed the editor, at most `count_bypassable`, or any if it gets a `copy` of them.
+
+        A copy is only enough while the editor `only_reads`.
+        """
         self.base += count
         self.out += count
         for reader in tuple(self.readers):
@@ -266,13 +257,12 @@ class Editor:
         """Stop waiting for the rest of a message if no bytes have arrived since."""
         self._timer = None
         known, reason = self._known(self.fed), f"the rest of a message did not come within {PATIENCE_S:g} s"
-        if self.fed != come:
-            pass
-        elif known < self.fed:
+        is_stalled = self.fed == come
+        if is_stalled and known < self.fed:
             reader = next(reader for reader in self.readers if reader.at == known and not reader.is_late)
             reader.is_late = True  # it reads on, and later messages can be changed again
-            self._report(reader, reason)
-        elif self.held and self.held[0].copies is None:
+            self.record.lost(reader.wire.name, reason)
+        elif is_stalled and self.held and self.held[0].copies is None:
             self._let_go(self.held[0], reason)
         self.drain()
 
@@ -288,7 +278,7 @@ class Editor:
             for start, event in reader.feed(data, brief=not (self.matchers or self.is_observed)):
                 if reader.is_late:
                     reader.is_late = False
-                    self.reasons.unread.pop(reader.wire.name, None)
+                    self.record.unread.pop(reader.wire.name, None)
                 if isinstance(event, Message):
                     self._begin(reader, start, event)
                 else:
@@ -300,7 +290,7 @@ class Editor:
     def _lose(self, reader: Reader, reason: str) -> None:
         self.readers.remove(reader)
         reader.stop(reason)
-        self._report(reader, reason)
+        self.record.lost(reader.wire.name, reason)
         edit = self.open.pop(reader, None)
         if edit is not None and edit.is_held:
             self._let_go(edit, reason)
@@ -311,11 +301,7 @@ class Editor:
         """Report messages that ended before they could be recognised."""
         for reader in self.readers if self.matchers else ():
             if reader.has_part:
-                self._report(reader, "the stream ended within a message")
-
-    def _report(self, reader: Reader, reason: str) -> None:
-        self.reasons.unread[reader.wire.name] = reason
-        self.record.lost(reader.wire.name, reason)
+                self.record.lost(reader.wire.name, "the stream ended within a message")
 
     def _begin(self, reader: Reader, start: int, message: Message) -> None:
         """Let the toxics decide about a message that begins."""
@@ -353,7 +339,7 @@ class Editor:
         if message.kind != toxic.message:
             return None
         if message.unnamed and toxic.identity is not None:
-            self.reasons.unnamed[toxic.wire or ""] = message.unnamed
+            self.record.unnamed[toxic.wire or ""] = message.unnamed
         decision = matcher.consider(message, self.stream.number - matcher.since)
         if not toxic.wants(matcher.state, decision, self.stream.number):
             return None
@@ -416,7 +402,7 @@ class Editor:
     def _place(self, step: Alteration, start: int, run: FieldPiece) -> None:
         """Add patches for changes to a run of a field's bytes; the message begins at stream offset `start`."""
         try:
-            patches = [(start + at, change, step) for at, change in step.fall(run)]
+            patches = [(start + at, change, step) for at, change in step.locate(run)]
         except ValueError as error:
             self.record.missed(step, str(error))
             return
@@ -432,10 +418,7 @@ class Editor:
         connection = self.stream.number - matcher.since
         if toxic.offset is None or toxic.offset < self.base or toxic.connection not in (None, connection):
             return
-        one = draw(toxic.seed, self.stream.direction, f"{self.record.proxy}/{connection}/{toxic.offset}")
-        step = Alteration(matcher, Decision(0, toxic.control, (one,) * toxic.drawn))
-        step.field = Field("", 0, 1)
-        self._place(step, toxic.offset, FieldPiece(0, 0, 1))
+        self._aim_at_bytes(matcher, toxic.offset, 1, f"{connection}/{toxic.offset}")
 
     def _aim_at_content(self, matcher: Matcher, data: bytes) -> None:
         """Search the next bytes. No byte is held back for that, so a flip may come too late for divided content."""
@@ -444,11 +427,15 @@ class Editor:
         place = matcher.look(before + data, len(before))
         self.searching[matcher] = keep_beginning(toxic.content, before + data)
         if place is not None:
-            one = draw(toxic.seed, self.stream.direction, f"{self.record.proxy}/{matcher.seen}")
-            step = Alteration(matcher, Decision(0, toxic.control, (one,) * toxic.drawn))
-            step.field = Field("", 0, len(toxic.content))
-            self._place(step, self.fed - len(before) + place, FieldPiece(0, 0, len(toxic.content)))
+            self._aim_at_bytes(matcher, self.fed - len(before) + place, len(toxic.content), str(matcher.seen))
             self._name_found()
+
+    def _aim_at_bytes(self, matcher: Matcher, start: int, length: int, identity: str) -> None:
+        """Treat the bytes from stream offset `start` on as a toxic's field; `identity` selects its random numbers."""
+        toxic: Content = matcher.attributes
+        one = draw(toxic.seed, self.stream.direction, f"{self.record.proxy}/{identity}")
+        step = Alteration(matcher, Decision(0, toxic.control, (one,) * toxic.drawn), field=Field("", 0, length))
+        self._place(step, start, FieldPiece(0, 0, length))
 
     def _name_found(self) -> None:
         """Note the message and the field in which content was found, if that is the last one that began."""

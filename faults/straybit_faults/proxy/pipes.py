@@ -13,7 +13,6 @@ MOST = 64
 
 _SIZE = 1_048_576
 _DEFAULT_SIZE = 65_536
-_F_SETPIPE_SZ = 1031
 
 
 class Pipe:
@@ -25,7 +24,7 @@ class Pipe:
         self.reader, self.writer = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
         self.filled = 0
         try:
-            self.size = fcntl.fcntl(self.writer, _F_SETPIPE_SZ, _SIZE)
+            self.size = fcntl.fcntl(self.writer, fcntl.F_SETPIPE_SZ, _SIZE)
         except OSError:  # the user's pipes already hold `pipe-user-pages-soft`
             self.size = _DEFAULT_SIZE
 

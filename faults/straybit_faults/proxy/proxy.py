@@ -6,15 +6,13 @@ import os
 import socket
 from abc import ABC, abstractmethod
 from collections.abc import Iterator
-from functools import lru_cache
 from math import inf
 from typing import Any, ClassVar, Protocol
 
 from straybit_faults.draw import draw
-from straybit_faults.proxy.address import format_address, is_numeric, known_addresses, parse_address
+from straybit_faults.proxy.address import format_address, known_addresses, parse_address
 from straybit_faults.proxy.errors import ApiError
 from straybit_faults.proxy.events import Event
-from straybit_faults.proxy.recorder import await_data
 from straybit_faults.proxy.shared import Shared
 from straybit_faults.toxics import Armed, Content, Matcher, Toxic
 from straybit_faults.wire import Direction, Wire
@@ -43,7 +41,7 @@ class Proxy(ABC):
         self.server = server
         self.name = name
         self.listen = listen
-        self.lead(upstream)
+        self.set_upstream(upstream)
         self.wire: Wire | None = None
         self.recognises = False
         self.armed: dict[str, Armed[Any]] = {}
@@ -53,11 +51,10 @@ class Proxy(ABC):
         self.expires = inf
         self.past = {direction: [0, 0] for direction in Direction}  # bytes received and sent on closed connections
 
-    def lead(self, upstream: str) -> None:
+    def set_upstream(self, upstream: str) -> None:
         """Set the upstream. Raises ValueError."""
         self.upstream = upstream
         self.target = parse_address(upstream)
-        self.is_numeric = is_numeric(self.target[0])
         self.addresses = known_addresses(upstream)
 
     @property
@@ -82,16 +79,16 @@ class Proxy(ABC):
         self.listen = format_address(*listener.getsockname()[:2])
         self.server.loop.add(listener.fileno(), lambda _: self.ready())
 
-    def quiesce(self) -> None:
-        """Close the listener only."""
+    def close_listener(self) -> None:
+        """Stop listening; connections stay open."""
         if self.listener is not None:
             self.server.loop.remove(self.listener.fileno())
             self.listener.close()
             self.listener = None
 
+    @abstractmethod
     def stop(self) -> None:
         """Close the listener and everything that was accepted by it."""
-        self.quiesce()
 
     @abstractmethod
     def open_listener(self, host: str, port: int) -> socket.socket:
@@ -127,35 +124,9 @@ class Proxy(ABC):
 
     # -- toxics --------------------------------------------------------------------------------------------------
 
-    def add(self, armed: Armed[Any]) -> None:
-        """Add a toxic, or replace the one of its name, also on live connections."""
-        self.server.grouped -= {self.armed.get(armed.name)}
-        self.armed[armed.name] = armed
-        if not isinstance(armed, Matcher):
-            await_data(armed, self.server.book)
-        elif armed.attributes.group is not None or armed.attributes.process is not None:
-            armed.caller_of = lru_cache(self.find_caller)
-            self._join(armed)
-        self.rearm()
-
-    def _join(self, new: Matcher) -> None:
-        """Let a toxic count on where the others of its group are, since one of them may have acted already."""
-        if new.attributes.group is None:
-            return
-        fellows = [*(one for one in self.server.grouped if one.attributes.group == new.attributes.group), new]
-        new.matched, new.taken = fellows[0].matched, fellows[0].taken
-        self.server.grouped.add(new)
-        for one in fellows:
-            one.fellows = fellows
-
     def find_caller(self, number: int) -> int | None:
         """Return the process group that opened the connection with this number, if it is known."""
         return None
-
-    def remove(self, name: str) -> None:
-        """Remove a toxic and release the data it held back."""
-        self.server.grouped -= {self.armed.pop(name)}
-        self.rearm()
 
     def matchers_for(self, connection: Caller, direction: Direction) -> list[Matcher]:
         """Return the content toxics that act on one direction of a connection."""

@@ -7,7 +7,7 @@ from typing import Any, Protocol
 import google_crc32c
 
 from straybit_faults.flip import MAX_BITS, Aim, DataAim, FieldAim, Flip, FlipIdError, Link, OffsetAim
-from straybit_faults.proxy.application import Alteration
+from straybit_faults.proxy.alteration import Alteration
 from straybit_faults.proxy.events import Event, EventLog, Log
 from straybit_faults.receipt import Receipt
 from straybit_faults.toxics import Armed, Content, LineClock, Matcher, Whole
@@ -35,57 +35,52 @@ class EditorStream(LineClock, Protocol):
         """Track the receipt of byte number `offset`, counted in the stream that the receiver gets."""
 
 
-class Reasons:
-    """Why toxics do not find their message in one direction of a connection, by the name of the wire."""
-
-    def __init__(self) -> None:
-        self.unread: dict[str, str] = {}
-        """The reason why a wire cannot read."""
-        self.unnamed: dict[str, str] = {}
-        """The reason why messages have no identity."""
-
-    def of(self, toxic: Content) -> str | None:
-        """Return the reason that concerns `toxic`."""
-        wire = toxic.wire or ""
-        return self.unread.get(wire) or (None if toxic.identity is None else self.unnamed.get(wire))
-
-
 class Recorder:
-    """Writes receipts for applied changes, and events for missed ones."""
+    """Writes receipts for applied changes and events for missed ones, and remembers why toxics find no message."""
 
-    def __init__(self, stream: EditorStream, book: Log[Receipt], events: EventLog, *, proxy: str) -> None:
+    def __init__(self, stream: EditorStream, book: Log[Receipt], events: EventLog, proxy: str) -> None:
         self.stream = stream
         self.proxy = proxy
+        self.unread: dict[str, str] = {}
+        """Why a wire cannot read this direction, by the name of the wire."""
+        self.unnamed: dict[str, str] = {}
+        """Why the messages of a wire have no identity, by the name of the wire."""
         self._book = book
         self._events = events
 
-    def applied(self, application: Alteration, data: bytes | bytearray | memoryview, start: int) -> None:
+    def explain(self, toxic: Content) -> str | None:
+        """Return why `toxic` may not find its message here, if there is a reason."""
+        wire = toxic.wire or ""
+        return self.unread.get(wire) or (None if toxic.identity is None else self.unnamed.get(wire))
+
+    def applied(self, step: Alteration, data: bytes | bytearray | memoryview, start: int) -> None:
         """Write the receipt for a toxic's changes to `data`, which is passed on from stream offset `start`.
 
         Changes that are not passed on are left out; if none is left, the toxic is reported as missed.
         """
-        application.is_over = True
-        is_flip = not isinstance(application.toxic, Whole)
-        application.done = [changed for changed in application.done if changed.place is not None]
-        if is_flip and not application.done:
-            self.missed(application, "what it had changed was removed or restored before it was sent")
+        step.is_over = True
+        is_flip = not isinstance(step.toxic, Whole)
+        step.done = [changed for changed in step.done if changed.place is not None]
+        if is_flip and not step.done:
+            self.missed(step, "what it had changed was removed or restored before it was sent")
             return
-        receipt = self._receipt(application, data, start)
+        receipt = self._receipt(step, data, start)
         self._book.add(receipt)
         if is_flip or len(data):
-            self.stream.add(application.last, receipt)
+            self.stream.add(step.last, receipt)
         else:
             receipt.dropped = True
             receipt.sent = receipt.delivered = self.stream.now()
-        self._add(Event(event="applied", receipt=receipt.seq), application.matcher)
+        self._add(Event(event="applied", receipt=receipt.seq), step.matcher)
 
-    def missed(self, application: Alteration, reason: str) -> None:
+    def missed(self, step: Alteration, reason: str) -> None:
         """Report that a toxic could not do what it was asked to."""
-        application.is_over = True
-        self._add(Event(event="missed", reason=reason), application.matcher)
+        step.is_over = True
+        self._add(Event(event="missed", reason=reason), step.matcher)
 
     def lost(self, wire: str, reason: str) -> None:
         """Report that a wire cannot read this direction."""
+        self.unread[wire] = reason
         self._add(Event(event="lost", reason=f"{wire}: {reason}"))
 
     def _add(self, event: Event, matcher: Matcher | None = None) -> None:
@@ -96,29 +91,30 @@ class Recorder:
             event.connection -= matcher.since
         self._events.add(event)
 
-    def _receipt(self, application: Alteration, data: bytes | bytearray | memoryview, start: int) -> Receipt:
-        message, field, span = application.message, application.field, application.span
-        receipt = _new_receipt(application.matcher, self._book, self.stream.number)
-        receipt.control = application.decision.control
-        receipt.process = application.matcher.caller_of(self.stream.number)
+    def _receipt(self, step: Alteration, data: bytes | bytearray | memoryview, start: int) -> Receipt:
+        message, field, span = step.message, step.field, step.span
+        receipt = _new_receipt(step.matcher, self._book, self.stream.number)
+        receipt.control = step.decision.control
+        receipt.process = step.matcher.caller_of(self.stream.number)
         receipt.offset, place = start, 0
         if message is not None:
             receipt.message, receipt.identity = message.kind, message.identity
-            receipt.ordinal, receipt.field = application.ordinal(), application.name()
-        if application.found_in is not None:
-            message, field = application.found_in
+            receipt.field = step.field_name
+            receipt.ordinal = step.toxic.ordinal_of(step.matcher, step.decision, receipt.field or "")
+        if step.found_in is not None:
+            message, field = step.found_in
             receipt.message, receipt.identity = message.kind, message.identity
             receipt.field, receipt.field_class = (None, None) if field is None else (field.name, field.cls)
-        elif field is not None and not application.toxic.content:
+        elif field is not None and not step.toxic.content:
             receipt.field_class, receipt.field_size = field.cls, field.length
             receipt.number_size = field.length if field.is_number else None
             receipt.form, receipt.little = field.form, field.is_number and not field.number
-        if application.done:
-            first = application.done[0]
-            receipt.bytes = tuple((one.offset, one.before, one.after) for one in application.done)
+        if step.done:
+            first = step.done[0]
+            receipt.bytes = tuple((one.offset, one.before, one.after) for one in step.done)
             receipt.offset, receipt.before, receipt.after = receipt.bytes[0]
             receipt.byte_bit = _lowest(first.mask)
-            receipt.field_bits = application.bits()
+            receipt.field_bits = step.bits()
             receipt.field_bit = receipt.field_bits[0] if receipt.field_bits else None
             place = (first.place or 0) if first.offset >= start else 0
         if span is not None and start <= span[0] and span[1] <= start + len(data):
@@ -126,28 +122,28 @@ class Recorder:
         near = max(0, place - CONTEXT // 2)
         receipt.context = bytes(data[near : near + CONTEXT]).hex()
         receipt.context_at = max(start, receipt.offset) - place + near
-        aim = _aim(application, receipt)
+        aim = _aim(step, receipt)
         if receipt.link and aim is not None:
             receipt.flip = str(Flip(Link.parse(receipt.link), receipt.direction, aim, receipt.control))
         return receipt
 
 
-def _aim(application: Alteration, receipt: Receipt) -> Aim | None:
+def _aim(step: Alteration, receipt: Receipt) -> Aim | None:
     """Return how a flip id names the change, or None if it cannot."""
-    toxic, kind, ordinal = application.toxic, receipt.message, receipt.ordinal or 0
+    toxic, kind, ordinal = step.toxic, receipt.message, receipt.ordinal or 0
     if toxic.content:
         return None
     if kind is None:
-        mask = application.done[0].mask
+        mask = step.done[0].mask
         if mask & (mask - 1) or receipt.connection < 0:
             return None  # only one bit by offset, and no connection opened before the toxic was armed
         return OffsetAim(receipt.connection, receipt.offset, _lowest(mask))
     if isinstance(toxic, Whole):
-        is_named = toxic.has_flip_id and application.is_taken  # the id of a swap names only the first message
+        is_named = toxic.has_flip_id and step.is_taken  # the id of a swap names only the first message
         return DataAim(kind, ordinal, toxic.fault, toxic.identity) if is_named else None
     if len(receipt.field_bits) > MAX_BITS:
         return None
-    return FieldAim(kind, ordinal, receipt.field or "", receipt.field_bits, application.is_repaired, toxic.identity)
+    return FieldAim(kind, ordinal, receipt.field or "", receipt.field_bits, step.is_repaired, toxic.identity)
 
 
 def _new_receipt(armed: Armed[Any], book: Log[Receipt], number: int) -> Receipt:

@@ -136,7 +136,7 @@ def _raise_descriptor_limit() -> None:
 def _drain(server: Server) -> None:
     """Stop accepting connections, drain in-flight bytes, then stop the loop."""
     for proxy in server.proxies.values():
-        proxy.quiesce()
+        proxy.close_listener()
     _wait_or_stop(server, time.monotonic() + DRAIN_S)
 
 

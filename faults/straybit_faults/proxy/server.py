@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import time
 import traceback
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import replace
+from functools import lru_cache
 from ipaddress import ip_network
 from pathlib import Path
 from typing import Any, TypeVar
@@ -17,6 +18,7 @@ from straybit_faults.proxy.errors import ApiError
 from straybit_faults.proxy.events import Event
 from straybit_faults.proxy.loop import Loop
 from straybit_faults.proxy.proxy import Proxy
+from straybit_faults.proxy.recorder import await_data
 from straybit_faults.proxy.shared import Shared
 from straybit_faults.proxy.tcp import TcpProxy
 from straybit_faults.toxics import TOXICS, Armed, Content, Matcher
@@ -45,17 +47,16 @@ class Server(Shared):
 
     def proxy(self, name: str) -> Proxy:
         """Return the proxy called `name`. Raises ApiError 404."""
-        proxy = self.proxies.get(name)
-        if proxy is None:
+        if name not in self.proxies:
             raise ApiError(404, "proxy not found")
-        return proxy
+        return self.proxies[name]
 
     def create(self, body: ProxyBody) -> Proxy:
         """Create a proxy; its toxics apply from the first connection on. Raises ApiError."""
         _require(body)
         if body.name in self.proxies:
             raise ApiError(409, "proxy already exists")
-        toxics = [self._armed(body.name, toxic, 0) for toxic in body.toxics]
+        toxics = [_read_toxic(toxic, body.name, 0) for toxic in body.toxics]
         _check_addresses(body)
         kind = PROTOCOLS.get(body.protocol or "tcp")
         if kind is None:
@@ -63,17 +64,12 @@ class Server(Shared):
         wire = _wire(body.wire)
         proxy = kind(self, body.name, body.listen or "127.0.0.1:0", body.upstream)
         proxy.wire, proxy.recognises = wire, body.wire == AUTO
-        if len({armed.name for armed in toxics}) < len(toxics):
-            raise ApiError(409, "toxic already exists")
         for armed in toxics:
-            proxy.check(armed.kind, armed.attributes)
+            self._add(proxy, armed)
         if body.enabled is not False:
             proxy.start()
         proxy.lease_s = body.lease_s
         self._renew(proxy)
-        for armed in toxics:
-            proxy.add(armed)
-            self._renew(armed)
         self.proxies[body.name] = proxy
         return proxy
 
@@ -84,13 +80,13 @@ class Server(Shared):
         proxies: list[Proxy] = []
         try:
             for body in bodies:
-                proxies.append(self._populated(body))
+                proxies.append(self._keep_or_create(body))
         except ApiError as error:
             error.proxies = [describe_proxy(proxy) for proxy in proxies]
             raise
         return proxies
 
-    def _populated(self, body: ProxyBody) -> Proxy:
+    def _keep_or_create(self, body: ProxyBody) -> Proxy:
         old = self.proxies.get(body.name)
         if old is not None:
             same = old.protocol == (body.protocol or old.protocol) and old.upstream == body.upstream
@@ -109,7 +105,7 @@ class Server(Shared):
             proxy.listen = body.listen
         if body.upstream not in ("", proxy.upstream):
             proxy.stop()
-            proxy.lead(body.upstream)
+            proxy.set_upstream(body.upstream)
         wire = _wire(body.wire)
         if wire is not None and wire is not proxy.wire:
             proxy.wire = wire
@@ -121,13 +117,14 @@ class Server(Shared):
     def delete(self, name: str) -> None:
         """Remove a proxy and its connections. Raises ApiError."""
         self.proxy(name).stop()
-        self.grouped -= {*self.proxies.pop(name).armed.values()}
+        del self.proxies[name]
 
     def reset(self) -> None:
         """Enable every proxy and remove every toxic; connections stay open. Raises ApiError."""
         for proxy in self.proxies.values():
             for name in tuple(proxy.armed):
-                proxy.remove(name)
+                del proxy.armed[name]
+                proxy.rearm()
             proxy.start()
 
     # -- toxics --------------------------------------------------------------------------------------------------
@@ -142,12 +139,8 @@ class Server(Shared):
     def add_toxic(self, name: str, body: ToxicBody) -> tuple[Proxy, Armed[Any]]:
         """Add a toxic to a proxy; return both. Raises ApiError."""
         proxy = self.proxy(name)
-        armed = self._armed(name, body, proxy.number)
-        if armed.name in proxy.armed:
-            raise ApiError(409, "toxic already exists")
-        proxy.check(armed.kind, armed.attributes)
-        proxy.add(armed)
-        self._renew(armed)
+        armed = _read_toxic(body, name, proxy.number)
+        self._add(proxy, armed)
         self.events.add(Event(event="added", proxy=name, toxic=armed.name))
         return proxy, armed
 
@@ -157,9 +150,8 @@ class Server(Shared):
         values = {**armed.attributes.listed(), **body.attributes}
         attributes = _checked(read_attributes, armed.kind, values, armed.direction)
         if attributes != armed.attributes:
-            proxy.check(armed.kind, attributes)
             armed = replace(armed, attributes=attributes)
-            proxy.add(armed)
+            self._arm(proxy, armed)
         if body.toxicity is not None:
             armed.toxicity = body.toxicity
         self._renew(armed)
@@ -168,28 +160,28 @@ class Server(Shared):
         return proxy, armed
 
     def remove_toxic(self, name: str, toxic: str, *, event: str = "removed") -> None:
-        """Remove a toxic from a proxy, and log `event`. Raises ApiError."""
+        """Remove a toxic from a proxy, release the data it held back, and log `event`. Raises ApiError."""
         proxy, _ = self.toxic(name, toxic)
-        proxy.remove(toxic)
+        del proxy.armed[toxic]
+        proxy.rearm()
         self.events.add(Event(event=event, proxy=name, toxic=toxic))
 
-    def _armed(self, proxy: str, body: ToxicBody, since: int) -> Armed[Any]:
-        direction = DIRECTIONS.get(body.stream.casefold())
-        if direction is None:
-            raise ApiError(400, "stream was invalid, can be either upstream or downstream")
-        if body.type not in TOXICS:
-            raise ApiError(400, "invalid toxic type")
-        attributes = _checked(read_attributes, body.type, body.attributes, direction)
-        make = Matcher if isinstance(attributes, Content) else Armed
-        armed = make(proxy, body.title, body.type, direction, attributes, body.toxicity, since)
-        armed.stream, armed.lease_s, armed.flip = body.stream, body.lease_s, body.flip
-        if body.source is not None:
-            armed.source = _checked(ip_network, body.source)
-        if body.connections == []:
-            raise ApiError.bad_body("connections names none: leave it out for all")
-        if body.connections is not None:
-            armed.connections = frozenset(body.connections)
-        return armed
+    def _add(self, proxy: Proxy, armed: Armed[Any]) -> None:
+        if armed.name in proxy.armed:
+            raise ApiError(409, "toxic already exists")
+        self._arm(proxy, armed)
+        self._renew(armed)
+
+    def _arm(self, proxy: Proxy, armed: Armed[Any]) -> None:
+        """Add a toxic, or replace the one of its name, also on live connections. Raises ApiError."""
+        proxy.check(armed.kind, armed.attributes)
+        proxy.armed[armed.name] = armed
+        if not isinstance(armed, Matcher):
+            await_data(armed, self.book)
+        elif armed.attributes.group is not None or armed.attributes.process is not None:
+            armed.caller_of = lru_cache(proxy.find_caller)
+            _join_group(armed, {proxy, *self.proxies.values()})
+        proxy.rearm()
 
     # -- leases --------------------------------------------------------------------------------------------------
 
@@ -221,6 +213,38 @@ class Server(Shared):
         for proxy in self.proxies.values():
             proxy.stop()
         super().close()
+
+
+def _read_toxic(body: ToxicBody, proxy: str, since: int) -> Armed[Any]:
+    """Return the toxic that a request describes. Raises ApiError."""
+    direction = DIRECTIONS.get(body.stream.casefold())
+    if direction is None:
+        raise ApiError(400, "stream was invalid, can be either upstream or downstream")
+    if body.type not in TOXICS:
+        raise ApiError(400, "invalid toxic type")
+    attributes = _checked(read_attributes, body.type, body.attributes, direction)
+    make = Matcher if isinstance(attributes, Content) else Armed
+    name = body.name or f"{body.type}_{body.stream}"  # as Toxiproxy names it
+    armed = make(proxy, name, body.type, direction, attributes, body.toxicity, since)
+    armed.stream, armed.lease_s, armed.flip = body.stream, body.lease_s, body.flip
+    if body.source is not None:
+        armed.source = _checked(ip_network, body.source)
+    if body.connections == []:
+        raise ApiError.bad_body("connections names none: leave it out for all")
+    if body.connections is not None:
+        armed.connections = frozenset(body.connections)
+    return armed
+
+
+def _join_group(new: Matcher, proxies: Iterable[Proxy]) -> None:
+    """Make a toxic share the counts of the others in its group, since one of them may have acted already."""
+    if new.attributes.group is None:
+        return
+    others = (one for proxy in proxies for one in proxy.armed.values() if isinstance(one, Matcher) and one is not new)
+    fellows = [*(one for one in others if one.attributes.group == new.attributes.group), new]
+    new.matched, new.taken = fellows[0].matched, fellows[0].taken
+    for one in fellows:
+        one.fellows = fellows
 
 
 def _checked(read: Callable[..., T], *values: object) -> T:

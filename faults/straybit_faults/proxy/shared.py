@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import random
-import resource
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 
@@ -13,10 +12,6 @@ from straybit_faults.proxy.loop import Loop
 from straybit_faults.proxy.pipes import PipePool
 from straybit_faults.proxy.traffic import TrafficLog
 from straybit_faults.receipt import Receipt
-from straybit_faults.toxics import Matcher
-
-RESERVED = 32
-"""File descriptors reserved for the API and for the upstreams of accepted connections."""
 
 _RESOLVERS = 4  # threads that resolve host names
 
@@ -34,19 +29,12 @@ class Shared:
         self.events = EventLog()
         self.book: Log[Receipt] = Log()
         self.traffic = TrafficLog()
-        self.grouped: set[Matcher] = set()
-        """The active toxics that belong to a group."""
         self._resolvers = ThreadPoolExecutor(_RESOLVERS, thread_name_prefix="resolver")
 
     def resolve(self, host: str, found: Callable[[Future[tuple[str, ...]]], None]) -> None:
         """Look up the addresses of a host name in another thread; `found` is called in the data thread."""
         answer = self._resolvers.submit(resolve, host)
         answer.add_done_callback(lambda _: self.loop.submit(lambda: found(answer)))
-
-    @property
-    def most_descriptors(self) -> int:
-        """Return the number of file descriptors that connections may use; the rest are reserved for the API."""
-        return resource.getrlimit(resource.RLIMIT_NOFILE)[0] - RESERVED
 
     def close(self) -> None:
         """Close all descriptors."""

@@ -8,7 +8,7 @@ Splicing starts when a read has filled the buffer and no toxic needs the bytes t
 It ends before the next byte that a toxic needs (a flip by offset needs only one), and after several short reads.
 A wire that reads for no toxic does not end it: it gets a copy of the bytes, from a peek at the socket.
 While a wire finds large messages, it only gets their heads.
-Events are edge-triggered, so `pump` reads until the socket is empty or the receiver blocks.
+Events are edge-triggered, so `resume` reads until the socket is empty or the receiver blocks.
 Unsent data is at most one buffer (`left`) or one pipe, and nothing more is read until it is sent.
 A short read means that the socket is empty, unless the peer has hung up: then the end must also be read.
 Only a read can tell the end of the stream, because a splice also stops at urgent data.
@@ -31,7 +31,7 @@ from straybit_faults.proxy.poller import ERROR, HANGUP, READ, WRITE
 from straybit_faults.proxy.proxy import Proxy
 from straybit_faults.proxy.reader import ENDLESS
 from straybit_faults.proxy.receipts import DeliveryWatch
-from straybit_faults.proxy.recorder import Reasons
+from straybit_faults.proxy.recorder import Recorder
 from straybit_faults.receipt import Receipt
 from straybit_faults.toxics import Armed, Stage
 from straybit_faults.toxics.base import renew_chain
@@ -103,7 +103,7 @@ class TcpStream:
     first: Any = field(init=False)  # first stage of the chain
     buffer: memoryview = _shared
     editor: Editor | None = None
-    reasons: Reasons | None = None
+    record: Recorder | None = None  # kept when the editor is removed
     stages: Sequence[Stage[Any]] = ()
     watch: DeliveryWatch | None = None
     back: TcpStream = field(init=False)
@@ -129,7 +129,7 @@ class TcpStream:
         back = self.back
         if bits | READ == _BUSY and back.left is None and back.pipe is None:
             if bits & READ:
-                self.pump()
+                self.resume()
             return
         if bits & HANGUP:
             self.hung = True
@@ -137,7 +137,7 @@ class TcpStream:
             if bits & _BROKEN and self.ended:
                 self.connection.reset()
                 return
-            self.pump()
+            self.resume()
         if bits & WRITE and back.is_blocked:
             back.flush()
 
@@ -147,8 +147,11 @@ class TcpStream:
 
     # -- modes ---------------------------------------------------------------------------------------------------
 
-    def pump(self) -> None:
-        """Pass bytes on until none are left, the receiver blocks, or other connections are due."""
+    def resume(self) -> None:
+        """Pass bytes on until none are left, the receiver blocks, or other connections are due.
+
+        Does nothing if the connection is closed.
+        """
         if self.pipe is None:
             self._read()
         else:
@@ -178,7 +181,7 @@ class TcpStream:
             self.first.push(data)
             self.connection.speaker = self
             if count >= BUFFER or count == len(buffer):
-                is_worth = self._watcher() is not None or self._clear() >= _LARGE - _HEAD
+                is_worth = self._watcher() is not None or self._count_bypassable() >= _LARGE - _HEAD
                 if CAN_SPLICE and self.left is None and is_worth and self._enter_splice():
                     return
             elif not self.hung:
@@ -191,22 +194,22 @@ class TcpStream:
             return None
         return self.editor if self.editor.only_reads else None
 
-    def _clear(self) -> int:
+    def _count_bypassable(self) -> int:
         """Return how many of the next bytes may bypass the toxics."""
         if self.stages or self.held or self.connection.closed:
             return 0
-        return ENDLESS if self.editor is None else self.editor.clear()
+        return ENDLESS if self.editor is None else self.editor.count_bypassable()
 
     def _splice(self, pipe: Pipe) -> None:
         source, sink = self.source.fileno(), self.sink.fileno()
         for _ in _ROUNDS:
             try:
                 if not pipe.filled:
-                    clear, editor, seen = self._clear(), self._watcher(), None
-                    if editor is not None and clear < _LARGE - _HEAD:
+                    most, editor, seen = self._count_bypassable(), self._watcher(), None
+                    if editor is not None and most < _LARGE - _HEAD:
                         seen = _buffer_for(editor)[: pipe.size]
-                        clear = self.source.recv_into(seen, 0, socket.MSG_PEEK)
-                    count = clear and os.splice(source, pipe.writer, min(pipe.size, clear), flags=_SPLICE_FLAGS)
+                        most = self.source.recv_into(seen, 0, socket.MSG_PEEK)
+                    count = most and os.splice(source, pipe.writer, min(pipe.size, most), flags=_SPLICE_FLAGS)
                     if not count:
                         self._leave_splice()
                         break
@@ -332,7 +335,7 @@ class TcpStream:
         if self.ending:
             self.connection.finished(self)
         else:
-            self.pump()
+            self.resume()
 
     # -- toxics --------------------------------------------------------------------------------------------------
 
@@ -392,11 +395,6 @@ class TcpStream:
     def random(self) -> float:
         """Return a random number in [0, 1) from the server's generator."""
         return self.connection.proxy.server.random.random()
-
-    def resume(self) -> None:
-        """Read on: a stage has released bytes, or other connections had their turn."""
-        if not self.connection.closed:
-            self.pump()
 
     def reset(self) -> None:
         """Close the whole connection with RST to both ends."""

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import errno
 import os
+import resource
 import select
 import socket
 import time
@@ -29,8 +30,11 @@ from straybit_faults.wire import Direction
 BACKLOG = 4_096
 """Maximum number of connections waiting to be accepted; the kernel limits it to net.core.somaxconn."""
 
+RESERVED = 32
+"""File descriptors reserved for the API and for the upstreams of accepted connections."""
+
 _ACCEPTS = 64  # connections accepted by one listener before other descriptors get their turn
-_BREATH_S = 0.1  # pause when no file descriptor is left
+_PAUSE_S = 0.1  # pause when no file descriptor is left
 
 _FULL = (errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM)
 _WAITING = (0, errno.EINPROGRESS)
@@ -45,10 +49,10 @@ class TcpProxy(Proxy):
     def __init__(self, server: Shared, name: str, listen: str, upstream: str) -> None:
         super().__init__(server, name, listen, upstream)
         self.connections: dict[int, TcpConnection] = {}
-        self.is_breathing = False
+        self.is_paused = False
         self._family = socket.AF_INET
         self._arrivals = select.poll()
-        """Tells whether another client waits, in a tenth of the time of an `accept` in vain."""
+        """Tells whether another client waits, in a tenth of the time that a failing `accept` takes."""
 
     # -- the listener --------------------------------------------------------------------------------------------
 
@@ -75,15 +79,15 @@ class TcpProxy(Proxy):
 
     def stop(self) -> None:
         """Close the listener and every connection."""
-        super().stop()
+        self.close_listener()
         for connection in tuple(self.connections.values()):
             connection.close()
 
     def ready(self) -> None:
         """Accept waiting clients."""
-        most = self.server.most_descriptors
+        most = resource.getrlimit(resource.RLIMIT_NOFILE)[0] - RESERVED
         for _ in range(_ACCEPTS):
-            if self.listener is None or self.is_breathing:
+            if self.listener is None or self.is_paused:
                 return
             try:
                 fd, address = self.listener._accept()  # type: ignore[attr-defined]  # `accept` without its wrapper
@@ -107,11 +111,11 @@ class TcpProxy(Proxy):
 
     def _full(self, reason: str) -> None:
         self.event("full", reason=f"no connection accepted: {reason}")
-        self.is_breathing = True
-        self.server.loop.at(time.monotonic() + _BREATH_S, self._breathe)
+        self.is_paused = True
+        self.server.loop.at(time.monotonic() + _PAUSE_S, self._unpause)
 
-    def _breathe(self) -> None:
-        self.is_breathing = False
+    def _unpause(self) -> None:
+        self.is_paused = False
         self.ready()
 
     def _dial(self, client: socket.SocketType, source: str) -> None:
@@ -197,10 +201,10 @@ class TcpProxy(Proxy):
 
 def _reason(connection: TcpConnection, armed: Armed[Any]) -> str | None:
     """Return why a toxic may not find its message on a connection, if there is a reason."""
-    reasons = (connection.up if armed.direction is Direction.UP else connection.down).reasons
-    if reasons is None or not isinstance(armed.attributes, Content):
+    record = (connection.up if armed.direction is Direction.UP else connection.down).record
+    if record is None or not isinstance(armed.attributes, Content):
         return None
-    return reasons.of(armed.attributes) if armed.concerns(connection.number, connection.source) else None
+    return record.explain(armed.attributes) if armed.concerns(connection.number, connection.source) else None
 
 
 def listen(host: str, port: int, backlog: int) -> socket.socket:

@@ -15,6 +15,7 @@ from hypothesis import strategies as st
 from straybit_faults.flip import Flip
 from straybit_faults.proxy.editor import Editor
 from straybit_faults.proxy.events import EventLog, Log
+from straybit_faults.proxy.recorder import Recorder
 from straybit_faults.receipt import Receipt
 from straybit_faults.toxics import TOXICS, Matcher
 from straybit_faults.wire import Conversation, Direction, FieldClass
@@ -195,7 +196,7 @@ def edit(
     out = {}
     for way, parser in ((Direction.UP, conversation.up), (Direction.DOWN, conversation.down)):
         sink: Any = Sink(way)
-        editor = Editor(sink, book, EventLog(), proxy="a:b")
+        editor = Editor(Recorder(sink, book, EventLog(), "a:b"))
         editor.next = sink
         editor.follow(wire, parser)
         editor.arm([matcher] if way is direction else [])

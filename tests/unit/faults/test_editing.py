@@ -12,6 +12,7 @@ from lines import Choices, Line
 
 from straybit_faults.proxy.editor import Editor
 from straybit_faults.proxy.events import EventLog, Log
+from straybit_faults.proxy.recorder import Recorder
 from straybit_faults.receipt import Receipt
 from straybit_faults.toxics import TOXICS, Matcher
 from straybit_faults.wire import Conversation, Direction, Field, Message, Part
@@ -88,7 +89,7 @@ class Link:
         self.book = Log()
         self.events = EventLog()
         line: Any = self.line
-        self.editor = Editor(line, self.book, self.events, proxy="a:b")
+        self.editor = Editor(Recorder(line, self.book, self.events, "a:b"))
         self.editor.next = line
         for wire in wires:
             self.editor.follow(wire, wire.open().up)

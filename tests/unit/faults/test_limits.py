@@ -239,4 +239,4 @@ def test_the_number_of_waiting_datagrams_is_limited(
             client.send(b"%d" % number)
         assert [link.far.recv(100) for _ in arrive] == arrive
         assert link.full() == ["more than 2 datagrams waiting"] * 2
-        assert link.proxy.server.proxies["a:b"].waiting == 0
+        assert link.proxy.server.proxies["a:b"].waiting == set()

@@ -14,6 +14,7 @@ from lines import Choices, Line
 from straybit_faults.identity import matches
 from straybit_faults.proxy.editor import Editor
 from straybit_faults.proxy.events import EventLog, Log
+from straybit_faults.proxy.recorder import Recorder
 from straybit_faults.receipt import Receipt
 from straybit_faults.toxics import TOXICS, Matcher
 from straybit_faults.wire import Direction
@@ -67,15 +68,15 @@ class Talk:
         conversation = find_wire(wire).open()
         for direction, parser in ((UP, conversation.up), (DOWN, conversation.down)):
             line: Any = self.lines[direction]
-            editor = self.editors[direction] = Editor(line, self.book, self.events, proxy="a:b")
+            editor = self.editors[direction] = Editor(Recorder(line, self.book, self.events, "a:b"))
             editor.next = line
             editor.follow(find_wire(wire), parser)
 
     def reasons(self, wire: str, direction: Direction) -> list[str]:
         """Why nothing was changed, as users read it."""
         missed = [event.reason or "" for event in self.events.records if event.event == "missed"]
-        reasons = self.editors[direction].reasons
-        return [*missed, *(found[wire] for found in (reasons.unread, reasons.unnamed) if wire in found)]
+        record = self.editors[direction].record
+        return [*missed, *(found[wire] for found in (record.unread, record.unnamed) if wire in found)]
 
 
 @pytest.mark.parametrize("wire", CONVERSATIONS)

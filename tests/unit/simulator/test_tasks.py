@@ -59,19 +59,21 @@ def test_the_first_error_is_raised_when_all_have_ended(tasks):
 def test_a_wait_that_nothing_can_end_is_an_error_and_no_hang(tasks):
     """If nothing is scheduled, a wait raises a deadlock error at once; the next wait works again."""
     with pytest.raises(DeadlockError, match="nothing is left to happen"):
-        tasks.wait_for(lambda _: None)
+        tasks.wait(tasks.loop.create_future())
     tasks.pause(1.0)
     assert tasks.loop.time() == 1.0
 
 
-def test_an_answer_given_at_once_needs_no_event(tasks):
-    """A callback may be called before the wait begins, and only its first call counts."""
-
-    def begin(answered):
-        answered("first")
-        answered("second")
-
-    assert tasks.wait_for(begin) == "first"
+def test_a_task_is_woken_only_once(tasks):
+    """Neither the time limit of a wait that has ended nor a future that is done too late cuts a later pause short."""
+    early, late = tasks.loop.create_future(), tasks.loop.create_future()
+    early.set_result(None)
+    tasks.wait(early, 2.0)
+    assert tasks.loop.time() == 0.0
+    tasks.wait(late, 1.0)
+    late.set_result(None)
+    tasks.pause(5.0)
+    assert tasks.loop.time() == 6.0
 
 
 def test_no_calls_take_no_time(tasks):

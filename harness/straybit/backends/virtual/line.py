@@ -17,14 +17,15 @@ from straybit_faults.wire import Direction
 class SendingEnd(Protocol):
     """The end of a connection that sends in this direction."""
 
+    @property
+    def peer(self) -> SendingEnd:
+        """The other end."""
+
     def send(self, data: bytes, receipts: Sequence[Receipt]) -> None:
         """Send bytes to the other end."""
 
     def send_end(self) -> None:
         """Send the end of the stream to the other end."""
-
-    def hang_up(self) -> None:
-        """Send the end of the stream to this end as well."""
 
     def reset(self) -> None:
         """Break the connection at both ends."""
@@ -77,7 +78,7 @@ class VirtualLine:
         """Forward the end of the stream."""
         self._sender.send_end()
         if self.closing:
-            self._sender.hang_up()
+            self._sender.peer.send_end()
 
     def add(self, offset: int, receipt: Receipt) -> None:
         """See EditorStream: the bytes follow at once."""

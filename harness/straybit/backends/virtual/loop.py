@@ -36,13 +36,14 @@ class DeadlockError(RuntimeError):
 
 
 class Process:
-    """One start of a service. `paused` and `ended` are as after SIGSTOP and SIGKILL."""
+    """One start of a service, whose code runs in `context`. `paused` and `ended` are as after SIGSTOP and SIGKILL."""
 
-    def __init__(self, name: str) -> None:
-        self.name = name
+    def __init__(self) -> None:
         self.paused = False
         self.ended = False
         self.held: list[ScheduledCall] = []
+        self.context = Context()
+        self.context.run(PROCESS.set, self)
 
 
 PROCESS: ContextVar[Process | None] = ContextVar("process", default=None)
@@ -140,29 +141,28 @@ class VirtualLoop(asyncio.AbstractEventLoop):
             if not soon and later[0][0] > deadline and later[0][2].callback is not None:
                 return False
             call = soon.popleft() if soon else heappop(later)[2]
-            if call.callback is not None:
-                self._now = max(self._now, call.at)
-                self._make(call, call.callback)
-        return True
-
-    def _make(self, call: ScheduledCall, callback: Callable[..., object]) -> None:
-        process = call.context.get(PROCESS)
-        if process is not None and (process.paused or process.ended):
-            if not process.ended:
+            callback = call.callback
+            if callback is None:
+                continue
+            if call.at > self._now:  # noqa: PLR1730 - max() is slow
+                self._now = call.at
+            process = call.context.get(PROCESS)
+            if process is None or not (process.paused or process.ended):
+                try:
+                    call.context.run(callback, *call.args)
+                except Exception as error:
+                    self.call_exception_handler({"message": f"Exception in callback {callback!r}", "exception": error})
+            elif not process.ended:
                 process.held.append(call)
-            return
-        try:
-            call.context.run(callback, *call.args)
-        except Exception as error:
-            self.call_exception_handler({"message": f"Exception in callback {callback!r}", "exception": error})
+        return True
 
     # Processes
 
     def unpause(self, process: Process) -> None:
         """Resume a paused process, and run the calls that it missed."""
         process.paused = False
-        held, process.held = process.held, []
-        self._soon.extend(held)
+        self._soon.extend(process.held)
+        process.held.clear()
 
     def kill(self, process: Process) -> None:
         """End a process at once. Its tasks are kept, since throwing them away would run their `finally` blocks."""

@@ -47,8 +47,9 @@ class VirtualNetwork:
             raise ConnectionRefusedError(f"nobody listens at {host}:{port}")
         connection = VirtualConnection(self, self.proxies.links.setdefault(name, VirtualLink(name)), wire)
         connection.far.accept(listener.factory, listener.context.copy())
-        connection.near.begin(factory(), copy_context())
-        return connection.near, connection.near.get_protocol()
+        protocol = factory()
+        connection.near.begin(protocol, copy_context())
+        return connection.near, protocol
 
     def listen(self, factory: ProtocolFactory, host: str, port: int) -> VirtualListener:
         """See loop.Network."""
@@ -59,7 +60,7 @@ class VirtualNetwork:
 
     def rearm(self, link: str) -> None:
         """Apply the link's current toxics to its open connections."""
-        for connection in [each for each in self.connections if each.link is self.proxies.links[link]]:
+        for connection in [each for each in self.connections if each.link.name == link]:
             connection.arm()
 
     def cut_off(self, process: Process) -> None:
@@ -184,22 +185,9 @@ class VirtualTransport(asyncio.Transport):
 
     # Methods that programs call
 
-    def get_protocol(self) -> asyncio.BaseProtocol:
-        """See asyncio."""
-        assert self._protocol is not None
-        return self._protocol
-
-    def set_protocol(self, protocol: asyncio.BaseProtocol) -> None:
-        """See asyncio."""
-        self._protocol = protocol
-
     def is_closing(self) -> bool:
         """See asyncio."""
         return self._closing
-
-    def is_reading(self) -> bool:
-        """See asyncio."""
-        return self._reading
 
     def pause_reading(self) -> None:
         """See asyncio."""
@@ -234,9 +222,7 @@ class VirtualTransport(asyncio.Transport):
             self.line.first.end()
         self._loop.call_soon(self._lose, None, context=self.context)
 
-    def abort(self) -> None:
-        """See asyncio."""
-        self.close()
+    abort = close
 
     # Bytes in flight
 
@@ -254,10 +240,6 @@ class VirtualTransport(asyncio.Transport):
         segment = self._segment()
         if segment is not None:
             segment.ended = True
-
-    def hang_up(self) -> None:
-        """See line.SendingEnd."""
-        self.peer.send_end()
 
     def reset(self) -> None:
         """See line.SendingEnd."""
@@ -290,7 +272,7 @@ class VirtualTransport(asyncio.Transport):
     def _read(self) -> None:
         while self._inbox and self._reading and not self._closing:
             segment = self._inbox.popleft()
-            protocol = self.get_protocol()
+            protocol = self._protocol
             assert isinstance(protocol, asyncio.Protocol)
             if segment.data:
                 self._unread -= len(segment.data)
@@ -306,9 +288,8 @@ class VirtualTransport(asyncio.Transport):
             self._loop.call_soon(self._lose, error, context=self.context)
 
     def _lose(self, error: Exception | None) -> None:
-        if not self._gone:
-            self._gone = True
-            if self._protocol is not None:
-                self._protocol.connection_lost(error)
-            if self.peer._gone:
-                self.connection.forget()
+        self._gone = True
+        if self._protocol is not None:
+            self._protocol.connection_lost(error)
+        if self.peer._gone:
+            self.connection.forget()

@@ -10,7 +10,7 @@ from straybit_faults.client import ProxyError, ProxyInfo, ProxyServer, Stream, T
 from straybit_faults.proxy.bodies import DIRECTIONS
 from straybit_faults.proxy.editor import Editor
 from straybit_faults.proxy.events import EventLog, Log
-from straybit_faults.proxy.recorder import await_data
+from straybit_faults.proxy.recorder import Recorder, await_data
 from straybit_faults.receipt import Receipt
 from straybit_faults.toxics import TOXICS, Armed, Content, Matcher
 from straybit_faults.toxics.attributes import read_attributes
@@ -103,8 +103,7 @@ class VirtualProxies(ProxyServer):
 
     def receipts(self, proxy: str | None = None, *, toxic: str | None = None, since: int = 0) -> list[Receipt]:
         """See ProxyServer."""
-        found = (one for one in self._book.records if proxy in (None, one.proxy) and toxic in (None, one.toxic))
-        return [receipt for receipt in found if receipt.seq >= since]
+        return [one for one in self._book.since(since) if proxy in (None, one.proxy) and toxic in (None, one.toxic)]
 
     def _call(self, method: str, path: str, answer: Callable[[bytes], T] | None, **rest: object) -> T:
         raise ProxyError(f"a simulated proxy has no {method.upper()} {path}; use --backend process")
@@ -112,8 +111,7 @@ class VirtualProxies(ProxyServer):
     def arm(self, link: VirtualLink, line: VirtualLine, wire: Wire, conversation: Conversation) -> None:
         """Apply the link's current toxics to one direction of a connection, from its next byte on."""
         if line.editor is None and any(isinstance(armed, Matcher) for armed in link.armed.values()):
-            line.editor = Editor(line, self._book, self._events, proxy=link.name)
-            line.editor.next = line
+            line.editor = Editor(Recorder(line, self._book, self._events, link.name))
             line.editor.follow(wire, conversation.up if line.direction is Direction.UP else conversation.down)
         toxics = [armed for armed in link.armed.values() if armed.direction is line.direction]
         if line.editor is not None:

@@ -9,7 +9,6 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from collections.abc import Callable, Coroutine, Iterable
-from contextlib import suppress
 from contextvars import Context
 from functools import partial
 from threading import get_native_id
@@ -17,7 +16,7 @@ from typing import Any, TypeVar
 
 from greenlet import getcurrent, greenlet
 
-from straybit.backends.virtual.loop import ScheduledCall, VirtualLoop
+from straybit.backends.virtual.loop import VirtualLoop
 
 T = TypeVar("T")
 U = TypeVar("U")
@@ -35,36 +34,27 @@ class Tasks:
         """Suspend the running task for this many virtual seconds."""
         self._check_thread()
         self.loop.call_later(max(0.0, seconds), self._resume, getcurrent())
-        self._wait()
+        self._switch_to_loop()
 
-    def wait_for(self, begin: Callable[[Callable[[T], None]], None]) -> T:
-        """Call `begin` with a callback, wait until that is called, and return the argument of its first call."""
+    def wait(self, future: asyncio.Future[Any], within_s: float | None = None) -> None:
+        """Suspend the running task until `future` is done, or for at most `within_s` virtual seconds."""
         self._check_thread()
         me = getcurrent()
-        answers: list[T] = []
 
-        def answered(answer: T) -> None:
-            if not answers:
-                answers.append(answer)
-                self.loop.call_soon(self._resume, me)
+        def wake(_: object) -> None:
+            self.loop.call_soon(self._resume, me)
 
-        begin(answered)
-        self._wait()
-        return answers[0]
+        future.add_done_callback(wake, context=Context())
+        timer = None if within_s is None else self.loop.call_later(within_s, wake, None)
+        self._switch_to_loop()
+        future.remove_done_callback(wake)
+        if timer is not None:
+            timer.cancel()
 
     def run(self, work: Coroutine[Any, Any, T], *, context: Context | None = None, within_s: float | None = None) -> T:
         """Run a coroutine on the loop and wait for it, as a task with that context. Raises TimeoutError."""
         task = self.loop.create_task(work, context=context)
-
-        def begin(over: Callable[[object], None]) -> None:
-            task.add_done_callback(over, context=Context())
-            if within_s is not None:
-                timers.append(self.loop.call_later(within_s, over, None))
-
-        timers: list[ScheduledCall] = []
-        self.wait_for(begin)
-        for timer in timers:
-            timer.cancel()
+        self.wait(task, within_s)
         if not task.done():
             task.cancel()
             raise TimeoutError
@@ -93,7 +83,7 @@ class Tasks:
             self._hub = greenlet(self.loop.run_forever)
         return self._hub
 
-    def _wait(self) -> None:
+    def _switch_to_loop(self) -> None:
         """Switch to the loop. Afterwards, restore the task's own running loop, such as that of an async test."""
         outside = asyncio._get_running_loop()
         try:
@@ -107,17 +97,17 @@ class VirtualEvent:
 
     def __init__(self, tasks: Tasks) -> None:
         self._tasks = tasks
-        self._event = asyncio.Event()
+        self._future: asyncio.Future[None] = tasks.loop.create_future()
 
     def set(self) -> None:
         """See load.Signal."""
-        self._event.set()
+        if not self._future.done():
+            self._future.set_result(None)
 
     def wait(self, timeout: float) -> bool:
         """See load.Signal."""
-        with suppress(TimeoutError):
-            self._tasks.run(self._event.wait(), within_s=timeout)
-        return self._event.is_set()
+        self._tasks.wait(self._future, timeout)
+        return self._future.done()
 
 
 class VirtualWorkers:
@@ -128,7 +118,7 @@ class VirtualWorkers:
         self._size = size
         self._running = 0
         self._left: deque[Callable[[], object]] = deque()
-        self._idle: Callable[[None], None] = lambda _: None
+        self._idle: asyncio.Future[None] | None = None
 
     def submit(self, work: Callable[[], object]) -> None:
         """See load.WorkerPool."""
@@ -158,16 +148,14 @@ class VirtualWorkers:
 
     def close(self) -> None:
         """Wait until all work has ended."""
-
-        def begin(over: Callable[[None], None]) -> None:
-            self._idle = over
-
         if self._running:
-            self._tasks.wait_for(begin)
+            self._idle = self._tasks.loop.create_future()
+            self._tasks.wait(self._idle)
 
     def _work(self) -> None:
         while self._left:
             self._left.popleft()()
         self._running -= 1
-        if not self._running:
-            self._idle(None)
+        if not self._running and self._idle is not None:
+            self._idle.set_result(None)
+            self._idle = None

@@ -200,9 +200,6 @@ class _End:
     def send_end(self, how: str = "closed") -> None:
         self.cores.deliver(self.peer.host, lambda _, now: self.peer.lose(how, now))
 
-    def hang_up(self) -> None:
-        self.peer.send_end()
-
     def reset(self) -> None:
         self.send_end("reset")
         self.peer.send_end("reset")

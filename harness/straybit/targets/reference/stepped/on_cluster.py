@@ -8,6 +8,7 @@ from __future__ import annotations
 import sys
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
 
 from straybit.backends import BackendError
 from straybit.target import Notice
@@ -49,7 +50,7 @@ class ClusterMembers:
             return False
 
     def _clear(self) -> list[str]:
-        """Clear every member; return why this is not as good as new."""
+        """Clear every member; return the reasons why the cluster is still not clean."""
         for name in self._names:
             if not self.backend.in_service(name):
                 self.backend.restart(name)
@@ -76,9 +77,8 @@ class ClusterMembers:
     def watch(self, link: Link, direction: Direction) -> None:
         """See Members."""
         self._mark = self.backend.observers.mark()
-        self._sender, self._hit = (
-            (link.caller, link.callee) if direction is Direction.UP else (link.callee, link.caller)
-        )
+        ends = (link.caller, link.callee)
+        self._sender, self._hit = ends if direction is Direction.UP else reversed(ends)
         self._frames = self.backend.control(self._hit).frames(sys.maxsize).next
 
     # -- steps ---------------------------------------------------------------------------------------------
@@ -95,10 +95,8 @@ class ClusterMembers:
     def heartbeat(self, name: str) -> None:
         """See Members. A member that is gone or hangs has none."""
         self._seen = None
-        try:
+        with suppress(NodeSilentError):
             self.backend.control(name).heartbeat()
-        except NodeSilentError:
-            return
 
     def kill(self, name: str) -> None:
         """See Members."""
@@ -111,9 +109,9 @@ class ClusterMembers:
         self.backend.restart(name)
 
     def _settle(self) -> None:
-        """Wait until nothing is under way: at the first look, or at two looks in a row after one that saw something.
+        """Wait until all members are idle. Once one was seen busy, all must be idle twice in a row.
 
-        One exchange may set off the next, on members that were looked at before.
+        One exchange may start another on a member that was already checked.
         """
         needed = 1
 
@@ -130,7 +128,7 @@ class ClusterMembers:
     # -- what is seen --------------------------------------------------------------------------------------
 
     def _look(self) -> dict[str, View | ControlError]:
-        """The views since the last step; between steps nothing changes."""
+        """Return the members' views, which are cached until the next step."""
         if self._seen is None:
             up = [name for name in self._names if self.backend.in_service(name)]
             self._seen = self.backend.each(Control.view, up)

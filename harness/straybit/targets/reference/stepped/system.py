@@ -17,7 +17,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 import msgspec
 
-from straybit.target import Answer, Notice, State, System
+from straybit.target import Answer, Notice, State, Step, System
 from straybit.targets.reference.beliefs import Originated, Wrong, wrong_values
 from straybit.targets.reference.stepped import script
 from straybit.targets.reference.stepped.members import Members
@@ -25,8 +25,6 @@ from straybit_faults.flip import Flip
 from straybit_faults.receipt import Receipt
 from straybit_nodes.gossip.messages import UP
 from straybit_nodes.topology import GENERATION
-
-Pair = tuple[str, ...]
 
 
 class SteppedSystem(System):
@@ -47,7 +45,7 @@ class SteppedSystem(System):
         self._rounds = rounds
         self._aftershock = aftershock
         self._hit = ""
-        self._driven: Pair = ()
+        self._driven: Step = ()
 
     def prepare(self, flips: Sequence[Flip]) -> Iterable[str]:
         """Introduce all members, up to where the first flip's link carries it."""
@@ -69,18 +67,18 @@ class SteppedSystem(System):
         return ()
 
     def golden(self) -> State:
-        """Return every member without a fact: `state` has only what is wrong."""
+        """Return no facts for any member, since `state` lists only wrong values."""
         return {name: {} for name in self._names}
 
     def state(self) -> State:
         """Return the values that a member holds and that their owners never announced."""
-        state: dict[str, dict[str, object] | None] = {name: {} for name in self._names}
+        state: dict[str, dict[str, object]] = {name: {} for name in self._names}
         for wrong in self._wrong():
-            state[wrong.holder][wrong.fact] = wrong.description  # type: ignore[index]  # None comes below
-        return state | dict.fromkeys(self.members.silent()) if self.members.silent() else state
+            state[wrong.holder][wrong.fact] = wrong.description
+        return {**state, **dict.fromkeys(self.members.silent())}
 
     def steady(self) -> Iterable[str]:
-        """Return who does not answer, and who has marked a healthy peer as failed."""
+        """Return the members that do not answer, or have marked a healthy peer as failed."""
         yield from (f"{name} does not answer" for name in self.members.silent())
         for name, marked in self.members.marked().items():
             yield from (f"{name} has marked {peer} as failed" for peer in sorted(marked))
@@ -97,7 +95,7 @@ class SteppedSystem(System):
         """Return how many messages of each kind came."""
         return ", ".join(f"{count} {kind}" for kind, count in sorted(self.members.came().items())) or "nothing"
 
-    def go_on(self) -> Iterator[Pair]:
+    def go_on(self) -> Iterator[Step]:
         """Carry out rings of exchanges, then a heartbeat of every owner and one ring more.
 
         The first step is the exchange that carried the flip.
@@ -116,14 +114,14 @@ class SteppedSystem(System):
             if caller not in silent:
                 yield Answer(request=f"{caller} to {peer}", lost=not self.members.exchange(caller, peer))
 
-    def aftershock(self) -> Iterator[Pair]:
-        """Restart everybody where damage sticks; otherwise let a bad day reveal what is latent."""
+    def aftershock(self) -> Iterator[Step]:
+        """Restart all members if any holds a wrong value; otherwise play a bad day to reveal latent damage."""
         if self._wrong():
             yield from self._restart(self._names)
         elif self._aftershock:
             yield from self._bad_day()
 
-    def _bad_day(self) -> Iterator[Pair]:
+    def _bad_day(self) -> Iterator[Step]:
         hit = self._hit
         others = [name for name in self._names if name != hit]
         self.members.kill(hit)
@@ -134,7 +132,7 @@ class SteppedSystem(System):
         yield from self._restart(others)
         yield from self._ring(self._rounds + 1)
 
-    def _restart(self, names: Sequence[str]) -> Iterator[Pair]:
+    def _restart(self, names: Sequence[str]) -> Iterator[Step]:
         """Restart one member after another; each talks to the two beside it when it has returned."""
         for name in names:
             at = self._names.index(name)
@@ -145,10 +143,10 @@ class SteppedSystem(System):
                 if peer != name:
                     yield self._exchange(name, peer)
 
-    def _ring(self, number: int) -> Iterator[Pair]:
+    def _ring(self, number: int) -> Iterator[Step]:
         yield from (self._exchange(*pair) for pair in script.ring(self._names, self._seed, number))
 
-    def _exchange(self, caller: str, peer: str) -> Pair:
+    def _exchange(self, caller: str, peer: str) -> Step:
         self.members.exchange(caller, peer)
         return caller, peer
 
@@ -157,7 +155,7 @@ class SteppedSystem(System):
         said = self._said[name]
         self._said[name] = msgspec.structs.replace(said, heartbeats=said.heartbeats + 1)
 
-    def _start(self, name: str) -> Pair:
+    def _start(self, name: str) -> Step:
         """Start a member; this is a step of its own, so that damage from its disk is seen before it heals."""
         self.members.start(name)
         return (name,)

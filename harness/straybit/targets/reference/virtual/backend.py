@@ -25,6 +25,8 @@ AGREE_S = 30.0
 FIRST_PORT = 10_000
 """The first port; simulated ports exist only in memory, so all are free."""
 TOKEN = "sim"
+GC_THRESHOLD = 50_000
+"""New objects between two garbage collections. With Python's 700, requests in flight are scanned again and again."""
 
 
 class SimBackend(ClusterBackend):
@@ -37,25 +39,13 @@ class SimBackend(ClusterBackend):
         super().__init__()
         self.clock = SimClock()
         self._noise = noise
+        self._usual_threshold = gc.get_threshold()
 
     def _launch(self, spec: Spec, folder: Path | None) -> Cluster:
         if any(not cluster.closed for cluster in self._clusters):
             raise BackendError("a simulated cluster is already running; close it first")
         gc.freeze()  # otherwise, scanning imported modules for garbage takes a tenth of the time
-        cluster, services = self._build(spec, folder)
-        try:
-            for service in spec.topology.services():
-                services.boot(service.name)
-            let_run(cluster, budget_s=AGREE_S)
-        except BaseException:
-            cluster.close()
-            raise
-        return cluster
-
-    def _release(self) -> None:
-        gc.unfreeze()
-
-    def _build(self, spec: Spec, folder: Path | None) -> tuple[Cluster, SimServices]:
+        gc.set_threshold(GC_THRESHOLD)
         home = cluster_folder(folder)
         data = data_folder(home, keep=spec.keep)
         wiring = share_out(spec.topology, range(FIRST_PORT, FIRST_PORT + ports_needed(spec.topology)))
@@ -80,7 +70,18 @@ class SimBackend(ClusterBackend):
             observers=Observers(Follower(logs), self.clock),
             clock=self.clock,
         )
-        return cluster, services
+        try:
+            for service in spec.topology.services():
+                services.boot(service.name)
+            let_run(cluster, budget_s=AGREE_S)
+        except BaseException:
+            cluster.close()
+            raise
+        return cluster
+
+    def _release(self) -> None:
+        gc.set_threshold(*self._usual_threshold)
+        gc.unfreeze()
 
 
 def _routes(wiring: Wiring) -> dict[int, Route]:

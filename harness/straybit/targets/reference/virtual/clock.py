@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from typing import TYPE_CHECKING
 
 from straybit.backends.clock import Clock
@@ -48,6 +49,6 @@ class SimClock(Clock):
 
     def transport(self, deadline_s: float) -> Callable[[AWSPreparedRequest], AWSResponse]:
         """Return the network in memory. No node verifies signatures there."""
-        from straybit.targets.reference.virtual.s3_transport import Transport  # noqa: PLC0415 - imports botocore, which is slow
+        from straybit.targets.reference.virtual.s3_transport import send_request  # noqa: PLC0415 - botocore is slow
 
-        return Transport(self.tasks, deadline_s)
+        return partial(send_request, self.tasks, deadline_s)

@@ -10,18 +10,15 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterator
 from io import BytesIO
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from urllib.parse import urlsplit
 
-from botocore.awsrequest import AWSResponse
+from botocore.awsrequest import AWSPreparedRequest, AWSResponse
 from botocore.exceptions import ConnectionClosedError, EndpointConnectionError, ReadTimeoutError
 from urllib3 import HTTPResponse
 
 from straybit.backends.virtual.tasks import Tasks
 from straybit_nodes.http1 import Framing, HttpError, HttpReply, Request, talk
-
-if TYPE_CHECKING:
-    from botocore.awsrequest import AWSPreparedRequest
 
 CONSTANT_HEADERS = {
     "x-amz-date": "20080720T000000Z",
@@ -37,41 +34,33 @@ OWN = {*FRAMING, "expect", "connection"}
 """Headers that the connection adds itself, or does not need."""
 
 
-class Transport:
-    """The network between an `S3` client and its balancer; pass it as `answer`."""
+def send_request(tasks: Tasks, deadline_s: float, prepared: AWSPreparedRequest) -> AWSResponse:
+    """Send a client's request to its balancer, and return the reply. Raises botocore's errors if there is none."""
+    url = urlsplit(prepared.url)
+    target = f"{url.path}?{url.query}" if url.query else url.path
+    names = {name.lower() for name in prepared.headers}
+    request = Request(
+        prepared.method,
+        target,
+        headers=(("Host", url.netloc), ("Accept-Encoding", "identity"), *_headers(prepared)),
+        body=_body(prepared),
+        framing=next((framing for name, framing in FRAMING.items() if name in names), "none"),
+    )
 
-    def __init__(self, tasks: Tasks, deadline_s: float) -> None:
-        self._tasks = tasks
-        self._deadline_s = deadline_s
+    async def call() -> HttpReply:
+        return await talk(await asyncio.open_connection(url.hostname, url.port), request, LIMIT)
 
-    def __call__(self, prepared: AWSPreparedRequest) -> AWSResponse:
-        """Return the balancer's reply. Raises botocore's errors if there is no reply."""
-        url = urlsplit(prepared.url)
-        target = f"{url.path}?{url.query}" if url.query else url.path
-        names = {name.lower() for name in prepared.headers}
-
-        request = Request(
-            prepared.method,
-            target,
-            headers=(("Host", url.netloc), ("Accept-Encoding", "identity"), *_headers(prepared)),
-            body=_body(prepared),
-            framing=next((framing for name, framing in FRAMING.items() if name in names), "none"),
-        )
-
-        async def call() -> HttpReply:
-            return await talk(await asyncio.open_connection(url.hostname, url.port), request, LIMIT)
-
-        try:
-            reply = self._tasks.run(call(), within_s=self._deadline_s)
-        except TimeoutError:
-            raise ReadTimeoutError(endpoint_url=prepared.url) from None
-        except OSError as error:
-            raise EndpointConnectionError(endpoint_url=prepared.url, error=error) from None
-        except HttpError:
-            raise ConnectionClosedError(endpoint_url=prepared.url) from None
-        headers = dict(reply.headers)
-        raw = HTTPResponse(BytesIO(reply.body), headers=headers, status=reply.status, preload_content=False)
-        return AWSResponse(prepared.url, reply.status, headers, raw)  # type: ignore[arg-type]  # any mapping will do
+    try:
+        reply = tasks.run(call(), within_s=deadline_s)
+    except TimeoutError:
+        raise ReadTimeoutError(endpoint_url=prepared.url) from None
+    except OSError as error:
+        raise EndpointConnectionError(endpoint_url=prepared.url, error=error) from None
+    except HttpError:
+        raise ConnectionClosedError(endpoint_url=prepared.url) from None
+    headers = dict(reply.headers)
+    raw = HTTPResponse(BytesIO(reply.body), headers=headers, status=reply.status, preload_content=False)
+    return AWSResponse(prepared.url, reply.status, headers, raw)  # type: ignore[arg-type]  # any mapping will do
 
 
 def _body(prepared: AWSPreparedRequest) -> bytes:

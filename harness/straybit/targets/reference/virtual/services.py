@@ -6,7 +6,6 @@ import asyncio
 import shutil
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from contextvars import Context
 from pathlib import Path
 from random import Random
 from typing import NamedTuple
@@ -14,7 +13,7 @@ from typing import NamedTuple
 import msgspec
 
 from straybit.backends import BackendError
-from straybit.backends.virtual.loop import PROCESS, Process
+from straybit.backends.virtual.loop import Process
 from straybit.backends.virtual.network import VirtualNetwork
 from straybit.backends.virtual.tasks import Tasks, VirtualWorkers
 from straybit.target import Exit
@@ -58,7 +57,6 @@ class _Service(NamedTuple):
     """One start of a service."""
 
     process: Process
-    context: Context
     node: RunningNode
 
 
@@ -78,15 +76,14 @@ class SimServices:
     def boot(self, name: str, *, held: bool = True) -> None:
         """Start a service; it listens when this returns. Raises BackendError."""
         config = msgspec.structs.replace(self._configs[name], held=held)
-        process, context = Process(name), Context()
+        process = Process()
         self._starts += 1
-        context.run(PROCESS.set, process)
-        context.run(MACHINE.set, SimMachine(self._tasks, f"{config.seed}/{name}/{self._starts}"))
+        process.context.run(MACHINE.set, SimMachine(self._tasks, f"{config.seed}/{name}/{self._starts}"))
         try:
-            node = self._tasks.run(start_node(config), context=context)
+            node = self._tasks.run(start_node(config), context=process.context)
         except OSError as error:
             raise BackendError(f"{name} could not be started: {error}") from error
-        self._services[name] = _Service(process, context, node)
+        self._services[name] = _Service(process, node)
 
     def ask(self, name: str, method: str, path: str, ask: Ask, *, within_s: float) -> bytes:
         """Make a call to the service's control port. Raises BadCommandError, TimeoutError, ConnectionRefusedError."""
@@ -94,7 +91,7 @@ class SimServices:
         if service.process.ended:
             raise ConnectionRefusedError("connection refused")
         answer = service.node.control.answer(method, path, ask)
-        return self._tasks.run(answer, context=service.context, within_s=within_s)
+        return self._tasks.run(answer, context=service.process.context, within_s=within_s)
 
     def start(self, name: str) -> None:
         """See Services."""
@@ -116,7 +113,7 @@ class SimServices:
         service = self._services[name]
         if not service.process.ended:
             self.unpause(name)
-            self._tasks.run(_close_in_time(service.node), context=service.context)
+            self._tasks.run(_close_in_time(service.node), context=service.process.context)
             self.kill(name)
 
     def pause(self, name: str) -> None:

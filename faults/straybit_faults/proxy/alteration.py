@@ -56,7 +56,7 @@ class Alteration:
         self.field, self.waiting = self.toxic.pick(message, self.decision.draws)
         return self.field
 
-    def fall(self, run: FieldPiece) -> Iterator[tuple[int, Change]]:
+    def locate(self, run: FieldPiece) -> Iterator[tuple[int, Change]]:
         """Yield the changes that apply to a run of the field's bytes, with their positions.
 
         Raises ValueError if the changes cannot apply to the field.
@@ -91,10 +91,7 @@ class Alteration:
         places = [(length - 1 - one.at if number else one.at, one.mask) for one in self.done]
         return tuple(8 * byte + bit for byte, mask in places for bit in range(8) if mask >> bit & 1)
 
-    def name(self) -> str | None:
+    @property
+    def field_name(self) -> str | None:
         """Return the field's name as the toxic was given it, since ordinals are counted for that name."""
         return None if self.field is None else self.toxic.field or self.field.name
-
-    def ordinal(self) -> int:
-        """Return the message's ordinal for a flip id."""
-        return self.toxic.ordinal_of(self.matcher, self.decision, self.name() or "")
