@@ -4,6 +4,7 @@ import pytest
 
 from straybit import BitFlip
 from straybit.journal.file import Journal
+from straybit.scenarios.july_2008.plan import owner_of
 from straybit.scenarios.july_2008.play import PER_STORAGE, July
 from straybit.scenarios.run import Run
 from straybit.trial.budgets import budgets_with
@@ -115,7 +116,7 @@ def test_gossip_alarm_fires_in_the_storm_and_names_a_poisoned_server(july):
     """Nearly all gossip nodes raise the alarm, the first within three seconds, and none names a healthy server."""
     one, _, _ = july(defences=["gossip-alarm"])
     alarms = one.run.cluster.observers.seen("alarm")
-    assert {alarm.fields["culprit"] for alarm in alarms} <= set(one.plan.owners)
+    assert {alarm.fields["culprit"] for alarm in alarms} <= set(map(owner_of, one.flips))
     assert len({alarm.source for alarm in alarms if alarm.source.startswith("gossip")}) >= 6
     first_flip = min(receipt.sent for receipt in one.run.cluster.proxy.receipts())
     assert min(alarm.t for alarm in alarms) - first_flip < 3.0
