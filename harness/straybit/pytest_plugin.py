@@ -73,11 +73,9 @@ def _is_checked(config: pytest.Config) -> bool:
 def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
     """Start the proxy of `--straybit-check` before a conftest.py can connect or read an address."""
     if _is_checked(early_config):
-        from straybit.check.network import open_network  # noqa: PLC0415 - nothing of it unless the option is given
-        from straybit.check.worker import open_processes  # noqa: PLC0415 - as above
+        from straybit.check.plugin import start_check  # noqa: PLC0415 - nothing of it unless the option is given
 
-        open_network(early_config)
-        open_processes(early_config)
+        start_check(early_config)
 
 
 def pytest_configure(config: pytest.Config) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
+from straybit.check.digests import FlippedBytes, damage_in
 from straybit.check.plan import data_in
 from straybit.check.reading import Sent
 from straybit.report.values import ChangedValue, numbers_in, readable
@@ -11,18 +12,23 @@ from straybit_faults.values import is_text
 from straybit_faults.wire import Field
 
 
-def changed_value(sent: Sent, name: str, field_bit: int) -> ChangedValue | None:
-    """Return the smallest readable value around a bit of the field `name`; None if `sent` has no such bit."""
-    field = next((field for field in sent.fields if field.name == name), None)
-    if field is None:
+def flipped_bytes(sent: Sent | None, name: str, field_bit: int) -> FlippedBytes | None:
+    """Return what flipping a bit of the field `name` does to the bytes around it; None for a number in binary form."""
+    field = None if sent is None else sent.field(name)
+    if sent is None or field is None or field.is_number or field.at + field_bit // 8 >= len(sent.data):
         return None
-    stop = len(sent.data) if field.length is None else field.at + field.length
-    value = sent.data[field.at : stop]
-    byte, bit = (
-        msgspec.structs.replace(field, length=len(value)).locate(field_bit) if field_bit < 8 * len(value) else (-1, 0)
-    )
-    if byte < 0:
+    return damage_in(sent.data, field.at + field_bit // 8, field_bit % 8)
+
+
+def changed_value(sent: Sent | None, name: str, field_bit: int) -> ChangedValue | None:
+    """Return the smallest readable value around a bit of the field `name`; None if there is no such bit."""
+    field = None if sent is None else sent.field(name)
+    if sent is None or field is None:
         return None
+    value = sent.data[field.at : field.at + sent.size_of(field)]
+    if field_bit >= 8 * len(value):
+        return None
+    byte, bit = msgspec.structs.replace(field, length=len(value)).locate(field_bit)
     flipped = value[:byte] + bytes([value[byte] ^ 1 << bit]) + value[byte + 1 :]
     numbers = numbers_in(value, flipped, field.form, little=not field.number) if field.is_number else None
     if numbers is None:

@@ -18,7 +18,7 @@ StepCall = tuple[str, tuple[Any, ...]]
 """A method of `TestSteps`, and its arguments."""
 
 
-class Order(msgspec.Struct, frozen=True, kw_only=True):
+class Order(msgspec.Struct, frozen=True):
     """What a test process needs to know when it starts.
 
     `paths` are the files that contain `tests`. `basetemp` is a new folder for `tmp_path`.
@@ -31,7 +31,7 @@ class Order(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class ChildPlugin:
-    """Takes the place of pytest's own loop: says whether all tests were collected again, and repeats them."""
+    """Replaces pytest's own loop: reports whether all tests were collected again, and repeats them."""
 
     interactor: Any
     """The plugin that makes this process a worker of xdist, if it is one."""
@@ -39,7 +39,7 @@ class ChildPlugin:
     def __init__(self, early_config: pytest.Config, connection: Connection) -> None:
         self.connection = connection
         silence(early_config)
-        early_config.add_cleanup(lambda: os._exit(1))  # if pytest cannot start, whoever called it must not go on
+        early_config.add_cleanup(lambda: os._exit(1))  # if pytest cannot start, don't return to its caller
         early_config.known_args_namespace.cov_source = []  # pytest-cov would erase what it has measured
         if "coverage" in sys.modules and (measuring := sys.modules["coverage"].Coverage.current()) is not None:
             measuring.stop()
@@ -54,11 +54,11 @@ class ChildPlugin:
         config.option.log_file = os.devnull
         self.interactor = next((one for one in plugins if type(one).__name__ == "WorkerInteractor"), None)
         if self.interactor is not None:
-            self.interactor.sendevent = _ignore  # xdist's controller only expects events of the worker itself
+            self.interactor.sendevent = lambda *_, **__: None  # xdist's controller expects no events from here
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtestloop(self, session: pytest.Session) -> None:
-        """Repeat tests until pytest's own process stops this one. Plugins that write reports never get their turn."""
+        """Repeat tests until pytest's own process stops this one. Plugins that write reports are never called."""
         if self.interactor is not None:
             session.config.pluginmanager.unregister(self.interactor)
         try:
@@ -127,7 +127,3 @@ def _finish(session: pytest.Session) -> None:
     ):
         with suppress(Exception):  # anything that a conftest.py raises
             manager.subset_hook_caller(name, others)(**arguments)
-
-
-def _ignore(name: str, **_: object) -> None:
-    """Drop an event."""

@@ -3,76 +3,64 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 
 import msgspec
 
 from straybit.check.judge import Ending
 from straybit.check.names import display_name
 from straybit.check.plan import Shot
-from straybit.check.repetition import Repetition
-from straybit.check.result import Result
+from straybit.check.result import Repetition, Result
 from straybit.check.values import JudgedValue, Protection, judge_values
-from straybit.journal.records import Expectation
 from straybit_faults.wire import Direction
 
 
-class MessageCoverage(msgspec.Struct, frozen=True, kw_only=True):
-    """Delivered flips in one kind of message, by ending, and its values.
-
-    `by_check` counts flips that were noticed without luck, and `protected` the values in which a check noticed all.
-    """
+class MessageCoverage(msgspec.Struct, frozen=True):
+    """The delivered flips in one kind of message, and the values that they hit."""
 
     name: str
-    flips: int
-    by_check: int
-    by_luck: int
-    returned: int
-    stored: int
-    hung: int
-    passed: int
-    values: int = 0
-    protected: int = 0
+    repetitions: Sequence[Repetition]
+    values: tuple[JudgedValue, ...]
+
+    @property
+    def flips(self) -> int:
+        """The number of flips."""
+        return len(self.repetitions)
 
     @property
     def counts(self) -> tuple[int, int, int, int, int, int, int]:
         """The number of flips, and of those with each ending, in the order of the tables in reports."""
-        return self.flips, self.by_check, self.by_luck, self.returned, self.stored, self.hung, self.passed
+        endings = Counter(one.ending for one in self.repetitions)
+        by_check = sum(one.ending is Ending.NOTICED and one.evidence.by_check for one in self.repetitions)
+        by_luck = endings[Ending.NOTICED] - by_check
+        returned, stored = endings[Ending.RETURNED], endings[Ending.STORED]
+        return self.flips, by_check, by_luck, returned, stored, endings[Ending.HUNG], endings[Ending.PASSED]
+
+    def count(self, verdict: Protection) -> int:
+        """Return the number of values with this verdict."""
+        return sum(one.verdict is verdict for one in self.values)
 
     @property
     def share(self) -> float:
         """Integrity coverage, 0 to 1: the share of values that are protected."""
-        return self.protected / self.values if self.values else 0.0
+        return self.count(Protection.PROTECTED) / len(self.values) if self.values else 0.0
 
     @property
     def percent(self) -> int:
         """The share as a whole number, 100 only if every value is protected."""
         return 100 if self.share == 1 else min(99, round(100 * self.share))
 
-    @property
-    def noticed(self) -> float:
-        """The share of flips that something noticed, 0 to 1. It depends on which flips were tried."""
-        return (self.by_check + self.by_luck) / self.flips if self.flips else 0.0
 
-
-class Coverage(msgspec.Struct, frozen=True, kw_only=True):
+class Coverage(msgspec.Struct, frozen=True):
     """One row for each kind of message, lowest coverage first, the total, and all values."""
 
     rows: tuple[MessageCoverage, ...]
     total: MessageCoverage
-    values: tuple[JudgedValue, ...] = ()
-
-    def count(self, verdict: Protection) -> int:
-        """Return the number of values with this verdict."""
-        return sum(one.verdict is verdict for one in self.values)
+    values: tuple[JudgedValue, ...]
 
 
-MEANING = {
-    Protection.PROTECTED: "protected",
-    Protection.THROUGH: "let damage through",
-    Protection.UNCLEAR: "unclear",
-}
-"""Verdicts in words, for several values."""
+MEANING = {Protection.THROUGH: "let damage through", Protection.UNCLEAR: "unclear"}
+"""The verdicts whose values are named in summaries, in words."""
 
 
 def headline(result: Result, coverage: Coverage) -> str:
@@ -85,12 +73,12 @@ def headline(result: Result, coverage: Coverage) -> str:
     if not total:
         harmless = sum(one.evidence.is_harmless for one in result.repetitions)
         return f"None of {harmless} flips changed the result." if harmless else "No value was flipped."
-    through, unclear = coverage.count(Protection.THROUGH), coverage.count(Protection.UNCLEAR)
+    through, unclear = coverage.total.count(Protection.THROUGH), coverage.total.count(Protection.UNCLEAR)
     rest = [f"{through} {'lets' if through == 1 else 'let'} damage through"] if through else []
     rest += [f"{unclear} {'is' if unclear == 1 else 'are'} unclear"] if unclear else []
     values = "1 value is" if total == 1 else f"{total} values are"
     more = f" {', '.join(rest)}." if rest else ""
-    return f"{coverage.count(Protection.PROTECTED)} of {values} protected.{more}"
+    return f"{coverage.total.count(Protection.PROTECTED)} of {values} protected.{more}"
 
 
 def names_of(coverage: Coverage, verdict: Protection) -> Iterator[str]:
@@ -112,28 +100,9 @@ def coverage_of(repetitions: Sequence[Repetition]) -> Coverage:
     kinds: dict[str, list[Repetition]] = defaultdict(list)
     for one in delivered:
         kinds[row_name(one.shot, several_links=several)].append(one)
-    held: dict[str, list[JudgedValue]] = defaultdict(list)
-    for value in values:
-        held[row_name(value.shot, several_links=several)].append(value)
-    rows = (_row(name, one, held[name]) for name, one in kinds.items())
-    return Coverage(
-        rows=tuple(sorted(rows, key=lambda row: (row.share, -row.flips, row.name))),
-        total=_row("total", delivered, values),
-        values=values,
-    )
-
-
-def coverage_gate(coverage: Coverage, limit: float) -> Expectation:
-    """Compare the share of protected values with a limit."""
-    total = coverage.total
-    detail = (
-        f"{total.protected} of {total.values} are, which is {total.percent}%; "
-        f"the limit counts values, not flips, of which {total.noticed:.0%} were noticed"
-    )
-    text = f"at least {limit:.0%} of the values are protected"
-    if not total.values:
-        return Expectation(text=text, met=True, detail="no flip changed the result")
-    return Expectation(text=text, met=total.share >= limit, detail=detail)
+    rows = [MessageCoverage(name, flips, judge_values(flips)) for name, flips in kinds.items()]
+    rows.sort(key=lambda row: (row.share, -row.flips, row.name))
+    return Coverage(tuple(rows), MessageCoverage("total", delivered, values), values)
 
 
 def row_name(shot: Shot, *, several_links: bool = False) -> str:
@@ -141,20 +110,3 @@ def row_name(shot: Shot, *, several_links: bool = False) -> str:
     reply = " (reply)" if shot.direction is Direction.DOWN else ""
     place = f" at {display_name(shot.link).removeprefix('127.0.0.1').strip()}" if several_links else ""
     return f"{shot.kind}{reply}{place}"
-
-
-def _row(name: str, repetitions: Iterable[Repetition], values: Sequence[JudgedValue]) -> MessageCoverage:
-    endings = Counter(one.ending for one in repetitions)
-    by_check = sum(one.ending is Ending.NOTICED and one.evidence.by_check for one in repetitions)
-    return MessageCoverage(
-        name=name,
-        flips=endings.total(),
-        by_check=by_check,
-        by_luck=endings[Ending.NOTICED] - by_check,
-        returned=endings[Ending.RETURNED],
-        stored=endings[Ending.STORED],
-        hung=endings[Ending.HUNG],
-        passed=endings[Ending.PASSED],
-        values=len(values),
-        protected=sum(value.verdict is Protection.PROTECTED for value in values),
-    )

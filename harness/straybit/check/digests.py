@@ -12,7 +12,6 @@ from __future__ import annotations
 
 import hashlib
 import hmac
-import importlib
 import pkgutil
 import re
 import sys
@@ -97,6 +96,11 @@ def damage_in(data: bytes, byte: int, bit: int) -> FlippedBytes:
     return FlippedBytes(before, before[:at] + bytes([before[at] ^ 1 << bit]) + before[at + 1 :], at)
 
 
+def word_around(data: bytes, at: int) -> re.Match[bytes] | None:
+    """Return the word that has the byte at `at`, such as a price."""
+    return next((word for word in _WORD.finditer(data) if word.start() <= at < word.end()), None)
+
+
 def find_damage(data: memoryview, near: bytes, at: int) -> int:
     """Return where `data` has the byte that is at `at` in `near`, judging by its surroundings; -1 if it hasn't."""
     best, found = 0, -1
@@ -152,7 +156,7 @@ def _common(data: bytes, place: int, near: bytes, at: int) -> tuple[int, int]:
 
 def _has_word(data: bytes, place: int, near: bytes, at: int, left: int, right: int) -> bool:
     """Return whether the equal bytes include the whole word around that byte, which is no part of a longer one."""
-    word = next((word for word in _WORD.finditer(near) if word.start() <= at < word.end()), None)
+    word = word_around(near, at)
     if word is None or left > word.start() - at or right < word.end() - at:
         return False
     start, stop = place + word.start() - at, place + word.end() - at
@@ -354,14 +358,10 @@ def _object(real: Callable[..., Any]) -> Callable[..., Any]:
 
 def install() -> None:
     """Wrap the checksum functions wherever modules of this process refer to them."""
-    for module in {name.rpartition(".")[0] for name in NUMBERS}:
-        with suppress(Exception):  # not installed, or broken
-            importlib.import_module(module)
     wrapped: dict[int, Any] = {}
     for name, more in NUMBERS.items():
-        module, _, function = name.rpartition(".")
-        real = getattr(sys.modules.get(module), function, None)
-        if real is not None:
+        with suppress(Exception):  # not installed, or broken
+            real = pkgutil.resolve_name(name)
             wrapped.setdefault(id(real), _Builtin(_number(real, more), name))
     for name in ("new", *hashlib.algorithms_guaranteed):
         real = getattr(hashlib, name, None)

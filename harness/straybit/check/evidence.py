@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from straybit.check.names import display_name
 from straybit.check.plan import Shot
-from straybit.check.reading import Closed, Exchange, Sent, is_setup
+from straybit.check.reading import Exchange, Sent, is_setup
 from straybit_faults.identity import matches
 from straybit_faults.values import about_wire
 from straybit_faults.wire import Direction
@@ -24,6 +24,11 @@ class Located(NamedTuple):
 
     exchange: Exchange
     message: Sent | None
+
+    @property
+    def connection(self) -> tuple[str, int] | None:
+        """The link and the number of the message's connection."""
+        return None if self.message is None else (self.message.link, self.message.connection)
 
 
 def wire_evidence(shot: Shot, seen: Located, unharmed: Sequence[Located]) -> tuple[str, ...]:
@@ -78,38 +83,26 @@ def _lost_connection(shot: Shot, seen: Located, unharmed: Sequence[Located]) -> 
 
     After the last message, chance decides who closes it first, and whether the server closes it before the test ends.
     """
-    ended = _end_of(seen)
-    before = {end.by if end is not None else None for end in map(_end_of, unharmed)}
-    if ended is None or ended.by in before:
+    by, before = _closer(seen), set(map(_closer, unharmed))
+    if by is None or by in before:
         return
-    by_chance = ended.by == "server" or (ended.by == "client" and before != {None})
-    unread = FAREWELL_BYTES if ended.by == "client" and shot.wire == "turns" else 0
+    by_chance = by == "server" or (by == "client" and before != {None})
+    unread = FAREWELL_BYTES if by == "client" and shot.wire == "turns" else 0
     if by_chance and _carried(shot, seen) + unread >= min(_carried(shot, run) for run in unharmed):
         return
-    who = {"client": "the client closed", "server": f"{display_name(shot.link)} closed", "reset": "somebody reset"}[
-        ended.by
-    ]
+    who = {"client": "the client closed", "server": f"{display_name(shot.link)} closed", "reset": "somebody reset"}[by]
     yield f"{who} the {'TLS ' * shot.is_encrypted}connection"
 
 
 def _carried(shot: Shot, run: Located) -> int:
     """Count messages on the flipped message's connection, or bytes if the messages cannot be told apart reliably."""
-    exchange, message = run
-    same = None if message is None else (message.link, message.connection)
-    return sum(
-        len(one.data) if shot.is_encrypted or one.wire == "turns" else 1
-        for one in exchange.messages
-        if (one.link, one.connection) == same
-    )
+    same = (one for one in run.exchange.messages if (one.link, one.connection) == run.connection)
+    return sum(len(one.data) if shot.is_encrypted or one.wire == "turns" else 1 for one in same)
 
 
-def _end_of(run: Located) -> Closed | None:
-    exchange, message = run
-    if message is None:
-        return None
-    return next(
-        (end for end in exchange.closed if (end.link, end.connection) == (message.link, message.connection)), None
-    )
+def _closer(run: Located) -> str | None:
+    """Return who closed the flipped message's connection; see `Closed`."""
+    return next((end.by for end in run.exchange.closed if (end.link, end.connection) == run.connection), None)
 
 
 # -- requests sent again ---------------------------------------------------------------------------------------------

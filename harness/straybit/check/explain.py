@@ -21,57 +21,23 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable
 from enum import Enum, auto
-from typing import Any
 
 import msgspec
 
 from straybit.check.checksums import Checksums
 from straybit.check.digests import FlippedBytes, find_damage
-from straybit.check.evidence import ANSWERED, error_in
+from straybit.check.evidence import error_in
 from straybit.check.judge import FlipEvidence
 from straybit.check.plan import data_in
-from straybit.check.reading import Exchange, Sent
-from straybit.check.runner import CallTrace
-from straybit_faults.receipt import Receipt
+from straybit.check.reading import Sent
+from straybit.check.runner import SubjectRun
+from straybit.report.values import ChangedValue
 from straybit_faults.wire import Direction
 
 LISTED = "an exception that straybit_integrity_errors lists"
 CHECKSUM = "a checksum"
 SERVER = "a checksum that the server verified"
 TLS = "TLS"
-
-
-class FlippedRun(msgspec.Struct, frozen=True, kw_only=True):
-    """One run with a flip in the message `sent`; `differences` is what it left behind, unlike unharmed runs."""
-
-    evidence: FlipEvidence
-    exchange: Exchange = Exchange()
-    sent: Sent | None = None
-    seen: CallTrace | None = None
-    differences: tuple[str, ...] = ()
-    receipt: Receipt | None = None
-
-    def with_evidence(self, **changes: Any) -> FlippedRun:  # noqa: ANN401 - fields of FlipEvidence
-        """Return the same with other evidence."""
-        return msgspec.structs.replace(self, evidence=msgspec.structs.replace(self.evidence, **changes))
-
-    @property
-    def end(self) -> tuple[object, ...]:
-        """Return everything by which the ends of two runs can be compared, except for words."""
-        if self.evidence.hung:
-            return ("hung",)  # everything else depends on the moment at which it was stopped
-        errors = () if self.seen is None else self.seen.errors
-        return (self.evidence.failure is None, errors, self.evidence.wire, len(self.differences))
-
-    @property
-    def refusals(self) -> tuple[str, ...]:
-        """Return the error replies that no unharmed run got."""
-        return tuple(text for text in self.evidence.wire if ANSWERED in text)
-
-    @property
-    def texts(self) -> tuple[str, ...]:
-        """Return the words of all exceptions."""
-        return () if self.seen is None else self.seen.texts
 
 
 class Believer(Enum):
@@ -82,7 +48,7 @@ class Believer(Enum):
     SENDER = auto()
 
 
-Again = Callable[[Believer], FlippedRun | None]
+Again = Callable[[Believer], SubjectRun | None]
 """Repeats the flip and follows the test. Returns None if that fails."""
 
 
@@ -95,12 +61,11 @@ class Explanation(msgspec.Struct, frozen=True, kw_only=True):
     is_certain: bool = True
 
 
-def explain(first: FlippedRun, again: Again, *, listed: int, usual: Callable[[], Collection[str]]) -> Explanation:
+def explain(first: SubjectRun, again: Again, *, listed: int, usual: Callable[[], Collection[str]]) -> Explanation:
     """Find out who noticed a flip that had an effect, or that a checksum function saw.
 
     `listed` is the number of listed exceptions in unharmed runs, and `usual` returns all exceptions in one of them.
     """
-    assert first.seen is not None
     if first.seen.listed > listed:
         return Explanation(check=LISTED)
     if first.refusals and _carries(first.exchange.messages, first.seen.noted.of_original):
@@ -110,38 +75,57 @@ def explain(first: FlippedRun, again: Again, *, listed: int, usual: Callable[[],
     return _ask_receiver(first, again, usual)
 
 
-def _ask_receiver(first: FlippedRun, again: Again, usual: Callable[[], Collection[str]]) -> Explanation:
+def _ask_receiver(first: SubjectRun, again: Again, usual: Callable[[], Collection[str]]) -> Explanation:
     """Find out whether a checksum in the test's own process noticed the flip, or who else did."""
-    assert first.seen is not None
     believes = bool(first.seen.noted.of_damage)
     second = again(Believer.RECEIVER if believes else Believer.NOBODY)
-    if second is None or second.seen is None:
+    if second is None:
         return Explanation(is_certain=False)
-    if believes and (second.end != first.end or second.texts != first.texts or second.seen.reached):
+    if believes and (second.end != first.end or second.seen.texts != first.seen.texts or second.seen.reached):
         is_checksum = _is_compared(first, second)
         if is_checksum and second.end != first.end:
             return Explanation(check=CHECKSUM)
-        reached, texts = second.seen.reached, second.texts
+        reached, texts = second.seen.reached, second.seen.texts
         second = again(Believer.NOBODY)  # only words differ, or what reached the test, or no checksum is the cause
-        if second is None or second.seen is None:
+        if second is None:
             return Explanation(is_certain=False)
-        if is_checksum and (texts != first.texts == second.texts or (reached and not second.seen.reached)):
+        if is_checksum and (texts != first.seen.texts == second.seen.texts or (reached and not second.seen.reached)):
             return Explanation(check=CHECKSUM)
     return _blame(first, second, usual)
 
 
-def is_unread(run: FlippedRun, damage: FlippedBytes | None) -> bool:
+def explain_from_outside(
+    evidence: FlipEvidence, change: ChangedValue | None, *, is_impartial: bool, is_compared: bool = False
+) -> FlipEvidence:
+    """Complete the evidence about a command, whose process cannot be watched.
+
+    `is_compared` tells whether what it leaves behind is known.
+    If it reports success and the result is wrong, nobody noticed: an error page that is saved as a file is damage, too.
+    A test whose message names both the wrong value and the right one has compared them.
+    """
+    failure = evidence.failure
+    is_accepted = evidence.state_differs if failure is None else failure.silent
+    has_compared = (
+        not is_impartial
+        and failure is not None
+        and change is not None
+        and all(len(text) > 1 and text in failure.what for text in (change.before, change.after))
+    )
+    return msgspec.structs.replace(
+        evidence,
+        wire=() if is_accepted and not evidence.hung else evidence.wire,
+        is_impartial=is_impartial,
+        is_harmless=is_impartial and is_compared and not evidence.has_effect,
+        is_wrong=has_compared or (failure is not None and not failure.notices and not failure.silent),
+    )
+
+
+def is_unread(run: SubjectRun, damage: FlippedBytes | None) -> bool:
     """Return whether the damaged value was sent together with its checksum, and never came back to be verified."""
     sent, evidence = run.sent, run.evidence
-    if sent is None or run.seen is None or damage is None or not run.seen.noted.of_original:
+    if sent is None or damage is None or sent.direction is Direction.DOWN or not run.seen.noted.of_original:
         return False
-    if (
-        sent.direction is Direction.DOWN
-        or evidence.failure
-        or evidence.hung
-        or evidence.wire
-        or run.seen.noted.of_damage
-    ):
+    if evidence.failure or evidence.hung or evidence.wire or run.seen.noted.of_damage:
         return False
     known = Checksums(run.seen.noted.of_original)
     is_sealed = any(any(known.places(sent.data, one.at, one.at + one.length)) for one in data_in(sent))
@@ -149,10 +133,8 @@ def is_unread(run: FlippedRun, damage: FlippedBytes | None) -> bool:
     return is_sealed and all(find_damage(memoryview(one.data), damage.after, damage.at) < 0 for one in replies)
 
 
-def _is_compared(first: FlippedRun, believing: FlippedRun) -> bool:
+def _is_compared(first: SubjectRun, believing: SubjectRun) -> bool:
     """Return whether the product could compare a checksum of the damaged data with the right one; see the module."""
-    assert first.seen is not None
-    assert believing.seen is not None
     if first.seen.is_own and not believing.seen.noted.by_product:
         return False
     accepted = [message for message in first.exchange.messages if not error_in(message)]  # errors may quote it
@@ -167,9 +149,8 @@ def _carries(messages: Iterable[Sent], digests: Collection[bytes]) -> bool:
     return bool(digests) and any(any(known.places(message.data)) for message in messages)
 
 
-def _blame(first: FlippedRun, second: FlippedRun, usual: Callable[[], Collection[str]]) -> Explanation:
+def _blame(first: SubjectRun, second: SubjectRun, usual: Callable[[], Collection[str]]) -> Explanation:
     """Decide between luck and a test that received the wrong value, after the same flip was repeated and followed."""
-    assert second.seen is not None
     raised = tuple(dict.fromkeys(one.partition(" ")[0] for one in second.seen.raised if one not in usual()))
     refused = bool(second.evidence.wire or raised)
     is_own = second.seen.is_own or second.evidence.hung  # a test that hangs ends when its connections are closed

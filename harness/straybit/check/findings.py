@@ -8,7 +8,7 @@ import msgspec
 
 from straybit.check.judge import Ending
 from straybit.check.plan import Shot, ValueKey
-from straybit.check.repetition import Repetition
+from straybit.check.result import Repetition
 from straybit.check.session import CheckSession
 from straybit_faults.about import COUNT
 from straybit_faults.values import about_wire

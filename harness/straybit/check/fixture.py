@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator
-from types import TracebackType
+from dataclasses import dataclass
 from typing import Any
 
 from straybit.check.address import address_in, with_address
 from straybit.check.change import changed_value
 from straybit.check.links import FLIP, ProxyLinks
 from straybit.check.names import is_down
-from straybit.check.plan import places_of
 from straybit.check.reading import Sent
 from straybit.report.values import change_of
 from straybit.trial.errors import InvalidTrial
@@ -95,35 +94,31 @@ class OwnLink:
         control.aim["control"] = True
         yield control
         assert control.sent is not None, "use each flip in a with block"
-        for name, size in places_of(control.sent):
-            for bit in range(8 * size) if field in (None, name) else ():
-                yield self.flip(identity, field=name, bit=bit, **which)
+        for one in control.sent.fields:
+            if field in (None, one.name):
+                for bit in range(8 * control.sent.size_of(one)):
+                    yield self.flip(identity, field=one.name, bit=bit, **which)
 
 
+@dataclass
 class Flipping:
     """One flip, while its `with` block runs. Afterwards, `sent` is the message as its sender sent it.
 
     A description of what was flipped is added to `flipped`.
     """
 
-    def __init__(
-        self, links: ProxyLinks, link: str, direction: Direction, aim: dict[str, Any], flipped: list[str]
-    ) -> None:
-        self.links = links
-        self.link = link
-        self.direction = direction
-        self.aim = aim
-        self.flipped = flipped
-        self.sent: Sent | None = None
-        self._began = 0.0
+    links: ProxyLinks
+    link: str
+    direction: Direction
+    aim: dict[str, Any]
+    flipped: list[str]
+    sent: Sent | None = None
 
     def __enter__(self) -> None:
         self._began = time.monotonic()
         self.links.arm_at(self.link, self.direction, self.aim)
 
-    def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
-    ) -> None:
+    def __exit__(self, kind: object, error: BaseException | None, trace: object) -> None:
         __tracebackhide__ = True
         carried = [sent for sent in self.links.exchange(self._began).messages if sent.link == self.link]
         messages = [sent for sent in carried if (sent.direction, sent.kind) == (self.direction, self.aim["message"])]
@@ -164,7 +159,7 @@ def _usual(wire: str, direction: Direction) -> str:
 
 def _describe(receipt: Receipt, sent: Sent | None) -> str:
     """Return what was flipped, such as `body of POST /carts, bit 81: apple -> arple`."""
-    as_in_check = None if sent is None else changed_value(sent, receipt.field or "", receipt.field_bit or 0)
+    as_in_check = changed_value(sent, receipt.field or "", receipt.field_bit or 0)
     change = as_in_check or change_of(receipt)  # of a large message, only the beginning is recorded
     assert change is not None, "only a control changes nothing"
     reply = "the reply to " if receipt.direction is Direction.DOWN else ""

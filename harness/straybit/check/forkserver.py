@@ -10,6 +10,7 @@ loops: what it does to them affects neither pytest's own process nor the next te
 
 from __future__ import annotations
 
+import gc
 import os
 import signal
 import socket
@@ -66,21 +67,26 @@ def pipe() -> tuple[Connection, Connection]:
     return one, other
 
 
+def fork() -> int:
+    """Call `os.fork` without its warning about threads, which xdist's workers and some tests have."""
+    with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
+        return os.fork()
+
+
 def start(enter: Callable[[], None]) -> PytestForkServer | Connection:
     """Copy this process, and call `enter` in the copy.
 
     Return the server here, and in each test process a connection to this one.
     """
     ours, theirs = socket.socketpair()
-    with warnings.catch_warnings():
-        warnings.simplefilter("ignore", DeprecationWarning)  # xdist's workers have threads
-        pid = os.fork()
+    pid = fork()
     if pid:
         theirs.close()
         return PytestForkServer(ours, pid)
     ours.close()
     os.setsid()  # Ctrl-C is for pytest's own process
     enter()
+    gc.freeze()  # otherwise each test process would scan, and so copy, all objects that it inherits
     return _serve(theirs)
 
 

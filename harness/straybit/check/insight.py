@@ -2,7 +2,7 @@
 
 pytest only tells whether a test passed. That is not enough: a framework may have caught the exception of a check,
 and a test may fail because it knows the right value, which production code does not.
-So this module records everything that pytest is told, and follows function calls while a flip is repeated.
+So this module records every exception that pytest reports, and follows function calls while a flip is repeated.
 """
 
 from __future__ import annotations
@@ -15,13 +15,14 @@ import threading
 from collections.abc import Generator, Iterator
 from contextlib import contextmanager, suppress
 from decimal import Decimal
+from traceback import walk_tb
 from types import CodeType, FrameType, TracebackType
 from typing import Any
 
 import msgspec
 import pytest
 
-from straybit.check.digests import WATCH, FlippedBytes
+from straybit.check.digests import WATCH, FlippedBytes, word_around
 from straybit.check.runner import CallTrace
 
 LONGEST = 20_000
@@ -37,7 +38,6 @@ _FLOW = (StopIteration, StopAsyncIteration, GeneratorExit, BlockingIOError, Inte
 """Exceptions that steer a program, and whose number depends on timing."""
 
 _ADDRESS = re.compile(r"0x[0-9a-f]{6,}")
-_WORD = re.compile(rb"[\w.+-]+")
 
 
 class TestCode(msgspec.Struct, frozen=True):
@@ -68,8 +68,8 @@ class Insight:
     """Records what happens while a test runs. It is a pytest plugin of the process that repeats tests."""
 
     def __init__(self) -> None:
-        self.told: list[BaseException] = []
-        """The exceptions that pytest was told about in this step, also those of subtests and soft assertions."""
+        self.reported: list[BaseException] = []
+        """The exceptions that pytest reported in this step, also those of subtests and soft assertions."""
         self._code = TestCode("", "")
         self._damaged: re.Pattern[str] | None = None
         self._follows = False
@@ -84,7 +84,7 @@ class Insight:
         """Record every failure that pytest reports."""
         report = yield
         if report.failed:
-            self.told.append(call.excinfo.value if call.excinfo is not None else AssertionError(report.longreprtext))
+            self.reported.append(AssertionError(report.longreprtext) if call.excinfo is None else call.excinfo.value)
         return report
 
     def begin(
@@ -97,7 +97,7 @@ class Insight:
         follows: bool,
     ) -> None:
         """Prepare for the next call. With `believes`, checksum functions compute as if there were no damage."""
-        self.told, self._listed, self._raised, self._reached = [], 0, {}, False
+        self.reported, self._listed, self._raised, self._reached = [], 0, {}, False
         self._code, self._follows, self._is_held = code, follows, False
         self._damaged = None if damage is None else _pattern(damage)
         for one in set(listed) - self._classes:
@@ -118,7 +118,7 @@ class Insight:
             self._listed += 1
             begin(error, *args, **kwargs)
 
-        with suppress(TypeError):  # an exception written in C counts only if pytest is told about it
+        with suppress(TypeError):  # an exception written in C counts only if pytest reports it
             one.__init__ = __init__  # type: ignore[method-assign,assignment]
 
     @contextmanager
@@ -173,8 +173,8 @@ class Insight:
 
     def seen(self) -> CallTrace:
         """Return what happened since `begin`."""
-        leaves = [leaf for told in self.told for leaf in _leaves(told)]
-        every = [one for told in self.told for one in _tree(told, set())]
+        leaves = [leaf for error in self.reported for leaf in _leaves(error)]
+        every = [one for error in self.reported for one in _tree(error, set())]
         return CallTrace(
             noted=WATCH.noted(),
             listed=self._listed or sum(isinstance(one, tuple(self._classes)) for one in every),
@@ -188,7 +188,7 @@ class Insight:
 
 def _pattern(damage: FlippedBytes) -> re.Pattern[str]:
     """Return what the damaged word looks like in the representation of any data."""
-    word = next((word for word in _WORD.finditer(damage.after) if word.start() <= damage.at < word.end()), None)
+    word = word_around(damage.after, damage.at)
     text = (damage.after[damage.at : damage.at + 1] if word is None else word[0]).decode(errors="backslashreplace")
     forms = {text}
     with suppress(ValueError):
@@ -235,29 +235,17 @@ def _tree(error: BaseException, known: set[int]) -> Iterator[BaseException]:
             yield from _tree(other, known)
 
 
-def _frames(error: BaseException) -> list[FrameType]:
-    found = []
-    trace = error.__traceback__
-    while trace is not None:
-        found.append(trace.tb_frame)
-        trace = trace.tb_next
-    return found
-
-
 def _place(error: BaseException) -> str:
     """Return the exception's type, and where it was raised."""
-    trace = error.__traceback__
-    while trace is not None and trace.tb_next is not None:
-        trace = trace.tb_next
-    where = "" if trace is None else f" {trace.tb_frame.f_code.co_filename}:{trace.tb_lineno}"
-    return f"{type(error).__name__}{where}"
+    places = [f" {frame.f_code.co_filename}:{line}" for frame, line in walk_tb(error.__traceback__)]
+    return type(error).__name__ + (places[-1] if places else "")
 
 
 def _is_own(error: BaseException, code: TestCode) -> bool:
     """Return whether the test itself failed: by an assertion in its file or a helper, or anything in its function."""
     if isinstance(error, doctest.DocTestFailure):
         return True
-    frames = [frame for frame in _frames(error) if not _is_tool(frame)]
+    frames = [frame for frame, _ in walk_tb(error.__traceback__) if not _is_tool(frame)]
     if not frames:  # pytest itself complains, for example about a test that should have failed
         return True
     if not code.has(frames[-1].f_code):

@@ -14,28 +14,12 @@ from straybit.check import digests
 from straybit.check.address import addresses_of, with_address
 from straybit.check.links import ProxyLinks, ProxyProcess
 from straybit.check.names import is_down
-from straybit.check.options import setting
 from straybit.check.redirect import Redirect, usual_name
 from straybit.check.safety import Permit
-from straybit.check.settings import words
 from straybit.target import Address
-from straybit_faults.client import ProxyError
 
 NETWORK: pytest.StashKey[RedirectedNetwork] = pytest.StashKey()
 """The key under which a pytest configuration stores its network."""
-
-
-def open_network(config: pytest.Config) -> None:
-    """Redirect all connections of this process through a proxy, except in xdist's controller. Raises UsageError."""
-    is_worker = "PYTEST_XDIST_WORKER" in os.environ
-    if not is_worker and getattr(config.known_args_namespace, "numprocesses", None):
-        return
-    try:
-        permit = Permit(words(setting(config, "may-damage")))
-        network = config.stash[NETWORK] = RedirectedNetwork(permit, words(setting(config, "through")))
-        config.pluginmanager.register(network, "straybit-network")
-    except (ValueError, ProxyError) as error:
-        raise pytest.UsageError(f"straybit: {error}") from error
 
 
 class RedirectedNetwork:
@@ -57,19 +41,16 @@ class RedirectedNetwork:
         self._environment: dict[str, str] = {}
         self._proxy = ProxyProcess()
         self.links = ProxyLinks(self._proxy.address)
+        self.redirect = Redirect(self.route)
         try:
-            self._rewrite(through)
+            for variable, (host, port) in addresses_of(through, os.environ).items():
+                value = self._environment[variable] = os.environ[variable]
+                os.environ[variable] = with_address(value, self._link(usual_name(host), port))
         except ValueError:
             self.close()
             raise
         digests.install()
-        self.redirect = Redirect(self.route)
         self.redirect.install()
-
-    def _rewrite(self, variables: Iterable[str]) -> None:
-        for variable, (host, port) in addresses_of(variables, os.environ).items():
-            value = self._environment[variable] = os.environ[variable]
-            os.environ[variable] = with_address(value, self._link(usual_name(host), port))
 
     # -- hooks of pytest -----------------------------------------------------------------------------------------
 
@@ -130,7 +111,6 @@ class RedirectedNetwork:
 
     def close(self) -> None:
         """Restore the original settings, and stop the proxy."""
-        if hasattr(self, "redirect"):
-            self.redirect.remove()
+        self.redirect.remove()
         os.environ.update(self._environment)
         self._proxy.close()

@@ -8,14 +8,13 @@ from functools import partial
 
 import msgspec
 
-from straybit.check.coverage import coverage_of, headline, row_name
+from straybit.check.coverage import Coverage, coverage_of, headline, row_name
 from straybit.check.findings import is_finding, remedies, sentence, worst
 from straybit.check.judge import ENDINGS, Ending
 from straybit.check.notes import notes
 from straybit.check.plan import Candidate
 from straybit.check.reading import Sent
-from straybit.check.repetition import Repetition
-from straybit.check.result import Result
+from straybit.check.result import Repetition, Result
 from straybit.check.run_result import repeat_command
 from straybit.report.template import template
 from straybit_faults.wire import FieldClass
@@ -58,7 +57,7 @@ def check_html(result: Result, *, command: str = "") -> str:
         worst=shown,
         remedies=remedies(shown),
         findings=[one for one in result.repetitions if is_finding(one) and _is_certain(one, shown)][:FINDINGS],
-        messages=list(_messages(result)),
+        messages=list(_messages(result, coverage)),
         notes=list(notes(result)),
         table=ENDINGS,
         sentence=sentence,
@@ -71,19 +70,17 @@ def _is_certain(one: Repetition, shown: Sequence[Repetition]) -> bool:
     return one.ending is not Ending.PASSED or one in shown
 
 
-def _messages(result: Result) -> Iterator[_ShownMessage]:
+def _messages(result: Result, coverage: Coverage) -> Iterator[_ShownMessage]:
     """Yield the message of each kind in which most flips went unnoticed."""
-    several = len({one.shot.link for one in result.repetitions}) > 1
-    kinds: dict[str, dict[Candidate, list[Repetition]]] = defaultdict(lambda: defaultdict(list))
     targets = {target.key: target for target in result.targets}
-    for one in result.repetitions:
-        shot = one.shot
-        target = targets.get(shot.message_key)
-        if target is not None and one.ending is not Ending.INVALID:
-            kinds[row_name(shot, several_links=several)][target].append(one)
-    for name in sorted(kinds):
-        target, flips = max(kinds[name].items(), key=lambda found: sum(map(is_finding, found[1])))
-        yield _ShownMessage(name, tuple(_pieces(target, flips)), len(target.sent.data) > MESSAGE)
+    for row in sorted(coverage.rows, key=lambda row: row.name):
+        messages: dict[Candidate, list[Repetition]] = defaultdict(list)
+        for one in row.repetitions:
+            if one.shot.message_key in targets:
+                messages[targets[one.shot.message_key]].append(one)
+        if messages:
+            target, flips = max(messages.items(), key=lambda found: sum(map(is_finding, found[1])))
+            yield _ShownMessage(row.name, tuple(_pieces(target, flips)), len(target.sent.data) > MESSAGE)
 
 
 def _pieces(target: Candidate, flips: Sequence[Repetition]) -> Iterator[Piece]:
@@ -92,8 +89,8 @@ def _pieces(target: Candidate, flips: Sequence[Repetition]) -> Iterator[Piece]:
     places: dict[int, list[Repetition]] = defaultdict(list)
     for one in flips:
         field = next(field for field in target.sent.fields if field.name == one.shot.field)
-        length = len(target.sent.data) - field.at if field.length is None else field.length
-        places[field.at + msgspec.structs.replace(field, length=length).locate(one.shot.bit)[0]].append(one)
+        byte, _ = msgspec.structs.replace(field, length=target.sent.size_of(field)).locate(one.shot.bit)
+        places[field.at + byte].append(one)
     start = 0
     for place in sorted(place for place in places if place < len(data)):
         if place > start:

@@ -90,26 +90,31 @@ class Candidate(msgspec.Struct, frozen=True, kw_only=True):
         """Identifies the message; see `Shot.message_key`."""
         return (self.test, self.sent.link, self.sent.direction, self.sent.kind, self.kind, str(self.ordinal))
 
-    @property
-    def places(self) -> list[tuple[str, int]]:
-        """See `places_of`."""
-        return places_of(self.sent)
-
-
-def places_of(sent: Sent) -> list[tuple[str, int]]:
-    """Return the fields with their sizes in bytes. Bytes between fields, such as line ends, are not flipped."""
-    sizes = [(field.name, len(sent.data) - field.at if field.length is None else field.length) for field in sent.fields]
-    return [(name, size) for name, size in sizes if size > 0]
+    def shot_at(self, field: str, bit: int, value: str, *, control: bool) -> Shot:
+        """Return the flip of a bit in this message."""
+        return Shot(
+            test=self.test,
+            link=self.sent.link,
+            direction=self.sent.direction,
+            wire=self.sent.wire,
+            message=self.sent.kind,
+            kind=self.kind,
+            ordinal=self.ordinal,
+            field=field,
+            bit=bit,
+            control=control,
+            value=value,
+        )
 
 
 def shots_of(flip: Flip, targets: Sequence[Candidate]) -> Iterator[Shot]:
     """Yield that flip for every test that sends such a message."""
     if isinstance(flip.aim, FieldAim):
-        field, bit = flip.aim.field, flip.aim.bits[0]
+        name, bit = flip.aim.field, flip.aim.bits[0]
         for target in targets:
-            shot = _shot_at(target, field, bit, control=flip.control)
-            if shot.flip == flip and bit < 8 * dict(target.places).get(field, 0):
-                yield msgspec.structs.replace(shot, value=value_at(target.sent, field, bit))
+            shot, field = target.shot_at(name, bit, "", control=flip.control), target.sent.field(name)
+            if shot.flip == flip and field is not None and bit < 8 * target.sent.size_of(field):
+                yield msgspec.structs.replace(shot, value=value_at(target.sent, name, bit))
 
 
 def value_at(sent: Sent, field: str, bit: int, values: Iterable[Value] | None = None) -> str:
@@ -145,7 +150,7 @@ def draw(
     places: dict[ValueKey, list[tuple[Candidate, Value]]] = {}
     for target in sorted(targets, key=lambda one: one.key):
         for value in target.values:
-            places.setdefault((*target.row[:2], target.row[2], value.name), []).append((target, value))
+            places.setdefault((*target.row, value.name), []).append((target, value))
     rest = {
         key: _bits(chance.sample(found, min(len(found), MAX_PLACES)), chance) for key, found in sorted(places.items())
     }
@@ -156,7 +161,7 @@ def draw(
                 del rest[key]
                 continue
             target, value, bit = found
-            yield msgspec.structs.replace(_shot_at(target, value.field, bit, control=control), value=value.name)
+            yield target.shot_at(value.field, bit, value.name, control=control)
 
 
 def _bits(places: Sequence[tuple[Candidate, Value]], chance: random.Random) -> Iterator[tuple[Candidate, Value, int]]:
@@ -170,19 +175,3 @@ def _bits(places: Sequence[tuple[Candidate, Value]], chance: random.Random) -> I
             rest.append((target, value, bits))
     for number in range(MAX_BITS):
         yield from ((target, value, bits[number]) for target, value, bits in rest if number < len(bits))
-
-
-def _shot_at(target: Candidate, field: str, bit: int, *, control: bool) -> Shot:
-    sent = target.sent
-    return Shot(
-        test=target.test,
-        link=sent.link,
-        direction=sent.direction,
-        wire=sent.wire,
-        message=sent.kind,
-        kind=target.kind,
-        ordinal=target.ordinal,
-        field=field,
-        bit=bit,
-        control=control,
-    )

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import shlex
 import time
 from collections.abc import Callable, Generator, Iterator, Sequence
@@ -11,8 +12,8 @@ from typing import Any
 import msgspec
 import pytest
 
+from straybit.check import forkserver
 from straybit.check.answers import Answers, answers_in, without_logins
-from straybit.check.baseline import BaselineReader, read_baseline
 from straybit.check.budget import FLIPPING, LAST, WAITING, affordable
 from straybit.check.child import ChildPlugin
 from straybit.check.coverage import coverage_of
@@ -22,16 +23,17 @@ from straybit.check.gates import flip_baseline, judge_gates
 from straybit.check.logins import UNKNOWN
 from straybit.check.names import display_name
 from straybit.check.network import NETWORK, RedirectedNetwork
-from straybit.check.options import on_command_line
+from straybit.check.options import on_command_line, setting
 from straybit.check.plan import draw, shots_of
 from straybit.check.result import MORE_TIME, Result, Skipped, merge
 from straybit.check.runner import OutOfTimeError
+from straybit.check.safety import Permit
 from straybit.check.session import SLOW, CheckSession
-from straybit.check.settings import read_settings
+from straybit.check.settings import CheckSettings, words
 from straybit.check.terminal import result_lines
-from straybit.check.worker import PROCESSES, TestRunner, close_processes
+from straybit.check.worker import FORK_SERVER, TestRunner
 from straybit.journal.head import describe_run
-from straybit.journal.records import Expectation, RunStarted
+from straybit.journal.records import Expectation
 from straybit.passwords import without_passwords
 from straybit.state.facts import StateError
 from straybit_faults.client import ProxyError
@@ -47,16 +49,46 @@ NEEDED = ("through", "state", "may-damage")
 OUTPUT = "straybit_check"
 """The key under which an xdist worker passes on its result."""
 
+_CHILD: pytest.StashKey[ChildPlugin] = pytest.StashKey()
+"""The key under which a test process keeps its plugin."""
+
 _RESULT = msgspec.msgpack.Decoder(Result)
+
+
+@contextmanager
+def _as_usage_error() -> Iterator[None]:
+    """Make pytest print an invalid option, or why the proxy did not start, in one line."""
+    try:
+        yield
+    except (ValueError, ProxyError) as error:
+        raise pytest.UsageError(f"straybit: {error}") from error
+
+
+def start_check(config: pytest.Config) -> None:
+    """Redirect all connections through a proxy and start the fork server, except in xdist's controller.
+
+    This returns again in each test process. Raises UsageError.
+    """
+    is_worker = "PYTEST_XDIST_WORKER" in os.environ
+    if not is_worker and getattr(config.known_args_namespace, "numprocesses", None):
+        return
+    with _as_usage_error():
+        permit = Permit(words(setting(config, "may-damage")))
+        network = config.stash[NETWORK] = RedirectedNetwork(permit, words(setting(config, "through")))
+    config.pluginmanager.register(network, "straybit-network")
+    found = forkserver.start(network.enter_child)
+    if isinstance(found, forkserver.PytestForkServer):
+        config.stash[FORK_SERVER] = found
+    else:
+        config.stash[_CHILD] = ChildPlugin(config, found)
 
 
 def plugin_for(config: pytest.Config) -> CheckPlugin | ChildPlugin:
     """Return the plugin of this process, which checks tests, or repeats them for another process."""
-    processes = config.stash.get(PROCESSES, None)
-    if not isinstance(processes, ChildPlugin):
+    if _CHILD not in config.stash:
         return CheckPlugin(config)
-    processes.configure(config)
-    return processes
+    config.stash[_CHILD].configure(config)
+    return config.stash[_CHILD]
 
 
 class CheckPlugin:
@@ -67,10 +99,9 @@ class CheckPlugin:
 
     def __init__(self, config: pytest.Config) -> None:
         self.config = config
-        self.settings = read_settings(config)
-        self.baseline = self._read_baseline()
-        self.is_worker = hasattr(config, "workerinput")
-        self.talkative: dict[str, float] = {}
+        with _as_usage_error():
+            self.settings = CheckSettings(config)
+        self.networked: dict[str, float] = {}
         """Tests whose test function sent something, and how many seconds it took."""
         self.answers: dict[str, Answers] = {}
         """What servers answered to each of these tests, if their protocol is unknown."""
@@ -81,15 +112,11 @@ class CheckPlugin:
         """The reason for having no verdict."""
         self.idle = ""
         """The reason for having nothing to flip. It only counts if no other worker had something."""
-        self.gates: list[Expectation] = []
+        self.gates: tuple[Expectation, ...] = ()
+        self.reported: Result | None = None
+        """The sum of all results, if any flip was delivered."""
         self.is_interrupted = False
         self.network = config.stash.get(NETWORK, None)
-
-    def _read_baseline(self) -> BaselineReader | None:
-        try:
-            return None if self.settings.baseline is None else read_baseline(self.settings.baseline)
-        except ValueError as error:
-            raise pytest.UsageError(f"straybit: {error}") from error
 
     # -- the tests as usual --------------------------------------------------------------------------------------
 
@@ -102,7 +129,7 @@ class CheckPlugin:
         took_s = time.monotonic() - began
         exchange = self.network.links.exchange(began)
         if exchange.messages:
-            self.talkative[item.nodeid] = took_s
+            self.networked[item.nodeid] = took_s
             self.answers[item.nodeid] = answers_in(exchange)
         return answer
 
@@ -118,7 +145,7 @@ class CheckPlugin:
 
     def _check(self, session: pytest.Session, network: RedirectedNetwork) -> None:
         network.forbid()
-        if not self.talkative:
+        if not self.networked:
             self.idle = _nothing_found(network, session)
             return
         try:
@@ -128,15 +155,15 @@ class CheckPlugin:
             return
         self.deadline = time.monotonic() + self.settings.time_s
         own = {item.nodeid for item in session.items if "straybit_link" in getattr(item, "fixturenames", ())}
-        found = {test: took_s for test, took_s in self.talkative.items() if test not in own}
+        found = {test: took_s for test, took_s in self.networked.items() if test not in own}
         tests = affordable(found, self.settings.time_s)
         runner = TestRunner(session, tests, self.deadline)
         seed, control = self.settings.seed, self.settings.control
         check = CheckSession(network.links, runner, inside=runner, seed=seed, only=only, control=control)
         try:
             why = "flips bits itself, with straybit_link"
-            check.skipped += [Skipped(test, why) for test in self.talkative if test in own]
-            self._announce(len(tests))
+            check.skipped += [Skipped(test, why) for test in self.networked if test in own]
+            self._announce_tests(len(tests))
             tried: list[str] = []
             check.record(self._in_time(runner, tests, tried))
             if self.settings.repeat is None:  # otherwise the flip is given, and a single test would have none
@@ -146,7 +173,7 @@ class CheckPlugin:
                 check.skipped.append(Skipped(f"{len(found) - len(tried)} slow tests", why))
             network.seal()
             self.idle = _only_logins(check) if check.recordings else _forbidden(network)
-            self._say(check)
+            self._announce_targets(check)
             self._flip(check)
         except OutOfTimeError:
             if not check.repetitions:
@@ -163,14 +190,16 @@ class CheckPlugin:
         Limit the time for each, since one that hangs must not cost all others theirs. The first one may start servers.
         """
         until = self.deadline - FLIPPING * self.settings.time_s
-        for test in self._counted(tests, "recording tests"):
-            began = time.monotonic()
-            if tried:
-                if began > until:
-                    break
-                runner.deadline = min(until, began + WAITING * self.settings.time_s + SLOW * self.talkative[test])
-            tried.append(test)
-            yield test
+        with self._progress("recording tests", len(tests)) as advance:
+            for test in tests:
+                began = time.monotonic()
+                if tried:
+                    if began > until:
+                        break
+                    runner.deadline = min(until, began + WAITING * self.settings.time_s + SLOW * self.networked[test])
+                tried.append(test)
+                yield test
+                advance()
         runner.deadline = self.deadline
         if time.monotonic() > self.deadline:
             raise OutOfTimeError
@@ -181,14 +210,15 @@ class CheckPlugin:
             if not check.repetitions:
                 self.idle = "no test sends the message that --straybit-repeat names"
             return
+        began = time.monotonic()
         with self._progress("flipping bits", self.settings.flips) as advance:
             check.on_repetition = lambda _: advance()
-            if self.baseline is not None:
-                flip_baseline(check, self.baseline, self._left_s())
+            if self.settings.baseline is not None:
+                flip_baseline(check, self.settings.baseline, self._left_s())
             check.run(self.settings.flips, self._left_s())
+            took_s = time.monotonic() - began
             confirm(check)
-        if self.terminal is not None:
-            self.terminal.write_line(f"straybit: {len(check.repetitions)} flips in {check.flipping_s:.1f} s")
+        self._say(f"{len(check.repetitions)} flips in {took_s:.1f} s")
 
     def _left_s(self) -> float:
         """Return the time for flips. Some more is needed at the end, to repeat findings."""
@@ -201,34 +231,30 @@ class CheckPlugin:
         """The reporter that prints while tests run."""
         return self.config.pluginmanager.getplugin("terminalreporter")
 
-    def _announce(self, tests: int) -> None:
+    def _say(self, text: str) -> None:
+        if self.terminal is not None:
+            self.terminal.write_line(f"straybit: {text}")
+
+    def _announce_tests(self, tests: int) -> None:
         """Before the first repetition, say what takes so long."""
         if self.terminal is not None:
             self.terminal.ensure_newline()
             if self.config.get_terminal_writer().width_of_current_line:  # the dots of pytest -q
                 self.terminal.write_line("")
-            count = "1 test that uses" if tests == 1 else f"{tests} tests that use"
-            limit = f"{self.settings.time_s:g} s at most"
-            self.terminal.write_line(f"straybit: repeating {count} the network, {limit} (--straybit-time)")
+        count = "1 test that uses" if tests == 1 else f"{tests} tests that use"
+        self._say(f"repeating {count} the network, {self.settings.time_s:g} s at most (--straybit-time)")
 
-    def _say(self, check: CheckSession) -> None:
+    def _announce_targets(self, check: CheckSession) -> None:
         """Before the first flip, print what was found and what may be damaged."""
         targets = check.targets()
-        if self.terminal is None or not targets:
+        if not targets:
             return
         links = sorted({(target.sent.link, target.sent.wire) for target in targets})
         servers = ", ".join(f"{display_name(link)} ({wire})" for link, wire in links)
         tests = len({target.test for target in targets})
         senders = "1 test sends" if tests == 1 else f"{tests} tests send"
-        self.terminal.ensure_newline()
-        self.terminal.write_line(f"straybit: {senders} {len(targets)} messages over {servers}")
-        self.terminal.write_line("straybit: flipped bits can damage any data on these servers")
-
-    def _counted(self, things: Sequence[Any], what: str) -> Iterator[Any]:
-        with self._progress(what, len(things)) as advance:
-            for thing in things:
-                yield thing
-                advance()
+        self._say(f"{senders} {len(targets)} messages over {servers}")
+        self._say("flipped bits can damage any data on these servers")
 
     @contextmanager
     def _progress(self, what: str, total: int) -> Iterator[Callable[[], None]]:
@@ -267,7 +293,7 @@ class CheckPlugin:
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
         """Check the gates, write the files, and set the exit code."""
         result = merge(self.results) if self.results else None
-        if self.is_worker:
+        if hasattr(self.config, "workerinput"):
             data = b"" if result is None else msgspec.msgpack.encode(result)
             self.config.workeroutput[OUTPUT] = (data, self.trouble, self.idle)  # type: ignore[attr-defined]
             return
@@ -275,41 +301,34 @@ class CheckPlugin:
             self.trouble = self.trouble or self.idle or _nothing_flipped(result)
             session.exitstatus = NO_VERDICT
             return
-        result = msgspec.structs.replace(result, options=without_passwords(on_command_line(self.config, *NEEDED)))
+        options = without_passwords(on_command_line(self.config, *NEEDED))
+        result = self.reported = msgspec.structs.replace(result, options=options)
         if self.settings.repeat is None:  # one flip says nothing about a limit
             self._judge(result)
         if self.trouble:
             session.exitstatus = NO_VERDICT
         elif not all(gate.met for gate in self.gates) and session.exitstatus == pytest.ExitCode.OK:
             session.exitstatus = pytest.ExitCode.TESTS_FAILED
-        write_files(result, self.settings.folder, self._describe_run(), tuple(self.gates), self.trouble)
+        command = shlex.join(without_passwords(["pytest", *map(str, self.config.invocation_params.args)]))
+        head = describe_run("check", command=command, id="", backend="", seed=self.settings.seed, target="pytest")
+        write_files(result, self.settings.folder, head, self.gates, self.trouble)
 
     def _judge(self, result: Result) -> None:
-        """Compare the result with the limit, and create a baseline if there is none."""
-        found = judge_gates(
-            result,
-            fail_under=self.settings.fail_under,
-            baseline=self.baseline,
-            new_baseline=self.settings.baseline
-            if self.baseline is None and not (self.is_interrupted or self.trouble)
-            else None,
-        )
-        self.gates += found.expectations
+        """Compare the result with the limit, and create a baseline if there is none and the check is complete."""
+        baseline = self.settings.baseline
+        new = self.settings.baseline_file if baseline is None and not (self.is_interrupted or self.trouble) else None
+        found = judge_gates(result, fail_under=self.settings.fail_under, baseline=baseline, new_baseline=new)
+        self.gates = found.expectations
         self.trouble = self.trouble or found.trouble
-
-    def _describe_run(self) -> RunStarted:
-        command = shlex.join(without_passwords(["pytest", *map(str, self.config.invocation_params.args)]))
-        return describe_run("check", command=command, id="", backend="", seed=self.settings.seed, target="pytest")
 
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
         """Print the table, the worst findings and the gates, or why there are none."""
         terminalreporter.section("straybit: would anyone notice a flipped bit?")
         if self.trouble:
             terminalreporter.write_line(f"straybit: no verdict: {self.trouble}")
-        result = merge(self.results) if self.results else None
-        if result is None or not coverage_of(result.repetitions).total.flips:
+        if self.reported is None:
             return
-        for line in result_lines(result):
+        for line in result_lines(self.reported):
             terminalreporter.write_line(line)
         for gate in self.gates:
             detail = f": {gate.detail}" if gate.detail else ""
@@ -319,7 +338,7 @@ class CheckPlugin:
     def pytest_unconfigure(self) -> None:
         """Stop the proxy and the fork server."""
         if self.network is not None:
-            close_processes(self.config)
+            self.config.stash[FORK_SERVER].close()
             self.network.close()
 
 

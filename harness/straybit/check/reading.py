@@ -1,9 +1,13 @@
-"""Convert the bytes that passed a link into messages; pure."""
+"""Convert the bytes that passed a link into messages; pure.
+
+The proxy's own `Reader` splits the bytes, each stream once. The proxy passes on bytes and not its messages, because
+it locates fields only in a message that a toxic aims at: doing so for all would slow down the link that is measured.
+"""
 
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping
 from functools import cache
 from typing import Literal
 
@@ -14,7 +18,7 @@ from straybit_faults.proxy.reader import Reader as WireReader
 from straybit_faults.proxy.reader import UnreadableError
 from straybit_faults.traffic import Passage
 from straybit_faults.values import about_wire
-from straybit_faults.wire import Direction, Field, Message, Part, Wire
+from straybit_faults.wire import Direction, Field, Message, Part
 from straybit_faults.wires import find_wire, recognise_wire
 
 
@@ -33,6 +37,14 @@ class Sent(WholeMessage, frozen=True, kw_only=True):
     turn: int = 0
     error: str = ""
     offset: int = 0
+
+    def field(self, name: str) -> Field | None:
+        """Return the first field with this name."""
+        return next((field for field in self.fields if field.name == name), None)
+
+    def size_of(self, field: Field) -> int:
+        """Return the size of a field in bytes. One without a length extends to the end of the message."""
+        return len(self.data) - field.at if field.length is None else field.length
 
 
 class Closed(msgspec.Struct, frozen=True):
@@ -71,9 +83,9 @@ class TrafficReader:
         over = {(one.proxy, one.connection) for one in passages if one.event == "gone"} - recent
         for passage in passages:
             key = (passage.proxy, passage.connection)
-            connection = self._connections.setdefault(
-                key, _Connection(*key, self._wires.get(passage.proxy), self._brief)
-            )
+            if key not in self._connections:
+                self._connections[key] = _Connection(*key, self._wires.get(passage.proxy), self._brief)
+            connection = self._connections[key]
             match passage.event:
                 case "data" if key not in over:  # reading these would take as long as reading those that count
                     connection.feed(passage)
@@ -81,12 +93,11 @@ class TrafficReader:
                     connection.has_ended = True
                     if passage.t >= since:
                         closed.append(Closed(*key, _closer(passage)))
+            messages += connection.take(whole=passage.event != "gone")
             if passage.event == "gone":
-                messages += connection.finish()
                 del self._connections[key]
-            messages += connection.complete()
         for connection in self._connections.values():
-            messages += connection.finish()
+            messages += connection.take(whole=False)
         kept = sorted((message for message in messages if message.at >= since), key=lambda message: message.at)
         return Exchange(tuple(kept), tuple(closed))
 
@@ -97,36 +108,39 @@ def _closer(passage: Passage) -> Literal["client", "server", "reset"]:
     return "client" if passage.direction is Direction.UP else "server"
 
 
-class _Connection:
+class _Connection(msgspec.Struct):
     """Both directions of a connection. The first bytes, from either side, decide which wire reads them."""
 
-    def __init__(self, link: str, number: int, wire: str | None, brief: bool) -> None:
-        self.brief = brief
-        self.link = link
-        self.wire = wire
-        self.number = number
-        self.has_ended = False
-        self.turns = 0
-        self.ways: dict[Direction, _OneWay] = {}
+    link: str
+    number: int
+    wire: str | None
+    brief: bool
+    has_ended: bool = False
+    turns: int = 0
+    ways: dict[Direction, _OneWay] = {}
 
     def feed(self, passage: Passage) -> None:
         if not self.ways:
             texts = (passage.data, b"") if passage.direction is Direction.UP else (b"", passage.data)
-            self._open(find_wire(self.wire or recognise_wire(*texts) or "turns"))
+            wire = find_wire(self.wire or recognise_wire(*texts) or "turns")
+            conversation = wire.open()
+            for direction, parser in ((Direction.UP, conversation.up), (Direction.DOWN, conversation.down)):
+                self.ways[direction] = _OneWay(self, direction, WireReader(wire, parser, 0))
         self.ways[passage.direction].feed(passage.data, passage.t, passage.omitted)
 
-    def _open(self, wire: Wire) -> None:
-        conversation = wire.open()
-        for direction, parser in ((Direction.UP, conversation.up), (Direction.DOWN, conversation.down)):
-            self.ways[direction] = _OneWay(self, direction, WireReader(wire, parser, 0))
+    def take(self, *, whole: bool) -> list[Sent]:
+        """Remove and return the messages of both directions; see `_OneWay.take`."""
+        return [message for way in self.ways.values() for message in way.take(whole=whole)]
 
-    def complete(self) -> list[Sent]:
-        """Return the messages whose last byte has arrived."""
-        return [message for way in self.ways.values() for message in way.take(whole=True)]
 
-    def finish(self) -> list[Sent]:
-        """Return the remaining messages, including those that end only with the connection or the run."""
-        return [message for way in self.ways.values() for message in way.take(whole=False)]
+class _Begun(msgspec.Struct):
+    """A message from stream offset `start` to `end`, which is None while it is unknown. An open one has `parts`."""
+
+    message: Message
+    start: int
+    end: int | None
+    turn: int
+    parts: list[Part] = []
 
 
 class _OneWay:
@@ -143,9 +157,7 @@ class _OneWay:
         self.gaps: deque[tuple[int, int]] = deque()  # where bytes are missing in `data`, and how many
         self.missing = 0  # their number
         self.times: deque[tuple[int, float]] = deque()  # where each passage began, and when
-        self.begun: deque[tuple[int, Message, int | None]] = deque()  # where each message begins and ends
-        self.parts: dict[int, list[Part]] = {}  # of open messages, by where they begin
-        self.turns: dict[int, int] = {}  # numbers of messages, by where they begin
+        self.begun: deque[_Begun] = deque()
 
     @property
     def have(self) -> int:
@@ -171,38 +183,37 @@ class _OneWay:
 
     def _note(self, start: int, event: Message | Part) -> None:
         if isinstance(event, Message):
-            self.turns[start] = self.connection.turns
+            end = None if event.open or event.size is None else start + event.size
+            self.begun.append(_Begun(event, start, end, self.connection.turns))
             self.connection.turns += 1
-            self.begun.append((start, event, None if event.open or event.size is None else start + event.size))
-            return
-        if self.begun:
-            self.parts.setdefault(self.begun[-1][0], []).append(event)
-        if event.last:
-            self._end(start + event.size)
+        elif self.begun:
+            self.begun[-1].parts.append(event)
+            if event.last:
+                self._end(start + event.size)
 
     def _end(self, at: int) -> None:
         """End the last message here, if it has no end yet."""
-        if self.begun and self.begun[-1][2] is None:
-            self.begun[-1] = (*self.begun[-1][:2], at)
+        if self.begun and self.begun[-1].end is None:
+            self.begun[-1].end = at
 
     def take(self, *, whole: bool) -> list[Sent]:
         """Remove and return messages. Unless `whole`, include what has arrived of a last one without a known end."""
         taken = []
         have = self.have
         while self.begun:
-            start, message, end = self.begun[0]
+            end = self.begun[0].end
             if (end is None and whole) or (end is not None and end > have):
                 break
-            self.begun.popleft()
-            taken.append(self._sent(start, message, have if end is None else end))
+            taken.append(self._cut_out(self.begun.popleft(), have if end is None else end))
         if not self.begun:
             self._forget(have if self.is_lost else min(have, self.reader.at))
         return taken
 
-    def _sent(self, start: int, message: Message, end: int) -> Sent:
+    def _cut_out(self, begun: _Begun, end: int) -> Sent:
+        start, message = begun.start, begun.message
         self._forget(start)
         known = min(end, self.gaps[0][0]) if self.gaps else end
-        data = _joined(bytes(self.data[: known - start]), message, self.parts.pop(start, []))
+        data = _joined(bytes(self.data[: known - start]), message, begun.parts)
         while len(self.times) > 1 and self.times[1][0] <= start:
             self.times.popleft()
         self._forget(end)
@@ -218,7 +229,7 @@ class _OneWay:
             data=data,
             fields=fields if known == end else tuple(_shortened(fields, len(data))),
             at=self.times[0][1],
-            turn=self.turns.pop(start, 0),
+            turn=begun.turn,
             error=message.error,
             offset=start,
         )
@@ -246,7 +257,7 @@ def _shortened(fields: Iterable[Field], size: int) -> Iterator[Field]:
             yield msgspec.structs.replace(field, length=length)
 
 
-def _joined(data: bytes, message: Message, parts: Sequence[Part]) -> bytes:
+def _joined(data: bytes, message: Message, parts: Iterable[Part]) -> bytes:
     """Return the message without the separators between the parts of an open field, such as the sizes of chunks."""
     if not message.open:
         return data

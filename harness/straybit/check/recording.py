@@ -30,7 +30,6 @@ class Recording(msgspec.Struct, frozen=True, kw_only=True):
     and the values that differ between runs.
     """
 
-    test: str
     exchanges: tuple[Exchange, ...]
     took_s: float
     targets: tuple[Candidate, ...]
@@ -55,7 +54,6 @@ def record(test: str, runs: Sequence[tuple[Exchange, float]], checksums: Collect
         targets += found
     requests = {f"{kind} ({display_name(link)})" for (link, direction, _), kind in missed if direction is Direction.UP}
     return Recording(
-        test=test,
         exchanges=tuple(exchanges),
         took_s=max(took_s for _, took_s in runs[1:]),
         targets=tuple(targets),

@@ -8,12 +8,30 @@ from itertools import islice
 
 import msgspec
 
-from straybit.check.plan import Candidate, ValueKey
-from straybit.check.repetition import Repetition
+from straybit.check.judge import Ending, FlipEvidence
+from straybit.check.plan import Candidate, Shot, ValueKey
+from straybit.report.values import ChangedValue
+from straybit_faults.receipt import Receipt
 from straybit_faults.values import plausible_bits
 
 MORE_TIME = "allow more with --straybit-time"
 """The end of every message about something for which there was no time."""
+
+
+class Repetition(msgspec.Struct, frozen=True, kw_only=True):
+    """One flip and its effect.
+
+    `change` is what it did to a value; `differences` is what the subject left behind, unlike in unharmed runs.
+    `confirmed` is False for a finding that the same flip did not produce again, or could not.
+    """
+
+    shot: Shot
+    ending: Ending
+    evidence: FlipEvidence
+    receipt: Receipt | None = None
+    change: ChangedValue | None = None
+    differences: tuple[str, ...] = ()
+    confirmed: bool = True
 
 
 class Skipped(msgspec.Struct, frozen=True):

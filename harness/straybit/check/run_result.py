@@ -9,8 +9,7 @@ from straybit.check.coverage import coverage_of, row_name
 from straybit.check.findings import is_finding, sentence
 from straybit.check.judge import Ending, outcome_of
 from straybit.check.plan import Shot
-from straybit.check.repetition import Repetition
-from straybit.check.result import Result
+from straybit.check.result import Repetition, Result
 from straybit.journal.records import Error, Expectation, LogLine, Record, RunStarted, Table, Trial
 from straybit.journal.result import RunResult, fold
 

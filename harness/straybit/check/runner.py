@@ -1,15 +1,18 @@
-"""What a check needs from whatever runs its subjects: tests (`worker`), or a command (`command`)."""
+"""What a check needs from whatever runs its subjects: tests (`worker`) or a command (`command`); and their runs."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Protocol
+from typing import Any, Protocol
 
 import msgspec
 
 from straybit.check.digests import Digests, FlippedBytes
-from straybit.check.judge import Failure
+from straybit.check.evidence import ANSWERED
+from straybit.check.judge import Failure, FlipEvidence
+from straybit.check.reading import Exchange, Sent
 from straybit.state.facts import StoredFacts
+from straybit_faults.receipt import Receipt
 
 
 class OutOfTimeError(Exception):
@@ -47,7 +50,7 @@ class CallTrace(msgspec.Struct, frozen=True, kw_only=True):
     """What one call of a test showed from the inside.
 
     `listed` counts the exceptions that `straybit_integrity_errors` lists, even if something caught them.
-    `errors` says where each exception was raised that pytest was told about, and `texts` what it said.
+    `errors` says where each exception that pytest reported was raised, and `texts` what it said.
     `is_own` means that the test itself raised all of them, by an assertion or a lookup.
     `raised` has the exceptions that were raised in functions which the test called, and `reached` says whether one
     of these functions returned the damaged value. Both are known only if the call was followed.
@@ -70,3 +73,45 @@ class Inside(Protocol):
 
     def seen(self) -> CallTrace | None:
         """Return what happened since `watch`; None if the process is gone."""
+
+
+class SubjectRun(msgspec.Struct, frozen=True, kw_only=True):
+    """One run of a subject, with or without a flip. It ended at `ended`, in seconds since the epoch.
+
+    `seen` is empty unless `was_watched`: the process of a command cannot be watched, and that of a test may have died.
+    `sent` is the flipped message, and `differences` says how `state` differs from that of unharmed runs.
+    """
+
+    evidence: FlipEvidence
+    took_s: float = 0.0
+    ended: float = 0.0
+    exchange: Exchange = Exchange()
+    state: StoredFacts | None = None
+    seen: CallTrace = CallTrace()
+    was_watched: bool = False
+    receipt: Receipt | None = None
+    sent: Sent | None = None
+    differences: tuple[str, ...] = ()
+
+    def with_evidence(self, **changes: Any) -> SubjectRun:  # noqa: ANN401 - fields of FlipEvidence
+        """Return the same with other evidence."""
+        return msgspec.structs.replace(self, evidence=msgspec.structs.replace(self.evidence, **changes))
+
+    @property
+    def trouble(self) -> str:
+        """Return why the subject did not pass; an empty string if it did."""
+        if self.evidence.hung:
+            return "it hangs"
+        return "" if self.evidence.failure is None else self.evidence.failure.what
+
+    @property
+    def end(self) -> tuple[object, ...]:
+        """Return everything by which the ends of two runs can be compared, except for words."""
+        if self.evidence.hung:
+            return ("hung",)  # everything else depends on the moment at which it was stopped
+        return (self.evidence.failure is None, self.seen.errors, self.evidence.wire, len(self.differences))
+
+    @property
+    def refusals(self) -> tuple[str, ...]:
+        """Return the error replies that no unharmed run got."""
+        return tuple(text for text in self.evidence.wire if ANSWERED in text)

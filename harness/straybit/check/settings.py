@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-import msgspec
 import pytest
 
 from straybit.check.address import address_in
+from straybit.check.baseline import read_baseline
 from straybit.check.files import remove_files
 from straybit.check.options import SEED, report_folder, setting
 from straybit.check.redirect import usual_name
@@ -17,40 +17,26 @@ from straybit_faults.flip import Flip, FlipIdError
 _UNITS = {"": 1, "s": 1, "m": 60, "h": 3600}
 
 
-class CheckSettings(msgspec.Struct, frozen=True, kw_only=True):
-    """The options that the user chose.
+class CheckSettings:
+    """The options that the user chose. Raises ValueError with a one-line message if one is invalid.
 
     `links` are the servers on whose links to flip; none means all. `fail_under` is a share from 0 to 1.
     `repeat` is the one flip to repeat, instead of drawn ones. `control` changes no bit.
+    `baseline` is the content of `baseline_file`, if that exists.
     """
 
-    seed: int
-    flips: int
-    time_s: float
-    links: tuple[tuple[str, int], ...]
-    baseline: Path | None
-    fail_under: float | None
-    repeat: Flip | None
-    control: bool
-    folder: Path
-
-
-def read_settings(config: pytest.Config) -> CheckSettings:
-    """Read the options. Raises pytest.UsageError with a one-line message if one is invalid."""
-    try:
-        return CheckSettings(
-            seed=config.stash[SEED],
-            flips=_share_of_worker(config, _number(setting(config, "flips"))),
-            time_s=_seconds(setting(config, "time")),
-            links=tuple(map(_server, words(setting(config, "link")))),
-            baseline=_path(config, setting(config, "baseline")),
-            fail_under=_share(setting(config, "fail-under")),
-            repeat=_flip(setting(config, "repeat")),
-            control=_yes(setting(config, "control")),
-            folder=_folder(report_folder(config) / ("repeat" if setting(config, "repeat") else "")),
-        )
-    except ValueError as error:
-        raise pytest.UsageError(f"straybit: {error}") from error
+    def __init__(self, config: pytest.Config) -> None:
+        self.seed = config.stash[SEED]
+        self.flips = _share_of_worker(config, _number(setting(config, "flips")))
+        self.time_s = _seconds(setting(config, "time"))
+        self.links = tuple(map(_server, words(setting(config, "link"))))
+        self.fail_under = _share(setting(config, "fail-under"))
+        self.repeat = _flip(setting(config, "repeat"))
+        self.control = _yes(setting(config, "control"))
+        self.folder = _folder(report_folder(config) / ("" if self.repeat is None else "repeat"))
+        file = setting(config, "baseline")
+        self.baseline_file = config.rootpath / file if file else None
+        self.baseline = None if self.baseline_file is None else read_baseline(self.baseline_file)
 
 
 def words(text: str) -> tuple[str, ...]:
@@ -97,10 +83,6 @@ def _share(text: str) -> float | None:
 def _server(text: str) -> tuple[str, int]:
     host, port = address_in(text)
     return usual_name(host), port
-
-
-def _path(config: pytest.Config, text: str) -> Path | None:
-    return config.rootpath / text if text else None
 
 
 def _folder(path: Path) -> Path:

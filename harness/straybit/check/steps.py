@@ -39,7 +39,9 @@ class TestSteps:
 
     def watch(self, damage: FlippedBytes | None, believes: bool, follows: bool) -> None:
         """Watch a damaged value until the next `watch`; see `Insight.begin`."""
-        given = self._fixture("straybit_integrity_errors", ())
+        given: Any = ()
+        with suppress(Exception):  # a test may fail in any way, also while its fixtures are set up
+            given = self._fixture("straybit_integrity_errors") or ()
         listed = (given,) if isinstance(given, type) else tuple(given)
         self.insight.begin(TestCode.of(self.item), listed, damage, believes=believes, follows=follows)
 
@@ -58,9 +60,8 @@ class TestSteps:
 
     def _find_state(self) -> Failure | bool:
         """Set up the state's fixture before the test runs, since fixtures that it depends on may empty a database."""
-        request = getattr(self.item, "_request", None)
         try:
-            where = request.getfixturevalue("straybit_state") if request else None
+            where = self._fixture("straybit_state")
         except Exception as error:  # anything that a fixture raises
             return Failure(what=f"the fixture straybit_state failed: {type(error).__name__}: {error}")
         self.source = source_of(where) if where else None
@@ -106,25 +107,22 @@ class TestSteps:
         self, when: Literal["setup", "call", "teardown"], hook: Callable[..., object], **arguments: object
     ) -> Failure | None:
         """Run a step. It has passed only if pytest says so, which asks its plugins."""
-        known = len(self.insight.told)
+        known = len(self.insight.reported)
         call = pytest.CallInfo.from_call(lambda: hook(item=self.item, **arguments), when=when)
         report = self.item.ihook.pytest_runtest_makereport(item=self.item, call=call)
-        for error in self.insight.told[known:]:
-            return Failure(what=words_of(error))
+        for error in self.insight.reported[known:]:
+            return Failure(what=_describe(error))
         if report.skipped and not hasattr(report, "wasxfail"):
-            return Failure(what="skipped" if call.excinfo is None else words_of(call.excinfo.value))
+            return Failure(what="skipped" if call.excinfo is None else _describe(call.excinfo.value))
         return None
 
-    def _fixture(self, name: str, otherwise: Any) -> Any:  # noqa: ANN401 - any fixture
-        """Return the value of one of straybit's fixtures, or `otherwise` if it fails or the item has no fixtures."""
+    def _fixture(self, name: str) -> Any:  # noqa: ANN401 - any fixture
+        """Return the value of one of straybit's fixtures; None if the item has no fixtures."""
         request = getattr(self.item, "_request", None)
-        try:
-            return request.getfixturevalue(name) if request else otherwise
-        except Exception:  # a test may fail in any way, also while its fixtures are set up
-            return otherwise
+        return request.getfixturevalue(name) if request else None
 
 
-def words_of(error: BaseException) -> str:
+def _describe(error: BaseException) -> str:
     """Return the name of an exception, and the first line of its message."""
     text = " ".join(str(error).split("\n", 1)[0].split())
     text = text if len(text) <= LONGEST else text[: LONGEST - 3] + "..."

@@ -9,7 +9,6 @@ from straybit.check.coverage import MEANING, MessageCoverage, coverage_of, headl
 from straybit.check.findings import remedies, sentence, worst
 from straybit.check.notes import notes
 from straybit.check.result import Result
-from straybit.check.values import Protection
 
 WIDTH = 79
 NAME = 36
@@ -36,11 +35,11 @@ def result_lines(result: Result) -> Iterator[str]:
     yield "-" * WIDTH
     yield _line(coverage.total, coverage.total.name)
     yield ""
-    for verdict in (Protection.THROUGH, Protection.UNCLEAR):
+    for verdict, meaning in MEANING.items():
         names = list(names_of(coverage, verdict))
         if names:
             more = f"; and {len(names) - NAMES} more" if len(names) > NAMES else ""
-            yield from _wrap(f"{MEANING[verdict].capitalize()}: {'; '.join(names[:NAMES])}{more}.", indent="  ")
+            yield from _wrap(f"{meaning.capitalize()}: {'; '.join(names[:NAMES])}{more}.", indent="  ")
     found = worst(result.repetitions)
     for number, one in enumerate(found, 1):
         yield from _wrap(f"{number}. {sentence(one)}", indent="   ")
@@ -60,7 +59,8 @@ def shorten(names: Sequence[str]) -> list[str]:
 
 
 def _line(row: MessageCoverage, name: str) -> str:
-    counts = (row.flips, row.by_check, row.by_luck, row.returned + row.stored, row.hung, row.passed)
+    flips, by_check, by_luck, returned, stored, hung, passed = row.counts
+    counts = (flips, by_check, by_luck, returned + stored, hung, passed)
     cover = f"{row.percent:>5}%" if row.values else f"{'-':>6}"
     return f"{name:<{NAME}}" + "".join(f"{count:>6}" for count in counts) + cover
 

@@ -10,7 +10,7 @@ import msgspec
 
 from straybit.check.judge import Ending
 from straybit.check.plan import Shot
-from straybit.check.repetition import Repetition
+from straybit.check.result import Repetition
 
 ENOUGH = 5
 """Number of flips that must all be noticed before a value counts as protected, unless it has fewer plausible ones."""

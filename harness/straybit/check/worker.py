@@ -5,17 +5,16 @@ from __future__ import annotations
 import os
 import signal
 import time
-import warnings
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from multiprocessing.connection import Connection
-from typing import Any, cast
+from typing import cast
 
 import msgspec
 import pytest
 
 from straybit.check import forkserver
-from straybit.check.child import ChildPlugin, Order, StepCall, serve, silence
+from straybit.check.child import Order, StepCall, serve, silence
 from straybit.check.digests import FlippedBytes
 from straybit.check.forkserver import PytestForkServer
 from straybit.check.judge import Failure
@@ -25,8 +24,8 @@ from straybit.check.runner import CallTrace, OutOfTimeError
 from straybit.check.steps import INTERRUPT
 from straybit.state.facts import StateError, StoredFacts
 
-PROCESSES: pytest.StashKey[PytestForkServer | ChildPlugin] = pytest.StashKey()
-"""The key under which pytest's own process keeps the fork server, and a test process its plugin."""
+FORK_SERVER: pytest.StashKey[PytestForkServer] = pytest.StashKey()
+"""The key under which pytest's own process keeps the fork server."""
 
 CUT_S = 0.25
 """Time that a test gets to fail after its limit, once its connections are closed. Then it is interrupted."""
@@ -39,25 +38,6 @@ STEP_S = 600.0
 
 END_S = 30.0
 """Time limit for tearing down the fixtures of modules and of the session."""
-
-
-def close_processes(config: pytest.Config) -> None:
-    """End the fork server."""
-    found = config.stash.get(PROCESSES, None)
-    if isinstance(found, PytestForkServer):
-        found.close()
-
-
-def open_processes(config: pytest.Config) -> None:
-    """Start the fork server, unless this process checks nothing. This returns again in each test process."""
-    network = config.stash.get(NETWORK, None)
-    if network is None:
-        return
-    found = forkserver.start(network.enter_child)
-    if isinstance(found, PytestForkServer):
-        config.stash[PROCESSES] = found
-        return
-    config.stash[PROCESSES] = ChildPlugin(config, found)
 
 
 class _Process(msgspec.Struct, frozen=True):
@@ -182,21 +162,17 @@ class TestRunner:
 
     def _load(self) -> _Process:
         config = self.session.config
-        server: Any = config.stash[PROCESSES]
+        server = config.stash[FORK_SERVER]
         items = [item for item in self.session.items if item.nodeid in self.tests]
         paths = dict.fromkeys(str(item.path) for item in items)
         folder = config._tmp_path_factory.mktemp("straybit-check")  # type: ignore[attr-defined]  # pytest has no other way
         connection, pid = server.fork()
-        connection.send(
-            Order(seed=config.stash[SEED], tests=self.tests, paths=tuple(paths), basetemp=str(folder / "tmp"))
-        )
+        connection.send(Order(config.stash[SEED], self.tests, tuple(paths), basetemp=str(folder / "tmp")))
         return _Process(connection, pid, server.wait)
 
     def _copy(self) -> _Process:
         ours, theirs = forkserver.pipe()
-        with warnings.catch_warnings():
-            warnings.simplefilter("ignore", DeprecationWarning)  # a fork of a process that has threads
-            pid = os.fork()
+        pid = forkserver.fork()
         if pid:
             theirs.close()
             return _Process(ours, pid, lambda: os.waitpid(pid, 0))

@@ -29,8 +29,7 @@ from straybit.check.links import ProxyLinks, ProxyProcess
 from straybit.check.names import is_down
 from straybit.check.passed_on import as_a_whole, passed_on
 from straybit.check.plan import shots_of
-from straybit.check.repetition import Repetition
-from straybit.check.result import Result
+from straybit.check.result import Repetition, Result
 from straybit.check.safety import Permit
 from straybit.check.session import CheckSession
 from straybit.check.terminal import result_lines

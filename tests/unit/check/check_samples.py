@@ -3,7 +3,7 @@
 from straybit.check.judge import Ending, FlipEvidence
 from straybit.check.plan import Shot
 from straybit.check.reading import Closed, Exchange, Sent
-from straybit.check.repetition import Repetition
+from straybit.check.result import Repetition
 from straybit.report.values import ChangedValue
 from straybit_faults.wire import Direction, Field
 

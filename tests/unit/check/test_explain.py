@@ -12,9 +12,9 @@ from check_samples import exchange, reply
 
 from straybit.check import digests
 from straybit.check.digests import ChecksumWatch, Digests, damage_in, find_damage
-from straybit.check.explain import CHECKSUM, LISTED, SERVER, FlippedRun, explain
+from straybit.check.explain import CHECKSUM, LISTED, SERVER, explain
 from straybit.check.judge import Failure, FlipEvidence
-from straybit.check.runner import CallTrace
+from straybit.check.runner import CallTrace, SubjectRun
 
 DATA = b'0badc0de {"id": 4021, "item": "apples", "price": 19.99}'
 PRICE = DATA.index(b"19.99")
@@ -91,7 +91,7 @@ CRC = bytes.fromhex("0badc0de")
 
 def observed(*, wire=(), failure=FAILED, answer=DATA, noted=None, **seen):
     """One run with a flip."""
-    return FlippedRun(
+    return SubjectRun(
         evidence=FlipEvidence(delivered=True, wire=wire, failure=failure),
         exchange=exchange(reply("GET a", answer)),
         seen=CallTrace(noted=noted or Digests(of_damage=(b"else",), by_product=True), **seen),
@@ -123,7 +123,7 @@ def test_a_checksum_that_was_never_sent_is_no_check():
 def test_words_that_always_differ_prove_nothing():
     """Text that differs in every run, such as a time, is not evidence of a check."""
     first, second, third = (observed(texts=(f"at {second}",), noted=BELIEVED, reached=True) for second in range(3))
-    first = observed(texts=first.texts, reached=True)
+    first = observed(texts=first.seen.texts, reached=True)
     found = told(first, second, third)
     assert (found.check, found.is_wrong) == ("", True)
     assert told(first, second, first).check == CHECKSUM

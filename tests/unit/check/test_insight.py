@@ -30,6 +30,6 @@ def test_assertions_of_registered_helpers_belong_to_the_test(function, module, i
         try:
             module[function]("39.99", "19.99")
         except (AssertionError, KeyError) as error:
-            insight.told.append(error)
+            insight.reported.append(error)
     seen = insight.seen()
     assert (seen.is_own, not seen.raised) == (is_own, is_own)

@@ -6,9 +6,9 @@ import msgspec
 import pytest
 from check_samples import repetition
 
+from straybit.check.explain import explain_from_outside
 from straybit.check.findings import worst
 from straybit.check.judge import Ending, Failure, FlipEvidence, ending_of
-from straybit.check.outside import seen_from_outside
 from straybit.check.values import is_settled, judge_values
 from straybit.report.values import ChangedValue
 
@@ -18,7 +18,7 @@ ERROR_PAGE = ("127.0.0.1:80 answered with the error 501",)
 
 def ending(*, is_test=False, **evidence):
     """How a command ended."""
-    return ending_of(seen_from_outside(FlipEvidence(delivered=True, **evidence), WRONG, is_impartial=not is_test))
+    return ending_of(explain_from_outside(FlipEvidence(delivered=True, **evidence), WRONG, is_impartial=not is_test))
 
 
 @pytest.mark.parametrize(
@@ -53,7 +53,7 @@ def test_a_flip_that_changes_no_result_of_a_command_lets_nothing_through():
     """A flip without effect is harmless only if a command's whole result is compared; tests compare only a part."""
 
     def found(**known):
-        evidence = seen_from_outside(FlipEvidence(delivered=True), WRONG, **known)
+        evidence = explain_from_outside(FlipEvidence(delivered=True), WRONG, **known)
         one = msgspec.structs.replace(repetition(), evidence=evidence)
         assert is_settled([one])  # other values are worth more flips
         return bool(worst([one])), len(judge_values([one]))

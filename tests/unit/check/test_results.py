@@ -44,7 +44,7 @@ def test_coverage_is_the_share_of_protected_values():
         "price": "through",
         "item": "unclear",
     }
-    assert (found.total.flips, found.total.by_check, found.total.by_luck, found.total.percent) == (12, 10, 1, 33)
+    assert (*found.total.counts[:3], found.total.percent) == (12, 10, 1, 33)
     assert [row.name for row in found.rows] == ["GET order:* (reply)"]
     result = Result(seed=0, targets=(), repetitions=tuple(flips))
     assert headline(result, found) == "1 of 3 values are protected. 1 lets damage through, 1 is unclear."
@@ -60,7 +60,7 @@ def test_a_value_is_the_same_whichever_test_sends_it():
 def test_a_value_is_protected_if_a_command_refuses_every_flip():
     """A value is protected if a command, which knows no right values, refuses five flips; four may be chance."""
     refused = repetition(Ending.NOTICED, failure=Failure(what="exit code 1", notices=True), is_impartial=True)
-    assert [coverage_of([refused] * count).total.protected for count in (4, 5)] == [0, 1]
+    assert [coverage_of([refused] * count).total.count(Protection.PROTECTED) for count in (4, 5)] == [0, 1]
 
 
 def test_one_value_that_lets_damage_through_is_not_rounded_away():

@@ -3,6 +3,7 @@
 import time
 
 import msgspec
+import pytest
 from check_samples import exchange, reply, shot
 
 from straybit.check.coverage import coverage_of
@@ -84,11 +85,25 @@ class Unreadable(Damaged):
         return {"order:7": "19.99"}
 
 
+class Clock:
+    """Replaces the module `time`; only `sleep` moves it."""
+
+    now = 100.25
+    monotonic = time.monotonic
+
+    def time(self):
+        return self.now
+
+    def sleep(self, seconds):
+        self.now += seconds
+
+
 class Dated(Runner):
-    """A test that leaves the time behind, in seconds."""
+    """A test that takes `takes_s` on `clock`, and leaves the time behind, in seconds."""
 
     def state(self):
-        return {"order:7": "19.99", "written": str(int(time.time()))}
+        self.clock.sleep(self.takes_s)
+        return {"order:7": "19.99", "written": str(int(self.clock.now))}
 
 
 def recorded(kind, bad, state=None):
@@ -96,7 +111,7 @@ def recorded(kind, bad, state=None):
     links = Links()
     session = CheckSession(links, kind(links, bad))
     target = Candidate(test=TEST, kind=bad.kind, ordinal=0, sent=reply(bad.kind))
-    session.recordings[TEST] = Recording(test=TEST, exchanges=(exchange(),), took_s=0.1, targets=(target,))
+    session.recordings[TEST] = Recording(exchanges=(exchange(),), took_s=0.1, targets=(target,))
     session.states[TEST] = expect([state, state])
     return session
 
@@ -130,11 +145,15 @@ def test_data_that_stays_unreadable_after_a_flip_ends_only_that_test():
     assert [one.subject for one in session.skipped] == [TEST]
 
 
-def test_a_time_among_the_data_is_not_taken_for_damage():
-    """A stored time is recognised as varying, although unharmed runs may fall within one second."""
-    links = Links()
+@pytest.mark.parametrize(("takes_s", "ends"), [(0, 101), (1, 104.25)])
+def test_a_time_among_the_data_is_not_taken_for_damage(monkeypatch, takes_s, ends):
+    """A stored time is recognised as varying. The check waits only if unharmed runs fall within one second."""
+    links, clock = Links(), Clock()
+    monkeypatch.setattr("straybit.check.session.time", clock)
     session = CheckSession(links, Dated(links, shot()))
+    session.runner.clock, session.runner.takes_s = clock, takes_s
     session.record([TEST])
+    assert clock.now == ends
     assert session.states[TEST].facts == {"order:7": "19.99"}
     assert session.states[TEST].varying == {"written"}
 

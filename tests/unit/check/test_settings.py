@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from straybit.check.options import CHECK_OPTIONS, SEED, dest
-from straybit.check.settings import read_settings
+from straybit.check.settings import CheckSettings
 
 
 @pytest.fixture
@@ -23,7 +23,7 @@ def read(tmp_path):
         )
         if worker is not None:
             config.workerinput = {"workerid": worker, "workercount": 3}
-        return read_settings(config)
+        return CheckSettings(config)
 
     return _read
 
