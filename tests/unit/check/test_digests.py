@@ -13,7 +13,7 @@ from straybit.check.digests import WATCH, damage_in, find_damage
 
 MESSAGE = b'{"id": 4021, "price": 19.99, "note": "ring twice"}'
 AT = MESSAGE.index(b"9.99")
-LARGE = 40_000_000
+LARGE = 12_000_000
 
 NUMBERS = [
     ("zlib.crc32", zlib.crc32, ()),
@@ -99,6 +99,6 @@ def test_a_large_body_is_not_copied(wrapped):
     try:
         with believing(body, at):
             assert (md5(changed).digest() if wrapped == "md5" else crc32(changed)) == wanted
-        assert tracemalloc.get_traced_memory()[1] < LARGE / 10
+        assert tracemalloc.get_traced_memory()[1] < LARGE / 3
     finally:
         tracemalloc.stop()

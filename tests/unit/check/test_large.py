@@ -36,30 +36,35 @@ class Shop(BaseHTTPRequestHandler):
         pass
 
 
-@pytest.fixture
+@pytest.fixture(scope="module")
+def links():
+    """One proxy for all tests."""
+    with closing(ProxyProcess()) as proxy:
+        yield ProxyLinks(proxy.address)
+
+
+@pytest.fixture(scope="module")
 def shop():
     """The port of the server."""
     with ThreadingHTTPServer(("127.0.0.1", 0), Shop) as server:
-        threading.Thread(target=server.serve_forever).start()
+        threading.Thread(target=server.serve_forever, args=(0.01,)).start()
         yield server.server_port
         server.shutdown()
 
 
 @pytest.mark.parametrize("path", ["/large", "/chunked"])
-def test_only_the_beginning_of_a_large_body_is_recorded(shop, path):
+def test_only_the_beginning_of_a_large_body_is_recorded(links, shop, path):
     """The next answer on the same connection is found all the same."""
-    with closing(ProxyProcess()) as proxy:
-        links = ProxyLinks(proxy.address)
-        with closing(http.client.HTTPConnection(*links.through("127.0.0.1", shop), timeout=60)) as client:
-            for wanted in (path, "/price"):
-                client.request("GET", wanted)
-                client.getresponse().read()
-            recorded = sum(len(passage.data) for passage in links.server.traffic().passages)
-            messages = links.exchange(0.0).messages
+    with closing(http.client.HTTPConnection(*links.through("127.0.0.1", shop), timeout=60)) as client:
+        for wanted in (path, "/price"):
+            client.request("GET", wanted)
+            client.getresponse().read()
+        passages = links.passages()
+    messages = links.read(passages).messages
     assert [(message.kind, message.identity) for message in messages] == [
         (kind, f"GET {wanted}") for wanted in (path, "/price") for kind in ("request", "reply")
     ]
     assert b"0123456789abcdef" in messages[1].data
     assert len(messages[1].data) < SIZE / 20
     assert messages[3].data.endswith(b"19.99")
-    assert recorded < SIZE / 20
+    assert sum(len(passage.data) for passage in passages) < SIZE / 20

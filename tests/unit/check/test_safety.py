@@ -4,12 +4,15 @@ import errno
 import json
 import socket
 import threading
+from contextlib import closing
 from datetime import UTC, datetime, timedelta
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from types import SimpleNamespace
 
 import pytest
 
 from straybit.check import names, safety
+from straybit.check.links import ProxyProcess
 from straybit.check.names import display_name, is_down, is_gone, is_open, link_names
 from straybit.check.network import RedirectedNetwork
 from straybit.check.safety import Permit
@@ -29,12 +32,21 @@ def listening():
         server.close()
 
 
+@pytest.fixture(scope="module")
+def proxy():
+    """One proxy process for all tests, which they cannot stop."""
+    with closing(ProxyProcess()) as process:
+        yield SimpleNamespace(address=process.address, close=lambda: None)
+
+
 @pytest.fixture
-def network():
-    """All connections of this process lead through it."""
-    network = RedirectedNetwork(Permit())
-    yield network
-    network.close()
+def network(proxy, monkeypatch):
+    """All connections of this process lead through it. It has no links at first."""
+    monkeypatch.setattr("straybit.check.network.ProxyProcess", lambda: proxy)
+    with closing(RedirectedNetwork(Permit())) as network:
+        yield network
+    for link in network.links.server.proxies():
+        network.links.server.delete(link)
 
 
 def connect(server):
@@ -78,7 +90,7 @@ def engine(monkeypatch):
             pass
 
     with ThreadingHTTPServer(("127.0.0.1", 0), Api) as server:
-        threading.Thread(target=server.serve_forever).start()
+        threading.Thread(target=server.serve_forever, args=(0.01,)).start()
         monkeypatch.setenv("DOCKER_HOST", f"tcp://127.0.0.1:{server.server_port}")
         yield
         server.shutdown()
