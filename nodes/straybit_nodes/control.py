@@ -76,19 +76,20 @@ class Node(Protocol):
         """Start the node; `contacts` limits which members are contacted first."""
 
 
+async def state_after(node: Node, change: Awaitable[None]) -> object:
+    """Wait for `change`, and return the answer that reports the node's new state."""
+    await change
+    return {"state": node.state}
+
+
 def control_routes(name: str, node: Node) -> Routes:
     """Return the routes that every node has in addition to /metrics."""
-
-    async def state_after(change: Awaitable[None]) -> object:
-        await change
-        return {"state": node.state}
-
     return {
         ("GET", "/healthz"): lambda _: {"name": name, "state": node.state},
         ("GET", "/view"): lambda _: node.view(),
-        ("POST", "/stop"): lambda _: state_after(node.stop()),
-        ("POST", "/clear"): lambda _: state_after(node.clear()),
-        ("POST", "/resume"): lambda ask: state_after(node.resume(ask.get("contacts", tuple[str, ...] | None))),
+        ("POST", "/stop"): lambda _: state_after(node, node.stop()),
+        ("POST", "/clear"): lambda _: state_after(node, node.clear()),
+        ("POST", "/resume"): lambda ask: state_after(node, node.resume(ask.get("contacts", tuple[str, ...] | None))),
     }
 
 

@@ -1,10 +1,10 @@
-"""A node's metrics. Each node has its own registry, so that several can run in one process."""
+"""A node's metrics. Each node has its own instead of the global registry, so that several can run in one process."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 
-from prometheus_client import CollectorRegistry, generate_latest
+from prometheus_client import generate_latest
 from prometheus_client.core import CounterMetricFamily
 from prometheus_client.registry import Collector
 
@@ -35,8 +35,6 @@ class Metrics(Collector):
         }
         self.update: Callable[[], None] = lambda: None
         """Called before the metrics are read, to copy totals that are kept elsewhere."""
-        self.registry = CollectorRegistry()
-        self.registry.register(self)
 
     def count(self, name: str, *labels: str) -> None:
         """Add 1 to a metric. Raises KeyError if there is none of that name."""
@@ -44,7 +42,7 @@ class Metrics(Collector):
 
     def text(self) -> bytes:
         """Return all metrics in Prometheus' text format."""
-        return generate_latest(self.registry)
+        return generate_latest(self)
 
     def collect(self) -> Iterator[CounterMetricFamily]:
         """See Collector."""

@@ -33,13 +33,12 @@ _SEALED = 1
 
 
 class ValidFrame(msgspec.Struct, frozen=True):
-    """A valid frame; `crc` is the CRC32C of its raw bytes, `size` their number."""
+    """A valid frame; `crc` is the CRC32C of its raw bytes."""
 
     kind: str
     sender: str
     message: m.Message
     crc: int
-    size: int
 
 
 class Bad(msgspec.Struct, frozen=True):
@@ -78,16 +77,13 @@ def encode(message: m.Message, sender: str, *, sealed: bool) -> bytes:
         body = _pack_body(message)
         flags = _SEALED if sealed else 0
         head = (MAGIC, PROTOCOL, BODIES[kind].type, flags, 0, len(body))
-        frame = _HEADER.pack(*head, 0, 0, _pack_name(sender)) + body
+        frame = bytearray(_HEADER.pack(*head, 0, 0, _pack_name(sender)) + body)
     except struct.error as error:
         raise ValueError(f"{kind} message does not fit its frame: {error}") from error
     if len(body) > MAX_BODY:
         raise ValueError(f"a {kind} message of {len(body)} bytes is over the bound of {MAX_BODY}")
-    if not sealed:
-        return frame
-    made = bytearray(frame)
-    reseal(made)
-    return bytes(made)
+    reseal(frame)
+    return bytes(frame)
 
 
 def _guard(frame: bytes | bytearray) -> bytes:
@@ -158,7 +154,7 @@ class Framer:
             if stored != right or not raw[_FLAGS_AT] & _SEALED:
                 return self._bad("gossip-crc", f"checksum {stored:08x}, bytes have {right:08x}", raw)
         try:
-            return ValidFrame(*_parse(raw), google_crc32c.value(raw), len(raw))
+            return _parse(raw)
         except _Malformed as error:
             return self._bad("parse", str(error), raw)
 
@@ -206,14 +202,14 @@ def _unpack_name(packed: bytes) -> str:
     return found[1].decode()
 
 
-def _parse(raw: bytes) -> tuple[str, str, m.Message]:
+def _parse(raw: bytes) -> ValidFrame:
     magic, protocol, number, *_, sender = _HEADER.unpack_from(raw)
     if magic != MAGIC or protocol != PROTOCOL:
         raise _Malformed(f"magic {magic.hex()} or protocol {protocol} is not ours")
     body = BY_TYPE.get(number)
     if body is None:
         raise _Malformed(f"there is no type {number}")
-    return body.kind, _unpack_name(sender), _unpack_body(body, raw)
+    return ValidFrame(body.kind, _unpack_name(sender), _unpack_body(body, raw), google_crc32c.value(raw))
 
 
 def _unpack_body(body: Body, raw: bytes) -> m.Message:

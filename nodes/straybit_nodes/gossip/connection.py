@@ -1,12 +1,14 @@
-"""A TCP connection that carries gossip frames, as an asyncio protocol."""
+"""A TCP connection that carries gossip frames, as an asyncio protocol, and a record of the frames that arrived."""
 
 from __future__ import annotations
 
 import asyncio
-from typing import Protocol
+from collections import deque
+from typing import Any, Protocol
 
 from straybit_nodes.gossip.codec import Bad, Framer, ValidFrame
 
+FRAMES_KEPT = 4096
 _UNREAD_MAX = 4 << 20
 """Maximum number of bytes waiting for a peer that does not read; beyond that, it is disconnected."""
 
@@ -49,12 +51,11 @@ class GossipConnection(asyncio.Protocol):
         if frames:
             self._owner.on_frames(self, frames)
 
-    def eof_received(self) -> bool:
+    def eof_received(self) -> None:
         """See asyncio.Protocol."""
         bad = self._framer.end()
         if bad is not None:
             self._owner.on_frames(self, [bad])
-        return False
 
     def connection_lost(self, exc: Exception | None) -> None:
         """See asyncio.Protocol."""
@@ -68,3 +69,21 @@ class GossipConnection(asyncio.Protocol):
         self.transport.write(frame)
         if self.transport.get_write_buffer_size() > _UNREAD_MAX:
             self.transport.abort()
+
+
+class FrameRing:
+    """The last `FRAMES_KEPT` frames that a node received, even refused ones; they prove that a fault had an effect."""
+
+    def __init__(self) -> None:
+        self._frames: deque[dict[str, Any]] = deque(maxlen=FRAMES_KEPT)
+        self._next = 0
+
+    def add(self, frame: ValidFrame | Bad, now: float) -> None:
+        """Add a frame; `now` is on the monotonic clock."""
+        seen = {"seq": self._next, "t": now, "from": frame.sender, "kind": frame.kind, "crc": frame.crc}
+        self._next += 1
+        self._frames.append(seen)
+
+    def since(self, number: int) -> dict[str, Any]:
+        """Return `{"next", "frames"}`: the frames from sequence number `number` on."""
+        return {"next": self._next, "frames": [frame for frame in self._frames if frame["seq"] >= number]}

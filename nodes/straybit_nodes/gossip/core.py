@@ -20,7 +20,7 @@ These verifications fill the slots, and requests wait behind them for longer tha
 from __future__ import annotations
 
 import struct
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from random import Random
 from zlib import crc32
 
@@ -31,9 +31,7 @@ from straybit_nodes.gossip import messages as m
 from straybit_nodes.gossip.bounds import Bounds
 from straybit_nodes.gossip.checks import Checks
 from straybit_nodes.gossip.codec import Bad
-from straybit_nodes.gossip.effects import Outbox
 from straybit_nodes.gossip.jobs import Jobs
-from straybit_nodes.gossip.messages import LEFT, UP
 from straybit_nodes.gossip.own import Origin, OwnEntry
 from straybit_nodes.gossip.peers import Peers
 from straybit_nodes.gossip.places import Job
@@ -41,17 +39,11 @@ from straybit_nodes.gossip.rules import Rules
 from straybit_nodes.gossip.seal import Seals
 from straybit_nodes.gossip.silence import Silence
 from straybit_nodes.gossip.sync import Sync
-from straybit_nodes.gossip.timers import Due, Timers
+from straybit_nodes.gossip.timers import Timers
 from straybit_nodes.gossip.view import EntryTable
 
-__all__ = ["ANSWER_FACTOR", "IDLE_FACTOR", "LEAVE_FANOUT", "TOMBSTONE_BEATS", "Core", "Origin"]
+__all__ = ["IDLE_FACTOR", "LEAVE_FANOUT", "TOMBSTONE_BEATS", "Core", "Origin"]
 
-ANSWER_FACTOR = 2
-"""Time for a connected peer to answer, in connect timeouts: the peer is alive, but may be slow or paused.
-
-If a slow peer were treated like one that cannot be reached, a busy machine alone could cause the collapse of July 2008.
-A higher value suits a machine that is short of processor time; a lower one detects paused servers sooner.
-"""
 IDLE_FACTOR = 4
 """Time after which a silent inbound connection is closed, in connect timeouts."""
 LEAVE_FANOUT = 3
@@ -81,8 +73,8 @@ class Core:
         self.rules = rules
         self.view = EntryTable(_memory_id(origin, now))
         self.peers = Peers(origin.name, members, self.view, rng)
-        self.out = Outbox()
-        self.timers = Timers(self._is_live)
+        self.out = fx.Outbox()
+        self.timers = Timers()
         self.jobs = Jobs(origin, self.peers, rules, defences, self.out, self.timers)
         self._checks = Checks(
             Seals(origin.key) if "entry-digest" in defences else None,
@@ -92,7 +84,7 @@ class Core:
         self.own = OwnEntry(origin, self._checks.seal)
         self._rng = rng
         self._era = 0
-        """Increases when ticks are switched or the member stops, which cancels earlier ROUND and BEAT timers."""
+        """Increases when ticks are switched or the member stops, which ends the timed rounds and heartbeats."""
         self._ticks = False
         self._inbound: dict[int, tuple[str, int] | None] = {}
         """Inbound connections; once a digest is answered, each has its peer and the `upto` of the answer."""
@@ -114,8 +106,8 @@ class Core:
     def resume(self, now: float, contacts: Iterable[str] | None = None, *, ticks: bool = True) -> None:
         """Start. `contacts` limits the configured members to contact before they are in the view; None allows all."""
         self.jobs.start()
-        if self.own.status == LEFT:
-            self.own.status, self.own.generation = UP, self.own.generation + 1
+        if self.own.status == m.LEFT:
+            self.own.status, self.own.generation = m.UP, self.own.generation + 1
             self._adopt_own(self.own.first())
         self.peers.limit(contacts)
         self.tick(now, on=ticks)
@@ -127,8 +119,8 @@ class Core:
         self._era += 1
         self._ticks = on
         if on and self.jobs.running:
-            self.timers.add(now + self._rng.random() * self.rules.gossip_interval_s, Due.ROUND, self._era)
-            self.timers.add(now + self._rng.random() * self.rules.heartbeat_interval_s, Due.BEAT, self._era)
+            self._repeat(self._round, self.rules.gossip_interval_s, now)
+            self._repeat(self._beat, self.rules.heartbeat_interval_s, now)
 
     def stop(self, now: float) -> None:
         """Stop: close all connections and deny pending requests for slots."""
@@ -142,42 +134,31 @@ class Core:
         """Forget all entries and marks, and create the own entry again. Raises ValueError while running."""
         if self.jobs.running:
             raise ValueError(f"{self.name} is running; stop it before its state is cleared")
-        for each in (self.view, self.jobs.suspicion, self._changed, self._sync, self._silence, self._tombstones):
+        for each in (self.view, self.jobs.marks, self.jobs.damping, self._changed):
             each.clear()
+        self._sync = Sync(self.name, self.view)
+        self._silence, self._tombstones = Silence(), Silence()
         self.peers.changed()
         self._adopt_own(self.own.first())
         self._push(replace=True)
 
     def wake(self, now: float) -> None:
         """Handle all timers that are due."""
-        while (due := self.timers.pop(now)) is not None:
-            what, number = due
-            match what:
-                case Due.ROUND:
-                    self.timers.add(now + self.rules.gossip_interval_s, Due.ROUND, number)
-                    self.jobs.round(now)
-                    self._push()
-                case Due.BEAT:
-                    self.timers.add(now + self.rules.heartbeat_interval_s, Due.BEAT, number)
-                    self.heartbeat()
-                    self._look_for_silent(now)
-                case Due.VERIFY:
-                    peer, retries = self.jobs.verifications.pop(number)
-                    self.jobs.verify(peer, retries, now)
-                case Due.CONNECT | Due.ANSWER | Due.IDLE:
-                    why = {Due.CONNECT: "nobody there", Due.ANSWER: "no answer in time", Due.IDLE: "silent"}[what]
-                    self._cut(number, now, why)
+        self.timers.run(now)
 
-    def _is_live(self, due: Due, number: int) -> bool:
-        """Return whether a timer is still needed."""
-        if due is Due.ROUND or due is Due.BEAT:
-            return number == self._era
-        if due is Due.IDLE:
-            return number in self._inbound and number not in self.subscribers
-        if due is Due.VERIFY:
-            return number in self.jobs.verifications
-        job = self.jobs.places.busy.get(number)
-        return job is not None and not job.granted and job.connected == (due is Due.ANSWER)
+    def _repeat(self, action: Callable[[float], None], interval_s: float, now: float) -> None:
+        """Call `action` at a random time within one interval, and then after each interval until this era ends."""
+        era = self._era
+
+        def again(later: float) -> None:
+            self.timers.add(later + interval_s, again, needed=lambda: era == self._era)
+            action(later)
+
+        self.timers.add(now + self._rng.random() * interval_s, again, needed=lambda: era == self._era)
+
+    def _round(self, now: float) -> None:
+        self.jobs.round(now)
+        self._push()
 
     # The member's own entry
 
@@ -204,7 +185,7 @@ class Core:
         if not self.jobs.running:
             raise ValueError(f"{self.name} is not running; resume it before it leaves")
         self.own.left += 1
-        self.originate(LEFT)
+        self.originate(m.LEFT)
         return self.peers.audience(self.name, LEAVE_FANOUT, self.jobs.marks)
 
     def _adopt_own(self, entry: m.GossipEntry) -> None:
@@ -237,9 +218,10 @@ class Core:
                 view.put(entry)
                 self._changed[owner] = None
                 heard(owner)
-                if held is None or LEFT in (held.status, entry.status):
+                if held is None or m.LEFT in (held.status, entry.status):
                     self._update_membership(entry)
-            if owner in marks and entry.status != LEFT and self.jobs.suspicion.news(entry):
+            newer_than_mark = owner in marks and (entry.generation, entry.version) > marks[owner]
+            if newer_than_mark and entry.status != m.LEFT and self.rules.reopen_on_news:
                 self.jobs.reopen(owner, now)
             urgent = urgent or held is None or held.address != entry.address or held.status != entry.status
         if urgent or not self._ticks:  # other changes wait for the next round
@@ -250,7 +232,7 @@ class Core:
         """Handle the new entry of a member that joined, left or returned."""
         owner = entry.owner
         self.peers.changed()
-        if entry.status == LEFT:
+        if entry.status == m.LEFT:
             self._tombstones.heard(owner)
             self._silence.forget(owner)
             self._sync.forget(owner)
@@ -258,8 +240,9 @@ class Core:
         else:
             self._tombstones.forget(owner)
 
-    def _look_for_silent(self, now: float) -> None:
-        """Contact members that have been silent for too long, and forget members that left long ago."""
+    def _beat(self, now: float) -> None:
+        """Make a heartbeat, contact members that have been silent for too long, and forget those that left long ago."""
+        self.heartbeat()
         self._silence.beat += 1
         self._tombstones.beat += 1
         for peer in self._silence.overdue(self.rules.silent_after):
@@ -289,7 +272,11 @@ class Core:
         conn = self.out.number()
         if self.jobs.running:
             self._inbound[conn] = None
-            self.timers.add(now + IDLE_FACTOR * self.rules.connect_timeout_s, Due.IDLE, conn)
+            self.timers.add(
+                now + IDLE_FACTOR * self.rules.connect_timeout_s,
+                lambda _: self._finish(conn),
+                needed=lambda: conn in self._inbound and conn not in self.subscribers,
+            )
         else:
             self.out.add(fx.Close(conn))
         return conn
@@ -300,8 +287,7 @@ class Core:
         if job is None:
             self.out.add(fx.Close(conn))
             return
-        job.connected = True
-        self.timers.add(now + ANSWER_FACTOR * self.rules.connect_timeout_s, Due.ANSWER, conn)
+        self.jobs.connected(job, now)
         if job.about is not None:
             self.out.add(fx.Send(conn, m.Failed(*job.about)))
         else:
@@ -338,7 +324,7 @@ class Core:
         elif conn in self.subscribers:
             self.serve(conn, message, now)
         elif conn in self._inbound:
-            if self.jobs.suspicion.contact(sender):
+            if sender in self.jobs.marks and self.rules.reopen_on_contact:
                 self.jobs.reopen(sender, now)
             self._answer(conn, sender, message, now, crc)
 
@@ -356,8 +342,7 @@ class Core:
                 self.out.add(fx.Close(job.id))
                 self.jobs.leave(job, now)
             case _:
-                self.out.add(fx.Close(job.id))
-                self.jobs.failed(job, now, f"answered with {m.KIND_OF[type(message)]}")
+                self.jobs.abort(job, now, f"answered with {m.KIND_OF[type(message)]}")
 
     def _answer(self, conn: int, sender: str, message: m.Message, now: float, crc: int) -> None:
         """Answer a message on a connection that another member opened."""
@@ -374,7 +359,7 @@ class Core:
                 if (pending := self._inbound[conn]) is not None:
                     self._sync.end(*pending, message, whole=whole)
                 self._finish(conn)
-            case m.Failed(owner, _, _):
+            case m.Failed(owner):
                 self.out.add(fx.Send(conn, m.Ok()))
                 self._finish(conn)
                 self.jobs.check_rumour(owner, now)

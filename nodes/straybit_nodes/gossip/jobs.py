@@ -4,14 +4,20 @@ from __future__ import annotations
 
 from straybit_nodes.gossip import effects as fx
 from straybit_nodes.gossip.alarm import FailureAlarm
-from straybit_nodes.gossip.effects import Outbox
+from straybit_nodes.gossip.damping import Damping
 from straybit_nodes.gossip.messages import Denied, Granted, Reason
 from straybit_nodes.gossip.own import Origin
 from straybit_nodes.gossip.peers import Peers
 from straybit_nodes.gossip.places import Job, Places, Work
 from straybit_nodes.gossip.rules import Rules
-from straybit_nodes.gossip.suspicion import Suspicion
-from straybit_nodes.gossip.timers import Due, Timers
+from straybit_nodes.gossip.timers import Timers
+
+ANSWER_FACTOR = 2
+"""Time for a connected peer to answer, in connect timeouts: the peer is alive, but may be slow or paused.
+
+If a slow peer were treated like one that cannot be reached, a busy machine alone could cause the collapse of July 2008.
+A higher value suits a machine that is short of processor time; a lower one detects paused servers sooner.
+"""
 
 
 class Jobs:
@@ -22,15 +28,16 @@ class Jobs:
     """
 
     def __init__(
-        self, origin: Origin, peers: Peers, rules: Rules, defences: frozenset[str], out: Outbox, timers: Timers
+        self, origin: Origin, peers: Peers, rules: Rules, defences: frozenset[str], out: fx.Outbox, timers: Timers
     ) -> None:
         self.running = False
         self.places = Places(rules.slots, rules.queue)
-        self.suspicion = Suspicion(rules, defences)
-        self.marks = self.suspicion.marks
+        self.damping = Damping(on="failed-peer-damping" in defences)
+        self.marks: dict[str, tuple[int, int]] = {}
+        """The failed peers, each with the (generation, version) it was known by when it failed."""
         self.exchanges = {"ok": 0, "failed": 0}
-        self.verifications: dict[int, tuple[str, int]] = {}
-        """Peer and remaining retries of each scheduled verification."""
+        self._verifications: dict[int, str] = {}
+        """The peer of each scheduled verification, by its number."""
         self._alarm = FailureAlarm()
         self._raises_alarms = "gossip-alarm" in defences
         self._origin = origin
@@ -92,9 +99,23 @@ class Jobs:
             self._out.add(fx.Close(job.id))
             self._report_failure(job, Reason.STOPPED, "stopped")
         self._tickets.clear()
-        self.verifications.clear()
+        self._verifications.clear()
 
     # Failures, marks, and verifications
+
+    def connected(self, job: Job, now: float) -> None:
+        """Handle an established connection: the peer now has a limited time to answer."""
+        job.connected = True
+        self._timers.add(
+            now + ANSWER_FACTOR * self._rules.connect_timeout_s,
+            lambda later: self.abort(job, later, "no answer in time"),
+            needed=lambda: job.id in self.places.busy and not job.granted,
+        )
+
+    def abort(self, job: Job, now: float, why: str) -> None:
+        """Close the connection of a job, and handle its exchange as failed."""
+        self._out.add(fx.Close(job.id))
+        self.failed(job, now, why)
 
     def succeeded(self, job: Job, now: float) -> None:
         """Handle a successful exchange."""
@@ -119,13 +140,11 @@ class Jobs:
         self.marks[job.peer] = known
         if self._origin.balancer:
             return
-        if self._rules.tell_count and self.suspicion.may("tell", job.peer, now):
+        if self._rules.tell_count and self.damping.may("tell", job.peer, now):
             for target in self._peers.audience(job.peer, self._rules.tell_count, self.marks):
                 self._enter(Job(self._out.number(), Work.TELL, target, about=(job.peer, *known)), now)
-        if job.retries > 0 and len(self.verifications) < self.places.queue:
-            number = self._out.number()
-            self.verifications[number] = (job.peer, job.retries - 1)
-            self._timers.add(now + self._rules.verify_after_s, Due.VERIFY, number)
+        if job.retries > 0 and len(self._verifications) < self.places.queue:
+            self._verify_later(job.peer, job.retries - 1, now)
 
     def check_rumour(self, peer: str, now: float) -> None:
         """Handle a message from another member that it could not reach `peer`."""
@@ -134,21 +153,30 @@ class Jobs:
 
     def reopen(self, peer: str, now: float) -> None:
         """Verify `peer`, which was marked as failed but has shown a sign of life."""
-        if self.suspicion.may("reopen", peer, now):
+        if self.damping.may("reopen", peer, now):
             self._unmark(peer)
             self.verify(peer, self._rules.verify_retries, now)
 
     def verify(self, peer: str, retries: int, now: float) -> None:
         """Exchange with `peer` to check whether it is up; balancers leave this to other members."""
-        if self.running and not self._origin.balancer and self.suspicion.may("verify", peer, now):
+        if self.running and not self._origin.balancer and self.damping.may("verify", peer, now):
             self._enter(Job(self._out.number(), Work.VERIFY, peer, retries), now)
 
     def settle(self, peer: str) -> None:
         """Remove the mark of a peer that answered or left, and cancel its verifications."""
         self._unmark(peer)
-        for number in [each for each, (about, _) in self.verifications.items() if about == peer]:
-            del self.verifications[number]
+        for number in [each for each, about in self._verifications.items() if about == peer]:
+            del self._verifications[number]
         self.places.drop(Work.VERIFY, peer)
+
+    def _verify_later(self, peer: str, retries: int, now: float) -> None:
+        number = self._out.number()
+        self._verifications[number] = peer
+        self._timers.add(
+            now + self._rules.verify_after_s,
+            lambda later: self.verify(self._verifications.pop(number), retries, later),
+            needed=lambda: number in self._verifications,
+        )
 
     def _unmark(self, peer: str) -> None:
         if self.marks.pop(peer, None) is not None:
@@ -178,7 +206,11 @@ class Jobs:
 
     def _begin(self, job: Job, now: float) -> None:
         self._out.add(fx.Connect(job.id, self._peers.address(job.peer) or 0))
-        self._timers.add(now + self._rules.connect_timeout_s, Due.CONNECT, job.id)
+        self._timers.add(
+            now + self._rules.connect_timeout_s,
+            lambda later: self.abort(job, later, "nobody there"),
+            needed=lambda: job.id in self.places.busy and not job.connected and not job.granted,
+        )
 
     def _grant(self, job: Job, address: int) -> None:
         assert job.ticket is not None

@@ -29,11 +29,8 @@ class Kept:
         began, *last = _FORMAT.unpack_from(self._map)
         self._began = began or machine.time_ns() / 1e9
         self.last = Keep(*last)
-
-    @property
-    def age_s(self) -> float:
-        """Return the seconds since the first start according to the wall clock; never negative."""
-        return max(machine.time_ns() / 1e9 - self._began, 0.0)
+        self.age_s = max(machine.time_ns() / 1e9 - self._began, 0.0)
+        """Seconds from the first start to this one according to the wall clock."""
 
     def keep(self, values: Keep) -> None:
         """Store new values; the time of the first start does not change."""

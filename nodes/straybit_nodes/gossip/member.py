@@ -13,15 +13,14 @@ from typing import Any
 
 from straybit_nodes import machine
 from straybit_nodes.config import NodeConfig
-from straybit_nodes.control import Ask, BadCommandError, Routes
+from straybit_nodes.control import Ask, BadCommandError, Routes, state_after
 from straybit_nodes.edges import Edges
 from straybit_nodes.gossip import effects as fx
 from straybit_nodes.gossip.codec import Bad, ValidFrame, encode
-from straybit_nodes.gossip.connection import GossipConnection
+from straybit_nodes.gossip.connection import FrameRing, GossipConnection
 from straybit_nodes.gossip.core import Core, Origin
 from straybit_nodes.gossip.kept import Kept
 from straybit_nodes.gossip.messages import KIND_OF, Message
-from straybit_nodes.gossip.ring import FrameRing
 from straybit_nodes.gossip.seal import key_of
 from straybit_nodes.gossip.tickets import Tickets
 from straybit_nodes.gossip.view import format_entry
@@ -142,12 +141,7 @@ class GossipMember:
 
     def routes(self) -> Routes:
         """Return the control port's routes of a gossip node."""
-
-        async def leave(_: Ask) -> object:
-            await self.leave()
-            return {"state": self.state}
-
-        return {**member_routes(self), ("POST", "/leave"): leave}
+        return {**member_routes(self), ("POST", "/leave"): lambda _: state_after(self, self.leave())}
 
     def entries(self) -> dict[str, dict[str, int]]:
         """Return the known entries of all members, including this one."""
@@ -330,7 +324,7 @@ class GossipMember:
         totals["detections"] = {(defence,): total for defence, total in out.detections.items()}
         totals["exchanges"] = {(result,): total for result, total in jobs.exchanges.items()}
         totals["slot_seconds"] = {(work,): total for work, total in jobs.places.spent(machine.monotonic()).items()}
-        totals["failed_talk"] = {**jobs.suspicion.talk}
+        totals["failed_talk"] = {**jobs.damping.talk}
 
     def _set_state(self, state: str) -> None:
         if self.state != state:

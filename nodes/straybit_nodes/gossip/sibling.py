@@ -11,9 +11,8 @@ from straybit_nodes.background import Background
 from straybit_nodes.config import NodeConfig
 from straybit_nodes.edges import Edges
 from straybit_nodes.gossip.codec import Bad, ValidFrame, encode
-from straybit_nodes.gossip.connection import GossipConnection
+from straybit_nodes.gossip.connection import FrameRing, GossipConnection
 from straybit_nodes.gossip.messages import GossipEntry, Message, StateMessage, Subscribe
-from straybit_nodes.gossip.ring import FrameRing
 from straybit_nodes.gossip.seal import Seals, key_of
 from straybit_nodes.gossip.tickets import Tickets
 from straybit_nodes.gossip.view import format_entry

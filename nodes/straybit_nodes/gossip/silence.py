@@ -25,10 +25,6 @@ class Silence:
         """Stop tracking `owner`."""
         self._heard.pop(owner, None)
 
-    def clear(self) -> None:
-        """Stop tracking all owners."""
-        self._heard.clear()
-
     def overdue(self, beats: int) -> list[str]:
         """Return the owners without news for `beats` heartbeats; each is reported again only after as many more."""
         due = list(takewhile(lambda owner: self.beat - self._heard[owner] >= beats, self._heard))

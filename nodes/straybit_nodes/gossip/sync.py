@@ -78,11 +78,6 @@ class Sync:
         self._told.pop(peer, None)
         self._heard.pop(peer, None)
 
-    def clear(self) -> None:
-        """Forget all marks."""
-        self._told.clear()
-        self._heard.clear()
-
     def _compare(self, digest: Digest) -> tuple[set[str], list[GossipEntry], list[str]]:
         """Return the owners of the rows, the entries that are newer here, and the owners whose entries are newer there.
 

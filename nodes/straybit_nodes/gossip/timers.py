@@ -3,52 +3,39 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from enum import IntEnum
 from heapq import heappop, heappush
-
-
-class Due(IntEnum):
-    """The purpose of a timer; the comments say what its number refers to."""
-
-    ROUND = 1  # period in which ticks are on
-    BEAT = 2  # period in which ticks are on
-    CONNECT = 3  # job that is connecting
-    ANSWER = 4  # job that waits for its peer's answer
-    VERIFY = 5  # verification
-    IDLE = 6  # inbound connection
+from itertools import count
 
 
 class Timers:
-    """`live` returns whether a (due, number) is still needed; other timers are removed without waking the core."""
+    """Actions that are due at certain times. Timers are never cancelled: each says whether it is still needed."""
 
-    def __init__(self, live: Callable[[Due, int], bool]) -> None:
-        self._live = live
-        self._heap: list[tuple[float, int, Due, int]] = []
-        self._seq = 0
+    def __init__(self) -> None:
+        self._heap: list[tuple[float, int, Callable[[float], None], Callable[[], bool]]] = []
+        self._order = count()
 
-    def add(self, at: float, due: Due, number: int) -> None:
-        """Add a timer for the time `at`; timers with equal times run in the order they were added."""
-        self._seq += 1
-        heappush(self._heap, (at, self._seq, due, number))
+    def add(self, at: float, action: Callable[[float], None], needed: Callable[[], bool]) -> None:
+        """Call `action` with the current time when `at` is reached, provided that `needed` still returns True.
+
+        Timers with equal times run in the order in which they were added.
+        """
+        heappush(self._heap, (at, next(self._order), action, needed))
 
     @property
     def next(self) -> float | None:
-        """Return the time of the next timer, or None if there is none."""
-        heap = self._heap
-        while heap:
-            at, _, due, number = heap[0]
-            if self._live(due, number):
+        """Return the time of the next timer that is needed, or None if there is none."""
+        while self._heap:
+            at, _, _, needed = self._heap[0]
+            if needed():
                 return at
-            heappop(heap)
+            heappop(self._heap)
         return None
 
-    def pop(self, now: float) -> tuple[Due, int] | None:
-        """Remove and return the next timer that is due and still needed."""
-        at = self.next
-        if at is None or at > now:
-            return None
-        _, _, due, number = heappop(self._heap)
-        return due, number
+    def run(self, now: float) -> None:
+        """Call the actions of all timers that are due."""
+        while (at := self.next) is not None and at <= now:
+            _, _, action, _ = heappop(self._heap)
+            action(now)
 
     def clear(self) -> None:
         """Remove all timers."""

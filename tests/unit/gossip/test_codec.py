@@ -58,7 +58,7 @@ def test_a_message_comes_back_as_it_was(message, sealed):
     frame = encode(message, "gossip-1", sealed=sealed)
     (found,) = Framer(checked=sealed).feed(frame)
     assert isinstance(found, ValidFrame)
-    assert (found.message, found.sender, found.size) == (message, "gossip-1", len(frame))
+    assert (found.message, found.sender, found.crc) == (message, "gossip-1", google_crc32c.value(frame))
 
 
 @given(st.lists(MESSAGES, max_size=4), st.lists(st.integers(0, 10_000), max_size=8), st.booleans())

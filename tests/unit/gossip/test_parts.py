@@ -8,12 +8,11 @@ from hypothesis import strategies as st
 
 from straybit_nodes.gossip.alarm import WINDOW, FailureAlarm
 from straybit_nodes.gossip.bounds import ALLOWANCE_S, Bounds
+from straybit_nodes.gossip.damping import PERIOD_S, Damping
 from straybit_nodes.gossip.messages import LEFT, DigestRow, GossipEntry
 from straybit_nodes.gossip.own import Origin, OwnEntry
 from straybit_nodes.gossip.places import Job, Places, Work
-from straybit_nodes.gossip.rules import Rules
-from straybit_nodes.gossip.suspicion import PERIOD_S, Suspicion
-from straybit_nodes.gossip.timers import Due, Timers
+from straybit_nodes.gossip.timers import Timers
 from straybit_nodes.gossip.view import EntryTable, wins
 from straybit_nodes.topology import GENERATION
 
@@ -172,14 +171,16 @@ def test_slot_time_is_counted_by_work():
 
 def test_timers_fire_in_order_and_only_what_matters():
     """Timers fire by time, then in the order they were added; outdated ones neither fire nor wake the core."""
-    dead = set()
-    timers = Timers(lambda _, number: number not in dead)
+    dead, fired = set(), []
+    timers = Timers()
     for at, number in ((3.0, 3), (1.0, 1), (2.0, 2), (2.0, 20)):
-        timers.add(at, Due.VERIFY, number)
+        timers.add(at, lambda now, n=number: fired.append((n, now)), needed=lambda n=number: n not in dead)
     dead.add(1)
     assert timers.next == 2.0
-    assert timers.pop(1.9) is None
-    assert [timers.pop(2.0), timers.pop(2.0), timers.pop(2.0)] == [(Due.VERIFY, 2), (Due.VERIFY, 20), None]
+    timers.run(1.9)
+    assert fired == []
+    timers.run(2.0)
+    assert fired == [(2, 2.0), (20, 2.0)]
     timers.clear()
     assert timers.next is None
 
@@ -303,12 +304,12 @@ def test_a_peer_that_never_was_reached_is_not_counted():
 
 def test_talk_about_one_failed_member_rests_between():
     """Damping allows one action per kind, member and period; other kinds and members are not affected."""
-    suspicion = Suspicion(Rules(), frozenset({"failed-peer-damping"}))
-    assert suspicion.may("tell", "a", 10.0)
-    assert not suspicion.may("tell", "a", 10.0 + 0.99 * PERIOD_S)
-    assert suspicion.may("tell", "b", 10.0)
-    assert suspicion.may("verify", "a", 10.0)
-    assert suspicion.may("tell", "a", 10.0 + PERIOD_S)
+    damping = Damping(on=True)
+    assert damping.may("tell", "a", 10.0)
+    assert not damping.may("tell", "a", 10.0 + 0.99 * PERIOD_S)
+    assert damping.may("tell", "b", 10.0)
+    assert damping.may("verify", "a", 10.0)
+    assert damping.may("tell", "a", 10.0 + PERIOD_S)
 
 
 def test_a_row_says_whether_any_field_differs():

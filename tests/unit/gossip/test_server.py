@@ -14,15 +14,15 @@ from straybit_nodes.config import Dial, NodeConfig
 from straybit_nodes.control import BadCommandError
 from straybit_nodes.dial import DialTable
 from straybit_nodes.edges import Edges
-from straybit_nodes.gossip import connection, member, ring
+from straybit_nodes.gossip import connection, member
 from straybit_nodes.gossip import messages as m
 from straybit_nodes.gossip.codec import encode
+from straybit_nodes.gossip.damping import PERIOD_S
 from straybit_nodes.gossip.layout import HEADER
 from straybit_nodes.gossip.member import GossipMember
 from straybit_nodes.gossip.rules import Rules
 from straybit_nodes.gossip.seal import Seals, key_of
 from straybit_nodes.gossip.sibling import Sibling
-from straybit_nodes.gossip.suspicion import PERIOD_S
 from straybit_nodes.gossip.wire import WIRE
 from straybit_nodes.metrics import Metrics
 from straybit_nodes.topology import ServiceKind, Topology
@@ -80,8 +80,12 @@ class Cluster:
         path = Path(self.folder / f"{name}.log")
         return [json.loads(line) for line in path.read_text().splitlines()] if path.exists() else []
 
+    def metric(self, name, metric, **labels):
+        samples = (sample for family in self.metrics[name].collect() for sample in family.samples)
+        return sum(sample.value for sample in samples if (sample.name, sample.labels) == (metric, labels))
+
     def count(self, name, defence):
-        return self.metrics[name].registry.get_sample_value("straybit_detections_total", {"defence": defence}) or 0.0
+        return self.metric(name, "straybit_detections_total", defence=defence)
 
 
 @asynccontextmanager
@@ -335,10 +339,7 @@ def test_failed_peer_damping_bounds_what_the_metric_counts(tmp_path, on):
                 assert await one.exchange("gossip-2") is not None
             most = 1 + (time.monotonic() - began) / PERIOD_S if on else 8
             told, damped = (
-                made.metrics["gossip-1"].registry.get_sample_value(
-                    "straybit_failed_talk_total", {"kind": "tell", "result": result}
-                )
-                or 0
+                made.metric("gossip-1", "straybit_failed_talk_total", kind="tell", result=result)
                 for result in ("done", "damped")
             )
             assert told + damped == 8
@@ -599,7 +600,7 @@ def test_a_peer_that_does_not_read_is_cut_off(monkeypatch):
 def test_the_ring_of_frames_is_bounded(tmp_path, monkeypatch):
     """Only the last frames are kept, but sequence numbers keep increasing."""
     kept = 100
-    monkeypatch.setattr(ring, "FRAMES_KEPT", kept)
+    monkeypatch.setattr(connection, "FRAMES_KEPT", kept)
 
     async def run():
         async with cluster(tmp_path) as made:

@@ -34,7 +34,7 @@ class Member:
 
     def forget(self):
         self.view.clear()
-        self.sync.clear()
+        self.sync = Sync(self.name, self.view)
         self.put(entry(self.name))
 
     def restarted(self):

@@ -18,7 +18,7 @@ def rows(part):
 
 def test_every_metric_is_on_the_page():
     """The page lists exactly the metric names that a scrape returns."""
-    families = Metrics().registry.collect()
+    families = Metrics().collect()
     names = {f"{family.name}_total" for family in families}
     assert rows(METRICS) == names
     assert all(re.fullmatch(r"straybit_[a-z_]+_total", name) for name in names)
