@@ -6,7 +6,7 @@ They are the same for every run and backend.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from enum import StrEnum
 from functools import lru_cache
 
@@ -109,33 +109,25 @@ class Topology(msgspec.Struct, frozen=True):
 
     def links(self, caller: str | None = None) -> tuple[LinkSpec, ...]:
         """Return all directed links, or those of one `caller`. Each has its own listener on the proxy."""
-        return tuple(self._links(caller))
+        services, members = self.services(), self.members()
+        links = []
+        if caller in (None, CLIENT):
+            links += [LinkSpec(CLIENT, s.name, s.kind, "http1") for s in services if s.kind is ServiceKind.BALANCER]
+        for source in (s for s in services if caller in (None, s.name)):
+            peers = [source.member] if source.kind is ServiceKind.STORAGE else [m.name for m in members if m != source]
+            links += [LinkSpec(source.name, peer, ServiceKind.GOSSIP, "gossip") for peer in peers]
+            if source.kind is not ServiceKind.GOSSIP:
+                near = [s for s in services if s.kind is ServiceKind.STORAGE and s.region == source.region]
+                links += [LinkSpec(source.name, s.name, s.kind, "http1") for s in near if s != source]
+        return tuple(links)
 
     def wires(self, caller: str | None = None) -> dict[str, str]:
         """Return the wire of each link by the link's name, for all links or those of one caller."""
-        return {link.name: link.wire for link in self._links(caller)}
+        return {link.name: link.wire for link in self.links(caller)}
 
     def owners(self) -> tuple[str, ...]:
         """Return the names that gossip messages can be about."""
         return tuple(member.name for member in self.members())
-
-    def _links(self, only: str | None) -> Iterator[LinkSpec]:
-        services = self.services()
-        members = self.members()
-        if only in (None, CLIENT):
-            for balancer in (s for s in services if s.kind is ServiceKind.BALANCER):
-                yield LinkSpec(CLIENT, balancer.name, ServiceKind.BALANCER, "http1")
-        for caller in (s for s in services if only in (None, s.name)):
-            if caller.kind is ServiceKind.STORAGE:
-                yield LinkSpec(caller.name, caller.member, ServiceKind.GOSSIP, "gossip")
-            else:
-                others = (member for member in members if member.name != caller.name)
-                yield from (LinkSpec(caller.name, other.name, ServiceKind.GOSSIP, "gossip") for other in others)
-            if caller.kind is not ServiceKind.GOSSIP:
-                for callee in services:
-                    near = callee.kind is ServiceKind.STORAGE and callee.region == caller.region
-                    if near and callee.name != caller.name:
-                        yield LinkSpec(caller.name, callee.name, ServiceKind.STORAGE, "http1")
 
 
 @lru_cache(maxsize=16)

@@ -31,19 +31,16 @@ class HttpListener(Listener):
 
     def __init__(self, handler: Handler, on_unreadable: Callable[[str], None] = lambda _: None) -> None:
         self._handler = handler
-        self._logger = logging.Logger("straybit_nodes.web")
-        self._logger.addHandler(_Unreadable(on_unreadable))
-        self.inflight = 0
-        """Requests in progress."""
-        self._idle = asyncio.Event()
-        self._idle.set()
+        self._on_unreadable = on_unreadable
         self._web: web.Server | None = None
 
     async def open(self, host: str, port: int) -> None:
         """Start listening. Raises OSError if the port is taken."""
+        logger = logging.Logger("straybit_nodes.web")
+        logger.addFilter(self._report_unreadable)
         self._web = web.Server(
-            self._serve,
-            logger=self._logger,
+            self._handler,
+            logger=logger,
             access_log=None,
             auto_decompress=False,
             max_line_size=_HEAD_LIMIT,
@@ -51,10 +48,6 @@ class HttpListener(Listener):
             lingering_time=1.0,
         )
         await self.listen(self._web, host, port)
-
-    async def idle(self) -> None:
-        """Wait until no request is in progress."""
-        await self._idle.wait()
 
     async def close(self) -> None:
         """Stop listening, wait half a second for requests in progress, and close all connections."""
@@ -68,29 +61,12 @@ class HttpListener(Listener):
                     transport.abort()  # otherwise a connection would stay open until its peer reads
             await asyncio.sleep(0)
 
-    async def _serve(self, request: web.BaseRequest) -> web.StreamResponse:
-        self.inflight += 1
-        self._idle.clear()
-        try:
-            return await self._handler(request)
-        finally:
-            self.inflight -= 1
-            if not self.inflight:
-                self._idle.set()
-
-
-class _Unreadable(logging.Handler):
-    """Passes on why aiohttp could not read a request, and drops whatever else it logs."""
-
-    def __init__(self, report: Callable[[str], None]) -> None:
-        super().__init__()
-        self._report = report
-
-    def emit(self, record: logging.LogRecord) -> None:
-        """Report the first line of the reason; the next ones quote the request."""
+    def _report_unreadable(self, record: logging.LogRecord) -> bool:
+        """Report why aiohttp could not read a request, and drop everything that it logs."""
         error = record.exc_info[1] if record.exc_info else None
         if isinstance(error, HttpProcessingError):
-            self._report(error.message.partition("\n")[0].rstrip(":"))
+            self._on_unreadable(error.message.partition("\n")[0].rstrip(":"))  # the next lines quote the request
+        return False
 
 
 async def send(request: web.BaseRequest, response: web.Response) -> web.StreamResponse:

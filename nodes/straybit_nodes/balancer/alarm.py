@@ -53,8 +53,6 @@ def _chance(requests: int, rejected: int, total: int, rejected_in_all: int) -> f
     Each term has its own logarithms, since the first may round to 0.
     """
     others = total - requests
-    if rejected_in_all - rejected > others:
-        return 1.0
     in_all = _log_ways(total, rejected_in_all)
     terms = (
         math.exp(_log_ways(requests, count) + _log_ways(others, rejected_in_all - count) - in_all)

@@ -15,16 +15,13 @@ from collections.abc import Callable, Sequence
 import msgspec
 
 from straybit_nodes import machine
-from straybit_nodes.balancer.account import Account
 from straybit_nodes.balancer.budget import RetryBudget
-from straybit_nodes.dial import DialTable
 from straybit_nodes.http1 import HttpError, HttpReply, NoReply, Request, talk
-from straybit_nodes.storage.conditions import COPY_SOURCE
-from straybit_nodes.storage.errors import S3Error
+from straybit_nodes.storage.errors import INTEGRITY_CODES, S3Error
 from straybit_nodes.storage.gathering import RATE
-from straybit_nodes.storage.legs import PlaceSource
 from straybit_nodes.storage.record import STAMP_HEADER, Stamps, seal_stamp, unseal_stamp
-from straybit_nodes.storage.request import MAX_BODY
+from straybit_nodes.storage.region import StorageRegion
+from straybit_nodes.storage.request import COPY_SOURCE, MAX_BODY
 from straybit_nodes.topology import ServiceKind
 
 TRIES = 0.95
@@ -36,6 +33,21 @@ _EXTRA_S = 8.0
 _SPAN = re.compile("bytes=([0-9]{1,19})-([0-9]{1,19})").fullmatch
 _STAMPS = 3
 """Maximum number of stamps for one write."""
+
+
+class Account(msgspec.Struct):
+    """The data of one request: `checksum` is the header that covers its body, `code` the S3 error in the answer."""
+
+    status: int = 0
+    coordinator: str = ""
+    tries: int = 0
+    checksum: str = ""
+    code: str = ""
+
+    @property
+    def rejected(self) -> bool:
+        """Return whether the request was refused because of its digest."""
+        return bool(self.checksum) and self.status == 400 and self.code in INTEGRITY_CODES
 
 
 class _Unreached(OSError):
@@ -54,26 +66,19 @@ def allowance_s(request: Request) -> float:
 
 
 class Relay:
-    """Tries coordinators in order. `on_failure` is called with (coordinator, reason) if a try fails after connecting.
+    """Tries coordinators of `region` in order. `deadline_s` is the client's deadline."""
 
-    `deadline_s` is the client's deadline.
-    """
-
-    def __init__(
-        self, places: PlaceSource, dials: DialTable, on_failure: Callable[[str, str], None], *, deadline_s: float
-    ) -> None:
+    def __init__(self, region: StorageRegion, *, deadline_s: float) -> None:
         self._tries_s = TRIES * deadline_s
         self._try_s = TRY * deadline_s
-        self._places = places
-        self._dials = dials
-        self._on_failure = on_failure
+        self._region = region
         self._retries = RetryBudget(machine.monotonic)
         self._stamps = Stamps(f"lb-{machine.token_hex(4)}", machine.time_ns)
 
     async def send(
-        self, request: Request, candidates: Sequence[tuple[str, str]], account: Account, hold: Callable[[int], None]
+        self, request: Request, candidates: Sequence[str], account: Account, hold: Callable[[int], None]
     ) -> HttpReply:
-        """Relay the request to the first of `candidates`, pairs of storage node and gossip member, that replies.
+        """Relay the request to the first of the storage nodes `candidates` that replies.
 
         `account` records the coordinator that replied and the number of tries.
         `hold` is called with the size of the reply before it is read.
@@ -90,9 +95,9 @@ class Relay:
             if time_left <= 0:
                 break
             account.tries += 1
-            node, member = left[0]
+            node = left[0]
             try:
-                reply = await self._try(_add_stamp(request, stamp), node, member, time_left, hold)
+                reply = await self._try(_add_stamp(request, stamp), node, time_left, hold)
             except _Unreached:
                 left.pop(0)
                 continue
@@ -109,9 +114,7 @@ class Relay:
             stamp = self._stamps.make(newest)
         raise S3Error("ServiceUnavailable", "No storage node answered; please try again.")
 
-    async def _try(
-        self, request: Request, node: str, member: str, left: float, hold: Callable[[int], None]
-    ) -> HttpReply:
+    async def _try(self, request: Request, node: str, left: float, hold: Callable[[int], None]) -> HttpReply:
         loop = asyncio.get_running_loop()
         talking = sent = replied = False
         limit = asyncio.timeout(left)
@@ -127,14 +130,14 @@ class Relay:
             limit.reschedule(begins + length / RATE)
 
         try:
-            async with limit, self._places.place(member) as address:
+            async with limit, self._region.place(node) as address:
                 talking = True
-                stream = await self._dials.connect(address, ServiceKind.STORAGE)
+                stream = await self._region.dials.connect(address, ServiceKind.STORAGE)
                 sent = True
                 return await talk(stream, request, 2 * MAX_BODY, on_head)
         except (OSError, HttpError) as error:
             if talking:
-                self._on_failure(node, str(error) or type(error).__name__)
+                self._region.report_failure(node, str(error) or type(error).__name__)
             if replied and isinstance(error, TimeoutError):
                 raise HttpError("its body did not come in time") from error
             if not sent:

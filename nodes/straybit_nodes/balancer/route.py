@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
+from contextlib import suppress
 
 from straybit_nodes.gossip.messages import UP
 from straybit_nodes.storage.errors import S3Error
 from straybit_nodes.storage.placement import holders
+from straybit_nodes.storage.region import StorageRegion
 from straybit_nodes.storage.request import parse_request
-from straybit_nodes.topology import Service, ServiceKind
 
 TRIES = 3
 
@@ -18,40 +19,29 @@ class Router:
 
     For an object, the candidates are the holders of its key; for any other request, all nodes in turn.
     Nodes that are not up according to gossip are left out. Nodes that are marked or unknown come last;
-    within both groups, `order` puts nodes that failed recently last.
+    within both groups, nodes that failed recently come last.
     """
 
-    def __init__(
-        self, own: Service, members: Collection[Service], order: Callable[[Sequence[str]], Sequence[str]]
-    ) -> None:
-        near = [m for m in members if m.kind is ServiceKind.GOSSIP and m.region == own.region]
-        self._members = {f"storage-{member.number}": member.name for member in near}
-        self._nodes = tuple(sorted(self._members))
-        self._order = order
+    def __init__(self, region: StorageRegion) -> None:
+        self._region = region
+        self._nodes = sorted(region.members)
         self._turn = 0
 
-    def candidates(
-        self, method: str, target: str, statuses: Mapping[str, int], marked: Collection[str]
-    ) -> list[tuple[str, str]]:
-        """Return up to three storage nodes for a request, each with its gossip member.
+    def candidates(self, method: str, target: str, statuses: Mapping[str, int], marked: Collection[str]) -> list[str]:
+        """Return up to three storage nodes for a request. `statuses` and `marked` are about their gossip members."""
+        members = self._region.members
+        names = [name for name in self._holders(method, target) if statuses.get(members[name], UP) == UP]
 
-        `statuses` are those of the members according to gossip.
-        """
-        names = [name for name in self._holders(method, target) if statuses.get(self._members[name], UP) == UP]
+        def is_doubtful(name: str) -> bool:
+            return members[name] in marked or members[name] not in statuses
 
-        def doubt(name: str) -> bool:
-            member = self._members[name]
-            return member in marked or member not in statuses
-
-        return [(name, self._members[name]) for name in sorted(self._order(names), key=doubt)[:TRIES]]
+        return sorted(self._region.order(names), key=is_doubtful)[:TRIES]
 
     def _holders(self, method: str, target: str) -> Sequence[str]:
-        try:
+        with suppress(S3Error):  # the storage node will report the error
             request = parse_request(method, target)
-        except S3Error:
-            request = None  # the storage node will report the error
-        if request is not None and request.key:
-            return holders(self._nodes, request.bucket, request.key)
+            if request.key:
+                return holders(self._nodes, request.bucket, request.key)
         self._turn += 1
         at = self._turn % len(self._nodes) if self._nodes else 0
         return self._nodes[at:] + self._nodes[:at]

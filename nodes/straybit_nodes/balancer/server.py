@@ -10,8 +10,7 @@ import msgspec
 from aiohttp import web
 
 from straybit_nodes import machine
-from straybit_nodes.balancer.account import HOP_BY_HOP, Account
-from straybit_nodes.balancer.relay import Relay
+from straybit_nodes.balancer.relay import Account, Relay
 from straybit_nodes.balancer.route import Router
 from straybit_nodes.config import NodeConfig
 from straybit_nodes.control import Routes
@@ -21,11 +20,17 @@ from straybit_nodes.http1 import Framing, HttpReply, Request
 from straybit_nodes.storage.body import FRAMING, read_raw
 from straybit_nodes.storage.digests import checksum_header
 from straybit_nodes.storage.errors import S3Error, error_code
-from straybit_nodes.storage.findings import Findings
 from straybit_nodes.storage.listener import Limits, S3Listener
+from straybit_nodes.storage.region import StorageRegion
 from straybit_nodes.storage.request import MAX_BODY
 
 LIMITS = Limits(inflight=512)
+_HOP_BY_HOP = (
+    "connection content-length expect keep-alive proxy-authenticate proxy-authorization proxy-connection "
+    "te trailer transfer-encoding upgrade"
+)
+HOP_BY_HOP = frozenset(_HOP_BY_HOP.split())
+"""Headers that concern one connection (RFC 9110, 7.6.1), and framing headers, which are written again."""
 
 
 class BalancerNode:
@@ -35,9 +40,9 @@ class BalancerNode:
         self._config = config
         self._edges = edges
         self._member = member
-        findings = Findings(edges)
-        self._router = Router(config.service, config.members, findings.suspects.order)
-        self._relay = Relay(member, edges.dials, findings.failed_leg, deadline_s=config.rules.deadline_s)
+        region = StorageRegion(config, edges, member.place)
+        self._router = Router(region)
+        self._relay = Relay(region, deadline_s=config.rules.deadline_s)
         self.listener = S3Listener(self._handle, edges.log, limits)
         self._serving = False
         self._refused: WeakKeyDictionary[object, int] = WeakKeyDictionary()
@@ -104,13 +109,11 @@ class BalancerNode:
         self.listener.admit()
         body = await read_raw(request, hold, MAX_BODY + FRAMING)
         account.checksum = checksum_header(request.headers) if body else ""
-        reply = await self._relay.send(_relayed_request(request, body), self._candidates(request), account, hold)
+        statuses = {owner: entry["status"] for owner, entry in self._member.entries().items()}
+        candidates = self._router.candidates(request.method, request.raw_path, statuses, self._member.marked())
+        reply = await self._relay.send(_relayed_request(request, body), candidates, account, hold)
         account.code = error_code(reply.body) if reply.status >= 400 else ""
         return _response(reply)
-
-    def _candidates(self, request: web.BaseRequest) -> list[tuple[str, str]]:
-        statuses = {owner: entry["status"] for owner, entry in self._member.entries().items()}
-        return self._router.candidates(request.method, request.raw_path, statuses, self._member.marked())
 
     def _count(self, request: web.BaseRequest, account: Account, seconds: float) -> None:
         metrics = self._edges.metrics

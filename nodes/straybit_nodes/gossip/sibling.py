@@ -87,8 +87,10 @@ class Sibling:
             if isinstance(frame, Bad):
                 self._refuse(frame)
                 connection.transport.abort()
+            elif isinstance(frame.message, StateMessage):
+                self._take_state(frame.message, frame)
             else:
-                self._take(frame)
+                self._places.take_answer(frame.message)
 
     def on_close(self, connection: GossipConnection) -> None:
         """See ConnectionOwner."""
@@ -106,14 +108,10 @@ class Sibling:
                 await self._gone.wait()
             await asyncio.sleep(_RECONNECT_AFTER_S)
 
-    def _take(self, frame: ValidFrame) -> None:
-        match frame.message:
-            case StateMessage(entries, _, replace):
-                if replace:
-                    self._entries.clear()
-                self._entries.update((entry.owner, entry) for entry in entries if self._verify_entry(entry, frame))
-            case answer:
-                self._places.take_answer(answer)
+    def _take_state(self, state: StateMessage, frame: ValidFrame) -> None:
+        if state.replace:
+            self._entries.clear()
+        self._entries.update((entry.owner, entry) for entry in state.entries if self._verify_entry(entry, frame))
 
     def _verify_entry(self, entry: GossipEntry, frame: ValidFrame) -> bool:
         why = self._seals.check(entry) if self._seals is not None else None

@@ -26,6 +26,7 @@ class _Parser:
         size = _HEADER.size
         if len(data) < size:
             return size
+        length: int
         _, _, number, _, _, length, *_, sender = _HEADER.unpack_from(data)
         body = BY_TYPE.get(number)
         if body is None or length > MAX_BODY:

@@ -10,8 +10,8 @@ from email.utils import parsedate_to_datetime
 
 from straybit_nodes.storage.errors import S3Error
 from straybit_nodes.storage.record import Record, stamp_time_s
+from straybit_nodes.storage.request import COPY_SOURCE
 
-COPY_SOURCE = "x-amz-copy-source"
 WRITE_CONDITIONS = ("if-match", "if-none-match", "x-amz-if-match-last-modified-time", "x-amz-if-match-size")
 """Headers that make a write depend on the existing version."""
 
@@ -54,7 +54,7 @@ def not_modified(record: Record, headers: Mapping[str, str], prefix: str = "") -
     """
     made = int(stamp_time_s(record.stamp))
     match = headers.get(f"{prefix}if-match")
-    since = _parse_date(headers.get(f"{prefix}if-unmodified-since"))
+    since = _parse_date(headers.get(f"{prefix}if-unmodified-since", ""))
     if match is not None and not _matches(record, match):
         raise _precondition_error()
     if match is None and since is not None and made > since:
@@ -62,7 +62,7 @@ def not_modified(record: Record, headers: Mapping[str, str], prefix: str = "") -
     none_match = headers.get(f"{prefix}if-none-match")
     if none_match is not None:
         return _matches(record, none_match)
-    since = _parse_date(headers.get(f"{prefix}if-modified-since"))
+    since = _parse_date(headers.get(f"{prefix}if-modified-since", ""))
     return since is not None and made <= since
 
 
@@ -72,10 +72,8 @@ def _matches(record: Record, header: str) -> bool:
     return "*" in tags or record.etag in tags
 
 
-def _parse_date(header: str | None) -> float | None:
-    """Return a date in seconds since 1970, or None for an invalid one, which is ignored (RFC 9110, 13.1.3)."""
-    if header is None:
-        return None
+def _parse_date(header: str) -> float | None:
+    """Return a date in seconds since 1970; None for a missing or invalid one, which is ignored (RFC 9110, 13.1.3)."""
     try:
         return parsedate_to_datetime(header).timestamp()
     except (TypeError, ValueError, OverflowError):

@@ -39,21 +39,21 @@ from __future__ import annotations
 
 import asyncio
 import itertools
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 from functools import partial
 
 import msgspec
 
 from straybit_nodes import machine
 from straybit_nodes.gossip.rules import Rules
-from straybit_nodes.storage.agreement import contents, describe_conflict, describe_mismatch
 from straybit_nodes.storage.errors import Outdated, S3Error
 from straybit_nodes.storage.gathering import Gathering
 from straybit_nodes.storage.listing import MAX_KEYS, ListQuery, Page, Summary, cut, merge
 from straybit_nodes.storage.parts import home
 from straybit_nodes.storage.placement import holders, quorum
-from straybit_nodes.storage.record import Record, Stamps, make_stamp
+from straybit_nodes.storage.record import Record, Stamps, crc, make_stamp
 from straybit_nodes.storage.replica import Replica, StaleVersionError
 
 _STAMPS = 3
@@ -71,8 +71,9 @@ def _full_range(record: Record) -> range:
     return range(record.size)
 
 
+@dataclass(eq=False)
 class Coordinator:
-    """Carries out requests on `replicas`, which are all nodes of this region, including this one (`node`).
+    """Carries out requests on `replicas`, which are all nodes of this region by name, including this one (`node`).
 
     `order` sorts replicas for reading, with those likely to answer first. `compare` enables `replica-compare`.
     `on_divergence` is called with (bucket, key) if holders have different versions,
@@ -80,27 +81,19 @@ class Coordinator:
     Every method raises S3Error ServiceUnavailable if too few replicas answer in time.
     """
 
-    def __init__(
-        self,
-        node: str,
-        replicas: Iterable[Replica],
-        *,
-        compare: bool = False,
-        deadline_s: float = Rules().deadline_s,
-        order: Callable[[Sequence[str]], Sequence[str]] = tuple,
-        now_ns: Callable[[], int] = machine.time_ns,
-        on_divergence: Callable[[str, str], None] = lambda _bucket, _key: None,
-        on_conflict: Callable[[str, str, str], None] = lambda _bucket, _key, _why: None,
-    ) -> None:
-        self.node = node
-        self.replicas = {replica.node: replica for replica in replicas}
-        self._own = self.replicas[node]
-        self._order = order
-        self._stamps = Stamps(node, now_ns)
-        self._compare = compare
-        self._on_divergence = on_divergence
-        self._on_conflict = on_conflict
-        self.legs = Gathering(deadline_s)
+    node: str
+    replicas: Mapping[str, Replica]
+    compare: bool = False
+    deadline_s: float = Rules().deadline_s
+    order: Callable[[Sequence[str]], Sequence[str]] = tuple
+    now_ns: Callable[[], int] = machine.time_ns
+    on_divergence: Callable[[str, str], None] = lambda _bucket, _key: None
+    on_conflict: Callable[[str, str, str], None] = lambda _bucket, _key, _why: None
+
+    def __post_init__(self) -> None:
+        self._own = self.replicas[self.node]
+        self._stamps = Stamps(self.node, self.now_ns)
+        self.legs = Gathering(self.deadline_s)
 
     async def write(self, record: Record, data: bytes = b"") -> Record:
         """Write a version of an object or bucket, or a delete marker, to a quorum of its holders, and return it.
@@ -139,21 +132,20 @@ class Coordinator:
         """
         holding = self.holders(bucket, key)
         for _ in range(_READS):
-            answers = await self._ask(bucket, key)
-            newest = newest_of(record for _, record in answers)
+            found = await self._ask(bucket, key)
+            newest = newest_of(found.values())
             if newest is None:
                 return None
-            found = dict(answers)
             having = [name for name in holding if (record := found.get(name)) and record.stamp == newest.stamp]
             others = [name for name in holding if name not in having]
-            if len(having) < len(answers):
-                self._on_divergence(bucket, key)
+            if len(having) < len(found):
+                self.on_divergence(bucket, key)
             missing = quorum(holding) - len(having)
             if missing > 0 and not await self.spread(newest, having, others, missing):
                 continue
             if newest.deleted:
                 return None
-            why = describe_conflict(newest, answers) if self._compare else ""
+            why = _describe_conflict(newest, found) if self.compare else ""
             got = await self._read(newest, [*having, *others], wanted(newest), why)
             if got is not None:
                 return got
@@ -161,8 +153,8 @@ class Coordinator:
 
     async def survey(self, bucket: str, key: str) -> dict[str, Record | None]:
         """Return the record on each holder that answers, for an object, part or bucket, including delete markers."""
-        holding = self.holders(bucket, key)
-        return dict(await self.legs.all([partial(self._find_on, name, bucket, key) for name in holding]))
+        calls = [partial(self._find_on, name, bucket, key) for name in self.holders(bucket, key)]
+        return dict(await self.legs.all(calls))
 
     def holders(self, bucket: str, key: str) -> tuple[str, ...]:
         """Return the names of the holders of an object or part, or of a bucket if the key is empty.
@@ -170,7 +162,7 @@ class Coordinator:
         This node comes first, then the nodes that are likely to answer.
         """
         names = holders(self.replicas, *home(bucket, key)) if key else sorted(self.replicas)
-        return tuple(sorted(self._order(names), key=lambda name: name != self.node))
+        return tuple(sorted(self.order(names), key=lambda name: name != self.node))
 
     async def spread(self, record: Record, sources: Sequence[str], targets: Sequence[str], need: int) -> bool:
         """Copy a version unchanged from the first of `sources` that has it to `need` of `targets`.
@@ -203,7 +195,7 @@ class Coordinator:
             own = await self._own.find(name, "")
             if own is not None and not own.deleted:
                 return own
-        newest = newest_of(record for _, record in await self._ask(name, ""))
+        newest = newest_of((await self._ask(name, "")).values())
         if newest is None or newest.deleted:
             return None
         with suppress(OSError):  # storing it here only saves the next request from asking again
@@ -251,9 +243,9 @@ class Coordinator:
         """
         if not why:
             got = (newest, b"") if span is None else await self._fetch_from(names, newest, span)
-            if got is None or not self._compare or span != _full_range(newest):
+            if got is None or not self.compare or span != _full_range(newest):
                 return got
-            why = describe_mismatch(*got)
+            why = _describe_mismatch(*got)
             if not why:
                 return got
         record, data = await self._fetch_agreed(newest, why)
@@ -265,22 +257,21 @@ class Coordinator:
         Raises S3Error ServiceUnavailable if no two holders agree.
         """
         if why:
-            self._on_conflict(record.bucket, record.key, why)
-            self._on_divergence(record.bucket, record.key)
+            self.on_conflict(record.bucket, record.key, why)
+            self.on_divergence(record.bucket, record.key)
         holding = self.holders(record.bucket, record.key)
-        found = await self.legs.all(
-            [partial(self.replicas[name].fetch, record.bucket, record.key) for name in holding], record.size
-        )
-        same = [got for got in found if got and got[0].stamp == record.stamp and not describe_mismatch(*got)]
+        calls = [partial(self.replicas[name].fetch, record.bucket, record.key) for name in holding]
+        found = await self.legs.all(calls, record.size)
+        same = [got for got in found if got and got[0].stamp == record.stamp and not _describe_mismatch(*got)]
         for got in same:
-            if sum(contents(other[0]) == contents(got[0]) for other in same) >= quorum(holding):
+            if sum(other[0].contents == got[0].contents for other in same) >= quorum(holding):
                 return got
         raise S3Error("ServiceUnavailable", "The replicas do not agree; please try again.")
 
-    async def _ask(self, bucket: str, key: str) -> list[tuple[str, Record | None]]:
-        """Return (name, record) of as many holders as a read needs."""
-        holding = self.holders(bucket, key)
-        return await self.legs.first([partial(self._find_on, name, bucket, key) for name in holding], quorum(holding))
+    async def _ask(self, bucket: str, key: str) -> dict[str, Record | None]:
+        """Return the record on each of as many holders as a read needs."""
+        calls = [partial(self._find_on, name, bucket, key) for name in self.holders(bucket, key)]
+        return dict(await self.legs.first(calls, quorum(calls)))
 
     async def _find_on(self, node: str, bucket: str, key: str) -> tuple[str, Record | None]:
         return node, await self.replicas[node].find(bucket, key)
@@ -329,10 +320,27 @@ class Coordinator:
             newer.append(error.stamp)
             raise
         except (OSError, asyncio.CancelledError):
-            self._on_divergence(record.bucket, record.key)
+            self.on_divergence(record.bucket, record.key)
             raise
 
 
 def newest_of(records: Iterable[Record | None]) -> Record | None:
     """Return the record with the largest stamp, or None if there is none."""
     return max(filter(None, records), key=lambda record: record.stamp, default=None)
+
+
+def _describe_conflict(record: Record, found: Mapping[str, Record | None]) -> str:
+    """Return how holders of the same version differ, or "" if they do not."""
+    for node, other in found.items():
+        if other is not None and other.stamp == record.stamp and other.contents != record.contents:
+            here, there = (f"CRC32C {r.crc:08x}, {r.size} bytes" for r in (record, other))
+            return f"{node} has {there} of the version that is {here} elsewhere"
+    return ""
+
+
+def _describe_mismatch(record: Record, data: bytes) -> str:
+    """Return how the data differs from its record, or "" if it does not."""
+    found = crc(data)
+    if record.deleted or (found, len(data)) == (record.crc, record.size):
+        return ""
+    return f"the data has CRC32C {found:08x} and {len(data)} bytes, its record says {record.crc:08x} and {record.size}"

@@ -24,8 +24,7 @@ _NOT_DIGESTS = {f"{PREFIX}{name}" for name in ("mode", "type", "algorithm")}
 def _crc64nvme(body: bytes) -> bytes:
     from anycrc import Model  # noqa: PLC0415 - it needs 3 MB, and few clients use this checksum
 
-    value: int = Model("CRC64-NVME").calc(body)
-    return value.to_bytes(8, "big")
+    return int(Model("CRC64-NVME").calc(body)).to_bytes(8, "big")
 
 
 _COMPUTE: dict[str, Callable[[bytes], bytes]] = {

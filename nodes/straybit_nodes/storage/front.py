@@ -11,12 +11,11 @@ from aiohttp import web
 
 from straybit_nodes.storage.answers import S3Reply
 from straybit_nodes.storage.body import announce_large, read_body
-from straybit_nodes.storage.conditions import COPY_SOURCE
 from straybit_nodes.storage.digests import PREFIX, check, md5_hex
 from straybit_nodes.storage.documents import MAX_DOCUMENT
 from straybit_nodes.storage.errors import S3Error
 from straybit_nodes.storage.record import STAMP_HEADER, unseal_stamp
-from straybit_nodes.storage.request import MAX_BODY, Operation, S3Call
+from straybit_nodes.storage.request import COPY_SOURCE, MAX_BODY, Operation, S3Call, parse_request
 from straybit_nodes.storage.service import S3Service
 from straybit_nodes.storage.sigv2 import is_presigned, verify_url
 from straybit_nodes.storage.sigv4 import Credentials, Signed, verify
@@ -32,26 +31,26 @@ class Front:
     """Verifies signatures, receives bodies, verifies their digests, and calls the service.
 
     Without `credentials`, signatures are ignored; `now_ns` is the clock used to check the time of a signature.
-    `checksums` enables `content-checksum`; without it, digests are not even read, as in early 2008.
+    Without `content-checksum`, digests are not even read, as in early 2008.
     """
 
     service: S3Service
-    checksums: bool
     credentials: Credentials | None
     now_ns: Callable[[], int]
 
-    async def answer(self, request: web.BaseRequest, call: S3Call, hold: Callable[[int], None]) -> S3Reply:
+    async def answer(self, request: web.BaseRequest, hold: Callable[[int], None]) -> S3Reply:
         """Answer a client; `hold` is called with the size of data before it is read.
 
         Raises S3Error; Refused if the body does not match its digests.
         """
+        call = parse_request(request.method, request.raw_path)
         signed = self._verify_signature(request)
         body, trailers = b"", dict[str, str]()
         if call.operation in _STORED and COPY_SOURCE not in request.headers:
             body, trailers = await read_body(request, hold, MAX_BODY, signed)
         elif call.operation in _DOCUMENTS and (request.content_length or not request.content.is_eof()):
             body, trailers = await read_body(request, hold, MAX_DOCUMENT, signed)
-        digests = _body_headers(request.headers, call) if self.checksums else {}
+        digests = _body_headers(request.headers, call) if self.service.checksums else {}
         checksums, md5 = await _compute_digests(body, digests, trailers, stored=call.operation in _STORED)
         await asyncio.sleep(0)  # lets the event loop notice whether the client has closed the connection
         if request.transport is None or request.transport.is_closing():

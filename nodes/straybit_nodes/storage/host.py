@@ -1,82 +1,47 @@
-"""The control port's commands for the host of a storage node: its files, disk and clock."""
+"""The faults of a storage node's host: a slow or full disk, and a wrong clock."""
 
 from __future__ import annotations
 
+import errno
+from dataclasses import dataclass
+
 from straybit_nodes import machine
-from straybit_nodes.control import Ask, BadCommandError, Routes
-from straybit_nodes.storage.mender import Mender
-from straybit_nodes.storage.parts import is_parts
-from straybit_nodes.storage.scrub import Scrubber
-from straybit_nodes.storage.store import ObjectStore
-
-_SCRUB_RATE = 1e9
-"""Bytes per second for a scrub that was requested through the control port."""
 
 
-class HostClock:
-    """The host's clock, which is wrong by `offset_s`."""
+@dataclass
+class StorageHost:
+    """A host whose disk takes `delay_s` longer for every read and write, and whose clock is wrong by `offset_s`.
 
-    def __init__(self) -> None:
-        self.offset_s = 0.0
+    The disk has `free` bytes left; None means no limit.
+    `wait` and `write` must be called in the thread that does the work; while the disk is slow, never in the event loop.
+    """
+
+    delay_s: float = 0.0
+    free: int | None = None
+    offset_s: float = 0.0
 
     def now_ns(self) -> int:
         """Return this host's time in nanoseconds since 1970."""
         return max(0, machine.time_ns() + int(self.offset_s * 1e9))
 
+    def wait(self) -> None:
+        """Simulate the delay before a read or write."""
+        if self.delay_s:
+            machine.sleep(self.delay_s)
 
-def list_host_faults(store: ObjectStore, clock: HostClock) -> list[str]:
-    """Return the active faults of this host, one line each."""
-    faults = {
-        f"its disk is {store.disk.delay_s:g} s slower": store.disk.delay_s,
-        f"its disk has {store.disk.free} bytes free": store.disk.free is not None,
-        f"its clock is {clock.offset_s:+g} s wrong": clock.offset_s,
-    }
-    return [line for line, there in faults.items() if there]
+    def write(self, size: int) -> None:
+        """Simulate the delay before `size` bytes are written. Raises OSError if the disk is full."""
+        self.wait()
+        if self.free is not None:
+            if size >= self.free:
+                raise OSError(errno.ENOSPC, "No space left on device")
+            self.free -= size
 
-
-def host_routes(store: ObjectStore, clock: HostClock, scrubber: Scrubber, mender: Mender) -> Routes:
-    """Return the control routes for a storage node's host. Each fault returns the values before and after."""
-
-    def objects(_: Ask) -> object:
-        names = ("bucket", "key", "size", "etag", "stamp", "crc")
-        kept = [record for record in store.records() if not (record.deleted or is_parts(record.bucket))]
-        return [{name: getattr(record, name) for name in names} for record in kept]
-
-    def rot(ask: Ask) -> object:
-        try:
-            before, after = store.rot(
-                ask.get("bucket", str), ask.get("key", str), ask.get("offset", int), ask.get("bit", int)
-            )
-        except LookupError as error:
-            raise BadCommandError(404, str(error)) from None
-        return {"before": before, "after": after}
-
-    def disk(ask: Ask) -> object:
-        before = {"delay_ms": round(store.disk.delay_s * 1000), "free": store.disk.free}
-        delay_ms, free = ask.get("delay_ms", int, 0), ask.get("free", int, -1)
-        if not 0 <= delay_ms <= 60_000 or free < -1:
-            raise BadCommandError(400, "delay_ms must be 0 to 60000, free bytes from 0 up, or -1 for a disk with room")
-        store.disk.delay_s = delay_ms / 1000
-        store.disk.free = None if free < 0 else free
-        return {"before": before, "after": {"delay_ms": delay_ms, "free": store.disk.free}}
-
-    def wrong_clock(ask: Ask) -> object:
-        before, clock.offset_s = clock.offset_s, ask.get("offset_s", float)
-        return {"before": before, "after": clock.offset_s}
-
-    async def scrub(_: Ask) -> object:
-        looked, damaged = await scrubber.one_pass(_SCRUB_RATE)
-        return {"looked": looked, "damaged": damaged}
-
-    async def mend(_: Ask) -> object:
-        return {"done": await mender.work(), "waiting": mender.waiting}
-
-    return {
-        ("GET", "/objects"): objects,
-        ("GET", "/health"): lambda _: {"damaged": len(store.damaged()) + store.unnamed, "waiting": mender.waiting},
-        ("POST", "/rot"): rot,
-        ("POST", "/disk"): disk,
-        ("POST", "/clock"): wrong_clock,
-        ("POST", "/scrub"): scrub,
-        ("POST", "/mend"): mend,
-    }
+    def list_faults(self) -> list[str]:
+        """Return the active faults, one line each."""
+        faults = {
+            f"its disk is {self.delay_s:g} s slower": self.delay_s,
+            f"its disk has {self.free} bytes free": self.free is not None,
+            f"its clock is {self.offset_s:+g} s wrong": self.offset_s,
+        }
+        return [line for line, there in faults.items() if there]

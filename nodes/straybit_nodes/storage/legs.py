@@ -9,31 +9,34 @@ It has three additional headers:
                         in both directions, if `content-checksum` is on
 
 With `content-checksum` on, a leg without a valid checksum is refused.
+`RemoteReplica` sends legs, and `LegService` answers them.
 """
 
 from __future__ import annotations
 
 import asyncio
 import base64
-from collections.abc import Callable
-from contextlib import AbstractAsyncContextManager
+import sys
+from collections.abc import AsyncIterator, Callable, Mapping
+from contextlib import asynccontextmanager
 from dataclasses import dataclass
-from typing import Protocol, TypeVar
 from urllib.parse import quote
 
 import google_crc32c
 import msgspec
+from aiohttp import web
 
-from straybit_nodes.dial import DialTable
 from straybit_nodes.http1 import HttpError, HttpReply, Request, talk
-from straybit_nodes.storage.listing import Batch
-from straybit_nodes.storage.parts import home, is_parts, split_part_key
+from straybit_nodes.storage.answers import S3Reply
+from straybit_nodes.storage.body import read_raw
+from straybit_nodes.storage.errors import Refused, S3Error
+from straybit_nodes.storage.listing import MAX_KEYS, Batch
+from straybit_nodes.storage.parts import home, is_parts, split_part_key, stored_name
 from straybit_nodes.storage.record import Record, decode_record
-from straybit_nodes.storage.replica import ReplicaError, StaleVersionError
-from straybit_nodes.storage.request import MAX_BODY
+from straybit_nodes.storage.region import StorageRegion
+from straybit_nodes.storage.replica import LocalReplica, ReplicaError, StaleVersionError
+from straybit_nodes.storage.request import MAX_BODY, parse_number, parse_range, parse_target
 from straybit_nodes.topology import ServiceKind
-
-T = TypeVar("T")
 
 _BATCH = msgspec.json.Decoder(Batch)
 _RECORDS = msgspec.json.Decoder(tuple[Record, ...])
@@ -43,91 +46,66 @@ RECORD_HEADER = "x-straybit-record"
 CRC_HEADER = "x-straybit-crc32c"
 
 
-class PlaceSource(Protocol):
-    """Provides places for talking to peers, according to the gossip rules."""
-
-    def place(self, peer: str) -> AbstractAsyncContextManager[int]:
-        """Hold a place for talking to the gossip member `peer`, and yield its address according to gossip.
-
-        Raises ConnectionError if the place is denied.
-        """
-
-
 @dataclass(eq=False)
 class RemoteReplica:
-    """Another storage node, reached by legs. `node` is its name, `member` the gossip member of the same server.
+    """Another storage node of `region`, reached by legs. Implements `Replica`.
 
-    `on_failure` is called with (node, why) for each failed leg, `on_damage` with (method, target, why) for a reply
-    with a wrong checksum. `checksums` enables `content-checksum`.
+    `checksums` enables `content-checksum`; `on_damage` is called with (method, target, why) for a reply that fails it.
     """
 
     node: str
-    member: str
-    places: PlaceSource
-    dials: DialTable
+    region: StorageRegion
     token: str
     checksums: bool
-    on_failure: Callable[[str, str], None]
     on_damage: Callable[[str, str, str], None]
 
     async def put(self, record: Record, data: bytes) -> None:
         """See Replica."""
         method = "DELETE" if record.deleted else "PUT"
-
-        def newer(reply: HttpReply) -> Record | None:
-            return _record(reply, record.bucket, record.key) if reply.status == 409 else None
-
-        found = await self._call(method, target_of(record.bucket, record.key), newer, record=record, body=data)
-        if found is not None:
-            raise StaleVersionError(found.stamp)
+        async with self._leg(method, target_of(record.bucket, record.key), pack_record(record), data) as reply:
+            if reply.status == 409:
+                raise StaleVersionError(unpack_record(reply.header(RECORD_HEADER), record.bucket, record.key).stamp)
 
     async def find(self, bucket: str, key: str) -> Record | None:
         """See Replica."""
-        return await self._call("HEAD", target_of(bucket, key), lambda reply: _record(reply, bucket, key))
+        async with self._leg("HEAD", target_of(bucket, key)) as reply:
+            return _record(reply, bucket, key)
 
     async def fetch(self, bucket: str, key: str, span: range | None = None) -> tuple[Record, bytes] | None:
         """See Replica."""
-
-        def found(reply: HttpReply) -> tuple[Record, bytes] | None:
+        text = f"bytes={span.start}-{span.stop - 1}" if span is not None else ""
+        async with self._leg("GET", target_of(bucket, key), span=text) as reply:
             record = _record(reply, bucket, key)
             return None if record is None else (record, reply.body)
-
-        text = f"bytes={span.start}-{span.stop - 1}" if span is not None else ""
-        return await self._call("GET", target_of(bucket, key), found, span=text)
 
     async def scan(self, bucket: str, prefix: str, after: str, limit: int, *, partial: bool = False) -> Batch:
         """See Replica."""
         kind = "uploads" if is_parts(bucket) else "list-type=2"
         query = f"?{kind}&prefix={quote(prefix, safe='')}&start-after={quote(after, safe='')}&max-keys={limit}"
         query += "&partial" if partial else ""
-        target = target_of(home(bucket, "")[0], "") + query
-        return await self._call("GET", target, lambda reply: _BATCH.decode(reply.body))
+        async with self._leg("GET", target_of(home(bucket, "")[0], "") + query) as reply:
+            return _BATCH.decode(reply.body)
 
     async def buckets(self) -> tuple[Record, ...]:
         """See Replica."""
-        return await self._call("GET", "/", lambda reply: _RECORDS.decode(reply.body))
+        async with self._leg("GET", "/") as reply:
+            return _RECORDS.decode(reply.body)
 
-    async def _call(
-        self,
-        method: str,
-        target: str,
-        read: Callable[[HttpReply], T],
-        *,
-        record: Record | None = None,
-        body: bytes = b"",
-        span: str = "",
-    ) -> T:
-        """Send one request and return what `read` finds in its reply, which raises ValueError for an invalid one.
+    @asynccontextmanager
+    async def _leg(
+        self, method: str, target: str, record: str = "", body: bytes = b"", span: str = ""
+    ) -> AsyncIterator[HttpReply]:
+        """Send one request and yield its reply. The block raises ValueError if it cannot read the reply.
 
         Raises ReplicaError unless the reply is valid and its status is 2xx, 404 or 409.
         """
+        subject = f"{method} {target}{span}"
         try:
-            async with self.places.place(self.member) as address:
-                stream = await self.dials.connect(address, ServiceKind.STORAGE)
-                text = pack_record(record) if record else ""
-                crc = leg_crc(f"{method} {target}{span}", text, body) if self.checksums else ""
+            async with self.region.place(self.node) as address:
+                stream = await self.region.dials.connect(address, ServiceKind.STORAGE)
+                crc = leg_crc(subject, record, body) if self.checksums else ""
                 own = (("Host", self.node), (TOKEN_HEADER, self.token))
-                optional = ((RECORD_HEADER, text), (CRC_HEADER, crc), ("Range", span))
+                optional = ((RECORD_HEADER, record), (CRC_HEADER, crc), ("Range", span))
                 headers = (*own, *((name, value) for name, value in optional if value))
                 reply = await talk(stream, Request(method, target, headers, body), 2 * MAX_BODY)
         except (OSError, HttpError) as error:
@@ -135,24 +113,86 @@ class RemoteReplica:
         except asyncio.CancelledError:
             self._report_failure("no answer in time")
             raise
-        if reply.status in {404, 409} or 200 <= reply.status < 300:
-            self._check(method, target, span, reply)
-            try:
-                return read(reply)
-            except ValueError as error:
-                raise self._report_failure(f"the reply cannot be read: {error}") from error
-        raise self._report_failure(f"{method} was answered {reply.status}")
-
-    def _check(self, method: str, target: str, span: str, reply: HttpReply) -> None:
-        right = leg_crc(f"{reply.status} {method} {target}{span}", reply.header(RECORD_HEADER), reply.body)
+        if reply.status not in {404, 409} and not 200 <= reply.status < 300:
+            raise self._report_failure(f"{method} was answered {reply.status}")
+        right = leg_crc(f"{reply.status} {subject}", reply.header(RECORD_HEADER), reply.body)
         if self.checksums and reply.header(CRC_HEADER) != right:
             why = f"the reply of {self.node} does not have its checksum"
             self.on_damage(method, target, why)
             raise self._report_failure(why)
+        try:
+            yield reply
+        except ValueError as error:
+            raise self._report_failure(f"the reply cannot be read: {error}") from error
 
     def _report_failure(self, why: str) -> ReplicaError:
-        self.on_failure(self.node, why)
+        self.region.report_failure(self.node, why)
         return ReplicaError(f"{self.node}: {why}")
+
+
+@dataclass(eq=False)
+class LegService:
+    """Answers the legs of other nodes from this node's own store. `checksums` enables `content-checksum`."""
+
+    local: LocalReplica
+    checksums: bool
+
+    async def answer(self, request: web.BaseRequest, hold: Callable[[int], None]) -> S3Reply:
+        """Answer one leg; `hold` is called with the size of data before it is read. Raises Refused, S3Error."""
+        method, headers = request.method, request.headers
+        body = await read_raw(request, hold, MAX_BODY) if method == "PUT" else b""
+        record, span = headers.get(RECORD_HEADER, ""), headers.get("range", "")
+        subject = f"{method} {request.raw_path}{span}"
+        if self.checksums and headers.get(CRC_HEADER) != leg_crc(subject, record, body):
+            raise Refused("BadDigest", "The leg does not have its checksum.")
+        named, key, query = parse_target(request.raw_path)
+        bucket, key = stored_name(named, key, query)
+        try:
+            if method in {"PUT", "DELETE"}:
+                reply = await self._put(unpack_record(record, bucket, key), body)
+            elif method == "GET" and key:
+                reply = await self._fetch(bucket, key, parse_range(span, sys.maxsize), hold)
+            else:
+                reply = await self._read(method, bucket, key, query)
+        except ValueError as error:
+            raise S3Error("InvalidRequest", f"The leg's record is refused: {error}") from error
+        except OSError as error:
+            raise S3Error("InternalError", str(error)) from error
+        if self.checksums:
+            crc = leg_crc(f"{reply.status} {subject}", reply.headers.get(RECORD_HEADER, ""), reply.body)
+            return S3Reply(reply.status, {**reply.headers, CRC_HEADER: crc}, reply.body)
+        return reply
+
+    async def _put(self, record: Record, body: bytes) -> S3Reply:
+        try:
+            await self.local.put(record, body)
+        except StaleVersionError:
+            return _reply(409, await self.local.find(record.bucket, record.key))
+        return S3Reply(200)
+
+    async def _fetch(self, bucket: str, key: str, span: range | None, hold: Callable[[int], None]) -> S3Reply:
+        record = await self.local.find(bucket, key)
+        if record is not None:
+            hold(record.size if span is None else min(record.size, len(span)))
+        got = await self.local.fetch(bucket, key, span)
+        return S3Reply(404) if got is None else _reply(200, *got)
+
+    async def _read(self, method: str, bucket: str, key: str, query: Mapping[str, str]) -> S3Reply:
+        if not bucket:
+            return S3Reply(200, body=msgspec.json.encode(await self.local.buckets()))
+        if method == "GET":
+            limit = parse_number("max-keys", query.get("max-keys", ""), MAX_KEYS)
+            prefix, after = query.get("prefix", ""), query.get("start-after", "")
+            batch = await self.local.scan(bucket, prefix, after, limit, partial="partial" in query)
+            return S3Reply(200, body=msgspec.json.encode(batch))
+        if method == "HEAD":
+            record = await self.local.find(bucket, key)
+            return _reply(404 if record is None else 200, record)
+        raise S3Error("MethodNotAllowed", f"No leg has the method {method}.")
+
+
+def _reply(status: int, record: Record | None, body: bytes = b"") -> S3Reply:
+    return S3Reply(status, {RECORD_HEADER: pack_record(record)} if record is not None else {}, body)
 
 
 def _record(reply: HttpReply, bucket: str, key: str) -> Record | None:
@@ -189,5 +229,4 @@ def leg_crc(subject: str, record: str, body: bytes) -> str:
     Without it, a damaged target or status could make an existing object seem absent.
     """
     head = f"{subject}\n{record}\n".encode("utf-8", "surrogateescape")
-    value: int = google_crc32c.extend(google_crc32c.value(head), body)
-    return f"{value:08x}"
+    return f"{google_crc32c.extend(google_crc32c.value(head), body):08x}"

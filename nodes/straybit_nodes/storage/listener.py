@@ -29,7 +29,7 @@ class Limits(msgspec.Struct, frozen=True):
 
 
 class S3Listener(HttpListener):
-    """Answers each request with the result of `answer`; if that raises an error, with `refusal`.
+    """Answers each request with the result of `answer`, which should turn its errors into a `refusal`.
 
     `answer` gets the request and a function, which it must call with the size of data before holding it in memory.
     The function raises S3Error SlowDown if there is not enough memory left.
@@ -41,6 +41,10 @@ class S3Listener(HttpListener):
         self._free = limits.memory
         self._answer = answer
         self._log = log
+        self.inflight = 0
+        """Requests in progress."""
+        self._idle = asyncio.Event()
+        self._idle.set()
 
     def admit(self) -> None:
         """Raise S3Error SlowDown if there are too many requests in progress."""
@@ -62,7 +66,7 @@ class S3Listener(HttpListener):
         """Wait until no request is in progress and for `others`, up to a time limit."""
         try:
             async with asyncio.timeout(self._limits.end_s):
-                for idle in (self.idle, *others):
+                for idle in (self._idle.wait, *others):
                     await idle()
         except TimeoutError:
             why = f"{self.inflight} requests were still under way {self._limits.end_s} s after the stop"
@@ -78,6 +82,8 @@ class S3Listener(HttpListener):
             self._free -= size
             held += size
 
+        self.inflight += 1
+        self._idle.clear()
         try:
             response = await self._answer(request, hold)
             if not request.content.is_eof():
@@ -85,6 +91,9 @@ class S3Listener(HttpListener):
             return await send(request, response)
         finally:
             self._free += held
+            self.inflight -= 1
+            if not self.inflight:
+                self._idle.set()
 
 
 def own_headers() -> dict[str, str]:

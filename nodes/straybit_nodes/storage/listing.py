@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import base64
 from collections.abc import Iterable, Mapping, Sequence
-from urllib.parse import quote
 
 import msgspec
 
@@ -40,25 +39,14 @@ class Batch(msgspec.Struct, frozen=True):
     partial: bool = False
 
 
-class ListQuery(msgspec.Struct, frozen=True, kw_only=True):
-    """A list request for the keys after `after`, except those with the common prefix `listed` from the previous page.
-
-    `token` is the continuation token from the request; `start_after` is its start-after key or marker.
-    """
+class ListQuery(msgspec.Struct, frozen=True):
+    """A request for the keys after `after`, except those with the common prefix `listed` from the previous page."""
 
     prefix: str = ""
     delimiter: str = ""
     max_keys: int = MAX_KEYS
     after: str = ""
     listed: str = ""
-    token: str = ""
-    start_after: str = ""
-    url_encoding: bool = False
-    owner: bool = False
-
-    def written(self, key: str) -> str:
-        """Return a key or prefix in the encoding that the client requests."""
-        return quote(key) if self.url_encoding else key
 
 
 class Page(msgspec.Struct, frozen=True):
@@ -76,26 +64,14 @@ def parse_list(query: Mapping[str, str], marker: str = "") -> ListQuery:
     Raises S3Error InvalidArgument.
     """
     prefix, delimiter = query.get("prefix", ""), query.get("delimiter", "")
-    token = "" if marker else query.get("continuation-token", "")
-    start_after = after = query.get(marker or "start-after", "")
-    listed = ""
-    if token:
-        after, listed = _read_token(token)
+    after, listed = query.get(marker or "start-after", ""), ""
+    if not marker and query.get("continuation-token"):
+        after, listed = _read_token(query["continuation-token"])
     elif marker and delimiter and after.endswith(delimiter) and len(after) > len(prefix):
         after, listed = after + "\U0010ffff", after  # continue behind the keys with this common prefix
     if query.get("encoding-type", "url") != "url":
         raise S3Error("InvalidArgument", "Invalid Encoding Method specified in Request")
-    return ListQuery(
-        prefix=prefix,
-        delimiter=delimiter,
-        max_keys=parse_limit(query, "max-keys"),
-        after=after,
-        listed=listed,
-        token=token,
-        start_after=start_after,
-        url_encoding="encoding-type" in query,
-        owner=query.get("fetch-owner", "").lower() == "true",
-    )
+    return ListQuery(prefix, delimiter, parse_limit(query, "max-keys"), after, listed)
 
 
 def parse_limit(query: Mapping[str, str], name: str) -> int:

@@ -18,12 +18,12 @@ from collections.abc import Callable
 from contextlib import suppress
 
 from straybit_nodes.background import Background
-from straybit_nodes.storage.agreement import contents
 from straybit_nodes.storage.coordinator import Coordinator, newest_of
 from straybit_nodes.storage.errors import S3Error
+from straybit_nodes.storage.listing import MAX_KEYS
 from straybit_nodes.storage.parts import parts_bucket
 from straybit_nodes.storage.placement import REPLICAS, quorum
-from straybit_nodes.storage.replica import Replica, is_obsolete_part
+from straybit_nodes.storage.replica import is_obsolete_part
 from straybit_nodes.storage.store import ObjectStore
 
 KEYS_MAX = 4096
@@ -40,7 +40,6 @@ FIRST_S = 0.5
 """Delay before the first try, since most failures of legs are short."""
 LAST_S = 8.0
 """Maximum delay between tries, and so the longest time that a returning node waits for the versions it missed."""
-_PAGE = 1000
 _ANSWER = 2 * 1024 * 1024
 """Size in bytes that is assumed for a page of records, which determines the deadline of its request."""
 
@@ -118,7 +117,7 @@ class Mender:
         if newest is None or len(found) < quorum(holding):
             return newest is None and len(found) == len(holding)
         having = {name: record for name, record in found.items() if record and record.stamp == newest.stamp}
-        differ = len(set(map(contents, having.values()))) > 1
+        differ = len({record.contents for record in having.values()}) > 1
         if not self._store.is_sound(bucket, key):
             having.pop(self._node, None)
         lacking = [name for name in holding if name not in having]
@@ -139,24 +138,24 @@ class Mender:
         for bucket, key in self._store.damaged():
             self.note(bucket, key)
         compared = []
-        for other in self._replicas.values():
-            if other.node != self._node:
+        for other in self._replicas:
+            if other != self._node:
                 compared.append(await self._compare_with(other))
                 await asyncio.sleep(pause_s)
         self._comparison_due |= None in compared
         return all(compared)
 
-    async def _compare_with(self, other: Replica) -> bool | None:
+    async def _compare_with(self, other: str) -> bool | None:
         """Compare with another node; return whether it could read all its records, or None if it did not answer."""
-        bounded = self._coordinator.legs.bounded
+        bounded, replica = self._coordinator.legs.bounded, self._replicas[other]
         try:
-            theirs = {(record.bucket, ""): record.stamp for record in await bounded(other.buckets(), _ANSWER)}
+            theirs = {(record.bucket, ""): record.stamp for record in await bounded(replica.buckets(), _ANSWER)}
             buckets = {bucket for bucket, _ in theirs} | {record.bucket for record in self._store.buckets()}
             whole = True
             for bucket in sorted(buckets | set(map(parts_bucket, buckets))):
                 after: str | None = ""
                 while after is not None:
-                    batch = await bounded(other.scan(bucket, "", after, _PAGE, partial=True), _ANSWER)
+                    batch = await bounded(replica.scan(bucket, "", after, MAX_KEYS, partial=True), _ANSWER)
                     theirs |= {(bucket, item.key): item.stamp for item in batch.items}
                     whole &= not batch.partial
                     after = batch.items[-1].key if batch.more and batch.items else None
@@ -165,7 +164,7 @@ class Mender:
         own = {(record.bucket, record.key): record.stamp for record in self._store.records()}
         for bucket, key in sorted({name for name, _ in own.items() ^ theirs.items()}):
             holding = self._coordinator.holders(bucket, key)
-            if self._node in holding and other.node in holding and not is_obsolete_part(self._store, bucket, key):
+            if self._node in holding and other in holding and not is_obsolete_part(self._store, bucket, key):
                 self.note(bucket, key)
             await asyncio.sleep(0)  # lets the event loop answer requests in between
         return whole

@@ -41,11 +41,11 @@ def stored_headers(headers: Mapping[str, str]) -> dict[str, str]:
     return kept
 
 
-def object_headers(record: Record, query: Mapping[str, str] | None = None) -> dict[str, str]:
+def object_headers(record: Record, query: Mapping[str, str]) -> dict[str, str]:
     """Return the headers to send with an object; `response-*` parameters of a query override stored ones."""
     kept = {name: value for name, value in record.headers.items() if _is_stored(name)}
     for name in _STORED:
-        if query and f"response-{name}" in query:
+        if f"response-{name}" in query:
             kept[name] = _one_line(query[f"response-{name}"])
     return {
         "Content-Type": kept.pop("content-type", "binary/octet-stream"),

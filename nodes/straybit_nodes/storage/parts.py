@@ -46,6 +46,11 @@ def home(bucket: str, key: str) -> tuple[str, str]:
     return bucket.removesuffix(_MARK), key[:-_TAIL]
 
 
+def parse_part_number(query: Mapping[str, str]) -> int:
+    """Return the number of the part that a client names. Raises S3Error InvalidArgument."""
+    return parse_number("Part number", query.get("partNumber", ""), MAX_PARTS, least=1)
+
+
 def stored_name(bucket: str, key: str, query: Mapping[str, str]) -> tuple[str, str]:
     """Return the bucket and key under which the target of a request between nodes is stored.
 

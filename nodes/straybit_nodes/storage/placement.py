@@ -11,7 +11,7 @@ Gossip only decides which holders are contacted, at which address, and in which 
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Sized
 
 REPLICAS = 3
 
@@ -23,7 +23,7 @@ def holders(nodes: Iterable[str], bucket: str, key: str) -> tuple[str, ...]:
     return tuple(node for _, node in scored[:REPLICAS])
 
 
-def quorum(holding: Sequence[str]) -> int:
+def quorum(holding: Sized) -> int:
     """Return how many holders must acknowledge a write or answer a read: the majority."""
     return len(holding) // 2 + 1
 

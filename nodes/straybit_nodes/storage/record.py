@@ -56,6 +56,11 @@ class Record(msgspec.Struct, frozen=True, kw_only=True):
     composite: bool = False
 
     @property
+    def contents(self) -> tuple[int, int, str]:
+        """Return the values that must be equal on all holders of a version."""
+        return self.crc, self.size, self.etag
+
+    @property
     def checksum_type(self) -> str:
         """Return S3's name for the type of the checksums."""
         return "COMPOSITE" if self.composite else "FULL_OBJECT"
@@ -67,8 +72,7 @@ decode_record = msgspec.json.Decoder(Record).decode
 
 def crc(data: bytes) -> int:
     """Return the CRC32C of `data`."""
-    value: int = google_crc32c.value(data)
-    return value
+    return int(google_crc32c.value(data))
 
 
 def block_crcs(data: bytes) -> tuple[int, ...]:

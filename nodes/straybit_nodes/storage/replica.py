@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Protocol
 
 from straybit_nodes.storage.listing import Batch
@@ -34,10 +35,6 @@ class Replica(Protocol):
     Every method raises OSError if the replica fails: ReplicaError, Damaged, TimeoutError, or an error of the disk.
     """
 
-    @property
-    def node(self) -> str:
-        """Return the node's name."""
-
     async def put(self, record: Record, data: bytes) -> None:
         """Store a version durably; storing the same version again is not an error. Raises StaleVersionError."""
 
@@ -54,6 +51,7 @@ class Replica(Protocol):
         """Return every bucket's record, including delete markers."""
 
 
+@dataclass(eq=False)
 class LocalReplica:
     """The node's own store; writes and long reads run in threads.
 
@@ -63,13 +61,9 @@ class LocalReplica:
     Storing the delete marker of an upload removes its parts.
     """
 
-    def __init__(
-        self, node: str, store: ObjectStore, *, verify: bool, on_damage: Callable[[str, str, str], None]
-    ) -> None:
-        self.node = node
-        self.store = store
-        self._verify = verify
-        self._on_damage = on_damage
+    store: ObjectStore
+    verify: bool
+    on_damage: Callable[[str, str, str], None]
 
     async def put(self, record: Record, data: bytes) -> None:
         """See Replica."""
@@ -85,12 +79,12 @@ class LocalReplica:
         if record is None or record.deleted:
             return None if record is None else (record, b"")
         try:
-            if record.size <= _INLINE and not self.store.disk.delay_s:
-                return self.store.read(bucket, key, verify=self._verify, span=span)
-            return await asyncio.to_thread(self.store.read, bucket, key, verify=self._verify, span=span)
+            if record.size <= _INLINE and not self.store.host.delay_s:
+                return self.store.read(bucket, key, verify=self.verify, span=span)
+            return await asyncio.to_thread(self.store.read, bucket, key, verify=self.verify, span=span)
         except Damaged as error:
             if await asyncio.to_thread(self.store.quarantine, bucket, key, record.stamp):
-                self._on_damage(bucket, key, str(error))
+                self.on_damage(bucket, key, str(error))
             raise
 
     async def scan(self, bucket: str, prefix: str, after: str, limit: int, *, partial: bool = False) -> Batch:

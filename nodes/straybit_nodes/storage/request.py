@@ -15,6 +15,8 @@ MAX_KEY = 1024
 """Maximum size of a key in bytes of UTF-8 (S3 User Guide, "Naming Amazon S3 objects")."""
 MAX_BODY = 64 * 1024 * 1024
 """Maximum size of an object in bytes, also for multipart uploads, since bodies are verified in memory first."""
+COPY_SOURCE = "x-amz-copy-source"
+"""The header that turns a write into a copy."""
 
 _BUCKET = re.compile(r"[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]")
 _RANGE = re.compile(r"bytes=([0-9]*)-([0-9]*)")

@@ -27,7 +27,7 @@ from typing import BinaryIO
 
 import msgspec
 
-from straybit_nodes.storage.disk import Disk
+from straybit_nodes.storage.host import StorageHost
 from straybit_nodes.storage.listing import Batch, Summary
 from straybit_nodes.storage.record import BLOCK, FOOTER_MAX, Damaged, Record, block_crcs, crc, footer, parse_footer
 
@@ -37,7 +37,7 @@ class ObjectStore:
 
     def __init__(self, root: Path) -> None:
         self._root = root
-        self.disk = Disk()
+        self.host = StorageHost()
         self._numbers = count()
         self._lock = threading.Lock()
         self._records: dict[str, dict[str, Record]] = {}
@@ -137,7 +137,7 @@ class ObjectStore:
         temporary = self._root / "tmp" / str(next(self._numbers))
         path = self._path(record.bucket, record.key)
         try:
-            self.disk.write(len(data))
+            self.host.write(len(data))
             _write(temporary, data, footer(record))
             if not path.parent.exists():
                 path.parent.mkdir(exist_ok=True)
@@ -186,7 +186,7 @@ class ObjectStore:
         Raises Damaged, also if the file is in quarantine, and OSError.
         """
         path = self._path(bucket, key)
-        self.disk.wait()
+        self.host.wait()
         if path in self._damaged:
             raise Damaged("its file is in quarantine")
         with path.open("rb") as file:

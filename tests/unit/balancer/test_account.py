@@ -2,7 +2,7 @@
 
 import pytest
 
-from straybit_nodes.balancer.account import Account
+from straybit_nodes.balancer.relay import Account
 
 
 @pytest.mark.parametrize(

@@ -1,7 +1,10 @@
 """Which storage nodes a balancer tries."""
 
+from types import SimpleNamespace
+
 from straybit_nodes.balancer.route import Router
 from straybit_nodes.storage.placement import holders
+from straybit_nodes.storage.region import StorageRegion
 from straybit_nodes.topology import Topology
 
 TOPOLOGY = Topology.sized()
@@ -9,8 +12,15 @@ US = [f"storage-{n}" for n in range(4, 9)]
 UP = {f"gossip-{n}": 1 for n in range(1, 9)}
 
 
-def router(order=tuple):
-    return Router(TOPOLOGY.service("lb-2"), TOPOLOGY.members(), order)
+def router(*failed):
+    """Return the router of lb-2, whose last requests to the nodes `failed` got no answer."""
+    config = SimpleNamespace(service=TOPOLOGY.service("lb-2"), members=TOPOLOGY.members())
+    edges = SimpleNamespace(dials=None, log=SimpleNamespace(write=lambda *_, **__: None))
+    region = StorageRegion(config, edges, None)
+    assert region.members == {node: member(node) for node in US}
+    for node in failed:
+        region.report_failure(node, "no answer")
+    return Router(region)
 
 
 def member(node):
@@ -18,10 +28,7 @@ def member(node):
 
 
 def tried(router, *request):
-    """Return the storage nodes to try, and check that each is paired with its gossip member."""
-    found = router.candidates(*request)
-    assert all(beside == member(node) for node, beside in found)
-    return tuple(node for node, _ in found)
+    return tuple(router.candidates(*request))
 
 
 def test_an_objects_holders_are_tried_best_first():
@@ -46,7 +53,7 @@ def test_members_that_are_not_up_are_left_out():
 def test_those_that_failed_lately_come_behind():
     """A holder that failed recently is tried after the others."""
     first, second, third = holders(US, "photos", "k")
-    late = router(lambda names: sorted(names, key=lambda name: name == first))
+    late = router(first)
     assert tried(late, "GET", "/photos/k", UP, ()) == (second, third, first)
 
 

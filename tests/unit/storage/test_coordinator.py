@@ -77,10 +77,14 @@ class Fake:
         return tuple(record for (_, key), (record, _) in self.kept.items() if not key)
 
 
+def by_name(replicas):
+    return {replica.node: replica for replica in replicas}
+
+
 def region(*modes):
     fakes = [Fake(f"storage-{n}", mode) for n, mode in enumerate(modes, 1)]
     ticks = itertools.count(1)
-    return Coordinator("storage-1", fakes, deadline_s=DEADLINE_S, now_ns=lambda: next(ticks)), fakes
+    return Coordinator("storage-1", by_name(fakes), deadline_s=DEADLINE_S, now_ns=lambda: next(ticks)), fakes
 
 
 def record(stamp, key="k", *, deleted=False):
@@ -238,7 +242,7 @@ def test_a_page_looks_beyond_many_delete_markers(monkeypatch):
 def test_a_write_that_was_held_back_does_not_win():
     """A coordinator that resumes with an old request changes nothing, since holders refuse older versions."""
     coordinator, fakes = region("up", "up", "up")
-    run(Coordinator("storage-2", fakes).write(record(2), b"new"))
+    run(Coordinator("storage-2", by_name(fakes)).write(record(2), b"new"))
     with pytest.raises(Outdated) as refused:
         run(coordinator.write(record(1), b"old"))
     assert refused.value.newest == record(2).stamp
@@ -248,7 +252,7 @@ def test_a_write_that_was_held_back_does_not_win():
 def test_a_write_that_may_have_been_read_is_not_made_again():
     """A version that two holders stored before a newer one arrived is acknowledged and keeps its stamp."""
     coordinator, (one, *others) = region("up", "up", "up")
-    elsewhere = Coordinator("storage-2", [one, *others], deadline_s=DEADLINE_S)
+    elsewhere = Coordinator("storage-2", by_name([one, *others]), deadline_s=DEADLINE_S)
     one.mode = "down"
     run(elsewhere.write(record(1), b"old"))
     run(elsewhere.write(record(2), b"new"))
@@ -260,7 +264,7 @@ def test_a_write_that_may_have_been_read_is_not_made_again():
 def test_a_write_of_unknown_fate_is_an_error():
     """After two newer versions, it is unknown whether the version was ever read."""
     coordinator, (one, *others) = region("up", "up", "up")
-    elsewhere = Coordinator("storage-2", [one, *others], deadline_s=DEADLINE_S)
+    elsewhere = Coordinator("storage-2", by_name([one, *others]), deadline_s=DEADLINE_S)
     one.mode = "down"
     for number in (2, 3):
         run(elsewhere.write(record(number), b"new"))
@@ -274,7 +278,7 @@ def test_a_write_of_unknown_fate_is_an_error():
 def test_reads_do_not_go_back_after_a_failed_write(deleted):
     """Once a read has returned a version that a failed write left on one holder, every later read returns it."""
     _, fakes = region("up", "up", "up")
-    coordinators = [Coordinator(fake.node, fakes, deadline_s=DEADLINE_S) for fake in fakes]
+    coordinators = [Coordinator(fake.node, by_name(fakes), deadline_s=DEADLINE_S) for fake in fakes]
     run(coordinators[0].write(record(1), b"old"))
     fakes[0].mode = fakes[1].mode = "down"
     with pytest.raises(S3Error):

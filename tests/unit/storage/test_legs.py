@@ -2,16 +2,18 @@
 
 import asyncio
 from contextlib import asynccontextmanager, suppress
+from types import SimpleNamespace
 
 import pytest
 
+from straybit_nodes import machine
 from straybit_nodes.config import Dial
 from straybit_nodes.dial import DialTable
 from straybit_nodes.storage.legs import RECORD_HEADER, RemoteReplica, leg_crc, pack_record, target_of
 from straybit_nodes.storage.record import Record, make_stamp
+from straybit_nodes.storage.region import StorageRegion
 from straybit_nodes.storage.replica import ReplicaError
-from straybit_nodes.storage.suspects import Suspects
-from straybit_nodes.topology import ServiceKind
+from straybit_nodes.topology import ServiceKind, Topology
 
 RECORD = Record(bucket="photos", key="k", stamp=make_stamp(1, "storage-2"), size=4)
 PACKED = pack_record(RECORD)
@@ -59,6 +61,13 @@ class Played:
         self.result = None
 
 
+def region_of(played, dials=None):
+    """Return the region of storage-1; the failures that it logs are added to `played`."""
+    config = SimpleNamespace(service=Topology().service("storage-1"), members=Topology().members())
+    log = SimpleNamespace(write=lambda _event, peer, why: played.failures.append((peer, why)))
+    return StorageRegion(config, SimpleNamespace(dials=dials, log=log), played.places.place)
+
+
 def play(answer, call, *, checksums=True, denied=False):
     """Make one leg with `call`; the other side answers `answer`, None meaning never."""
     played = Played()
@@ -80,12 +89,9 @@ def play(answer, call, *, checksums=True, denied=False):
         port = server.sockets[0].getsockname()[1]
         replica = RemoteReplica(
             "storage-2",
-            "gossip-2",
-            places=played.places,
-            dials=DialTable([Dial(7, ServiceKind.STORAGE, "127.0.0.1", port)]),
+            region_of(played, DialTable([Dial(7, ServiceKind.STORAGE, "127.0.0.1", port)])),
             token="t",
             checksums=checksums,
-            on_failure=lambda node, why: played.failures.append((node, why)),
             on_damage=lambda method, target, why: played.damage.append((method, target, why)),
         )
         try:
@@ -208,11 +214,12 @@ def test_a_list_that_cannot_be_read_is_a_failed_leg(body):
     assert b"GET /photos?list-type=2&prefix=a%2F&start-after=a%2Fb%20c&max-keys=10 " in played.heard
 
 
-def test_who_failed_is_asked_last_for_two_seconds():
+def test_who_failed_is_asked_last_for_two_seconds(monkeypatch):
     """A suspect is ordered last, and regains its position after a while."""
     now = [0.0]
-    suspects = Suspects(lambda: now[0])
-    suspects.failed("b")
-    assert suspects.order(["b", "a", "c"]) == ("a", "c", "b")
+    monkeypatch.setattr(machine, "monotonic", lambda: now[0])
+    region = region_of(Played())
+    region.report_failure("b", "no answer")
+    assert region.order(["b", "a", "c"]) == ["a", "c", "b"]
     now[0] = 2.1
-    assert suspects.order(["b", "a", "c"]) == ("b", "a", "c")
+    assert region.order(["b", "a", "c"]) == ["b", "a", "c"]

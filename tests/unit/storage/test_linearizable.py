@@ -18,8 +18,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from straybit_nodes.balancer import relay as relay_module
-from straybit_nodes.balancer.account import Account
-from straybit_nodes.balancer.relay import Relay, Request
+from straybit_nodes.balancer.relay import Account, Relay, Request
 from straybit_nodes.http1 import HttpReply
 from straybit_nodes.machine import MACHINE, Machine
 from straybit_nodes.storage.coordinator import Coordinator
@@ -76,7 +75,7 @@ class Node:
         self.requests = set()
 
     def start(self):
-        links = [Link(self, node) for node in self.world.nodes.values()]
+        links = {name: Link(self, node) for name, node in self.world.nodes.items()}
         self.coordinator = Coordinator(self.name, links, on_divergence=self.note)
         store = SimpleNamespace(is_sound=lambda *_: True, unnamed=0)
         self.mender = Mender(self.coordinator, store, lambda *_: None)
@@ -112,7 +111,6 @@ class Link:
     """The link from `caller` to the replica of `callee`; it has a delay, and may break in either direction."""
 
     def __init__(self, caller, callee):
-        self.node = callee.name
         self._ends = caller, callee
 
     def __getattr__(self, method):
@@ -139,11 +137,11 @@ class HereRelay(Relay):
     """A balancer's relay that calls nodes of this process."""
 
     def __init__(self, world, skew_s):
-        super().__init__(None, None, lambda *_: None, deadline_s=1.0)
+        super().__init__(None, deadline_s=1.0)
         self._world = world
         self._stamps = Stamps(f"lb{skew_s:+}".replace(".", "").replace("+", ""), lambda: world.now_ns(skew_s))
 
-    async def _try(self, request, node, member, left, hold):
+    async def _try(self, request, node, left, hold):
         await asyncio.sleep(self._world.random.expovariate(200))
         node = self._world.nodes[node]
         task = asyncio.ensure_future(node.answer(request))
@@ -191,7 +189,7 @@ class World:
             nodes = self.random.sample(NODES, 3)
             request = Request(method, f"/photos/{key}", (), value or b"", "none")
             try:
-                reply = await relay.send(request, [(node, "") for node in nodes], Account(), lambda _: None)
+                reply = await relay.send(request, nodes, Account(), lambda _: None)
             except S3Error:
                 continue
             if reply.status < 300 or error_code(reply.body) == "NoSuchKey":

@@ -24,7 +24,6 @@ class Far:
 
     def __init__(self, node):
         self._node = node
-        self.node = node.name
 
     def __getattr__(self, name):
         async def call(*arguments, **named):
@@ -47,11 +46,11 @@ class Node:
         self.worked = asyncio.Event()
         self.store = ObjectStore(folder / self.name)
         self.store.open()
-        self.local = LocalReplica(self.name, self.store, verify=verify, on_damage=self.on_damage)
+        self.local = LocalReplica(self.store, verify=verify, on_damage=self.on_damage)
         self.scrubber = Scrubber(self.store, self.on_damage)
 
     def join(self, nodes, *, compare):
-        replicas = tuple(self.local if node is self else Far(node) for node in nodes)
+        replicas = {node.name: self.local if node is self else Far(node) for node in nodes}
         ticks = itertools.count(1)
         self.coordinator = Coordinator(
             self.name,

@@ -87,8 +87,7 @@ def test_what_is_not_offered_is_refused_by_name(method, target, code):
 @pytest.mark.parametrize("operation", Operation)
 def test_every_operation_has_one_method(operation):
     """Every operation that can be parsed has an implementation."""
-    services = S3Service(None)._services
-    assert [hasattr(service, operation.name.lower()) for service in services].count(True) == 1
+    assert [operation.name.lower() in vars(service) for service in S3Service.__mro__].count(True) == 1
 
 
 ELSEWHERE = {"ListDirectoryBuckets", "WriteGetObjectResponse", "SelectObjectContent"}
