@@ -16,6 +16,8 @@ Handler = Callable[[web.BaseRequest], Awaitable[web.StreamResponse]]
 _HEAD_LIMIT = 16 * 1024
 """Maximum size of a request line or header: a key of 1,024 bytes has 3,072 when quoted; S3 allows 8 KiB of headers."""
 _CLOSE_AFTER_S = 0.5
+_LINGER_S = 1.0
+"""How long the rest of a refused body is read and dropped, so that its sender can still receive the answer."""
 _PIECE = 128 * 1024
 """Number of bytes of a reply that are sent at a time."""
 _IDLE_S = 5.0
@@ -45,7 +47,7 @@ class HttpListener(Listener):
             auto_decompress=False,
             max_line_size=_HEAD_LIMIT,
             max_field_size=_HEAD_LIMIT,
-            lingering_time=1.0,
+            lingering_time=_LINGER_S,
         )
         await self.listen(self._web, host, port)
 

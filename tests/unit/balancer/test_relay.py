@@ -6,6 +6,7 @@ from contextlib import asynccontextmanager
 import msgspec
 import pytest
 
+from straybit_nodes import web as web_module
 from straybit_nodes.balancer import relay as relay_module
 from straybit_nodes.balancer.server import LIMITS, BalancerNode
 from straybit_nodes.config import Dial, NodeConfig
@@ -296,8 +297,9 @@ def test_a_head_keeps_the_length_of_what_it_has_no_body_of(tmp_path):
     assert answer.endswith(b"\r\n\r\n")
 
 
-def test_a_body_that_is_too_large_is_refused(tmp_path):
+def test_a_body_that_is_too_large_is_refused(tmp_path, monkeypatch):
     """A body that would not fit into memory is refused before it is read."""
+    monkeypatch.setattr(web_module, "_LINGER_S", 0.02)
     huge = PUT.replace(b"Content-Length: 4", b"Content-Length: 999999999").replace(b"body", b"")
     answer, heard, (line,), _ = talk(tmp_path, [], huge)
     assert b"EntityTooLarge" in answer

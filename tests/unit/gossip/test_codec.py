@@ -1,6 +1,7 @@
 """Encoding and decoding of frames, including split and damaged ones."""
 
 from itertools import pairwise
+from string import ascii_letters, digits
 
 import google_crc32c
 import pytest
@@ -12,7 +13,7 @@ from straybit_nodes.gossip.codec import Bad, Framer, ValidFrame, checksum, encod
 from straybit_nodes.gossip.layout import BODIES, HEADER, MAX_BODY
 
 U8, U16, U32, U64 = (st.integers(0, 2**bits - 1) for bits in (8, 16, 32, 64))
-NAMES = st.from_regex(r"[A-Za-z0-9._-]{1,16}", fullmatch=True)
+NAMES = st.text(ascii_letters + digits + "._-", min_size=1, max_size=16)
 ENTRIES = st.builds(m.GossipEntry, NAMES, U32, U8, U16, U64, U64, U64)
 ROWS = st.builds(m.DigestRow, NAMES, U64, U64, U64)
 MESSAGES = st.one_of(

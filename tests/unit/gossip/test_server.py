@@ -14,7 +14,7 @@ from straybit_nodes.config import Dial, NodeConfig
 from straybit_nodes.control import BadCommandError
 from straybit_nodes.dial import DialTable
 from straybit_nodes.edges import Edges
-from straybit_nodes.gossip import connection, member
+from straybit_nodes.gossip import connection, core, member
 from straybit_nodes.gossip import messages as m
 from straybit_nodes.gossip.codec import encode
 from straybit_nodes.gossip.damping import PERIOD_S
@@ -306,7 +306,7 @@ def test_gossip_alarm_fires_once_and_names_the_peer(tmp_path, on):
     """On: a peer whose exchanges fail raises one alarm that names it. Off: there is no alarm."""
 
     async def run():
-        rules = Rules(connect_timeout_s=0.15, tell_count=0, verify_retries=0)
+        rules = Rules(slow_failure=False, tell_count=0, verify_retries=0)
         async with cluster(tmp_path, rules=rules, defences=("gossip-alarm",) if on else ()) as made:
             one, *_ = made.nodes.values()
             for _ in range(10):
@@ -351,7 +351,7 @@ def test_failed_peer_damping_bounds_what_the_metric_counts(tmp_path, on):
 
 
 @pytest.mark.parametrize("defences", [(), ("gossip-crc",)])
-def test_rubbish_harms_nobody(tmp_path, defences):
+def test_rubbish_harms_nobody(tmp_path, monkeypatch, defences):
     """Invalid bytes close at most their own connection; exchanges continue."""
 
     async def run():
@@ -361,8 +361,10 @@ def test_rubbish_harms_nobody(tmp_path, defences):
             huge = bytearray(encode(m.Ok(), "x", sealed=sealed))
             huge[HEADER.offset("length")] = 0xFF
             half = encode(m.StateMessage((poisoned("gossip-2"),)), "gossip-2", sealed=sealed)[:-1]
-            for rubbish in (b"GET / HTTP/1.1\r\nHost: x\r\n\r\n", b"\0" * 100, b"sb", bytes(huge), half, b"\xff" * 9):
-                assert await spoken(one.listener.port, rubbish) == b""
+            rubbish = (b"GET / HTTP/1.1\r\nHost: x\r\n\r\n", b"\0" * 100, b"sb", bytes(huge), half, b"\xff" * 9)
+            with monkeypatch.context() as impatient:  # incomplete frames are closed as idle
+                impatient.setattr(core, "IDLE_FACTOR", 1)
+                assert set(await asyncio.gather(*(spoken(one.listener.port, each) for each in rubbish))) == {b""}
             for message in (m.Ok(), m.Granted(1, 2), m.Release(9), m.PlaceMessage(1, "gossip-2")):
                 assert await spoken(one.listener.port, encode(message, "gossip-9", sealed=sealed)) == b""
             assert await one.exchange("gossip-2") is None

@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import shutil
 import threading
 from contextlib import ExitStack, asynccontextmanager, contextmanager
+from pathlib import Path
+from tempfile import TemporaryDirectory
 
 import boto3
 import msgspec
@@ -12,6 +15,7 @@ import pytest
 import urllib3
 from botocore.config import Config
 
+from straybit.backends.folders import data_folder
 from straybit_nodes.config import NodeConfig
 from straybit_nodes.defences import GROUPS
 from straybit_nodes.edges import Edges
@@ -131,22 +135,37 @@ def run_lone(folder, *, defences=GROUPS["all"], held=False, limits=None, **confi
         loop.close()
 
 
+@pytest.fixture(scope="session")
+def folders(tmp_path_factory):
+    """A folder in memory if there is room, since a store syncs every write."""
+    home = data_folder(tmp_path_factory.mktemp("storage"), keep=False)
+    yield home
+    shutil.rmtree(home)
+
+
 @pytest.fixture
-def lone(tmp_path):
+def folder(folders):
+    """An empty folder for the data of one test."""
+    with TemporaryDirectory(dir=folders) as name:
+        yield Path(name)
+
+
+@pytest.fixture
+def lone(folder):
     """A lone node with every defence on."""
-    with run_lone(tmp_path) as lone:
+    with run_lone(folder) as lone:
         yield lone
 
 
 @pytest.fixture
-def bare(tmp_path):
+def bare(folder):
     """A lone node with every defence off."""
-    with run_lone(tmp_path, defences=frozenset()) as lone:
+    with run_lone(folder, defences=frozenset()) as lone:
         yield lone
 
 
 @pytest.fixture
-def lone_with(tmp_path):
+def lone_with(folder):
     """Start a lone node with the named defences and any further configuration."""
     with ExitStack() as stack:
-        yield lambda defences, **config: stack.enter_context(run_lone(tmp_path, defences=frozenset(defences), **config))
+        yield lambda defences, **config: stack.enter_context(run_lone(folder, defences=frozenset(defences), **config))

@@ -17,11 +17,10 @@ UNREAD = 16_000_000
 """Size of a reply in bytes: more than the kernel buffers for a connection."""
 
 
-def raw(node, *pieces, shut=False):
+def raw(node, data, *, shut=False):
     """Send raw bytes and return everything received until the node closes the connection."""
     with socket.create_connection(("127.0.0.1", node.port), timeout=5) as connection:
-        for piece in pieces:
-            connection.sendall(piece)
+        connection.sendall(data)
         if shut:
             connection.shutdown(socket.SHUT_WR)
         return b"".join(iter(lambda: connection.recv(65536), b""))
@@ -49,7 +48,13 @@ def head(method, target, *headers):
 
 
 @pytest.fixture
-def node(lone):
+def impatient(monkeypatch):
+    """Nodes that are started from now on wait only briefly for the rest of a body that they have refused."""
+    monkeypatch.setattr(web_module, "_LINGER_S", 0.02)
+
+
+@pytest.fixture
+def node(impatient, lone):
     lone.request("PUT", "/photos")
     yield lone
     assert lone.request("GET", "/photos/k").status == 404, "what was refused is stored"
@@ -112,7 +117,7 @@ def test_rubbish_is_answered_400(node, rubbish):
 )
 def test_a_bad_request_has_s3s_own_code(node, request_head, body, status, code):
     """An invalid request is refused with status, code and request id, and nothing is stored."""
-    answer = raw(node, request_head, body)
+    answer = raw(node, request_head + body)
     assert answer.startswith(f"HTTP/1.1 {status} ".encode())
     assert b"<Code>" + code + b"</Code>" in answer
     assert b"<RequestId>" in answer
@@ -120,20 +125,20 @@ def test_a_bad_request_has_s3s_own_code(node, request_head, body, status, code):
 
 def test_a_body_that_ends_early_is_not_stored(node):
     """A client that hangs up in the middle of its body leaves nothing behind."""
-    raw(node, head("PUT", "/photos/k", "Content-Length: 10"), b"half", shut=True)
+    raw(node, head("PUT", "/photos/k", "Content-Length: 10") + b"half", shut=True)
 
 
-def test_a_client_that_stalls_is_told_so(tmp_path, monkeypatch):
+def test_a_client_that_stalls_is_told_so(impatient, folder, monkeypatch):
     """A body that stalls is answered with RequestTimeout."""
     monkeypatch.setattr(body_module, "IDLE_S", 0.05)
-    with run_lone(tmp_path) as lone:
-        answer = raw(lone, head("PUT", "/photos/k", "Content-Length: 10"), b"half")
+    with run_lone(folder) as lone:
+        answer = raw(lone, head("PUT", "/photos/k", "Content-Length: 10") + b"half")
     assert b"<Code>RequestTimeout</Code>" in answer
 
 
-def test_bodies_beyond_the_memory_bound_are_told_to_slow_down(tmp_path):
+def test_bodies_beyond_the_memory_bound_are_told_to_slow_down(folder):
     """The total size of bodies in memory is limited; beyond the limit, a client gets SlowDown."""
-    with run_lone(tmp_path, limits=Limits(memory=100)) as lone:
+    with run_lone(folder, limits=Limits(memory=100)) as lone:
         lone.request("PUT", "/photos")
         assert lone.request("PUT", "/photos/k", body=b"x" * 100).status == 200
         answer = lone.request("PUT", "/photos/k", body=b"x" * 101)
@@ -142,9 +147,9 @@ def test_bodies_beyond_the_memory_bound_are_told_to_slow_down(tmp_path):
 
 
 @pytest.mark.parametrize("wanted", [{}, {"Range": "bytes=1-"}])
-def test_replies_count_towards_the_memory_bound(tmp_path, wanted):
+def test_replies_count_towards_the_memory_bound(folder, wanted):
     """An unread reply holds its memory, so other clients get SlowDown until its client disconnects."""
-    with run_lone(tmp_path, limits=Limits(memory=UNREAD + 1000)) as lone:
+    with run_lone(folder, limits=Limits(memory=UNREAD + 1000)) as lone:
         lone.request("PUT", "/photos")
         lone.request("PUT", "/photos/k", body=bytes(UNREAD))
         with unread(lone) as idle:
@@ -154,19 +159,19 @@ def test_replies_count_towards_the_memory_bound(tmp_path, wanted):
         assert retried(lambda: lone.request("GET", "/photos/k", **wanted).status in {200, 206})
 
 
-def test_a_client_that_does_not_read_is_cut_off(tmp_path, monkeypatch):
+def test_a_client_that_does_not_read_is_cut_off(folder, monkeypatch):
     """A reply that nobody reads is abandoned, and its memory is released."""
     monkeypatch.setattr(web_module, "_IDLE_S", 0.05)
-    with run_lone(tmp_path) as lone:
+    with run_lone(folder) as lone:
         lone.request("PUT", "/photos")
         lone.request("PUT", "/photos/k", body=bytes(UNREAD))
         with unread(lone):
             assert retried(lambda: lone.control("GET", "/view").json()["inflight"] == 0)
 
 
-def test_a_client_that_has_gone_writes_nothing(tmp_path):
+def test_a_client_that_has_gone_writes_nothing(folder):
     """A request that waited in a paused node is not carried out once its client has given up."""
-    with run_lone(tmp_path) as lone:
+    with run_lone(folder) as lone:
         lone.request("PUT", "/photos")
         resumed = threading.Event()
         lone.loop.call_soon_threadsafe(resumed.wait)
@@ -189,7 +194,7 @@ def test_a_body_is_asked_for_before_it_is_sent(node):
 
 
 @pytest.mark.parametrize("whole", [True, False])
-def test_a_refused_body_is_not_taken_for_the_next_request(lone, whole):
+def test_a_refused_body_is_not_taken_for_the_next_request(impatient, lone, whole):
     """The bytes of a body that was refused unread are never read as a request."""
     smuggled = b"PUT /photos/smuggled HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\n\r\nx"
     lone.request("PUT", "/photos")
@@ -200,9 +205,9 @@ def test_a_refused_body_is_not_taken_for_the_next_request(lone, whole):
     assert lone.request("GET", "/photos/smuggled").status == 404
 
 
-def test_a_held_node_serves_nobody(tmp_path):
+def test_a_held_node_serves_nobody(folder):
     """Held and stopped nodes answer 503 ServiceUnavailable; after a resume they serve requests."""
-    with run_lone(tmp_path, held=True) as lone:
+    with run_lone(folder, held=True) as lone:
         assert lone.request("GET", "/").status == 503
         assert lone.control("POST", "/resume", {}).json() == {"state": "running"}
         assert lone.request("PUT", "/photos").status == 200
@@ -215,9 +220,9 @@ def test_a_held_node_serves_nobody(tmp_path):
         assert lone.request("GET", "/photos").status == 200
 
 
-def test_requests_beyond_the_bound_are_told_to_slow_down(tmp_path):
+def test_requests_beyond_the_bound_are_told_to_slow_down(folder):
     """A node limits the number of concurrent requests and answers SlowDown to further ones."""
-    with run_lone(tmp_path, limits=Limits(inflight=1)) as lone:
+    with run_lone(folder, limits=Limits(inflight=1)) as lone:
         assert lone.request("GET", "/").status == 200
         with socket.create_connection(("127.0.0.1", lone.port), timeout=5) as connection:
             connection.sendall(head("PUT", "/photos/k", "Content-Length: 10", "Expect: 100-continue"))
@@ -226,10 +231,10 @@ def test_requests_beyond_the_bound_are_told_to_slow_down(tmp_path):
             assert (answer.status, b"SlowDown" in answer.data) == (503, True)
 
 
-def test_a_stop_does_not_wait_for_a_client_that_stalls(tmp_path):
+def test_a_stop_does_not_wait_for_a_client_that_stalls(folder):
     """Stopping waits for requests in progress, but no client can delay it indefinitely."""
     with (
-        run_lone(tmp_path, limits=Limits(end_s=0.05)) as lone,
+        run_lone(folder, limits=Limits(end_s=0.05)) as lone,
         socket.create_connection(("127.0.0.1", lone.port), timeout=5) as connection,
     ):
         connection.sendall(head("PUT", "/photos/k", "Content-Length: 10", "Expect: 100-continue"))

@@ -46,15 +46,15 @@ def test_a_right_digest_passes(name):
     assert kept == ({algorithm: digests_of(BODY)[name]} if algorithm != name else {})
 
 
-@pytest.mark.parametrize("name", digests_of(b""))
 @given(body=st.binary(min_size=1, max_size=200), data=st.data())
-def test_no_flipped_bit_passes(name, body, data):
+def test_no_flipped_bit_passes(body, data):
     """A body with one bit changed is refused by each kind of digest."""
     bit = data.draw(st.integers(0, 8 * len(body) - 1))
     flipped = bytearray(body)
     flipped[bit // 8] ^= 1 << bit % 8
-    expected = "XAmzContentSHA256Mismatch" if name == "x-amz-content-sha256" else "BadDigest"
-    assert code_of({name: digests_of(body)[name]}, bytes(flipped)) == expected
+    for name, digest in digests_of(body).items():
+        expected = "XAmzContentSHA256Mismatch" if name == "x-amz-content-sha256" else "BadDigest"
+        assert code_of({name: digest}, bytes(flipped)) == expected, name
 
 
 def test_the_checksum_of_a_trailer_is_held_against_the_body():

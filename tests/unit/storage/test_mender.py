@@ -113,8 +113,8 @@ def stamp(number):
 
 
 @pytest.fixture
-def region(tmp_path):
-    return Region(tmp_path)
+def region(folder):
+    return Region(folder)
 
 
 def test_a_hint_brings_what_a_node_missed(region):
@@ -191,26 +191,26 @@ def test_a_rotten_copy_is_replaced_from_a_sound_one(region, finder):
     assert one.store.damaged() == ()
 
 
-def test_a_record_that_cannot_be_read_after_a_restart_is_healed(region, tmp_path):
+def test_a_record_that_cannot_be_read_after_a_restart_is_healed(region, folder):
     """A key whose record is unreadable is recovered by comparing with other nodes, and no longer blocks lists."""
     one = region.nodes[0]
     region.write("k", b"data")
     path = one.store._path("photos", "k")
     path.write_bytes(path.read_bytes()[:-1])
-    one.store.__init__(tmp_path / one.name)
+    one.store.__init__(folder / one.name)
     one.store.open()
     assert one.store.unnamed == 1
     assert region.run(one.mender.work()) == [True]
     assert (one.store.unnamed, one.read("k")) == (0, b"data")
 
 
-def test_a_record_nobody_else_has_is_given_up_and_kept_as_evidence(region, tmp_path):
+def test_a_record_nobody_else_has_is_given_up_and_kept_as_evidence(region, folder):
     """An unreadable file that no other node has stops blocking lists, but only once all nodes have answered."""
     one, _, three = region.nodes
     one.store.put(Record(bucket="photos", key="only here", stamp=stamp(1)), b"data")
     path = one.store._path("photos", "only here")
     path.write_bytes(b"rubbish")
-    one.store.__init__(tmp_path / one.name)
+    one.store.__init__(folder / one.name)
     one.store.open()
     three.down = True
     region.run(one.mender.work())
@@ -219,7 +219,7 @@ def test_a_record_nobody_else_has_is_given_up_and_kept_as_evidence(region, tmp_p
     region.run(one.mender.work())
     assert one.store.unnamed == 0
     assert one.store.list("photos", "", "", 9).items == ()
-    assert [file.read_bytes() for file in (tmp_path / one.name / "lost").iterdir()] == [b"rubbish"]
+    assert [file.read_bytes() for file in (folder / one.name / "lost").iterdir()] == [b"rubbish"]
 
 
 def test_nothing_older_takes_the_place_of_what_was_lost(region):
@@ -274,9 +274,9 @@ def test_replica_compare_has_no_answer_where_no_two_agree(region):
         silent.down = False
 
 
-def test_without_replica_compare_the_first_copy_is_believed(tmp_path):
+def test_without_replica_compare_the_first_copy_is_believed(folder):
     """With the defence off, the client gets the damaged copy and nothing is reported."""
-    region = Region(tmp_path, compare=False)
+    region = Region(folder, compare=False)
     one = region.nodes[0]
     region.write("k", b"data")
     flip_silently(one, "k")
@@ -284,9 +284,9 @@ def test_without_replica_compare_the_first_copy_is_believed(tmp_path):
     assert one.conflicts == []
 
 
-def test_replica_compare_sees_rot_that_reads_do_not_verify(tmp_path):
+def test_replica_compare_sees_rot_that_reads_do_not_verify(folder):
     """With `read-verify` off, the bytes are still compared with another holder's."""
-    region = Region(tmp_path, verify=False)
+    region = Region(folder, verify=False)
     one = region.nodes[0]
     region.write("k", b"data")
     one.store.rot("photos", "k", 0, 0)

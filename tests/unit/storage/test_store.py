@@ -2,6 +2,7 @@
 
 import os
 from pathlib import Path
+from tempfile import mkdtemp
 
 import pytest
 from hypothesis import given
@@ -16,8 +17,8 @@ def record(key="k", stamp=1, *, bucket="photos", **fields):
 
 
 @pytest.fixture
-def store(tmp_path):
-    store = ObjectStore(tmp_path / "node")
+def store(folder):
+    store = ObjectStore(folder / "node")
     store.open()
     return store
 
@@ -46,9 +47,9 @@ def test_what_was_put_is_there_after_a_restart(store):
 
 
 @given(st.lists(st.tuples(st.integers(1, 9), st.booleans()), min_size=1, max_size=8, unique_by=lambda v: v[0]))
-def test_the_newest_stamp_wins_in_any_order(tmp_path_factory, versions):
+def test_the_newest_stamp_wins_in_any_order(folders, versions):
     """Versions and delete markers may arrive in any order; the one with the largest stamp is kept."""
-    store = ObjectStore(tmp_path_factory.mktemp("store"))
+    store = ObjectStore(Path(mkdtemp(dir=folders)))
     store.open()
     for stamp, deleted in versions:
         store.put(record(stamp=stamp, deleted=deleted), b"" if deleted else b"v%d" % stamp)
@@ -120,9 +121,9 @@ def test_no_key_names_a_place_outside(store, key):
 
 
 @given(st.binary(min_size=1, max_size=64), st.data())
-def test_a_bit_that_rots_is_noticed_on_reading(tmp_path_factory, body, data):
+def test_a_bit_that_rots_is_noticed_on_reading(folders, body, data):
     """Any flipped bit of the stored bytes is found when reads verify, and served when they do not."""
-    store = ObjectStore(tmp_path_factory.mktemp("store"))
+    store = ObjectStore(Path(mkdtemp(dir=folders)))
     store.open()
     store.put(record(), body)
     offset, bit = data.draw(st.integers(0, len(body) - 1)), data.draw(st.integers(0, 7))
