@@ -148,9 +148,8 @@ def is_like(value: str, other: str) -> bool:
         return False
     if value == other or len(value) != len(other):
         return False
-    return all(was == now or _kind(was) == _kind(now) != 0 for was, now in zip(value, other, strict=True))
+    return all(was == now or _are_alike(was, now) for was, now in zip(value, other, strict=True))
 
 
-def _kind(character: str) -> int:
-    tests = (str.isdigit, str.islower, str.isupper)
-    return next((number for number, test in enumerate(tests, 1) if test(character)), 0)
+def _are_alike(one: str, other: str) -> bool:
+    return any(test(one) and test(other) for test in (str.isdigit, str.islower, str.isupper))

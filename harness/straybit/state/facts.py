@@ -313,16 +313,11 @@ def expect(states: Sequence[StoredFacts | None]) -> UsualFacts | None:
 def compare(expected: UsualFacts, found: StoredFacts) -> Iterator[Difference]:
     """Yield what a run left behind that no unharmed run did."""
     names = _same_names(found, expected.common or expected.facts.keys())
-    for name, right in expected.facts.items():
-        if name not in names:
-            yield Difference(name, right, None)
-        elif names[name][1] != right:
-            yield Difference(names[name][0], right, names[name][1])
-    for name, template in expected.partly.items():
+    for name, usual in {**expected.facts, **expected.partly}.items():
         own, value = names.get(name, (name, None))
-        like = template.expected(value)
-        if value != like:
-            yield Difference(own, like, value)
+        right = usual if isinstance(usual, (str, bytes)) else usual.expected(value)
+        if value != right:
+            yield Difference(own, right, value)
     if expected.closed:
         known = expected.facts.keys() | expected.partly.keys() | expected.varying
         yield from (Difference(own, None, value) for name, (own, value) in names.items() if name not in known)

@@ -27,6 +27,8 @@ FRONT = 61_001
 """The first port in a proxy's container for what the application publishes."""
 OURS = "straybit"
 """The beginning of the names of all that is added."""
+_ALL_PORTS = "ports instead of the others"
+"""Stands for `ports: !override`, which replaces the list in the compose file. JSON is YAML, but has no such tags."""
 
 
 class Override(msgspec.Struct, frozen=True):
@@ -77,7 +79,7 @@ def build_override(
     for service, settings in model["services"].items():
         fixed = [port for port in settings.get("ports", ()) if _is_fixed(port)]
         if fixed and networks_of(model, service) and (service in added or service not in keepers):
-            added.setdefault(service, {})["ports"] = _Replaced(port for port in settings["ports"] if port not in fixed)
+            added.setdefault(service, {})[_ALL_PORTS] = [port for port in settings["ports"] if port not in fixed]
             test = proxies.setdefault(f"{OURS}-{TEST}", _Proxy(TEST))
             for number, target in enumerate(dict.fromkeys(port["target"] for port in fixed)):
                 listen = FRONT + len(test.doors)
@@ -100,8 +102,8 @@ def build_override(
             "labels": {**labels},
         }
     configs = {name: {"content": _bodies(proxy).replace("$", "$$")} for name, proxy in proxies.items()}
-    text = _yaml({"services": added, "networks": {OURS: {"labels": {**labels}}}, "configs": configs})
-    return Override(text, tuple(proxies), changed)
+    text = json.dumps({"services": added, "networks": {OURS: {"labels": {**labels}}}, "configs": configs})
+    return Override(text.replace(f'"{_ALL_PORTS}":', '"ports": !override'), tuple(proxies), changed)
 
 
 def _proxy_for(proxies: dict[str, _Proxy], caller: str, ports: Collection[int]) -> tuple[str, _Proxy]:
@@ -111,19 +113,6 @@ def _proxy_for(proxies: dict[str, _Proxy], caller: str, ports: Collection[int]) 
         number += 1
         name = f"{OURS}-{caller}-{number}"
     return name, proxies.setdefault(name, _Proxy(caller))
-
-
-class _Replaced(list[Any]):
-    """A list that replaces the one of the compose file, instead of extending it."""
-
-
-def _yaml(value: object) -> str:
-    """Return the value as JSON, which is YAML, with compose's tag for lists that replace others."""
-    if isinstance(value, _Replaced):
-        return f"!override {json.dumps(value)}"
-    if isinstance(value, dict):
-        return f"{{{', '.join(f'{json.dumps(key)}: {_yaml(item)}' for key, item in value.items())}}}"
-    return json.dumps(value)
 
 
 def _is_fixed(port: Mapping[str, Any]) -> bool:

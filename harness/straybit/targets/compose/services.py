@@ -81,7 +81,7 @@ class ComposeServices(Containers):
         return "somebody else stopped it" if name in self._signalled else super().cause(name, status or 1)
 
     def forget_finished(self) -> None:
-        """Leave alone what has ended before the first fault, such as a migration."""
+        """Ignore the containers that have ended before the first fault, such as a migration."""
         self.names = [name for name in self.names if self.ended(name) is None]
 
     def complaints(self) -> Iterator[Said]:
