@@ -4,32 +4,27 @@ from __future__ import annotations
 
 import math
 from collections.abc import Collection, Mapping
-from typing import TYPE_CHECKING
 from weakref import WeakKeyDictionary
 
 import msgspec
 
 from straybit.journal.records import Detection
-from straybit.target import Answer, Notice, Step, System
+from straybit.target import Answer, Backend, Exit, Notice, Step, System
 from straybit.trial.attribution import attribute, names_of, receiver_of
 from straybit.trial.flips import ToxicRequest
 from straybit.trial.spread import Damage, Spread
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction
 
-if TYPE_CHECKING:
-    from straybit.target import Backend, Exit
 
-
-class _Past:
+class _Past(msgspec.Struct):
     """What earlier trials on a system left behind: flips that nobody noticed, and damage that clients found.
 
     `damage` maps the request and what was wrong with its answer to whether that trial had written what was read.
     """
 
-    def __init__(self) -> None:
-        self.flips: list[str] = []
-        self.damage: dict[tuple[str, str], bool] = {}
+    flips: list[str] = []
+    damage: dict[tuple[str, str], bool] = {}
 
 
 def damage_in(answer: Answer) -> str:
@@ -50,9 +45,10 @@ class Collector:
     def __init__(self, system: System, toxics: Mapping[str, ToxicRequest], receivers: Collection[str]) -> None:
         self._system = system
         self._backend = system.backend
-        self._toxics = dict(toxics)
+        self._past = _PAST.setdefault(self._backend, _Past())
+        self._toxics = toxics
         self._receivers = receivers
-        self._wires = {toxic.link: toxic.wire for toxic in toxics.values()}
+        self.links = sorted({toxic.link for toxic in toxics.values()})
         self._exits: int
         self._began = math.inf
         self._until = math.inf
@@ -60,7 +56,8 @@ class Collector:
         self._crashed: tuple[str, ...] = ()
         self._notices: list[Notice] = []
         self._whole: set[int] = set()
-        self._deaf: frozenset[str] = frozenset()
+        self.deaf: set[str] = set()
+        """Those of the `unread` receivers that would have shown it, as of the last `all_felt`."""
         self.receipts: tuple[Receipt, ...] = ()
         self.felt: dict[int, float] = {}
         self.answers: list[Answer] = []
@@ -99,10 +96,6 @@ class Collector:
         if not self._system.is_own and not self.detections():
             changed = (one.flip for one in self.receipts if one.is_about_content and not one.control)
             self._past.flips += changed
-
-    @property
-    def _past(self) -> _Past:
-        return _PAST.setdefault(self._backend, _Past())
 
     # -- clients -------------------------------------------------------------------------------------------
 
@@ -148,7 +141,7 @@ class Collector:
 
     def refresh(self) -> None:
         """Fetch the receipts of this trial from the proxy. Raises ProxyError."""
-        found = [r for link in sorted(self._wires) for r in self._backend.proxy.receipts(link)]
+        found = [r for link in self.links for r in self._backend.proxy.receipts(link)]
         mine = sorted((r for r in found if r.toxic in self._toxics), key=lambda r: r.seq)
         self.receipts = tuple(map(self._acknowledged, mine))
         self.spread.add_receivers(map(receiver_of, mine))
@@ -187,7 +180,7 @@ class Collector:
             named = [n.at for n in notices[receipt.seq] if n.service == receiver_of(receipt)]
             if named and receipt.seq not in self.felt:
                 self.felt[receipt.seq] = min(named)
-        self._deaf = frozenset(deaf.intersection(self.unread()))
+        self.deaf = deaf.intersection(self.unread())
         return len(self.felt) == len(self.receipts)
 
     def _feel(self, receipt: Receipt) -> bool:
@@ -208,10 +201,6 @@ class Collector:
     def unread(self) -> tuple[str, ...]:
         """Return the receivers that acknowledged a changed message but are not known to have read it."""
         return tuple(sorted({receiver_of(r) for r in self.receipts if r.seq not in self.felt}))
-
-    def never_read(self) -> frozenset[str]:
-        """Return those of the `unread` receivers that would have shown it, as of the last `all_felt`."""
-        return self._deaf
 
     # -- who noticed ---------------------------------------------------------------------------------------
 

@@ -19,11 +19,10 @@ from straybit_faults.wires import find_wire
 
 
 class ToxicRequest(msgspec.Struct, frozen=True):
-    """The toxic of `flip` as the proxy's API expects it, for the proxy of `link`, which carries the protocol `wire`."""
+    """The toxic of `flip` as the proxy's API expects it, for the proxy of `link`."""
 
     flip: str
     link: str
-    wire: str
     kind: str
     direction: Direction
     attributes: dict[str, Any]
@@ -104,14 +103,11 @@ def check_link(link: Link, links: Links) -> str:
     """Return the link's wire. Raises FlipIdError for an unknown link; the message lists the known ones."""
     wires = links.wires(link.caller)
     if str(link) not in wires:
-        hint = f"{link.caller} has {', '.join(sorted(wires))}" if wires else _other_links(links)
+        known = sorted(links.wires())
+        others = f"there are {', '.join(known)}" if 0 < len(known) <= 12 else "`straybit list links` names them"
+        hint = f"{link.caller} has {', '.join(sorted(wires))}" if wires else others
         raise FlipIdError(f"there is no link {link}; {hint}")
     return wires[str(link)]
-
-
-def _other_links(links: Links) -> str:
-    known = sorted(links.wires())
-    return f"there are {', '.join(known)}" if 0 < len(known) <= 12 else "`straybit list links` names them"
 
 
 def check_flip(flip: Flip, links: Links) -> None:
@@ -158,7 +154,7 @@ def toxic_in(wire: str, flip: Flip) -> ToxicRequest:
     if isinstance(flip.aim, FieldAim | DataAim) and flip.aim.identity is not None:
         attributes["identity"] = flip.aim.identity
     attributes |= {"control": True} if flip.control else {}
-    return ToxicRequest(str(flip), str(flip.link), wire, kind, flip.direction, attributes)
+    return ToxicRequest(str(flip), str(flip.link), kind, flip.direction, attributes)
 
 
 def _attributes(flip: Flip, aim: ToxicAim, wire: str) -> dict[str, Any]:

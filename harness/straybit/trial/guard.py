@@ -77,11 +77,11 @@ class Guard(System):
 
     def prepare(self, flips: Sequence[Flip]) -> Iterable[str]:
         """See System."""
-        return [*self.backend.doubts(), *self._lines("prepare", lambda: self._system.prepare(flips))]
+        return [*self.backend.doubts(), *self._all("prepare", str, lambda: self._system.prepare(flips))]
 
     def steady(self) -> Iterable[str]:
         """See System."""
-        return self._unless_ended(lambda: self._lines("steady", self._system.steady), self._ended())
+        return self._unless_ended(lambda: self._all("steady", str, self._system.steady), self._ended())
 
     def drive(self, link: str) -> Iterable[Answer]:
         """See System."""
@@ -93,7 +93,7 @@ class Guard(System):
 
     def notices(self) -> Iterable[Notice]:
         """See System."""
-        notices = [*self._all("notices", Notice, self._system.notices)]
+        notices = self._all("notices", Notice, self._system.notices)
         now = self.backend.clock.now()
         if late := [notice for notice in notices if notice.at > now]:
             raise TargetError(f"{self._name}.notices: {late[0]} is in the future; take `at` from backend.clock.now()")
@@ -101,11 +101,11 @@ class Guard(System):
 
     def golden(self) -> State:
         """See System."""
-        return self._state("state", self._system.golden)
+        return self._state(self._system.golden)
 
     def state(self) -> State:
         """See System."""
-        return self._unless_ended(lambda: self._state("state", self._system.state), {})
+        return self._unless_ended(lambda: self._state(self._system.state), {})
 
     def felt(self, receipt: Receipt) -> float | None:
         """See System."""
@@ -117,7 +117,7 @@ class Guard(System):
 
     def lost(self) -> Iterable[str]:
         """See System."""
-        return self._lines("lost", self._system.lost)
+        return self._all("lost", str, self._system.lost)
 
     def go_on(self) -> Iterator[Step]:
         """See System."""
@@ -149,10 +149,7 @@ class Guard(System):
         while (step := guarded(self._name, method, lambda: next(steps, end))) is not end:
             yield step  # type: ignore[misc]  # `end` is never yielded
 
-    def _lines(self, method: str, call: Callable[[], Iterable[str]]) -> Iterable[str]:
-        return self._all(method, str, call)
-
-    def _all(self, method: str, kind: type[T], call: Callable[[], Iterable[T]]) -> Iterable[T]:
+    def _all(self, method: str, kind: type[T], call: Callable[[], Iterable[T]]) -> list[T]:
         def ask() -> object:
             found = call()
             return found if isinstance(found, str) or not isinstance(found, Iterable) else [*found]
@@ -162,8 +159,8 @@ class Guard(System):
             return found
         raise TargetError(f"{self._name}.{method} returned {found!r}; return a list of {kind.__name__}")
 
-    def _state(self, method: str, call: Callable[[], State]) -> State:
-        state = guarded(self._name, method, call)
+    def _state(self, call: Callable[[], State]) -> State:
+        state = guarded(self._name, "state", call)
         if not isinstance(state, Mapping) or any(not isinstance(one, Mapping | None) for one in state.values()):
-            raise TargetError(f"{self._name}.{method} returned {state!r}; return {{service: {{fact: value}}}}")
+            raise TargetError(f"{self._name}.state returned {state!r}; return {{service: {{fact: value}}}}")
         return deepcopy(state)  # a system may reuse the same dictionary and change its values

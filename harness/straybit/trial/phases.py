@@ -14,7 +14,7 @@ from straybit.trial.errors import InvalidTrial
 from straybit.trial.evidence import Collector, damage_in
 from straybit.trial.flips import check_flip, toxic_of
 from straybit.trial.guard import Guard
-from straybit.trial.record import Course, in_vain, make_record
+from straybit.trial.record import Course, is_misled, make_record
 from straybit.trial.spread import Damage
 from straybit.trial.steady import EVERY_S, PROBES, NotSteadyError, await_nothing_wrong, await_steady
 from straybit_faults.client import ProxyError
@@ -68,7 +68,8 @@ class Phases:
         self._armed: list[tuple[str, str]] = []
         self._unread: dict[str, str] = {}
         self._watching = ExitStack()
-        self._seen = Collector(self._system, self._toxics, [flip.receiver for flip in flips])
+        self._receivers = tuple(sorted({flip.receiver for flip in flips}))
+        self._seen = Collector(self._system, self._toxics, self._receivers)
         self._host = self._backend.watch_host()
         self._course = Course(budgets=self.budgets, title=title, replay=replay)
 
@@ -94,7 +95,8 @@ class Phases:
         self.begun = True
         with ExitStack() as stack:  # undone at once if one of these raises
             stack.enter_context(self._system.turn())
-            doubts = self._prepare()
+            within_s = 0.0 if self._system.is_stepped else self.budgets["recovered"]
+            doubts = await_nothing_wrong(lambda: self._system.prepare(self.flips), self._clock, within_s)
             stack.enter_context(self._host)
             self._seen.begin()
             self._watching = stack.pop_all()
@@ -111,11 +113,6 @@ class Phases:
                 self.revert()
             raise
 
-    def _prepare(self) -> tuple[str, ...]:
-        """Prepare the system until a trial can begin or time runs out, and return the reasons that remain."""
-        within_s = 0.0 if self._system.is_stepped else self.budgets["recovered"]
-        return await_nothing_wrong(lambda: self._system.prepare(self.flips), self._clock, within_s)
-
     def doubt(self, why: str, *, host: bool = False) -> None:
         """Make the trial INVALID for a reason that the evidence does not show. `host` blames the machine."""
         self._course.doubt = self._course.doubt or why
@@ -125,7 +122,7 @@ class Phases:
         """Wait until every flip was delivered and read, then let time pass so that damage can spread."""
         self._is_late = not self.wait_delivered(SENT_BUDGET_S)
         if not self._is_late:
-            for link in sorted({toxic.link for toxic in self._toxics.values()}) * self._system.drives_after:
+            for link in self._seen.links * self._system.drives_after:
                 self.look()  # more traffic can also undo damage
                 self._seen.drive(link)
             self.wait_felt(self.budgets["detected"])
@@ -137,7 +134,7 @@ class Phases:
             return
         until = self._clock.now() + seconds
         while self._clock.now() < until:
-            for link in sorted({toxic.link for toxic in self._toxics.values()}):
+            for link in self._seen.links:
                 self._seen.drive(link)
             self.go_on()
 
@@ -197,13 +194,13 @@ class Phases:
         is_unseen = len(self._seen.spread.silent) > len(course.hung)
         if course.recovered_s is None and not self._seen.spread.golden:  # nothing shows that the receivers answer
             is_unseen = bool(away)
-            course.hung = () if away or came_back else tuple(sorted({flip.receiver for flip in self.flips}))
+            course.hung = () if away or came_back else self._receivers
         if away:
             course.away, course.missing, course.recovered_s = away, (*away, *course.missing), None
         if damaged := self._seen.read_again():
             course.stored = course.sticky = True
             course.missing, course.recovered_s = tuple(f"{a.request} {damage_in(a)}" for a in damaged), None
-        is_proven = self._is_damaged or any(map(in_vain, self._seen.answers)) or self._seen.crashed() or course.hung
+        is_proven = self._is_damaged or any(map(is_misled, self._seen.answers)) or self._seen.crashed() or course.hung
         if is_unseen and not is_proven:
             self.doubt(f"nobody knows whether there is damage: {'; '.join(away)}")
 
@@ -252,7 +249,7 @@ class Phases:
         missing = await_nothing_wrong(self._system.steady, self._clock, within_s, give_up=self._seen.crashed)
         if missing and not course.sticky:
             course.missing, course.recovered_s = missing, None
-            course.hung = course.hung or tuple(sorted({flip.receiver for flip in self.flips}))
+            course.hung = course.hung or self._receivers
         return self._seen.read_again()
 
     def finish(self, *, sticky: bool | None = None) -> records.Trial:
@@ -318,7 +315,7 @@ class Phases:
             with suppress(ProxyError):  # not every proxy knows why
                 if why := self._backend.proxy.missed(name) or self._unread.get(name):
                     yield why
-            what = f"no message came that matches {self.flips[list(self._toxics).index(name)]}"
+            what = f"no message came that matches {self._toxics[name].flip}"
             yield f"{what}; what came: {came}" if came else what
         if not seen.delivered:
             yield "a flip was sent, and its receiver never acknowledged it"
@@ -327,7 +324,7 @@ class Phases:
         if self._is_late:
             yield "a flip was delivered too late to observe its effect"
         is_deaf = not self._is_damaged and not seen.all_felt()  # damage proves that somebody read the message
-        if is_deaf and (deaf := seen.never_read() - {*seen.crashed(), *self._course.hung}):
+        if is_deaf and (deaf := seen.deaf - {*seen.crashed(), *self._course.hung}):
             yield f"{', '.join(sorted(deaf))} acknowledged the flipped message and never read it"
         if seen.is_doubtful and not (self._is_damaged or seen.crashed() or seen.detections()):
             yield f"{seen.unattributed()[-1]}: this trial may have caused it again, so play it on a new system"

@@ -92,10 +92,10 @@ def trial_record(
         id=id_,
         title=course.title,
         outcome=judge(evidence),
-        at_s=None if sent is None else round(sent - course.start, 6),
+        at_s=_since(course.start, sent),
         receipts=tuple(receipt.relative_to(course.start) for receipt in receipts),
         detected_by=evidence.detected_by,
-        detections=tuple(_since(course.start, detection) for detection in detections),
+        detections=tuple(msgspec.structs.replace(one, at_s=_since(course.start, one.at_s)) for one in detections),
         by_luck=by_luck(evidence.detected_by),
         phases=TrialPhases() if sent is None else _phases(sent, course, receipts, detections),
         budgets=dict(course.budgets),
@@ -105,7 +105,7 @@ def trial_record(
     )
 
 
-def in_vain(answer: Answer) -> bool:
+def is_misled(answer: Answer) -> bool:
     """Return whether a client got wrong data and did not notice."""
     return bool(answer.wrong) and not answer.noticed_by
 
@@ -124,7 +124,7 @@ def _evidence(course: Course, seen: Collector, detections: Sequence[Detection]) 
         spread=0 if course.latent else len(seen.spread.reached),
         latent=course.latent,
         adopted=seen.spread.adopted or course.stored,
-        served=any(map(in_vain, _answers(seen))),
+        served=any(map(is_misled, _answers(seen))),
         detected_by=tuple(sorted({d.by for d in detections})),
         crashed=seen.crashed(),
         hung=bool(course.hung or seen.hung),
@@ -137,9 +137,8 @@ def _evidence(course: Course, seen: Collector, detections: Sequence[Detection]) 
 def _served(seen: Collector) -> tuple[str, ...]:
     """Return the client links that served wrong data, not counting the flipped reply itself."""
     flipped = {(receipt.proxy, receipt.identity) for receipt in seen.receipts}
-    return tuple(
-        sorted({a.link for a in _answers(seen) if in_vain(a) and a.request and (a.link, a.request) not in flipped})
-    )
+    wrong = filter(is_misled, _answers(seen))
+    return tuple(sorted({a.link for a in wrong if a.request and (a.link, a.request) not in flipped}))
 
 
 def _why(course: Course, seen: Collector, evidence: Evidence) -> Iterator[str]:
@@ -148,7 +147,7 @@ def _why(course: Course, seen: Collector, evidence: Evidence) -> Iterator[str]:
         yield "; ".join(seen.host_troubles()) or course.doubt or "the flip was not delivered"
     if seen.spread.ever:
         yield seen.spread.example()
-    yield from (f"{a.request} {a.wrong}".strip() for a in _answers(seen) if in_vain(a))
+    yield from (f"{a.request} {a.wrong}".strip() for a in _answers(seen) if is_misled(a))
     if course.stored:
         yield course.missing[0]
     if not evidence.crashed and (late := [name for name in course.hung if name in seen.spread.late]):
@@ -183,13 +182,13 @@ def _phases(sent: float, course: Course, receipts: Sequence[Receipt], detections
     felt = max((receipt.felt for receipt in receipts if receipt.felt is not None), default=None)
     noticed = min((each.at_s for each in detections if each.at_s is not None), default=None)
     return TrialPhases(
-        felt_s=None if felt is None else round(felt - sent, 6),
-        detected_s=None if noticed is None else round(noticed - sent, 6),
-        reverted_s=None if course.reverted is None else round(course.reverted - sent, 6),
+        felt_s=_since(sent, felt),
+        detected_s=_since(sent, noticed),
+        reverted_s=_since(sent, course.reverted),
         recovered_s=course.recovered_s,
     )
 
 
-def _since(start: float, detection: Detection) -> Detection:
-    at_s = None if detection.at_s is None else round(detection.at_s - start, 6)
-    return msgspec.structs.replace(detection, at_s=at_s)
+def _since(start: float, moment: float | None) -> float | None:
+    """Return the seconds from `start` to `moment`, or None if that never came."""
+    return None if moment is None else round(moment - start, 6)

@@ -27,16 +27,14 @@ class Damage(msgspec.Struct, frozen=True, order=True):
         return f"{self.service} holds {self.fact} = {self.value}{f' instead of {self.was}' if self.was else ''}"
 
 
-class Adoption(msgspec.Struct, frozen=True, kw_only=True):
-    """`holder` adopted a wrong value of `fact` from `source`, which is empty for the flipped message itself.
+class Adoption(msgspec.Struct, frozen=True):
+    """`holder` adopted a wrong value from `source`, which is empty for the flipped message itself.
 
     `hops` is the distance from the service that received the flipped message, which itself has 0.
     `at` is when the holder was first seen with the value.
     """
 
     holder: str
-    fact: str
-    value: str
     source: str
     hops: int
     at: float
@@ -133,21 +131,16 @@ class Spread:
 
         A wrong value that changes is not new. A holder that was right in between adopts the value again.
         """
-        now: dict[str, dict[str, str]] = {}
+        now: dict[str, set[str]] = {}
         for one in self.now:
-            now.setdefault(one.fact, {})[self._server(one.service)] = one.value
+            now.setdefault(one.fact, set()).add(self._server(one.service))
+        before, self._hops = self._hops, {}
         for fact, holders in now.items():
-            known = {holder: hops for holder, hops in self._hops.get(fact, {}).items() if holder in holders}
-            before = self._hops.get(fact, {}) | known
-            for holder in sorted(holders.keys() - known.keys(), key=lambda name: (name not in self._receivers, name)):
-                source, hops = self._source(holder, before, talked)
-                before[holder] = known[holder] = hops
-                self.adoptions.append(
-                    Adoption(holder=holder, fact=fact, value=holders[holder], source=source, hops=hops, at=at)
-                )
-            self._hops[fact] = known
-        for fact in self._hops.keys() - now.keys():
-            self._hops[fact] = {}
+            known = before.get(fact, {})  # a server that is right again by now may still be the source
+            for holder in sorted(holders - known.keys(), key=lambda name: (name not in self._receivers, name)):
+                source, known[holder] = self._source(holder, known, talked)
+                self.adoptions.append(Adoption(holder, source, known[holder], at))
+            self._hops[fact] = {holder: known[holder] for holder in holders}
 
     def _source(self, holder: str, known: dict[str, int], talked: tuple[str, ...]) -> tuple[str, int]:
         partner = next((name for name in talked if name != holder and holder in talked), None)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 from types import FrameType, TracebackType
-from typing import Self
+from typing import NoReturn, Self
 
 import msgspec
 
@@ -168,7 +168,6 @@ class Trial(Phases):
     def _ended(self) -> records.Trial:
         if self.record is None:
             self._fail("this is only known after the trial: call it after the `with` block")
-        assert self.record is not None
         self._require_valid()
         return self.record
 
@@ -182,7 +181,7 @@ class Trial(Phases):
             raise InvalidTrial(self._say(f"INVALID: {excuse}; {text}"), self._course.replay)
         self._fail(text)
 
-    def _fail(self, text: str) -> None:
+    def _fail(self, text: str) -> NoReturn:
         raise TrialFailed(self._say(text), self._course.replay)
 
 

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import KW_ONLY, dataclass
 
 from straybit.target import System
 from straybit.trial.budgets import options_of
@@ -12,45 +13,34 @@ from straybit.trial.trial import Trial
 from straybit_faults.flip import Flip
 
 
+@dataclass(eq=False)
 class Trials:
-    """Creates the trials of one test on a running system."""
+    """Creates the trials of one test on a running system. `on_trial` is called with the replay command of each."""
 
-    def __init__(
-        self,
-        system: System,
-        *,
-        id: str = "",
-        budgets: dict[str, float] | None = None,
-        on_trial: Callable[[str], None] = lambda _: None,
-    ) -> None:
-        self._system = system
-        self._id = id
-        self._budgets = budgets or {}
-        self._on_trial = on_trial
-        self._made: list[Trial] = []
-        self.unnamed: dict[Trial, TrialFailed] | None = None
-        """Failures to raise at the end of the test if it has not named these outcomes; None if they are raised at once.
-        """
-
-    @property
-    def made(self) -> tuple[Trial, ...]:
-        """Every trial, in order. A trial that was ended by an exception has no record."""
-        return tuple(self._made)
+    system: System
+    _: KW_ONLY
+    id: str = ""
+    budgets: dict[str, float] | None = None
+    on_trial: Callable[[str], None] = lambda _: None
+    made: tuple[Trial, ...] = ()
+    """Every trial, in order. A trial that was ended by an exception has no record."""
+    unnamed: dict[Trial, TrialFailed] | None = None
+    """Failures to raise at the end of the test if it has not named these outcomes; None if they are raised at once."""
 
     def __call__(self, *flips: Flip, title: str = "", aftershock: bool = False) -> Trial:
         """Return a trial of these flips. Raises FlipIdError for an impossible flip, and says what is possible."""
-        replay = replay_command(self._system, flips, self._budgets, aftershock=aftershock)
-        self._on_trial(replay)
+        replay = replay_command(self.system, flips, self.budgets or {}, aftershock=aftershock)
+        self.on_trial(replay)
         trial = Trial(
-            self._system,
+            self.system,
             *flips,
-            id=f"t{len(self._made) + 1}",
-            budgets=self._budgets,
+            id=f"t{len(self.made) + 1}",
+            budgets=self.budgets,
             aftershock=aftershock,
-            title=title or self._id,
+            title=title or self.id,
             replay=replay,
         )
-        self._made.append(trial)
+        self.made += (trial,)
         return trial
 
 
@@ -60,6 +50,13 @@ def replay_command(
     """Return the command that replays these flips, or an empty string if there is none."""
     if not system.found_as:
         return "" if aftershock else system.replay_command(flips, budgets)
-    words = ["straybit", "replay", *map(str, flips), "--target", system.found_as]
+    return target_command(system.found_as, flips, getattr(system.backend, "seed", 0), budgets, aftershock=aftershock)
+
+
+def target_command(
+    name: str, flips: Iterable[Flip], seed: int, budgets: Mapping[str, float], *, aftershock: bool
+) -> str:
+    """Return the command that replays these flips on the target `name`."""
+    words = ["straybit", "replay", *map(str, flips), "--target", name]
     words += ["--aftershock"] if aftershock else []
-    return shlex.join([*words, *options_of("process", getattr(system.backend, "seed", 0), budgets)])
+    return shlex.join([*words, *options_of("process", seed, budgets)])

@@ -129,7 +129,7 @@ def test_whether_a_receiver_read_the_message(shop, read_at, felt, unread, deaf):
     shop.read_at = read_at
     found = begun(shop)
     assert found.all_felt() is bool(felt)
-    assert (found.felt, found.unread(), found.never_read()) == (felt, unread, deaf)
+    assert (found.felt, found.unread(), found.deaf) == (felt, unread, deaf)
 
 
 def test_a_refusal_by_the_receiver_shows_that_it_read(shop):
@@ -182,7 +182,7 @@ def test_no_answer_proves_delivery_of_bytes_that_were_not_sent(shop, changed, de
     found = begun(shop)
     found.drive("a:b")
     found.refresh()
-    assert (found.delivered, found.never_read()) == (delivered, set())
+    assert (found.delivered, found.deaf) == (delivered, set())
 
 
 def test_damage_counts_whatever_the_answer_calls_it(shop):
