@@ -49,7 +49,7 @@ RUN: pytest.StashKey[str] = pytest.StashKey()
 """The name of the run, also in xdist's workers. It distinguishes the run's logs from those of earlier runs."""
 UNREAD = "straybit: may not have been read"
 """Name of a test's property for each trial whose receiver acknowledged the flip but may not have read it."""
-UNPROVEN, REPEAT, TOLD = "straybit_unproven", "straybit_repeat", "straybit_told"
+UNPROVEN, REPEAT, SUMMARY = "straybit_unproven", "straybit_repeat", "straybit_summary"
 """Attributes of a test's reports: whether a trial proved nothing, the command to repeat it, what the test did."""
 
 
@@ -112,7 +112,7 @@ def _explain(item: pytest.Item, call: pytest.CallInfo[None], report: pytest.Test
                 keep_logs(played.folder / "logs", report_folder(item.config), item.config.stash[RUN], item.nodeid)
     if report.when == "teardown" and played.trials is not None:
         more = {"failure": played.failure, "unproven": played.unproven, "about": played.about}
-        vars(report)[TOLD] = summarise_test(item.nodeid, played.trials.made, **more)
+        vars(report)[SUMMARY] = summarise_test(item.nodeid, played.trials.made, **more)
 
 
 @pytest.hookimpl(wrapper=True, tryfirst=True)
@@ -201,7 +201,7 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: p
             path = config.rootpath / setting(config, "replay-file")
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_text("".join(f"{line}\n" for line in lines))
-        if tests := [getattr(report, TOLD) for report in ended if hasattr(report, TOLD)]:
+        if tests := [getattr(report, SUMMARY) for report in ended if hasattr(report, SUMMARY)]:
             terminalreporter.write_line(f"straybit: report: {_write_report(config, tests)}")
     except OSError as error:
         terminalreporter.write_line(f"straybit: no report: {error}; choose another folder with --straybit-report")

@@ -48,7 +48,7 @@ class Durations(msgspec.Struct, frozen=True):
     worst: float
 
 
-def spread(values: Sequence[float]) -> Durations | None:
+def summarise(values: Sequence[float]) -> Durations | None:
     """Return the median, the 95th percentile and the maximum of `values`, or None if there are none."""
     if not values:
         return None

@@ -12,7 +12,7 @@ from pathlib import Path
 import psutil
 import pytest
 
-from straybit.report import load_result
+from straybit.report.write import load_result
 from straybit.scenarios.july_2008.plan import july_plan
 from straybit.scenarios.june_2008.plan import june_plan
 from straybit.workload.checked_client import BUCKET

@@ -8,7 +8,7 @@ import xml.etree.ElementTree as ET
 import pytest
 
 from straybit.journal.records import Verdict
-from straybit.report import load_result
+from straybit.report.write import load_result
 
 DETECTED = """
     from straybit import BitFlip

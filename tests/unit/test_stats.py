@@ -4,7 +4,7 @@ from math import ceil
 
 import pytest
 
-from straybit.stats import interval, sample_size, spread, wilson
+from straybit.stats import interval, sample_size, summarise, wilson
 
 ENDLESS = 10**12
 
@@ -74,7 +74,7 @@ def test_durations(values):
     """The median, the 95th percentile (interpolated linearly) and the maximum agree with SciPy's."""
     from scipy.stats import scoreatpercentile
 
-    found = spread(values)
+    found = summarise(values)
     assert (found.count, found.worst) == (len(values), max(values))
     assert [found.p50, found.p95] == pytest.approx([scoreatpercentile(values, q) for q in (50, 95)])
-    assert spread([]) is None
+    assert summarise([]) is None

@@ -10,7 +10,7 @@ from straybit.check.findings import is_finding, sentence
 from straybit.check.judge import Ending, outcome_of
 from straybit.check.plan import Shot
 from straybit.check.result import Repetition, Result
-from straybit.journal.records import Error, Expectation, LogLine, Record, RunStarted, Table, Trial
+from straybit.journal.records import Error, Expectation, JournalRecord, LogLine, RunStarted, Table, Trial
 from straybit.journal.result import RunResult, fold
 
 
@@ -28,7 +28,7 @@ def repeat_command(result: Result, shot: Shot) -> str:
     return shlex.join(["pytest", shot.test, "--straybit-check", *result.options, f"--straybit-repeat={shot.flip}"])
 
 
-def _records(result: Result) -> Iterator[Record]:
+def _records(result: Result) -> Iterator[JournalRecord]:
     for number, one in enumerate(result.repetitions, 1):
         if one.ending is Ending.INVALID:
             yield LogLine(at_s=0.0, service=one.shot.test, what="not delivered", fields={"flip": str(one.shot.flip)})

@@ -2,35 +2,31 @@
 
 from __future__ import annotations
 
-import shlex
-import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager
-from functools import partial
 from pathlib import Path
 from typing import Any
 
 import click
 
 from straybit.cli._options import bad_parameter, fresh_folder
+from straybit.cli._runs import record_run
 from straybit.cli._screen import Screen
-from straybit.journal.file import Journal
-from straybit.journal.head import command_line, describe_run, run_id
-from straybit.journal.records import Expectation, RunStarted
+from straybit.journal.head import run_id
+from straybit.journal.records import Expectation
 from straybit.journal.result import exit_code
 from straybit.outcome import DANGEROUS, Outcome
-from straybit.report import write_reports
-from straybit.scenarios.perform import on_record
+from straybit.report.write import write_reports
 from straybit.target import System
 from straybit.targets.compose.target import Compose
 from straybit.targets.find import find_target
 from straybit.targets.reference.backends import ClusterBackend, open_backend
 from straybit.targets.reference.settings import Settings, describe_cluster
 from straybit.targets.start import start_target
-from straybit.trial.budgets import options_of
 from straybit.trial.errors import TargetError
 from straybit.trial.flips import check_flip
 from straybit.trial.trial import Trial
+from straybit.trial.trials import target_command
 from straybit_faults.flip import Flip
 
 
@@ -42,11 +38,10 @@ def replay_on_cluster(ids: Sequence[str], settings: Settings, *, out: Path | Non
             check_flip(flip, settings.topology)
     folder = fresh_folder(out, run_id("replay", settings.seed))
     with open_backend(settings.backend) as runner:
-        about = describe_cluster(settings.topology, settings.defences)
-        replay = settings.replay_command(flips)
-        head = _describe(folder, settings, backend=settings.backend, date=runner.clock.date(), replay=replay, **about)
-        start = partial(_start_cluster, runner, settings, folder)
-        return _replay(flips, head, start, folder, screen, now=runner.clock.now)
+        head = describe_cluster(settings.topology, settings.defences)
+        head |= {"backend": settings.backend, "date": runner.clock.date(), "now": runner.clock.now}
+        start = _start_cluster(runner, settings, folder)
+        return _replay(flips, start, settings, folder, screen, replay=settings.replay_command(flips), **head)
 
 
 def replay_on_target(
@@ -63,19 +58,10 @@ def replay_on_target(
     except TargetError as error:
         raise click.BadParameter(str(error)) from None
     folder = fresh_folder(out, run_id("replay", settings.seed))
-    options = [*(["--aftershock"] if aftershock else []), *options_of("process", settings.seed, settings.budgets)]
-    replay = shlex.join(["straybit", "replay", *ids, "--target", name, *options])
-    backend = "docker" if isinstance(target, Compose) else "process"
-    head = _describe(folder, settings, backend=backend, target=name, replay=replay)
-    start = partial(start_target, target, name=name, seed=settings.seed, folder=folder)
-    return _replay(flips, head, start, folder, screen, aftershock=aftershock)
-
-
-def _describe(folder: Path, settings: Settings, **more: Any) -> RunStarted:  # noqa: ANN401 - as for describe_run
-    """Return the first record of the run's journal."""
-    return describe_run(
-        "single", command=command_line(), id=folder.name, seed=settings.seed, budgets=settings.budgets, **more
-    )
+    replay = target_command(name, flips, settings.seed, settings.budgets, aftershock=aftershock)
+    head = {"backend": "docker" if isinstance(target, Compose) else "process", "target": name}
+    start = start_target(target, name=name, seed=settings.seed, folder=folder)
+    return _replay(flips, start, settings, folder, screen, replay=replay, aftershock=aftershock, **head)
 
 
 @contextmanager
@@ -86,37 +72,32 @@ def _start_cluster(runner: ClusterBackend, settings: Settings, folder: Path) -> 
 
 def _replay(
     flips: Sequence[Flip],
-    head: RunStarted,
-    start: Callable[[], AbstractContextManager[System]],
+    start: AbstractContextManager[System],
+    settings: Settings,
     folder: Path,
     screen: Screen,
     *,
+    replay: str,
     aftershock: bool = False,
-    now: Callable[[], float] = time.monotonic,
+    **head: Any,  # noqa: ANN401 - as for record_run
 ) -> int:
     """Play one trial on the system that `start` starts, and write its journal and reports. Return the exit code."""
-    with screen.live("replay", head.budgets) as progress, Journal(folder / "journal.ndjson", clock=now) as journal:
-        journal.write(head)
-        with on_record(journal, "replay"):
-            progress("starting the system")
-            with start() as system:
-                progress("trial")
-                trial = Trial(
-                    system,
-                    *flips,
-                    budgets=head.budgets,
-                    aftershock=aftershock,
-                    start=journal.start,
-                    replay=head.replay,
-                    raises=False,
-                )
-                with journal.phase("trial"):
-                    record = trial.play()
-            journal.write(record)
-            if record.outcome is not Outcome.INVALID:
-                met = record.outcome not in DANGEROUS
-                detail = f"{record.outcome}: {record.why}"
-                journal.write(Expectation(text="the flip is not dangerous", met=met, detail=detail))
+    budgets = settings.budgets
+    head |= {"scenario": "single", "seed": settings.seed, "budgets": budgets, "replay": replay}
+    with screen.live("replay", budgets) as progress, record_run(folder, "replay", **head) as journal:
+        progress("starting the system")
+        with start as system:
+            progress("trial")
+            trial = Trial(
+                system, *flips, budgets=budgets, aftershock=aftershock, start=journal.start, replay=replay, raises=False
+            )
+            with journal.phase("trial"):
+                record = trial.play()
+        journal.write(record)
+        if record.outcome is not Outcome.INVALID:
+            met = record.outcome not in DANGEROUS
+            detail = f"{record.outcome}: {record.why}"
+            journal.write(Expectation(text="the flip is not dangerous", met=met, detail=detail))
     result = write_reports(folder)
     screen.show(result, folder)
     for each in result.trials:

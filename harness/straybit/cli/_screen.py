@@ -10,7 +10,6 @@ from rich.console import Console
 from rich.progress import BarColumn, Progress, TextColumn, TimeElapsedColumn
 
 from straybit.cli._options import emit
-from straybit.journal.records import Phase
 from straybit.journal.result import RunResult
 from straybit.report import facts
 from straybit.report.figures import budget_of
@@ -35,7 +34,7 @@ class Screen:
         """Yield a function that shows a phase and its budget: in a live line on a terminal, elsewhere in a new line."""
 
         def text(phase: str) -> str:
-            budget = budget_of(Phase(name=phase, at_s=0, until_s=0), dict(budgets))
+            budget = budget_of(phase, budgets)
             return f"{title}: {phase}" + ("" if budget is None else f", budget {facts.seconds(budget)}")
 
         if not self.console.is_terminal:

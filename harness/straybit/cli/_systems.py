@@ -1,62 +1,17 @@
-"""`straybit check SYSTEM`: start a ready-made system, and flip bits in the messages between its servers."""
+"""The options of `straybit check SYSTEM`. `_survey.py` runs the check."""
 
 from __future__ import annotations
 
-import shlex
 import sys
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import closing, contextmanager
+from collections.abc import Callable
 from functools import wraps
-from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
 import click
-import msgspec
-from rich.console import Console
-from rich.progress import track
 
-from straybit.check.safety import Permit
-from straybit.cli._campaigns import one_line
-from straybit.cli._options import checked, fresh_folder, is_given, refuse_options, together
-from straybit.journal.file import Journal
-from straybit.journal.head import command_line, describe_run, run_id
-from straybit.journal.records import Table, Trial
-from straybit.journal.result import exit_code
-from straybit.report import write_reports
-from straybit.report.write import JOURNAL
-from straybit.scenarios.perform import on_record
-from straybit.systems.find import S3, find_system
-from straybit.systems.findings import conclude, describe_fields, tabulate_fields
-from straybit.systems.lane import Wanted
-from straybit.systems.s3 import plan_objects, tabulate_clients
-from straybit.systems.s3_survey import describe_clients, open_endpoint
-from straybit.systems.survey import Survey
-from straybit_faults.flip import Flip
+from straybit.cli._options import checked, refuse_options, together
 
 _OF_SYSTEMS = ("settings", "bits", "only", "lanes")
-
-
-class _Options(NamedTuple):
-    words: Sequence[str]
-    settings: Sequence[tuple[str, str]]
-    bits: int
-    only: Sequence[str]
-    lanes: int | None
-    seed: int
-    repeat: str | None
-    may_damage: Sequence[str]
-    out: Path
-
-
-class _Check(NamedTuple):
-    """A check that is ready to begin. Iterating over `trials` plays them."""
-
-    version: str
-    total: int
-    trials: Iterator[Trial]
-    tabulate: Callable[[Sequence[Trial]], Table]
-    describe: Callable[[str, Table], Iterator[str]]
-    notes: Sequence[str] = ()
 
 
 def _parse_setting(text: str) -> tuple[str, str]:
@@ -78,9 +33,7 @@ def or_system(check_command: Callable[..., None]) -> Callable[..., None]:
             metavar="NAME=VALUE",
             help="With SYSTEM: a setting of its servers; can be repeated.",
         ),
-        click.option(
-            "--bits", type=click.IntRange(1, 64), default=2, show_default=True, help="With SYSTEM: flips in each field."
-        ),
+        click.option("--bits", type=click.IntRange(1, 64), default=2, help="With SYSTEM: flips in each field."),
         click.option(
             "--field",
             "only",
@@ -93,81 +46,12 @@ def or_system(check_command: Callable[..., None]) -> Callable[..., None]:
     @wraps(check_command)
     def call(**given: Any) -> None:  # noqa: ANN401 - click's options
         name, *rest = given["words"]
-        if given["to"] or given["through"] or (rest and name != S3):
+        if given["to"] or given["through"] or (rest and name != "s3"):
             refuse_options(_OF_SYSTEMS, "is for a SYSTEM, not for a COMMAND")
             check_command(**{key: value for key, value in given.items() if key not in _OF_SYSTEMS})
             return
-        with one_line():
-            if name != S3:
-                find_system(name)
-            refuse_options(
-                [*given.keys() - {*_Options._fields}, *(("only", "lanes") if name == S3 else ())], f"is not for {name}"
-            )
-            sys.exit(_run(_Options(*(given[key] for key in _Options._fields))))
+        from straybit.cli._survey import check_system  # noqa: PLC0415 - slow, and not needed for a COMMAND
+
+        sys.exit(check_system(given))
 
     return call
-
-
-@contextmanager
-def _prepare_servers(options: _Options, repeat: Flip | None) -> Iterator[_Check]:
-    with closing(Survey(Wanted(find_system(options.words[0]), dict(options.settings)), options.lanes)) as survey:
-        click.echo(f"starting {survey.version}, and recording its messages", err=True)
-        flips = survey.plan(bits=options.bits, seed=options.seed, only=options.only, repeat=repeat)
-        yield _Check(survey.version, len(flips), survey.play(flips), tabulate_fields, describe_fields, survey.notes)
-
-
-@contextmanager
-def _prepare_s3(options: _Options, repeat: Flip | None) -> Iterator[_Check]:
-    flips = plan_objects(bits=options.bits, seed=options.seed)
-    if repeat is not None and str(repeat).rpartition("/")[0] not in {str(one).rpartition("/")[0] for one in flips}:
-        raise ValueError(f"{repeat} is not in the content of an object; take a flip from the report")
-    flips = flips if repeat is None else [repeat]
-    endpoint = open_endpoint(options.words[1:], dict(options.settings), Permit(options.may_damage), options.seed)
-    with endpoint as (name, s3):
-        trials = (s3.play(f"t{number:03}", flip) for number, flip in enumerate(flips, 1))
-        yield _Check(name, len(flips), trials, tabulate_clients, describe_clients)
-
-
-def _run(options: _Options) -> int:
-    """Play the trials, print the result and write its files. Return the exit code."""
-    name, trials = options.words[0], list[Trial]()
-    repeat = None if options.repeat is None else Flip.parse(options.repeat)
-    with (_prepare_s3 if name == S3 else _prepare_servers)(options, repeat) as check:
-        folder = fresh_folder(options.out if is_given("out") else None, run_id(name, options.seed))
-        settings = ", ".join(map("=".join, options.settings)) or "no extra settings"
-        more: dict[str, Any] = {"target": name, "defended": settings, "not_tested": tuple(check.notes)}
-        with Journal(folder / JOURNAL) as journal, on_record(journal, "check"):
-            journal.write(
-                describe_run(
-                    check.version, command=command_line(), id=folder.name, backend="process", seed=options.seed, **more
-                )
-            )
-            for trial in _show_progress(check):
-                trials.append(msgspec.structs.replace(trial, replay=_repeat_command(options, trial.flips[0])))
-                journal.write(trials[-1])
-            for record in (check.tabulate(trials), *conclude(trials)):
-                journal.write(record)
-    result = write_reports(folder)
-    for line in (*check.describe(check.version, check.tabulate(trials)), *check.notes):
-        click.echo(line)
-    click.echo(f"Report: {folder / 'report.html'}")
-    for reason in result.reasons[:1]:
-        click.echo(f"straybit: no verdict: {reason}", err=True)
-    return exit_code(result.verdict)
-
-
-def _show_progress(check: _Check) -> Iterator[Trial]:
-    """Yield the trials, and show a bar on a terminal or a line now and then."""
-    console = Console(stderr=True)
-    shown = track(check.trials, "trials", check.total, console=console, transient=True, disable=not console.is_terminal)
-    for number, trial in enumerate(shown, 1):
-        if not console.is_terminal and number % 50 == 0:
-            click.echo(f"{number} of {check.total} trials", err=True)
-        yield trial
-
-
-def _repeat_command(options: _Options, flip: str) -> str:
-    name, *rest = options.words
-    words = [f"--set={key}={value}" for key, value in options.settings]
-    words += [f"--may-damage={host}" for host in options.may_damage]
-    return shlex.join(["straybit", "check", name, *words, "--repeat", flip, *(["--"] if rest[1:] else []), *rest])

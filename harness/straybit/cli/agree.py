@@ -12,10 +12,11 @@ import msgspec
 
 from straybit.campaign.executors import Lanes
 from straybit.campaign.spec import TrialSpec
-from straybit.cli._campaigns import INVALID_SHARE, lanes_option, one_line, open_executor, read_share
+from straybit.cli._campaigns import INVALID_SHARE, lanes_option, open_executor, read_share
+from straybit.cli._errors import one_line
 from straybit.cli._options import checked, emit, fresh_folder, json_option, out_option, seed_option
 from straybit.cli._screen import busy
-from straybit.journal.file import Journal
+from straybit.journal.file import JOURNAL, Journal
 from straybit.journal.head import command_line, describe_run, run_id
 from straybit.journal.records import RunEnded, Trial
 from straybit.targets.reference.agreement import Agreement, agreement, chosen
@@ -34,24 +35,16 @@ def read_backends(text: str) -> tuple[str, ...]:
 
 
 @click.command("agree")
-@click.option("--backends", default="sim,process", show_default=True, callback=checked(read_backends))
-@click.option("--sample", "size", type=click.IntRange(1), default=200, show_default=True, help="Number of flips.")
+@click.option("--backends", default="sim,process", callback=checked(read_backends))
+@click.option("--sample", "size", type=click.IntRange(1), default=200, help="Number of flips.")
 @click.option(
-    "--times",
-    type=click.IntRange(1, 1000),
-    default=1,
-    show_default=True,
-    help="Number of times to repeat each flip on the last backend.",
+    "--times", type=click.IntRange(1, 1000), default=1, help="Number of times to repeat each flip on the last backend."
 )
-@click.option("--nodes", type=click.IntRange(3, 100), default=3, show_default=True, help="Number of gossip nodes.")
+@click.option("--nodes", type=click.IntRange(3, 100), default=3, help="Number of gossip nodes.")
 @seed_option
 @lanes_option
 @click.option(
-    "--at-least",
-    default="99%",
-    show_default=True,
-    callback=checked(read_share),
-    help="Share of flips that must have the same outcome.",
+    "--at-least", default="99%", callback=checked(read_share), help="Share of flips that must have the same outcome."
 )
 @out_option
 @json_option
@@ -111,7 +104,7 @@ def _play(name: str, backend: str, specs: tuple[TrialSpec, ...], executor: Lanes
         seed=setup.seed,
         **describe_cluster(Topology.gossip_only(setup.nodes), ()),
     )
-    with Journal(place / "journal.ndjson") as journal:
+    with Journal(place / JOURNAL) as journal:
         journal.write(head)
         with closing(executor.run(backend, specs)) as ended:
             for attempts in ended:

@@ -23,11 +23,11 @@ from straybit.cli._campaigns import (
     INVALID_SHARE,
     backend_option,
     lanes_option,
-    one_line,
     open_executor,
     read_share,
     stepped_options,
 )
+from straybit.cli._errors import one_line
 from straybit.cli._options import checked, emit, json_option, out_option
 from straybit.journal.head import command_line, run_id
 from straybit.released.commands import rebuild_option
@@ -49,12 +49,8 @@ from straybit.targets.reference.stepped.record import record_message
 @click.option(
     "--sample", "some", metavar="LINK/KIND", callback=checked(Aimed.parse), help="Flip a random selection of its bits."
 )
-@click.option(
-    "--margin", default="5%", show_default=True, callback=checked(read_share), help="Margin of error of a sample."
-)
-@click.option(
-    "--confidence", default="95%", show_default=True, callback=checked(read_share), help="Confidence level of a sample."
-)
+@click.option("--margin", default="5%", callback=checked(read_share), help="Margin of error of a sample.")
+@click.option("--confidence", default="95%", callback=checked(read_share), help="Confidence level of a sample.")
 @click.option("--field", "fields", multiple=True, metavar="NAME", help="Flip only this field; can be repeated.")
 @click.option("--repair", is_flag=True, help="Correct the message's checksum after each flip.")
 @backend_option

@@ -33,7 +33,7 @@ from straybit.check.result import Repetition, Result
 from straybit.check.safety import Permit
 from straybit.check.session import CheckSession
 from straybit.check.terminal import result_lines
-from straybit.cli._campaigns import one_line
+from straybit.cli._errors import one_line
 from straybit.cli._options import checked
 from straybit.cli._systems import or_system
 from straybit.journal.head import describe_run

@@ -12,8 +12,9 @@ import click
 from rich.console import Console
 from rich.table import Table
 
-from straybit.cli._options import as_settings, defences_option, emit, json_option, seed_option, size_options
+from straybit.cli._options import emit, emit_or_print, json_option, seed_option
 from straybit.cli._screen import busy
+from straybit.cli._settings import as_settings, defences_option, size_options
 from straybit.targets.reference.backends import BACKENDS
 from straybit.targets.reference.settings import Settings
 from straybit.targets.reference.standing import attach, end, start
@@ -34,12 +35,7 @@ _FLIP = json.dumps(
 )
 
 cluster_option = click.option(
-    "--cluster",
-    "folder",
-    type=click.Path(path_type=Path),
-    default=FOLDER,
-    show_default=True,
-    help="Folder of the cluster.",
+    "--cluster", "folder", type=click.Path(path_type=Path), default=FOLDER, help="Folder of the cluster."
 )
 
 
@@ -52,7 +48,7 @@ def command() -> None:
 @cluster_option
 @defences_option
 @size_options
-@click.option("--backend", type=click.Choice(STANDING), default="process", show_default=True)
+@click.option("--backend", type=click.Choice(STANDING), default="process")
 @seed_option
 @json_option
 @as_settings
@@ -60,10 +56,7 @@ def up(folder: Path, settings: Settings, as_json: bool) -> None:
     """Start the cluster, and print its addresses."""
     with busy("starting the cluster"):
         card = start(settings, folder)
-    if as_json:
-        emit(_as_json(card, folder))
-    else:
-        click.echo("\n".join(_describe_cluster(card, folder)))
+    emit_or_print(_as_json(card, folder), _describe_cluster(card, folder), as_json=as_json)
 
 
 @command.command("down")
@@ -73,10 +66,8 @@ def down(folder: Path, as_json: bool) -> None:
     """Stop the cluster and delete its data; its logs are kept."""
     with busy("stopping the cluster"):
         end(folder)
-    if as_json:
-        emit({"folder": str(folder), "ended": True})
-    else:
-        click.echo(f"The cluster has stopped, and its data is deleted. Its logs are in {folder / 'logs'}.")
+    line = f"The cluster has stopped, and its data is deleted. Its logs are in {folder / 'logs'}."
+    emit_or_print({"folder": str(folder), "ended": True}, [line], as_json=as_json)
 
 
 @command.command("status")

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import click
 
-from straybit.cli._options import read_size, size_options
+from straybit.cli._settings import read_size, size_options
 from straybit.targets.compose.image import build_context
 from straybit.targets.reference.compose_file import compose_yaml
 from straybit_nodes.topology import Topology

@@ -8,28 +8,29 @@ import signal
 import sys
 from collections.abc import Iterator
 from concurrent.futures import Future, ProcessPoolExecutor
-from contextlib import AbstractContextManager, contextmanager, suppress
+from contextlib import contextmanager, suppress
 from multiprocessing import get_context
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import click
 import msgspec
 
-from straybit.cli._options import as_settings, emit, fresh_folder, run_options
+from straybit.cli._options import emit, fresh_folder
+from straybit.cli._runs import record_run
 from straybit.cli._screen import Screen
+from straybit.cli._settings import as_settings, run_options
 from straybit.journal import records
-from straybit.journal.file import Journal
-from straybit.journal.head import command_line, describe_run, run_id
+from straybit.journal.head import command_line, run_id
 from straybit.journal.records import Verdict
 from straybit.journal.result import RunResult, exit_code
-from straybit.report import write_reports
 from straybit.report.terminal import print_verdict
+from straybit.report.write import write_reports
 from straybit.scenarios import find_scenario
 from straybit.scenarios.as_published import as_published
-from straybit.scenarios.perform import on_record, perform
+from straybit.scenarios.perform import perform
 from straybit.scenarios.slow_motion import perform_attempts
-from straybit.targets.reference.backends import ClusterBackend, open_backend
+from straybit.targets.reference.backends import open_backend
 from straybit.targets.reference.settings import Settings, sizes_of
 from straybit.trial.budgets import options_of
 from straybit_nodes.defences import parse_defences
@@ -87,7 +88,7 @@ def command(settings: Settings, out: Path | None, as_json: bool) -> None:
     folder = fresh_folder(out, run_id("demo", settings.seed))
     screen = Screen(as_json=as_json)
     try:
-        play_all(folder, settings, open_backend(settings.backend), screen)
+        _play_all(folder, settings, screen)
     except BaseException:
         with suppress(OSError):  # do not hide the original error
             write_reports(folder)
@@ -101,38 +102,36 @@ def command(settings: Settings, out: Path | None, as_json: bool) -> None:
     sys.exit(exit_code(result.verdict))
 
 
-def play_all(folder: Path, settings: Settings, backend: AbstractContextManager[ClusterBackend], screen: Screen) -> None:
+def _play_all(folder: Path, settings: Settings, screen: Screen) -> None:
     """Play the four runs in order, each in its own folder. The demo's journal records their expected verdicts."""
-    with Journal(folder / "journal.ndjson") as journal:
-        journal.write(_describe_demo(folder.name, settings))
-        with on_record(journal, "demo"):
-            played = 0
-            try:
-                with backend as runner, _begin_all(settings, folder) as begun:
-                    for part in PARTS:
-                        screen.say(part.shows)
-                        journal.write(records.SubRun(folder=part.folder, expect=part.expect))
-                        with screen.live(f"{part.scenario}, defences {part.defences}", settings.budgets) as line:
-                            if part in begun:
-                                result = begun[part].result()
-                            else:
-                                result = perform_attempts(
-                                    find_scenario(part.scenario),
-                                    part.settings(settings),
-                                    runner,
-                                    folder / part.folder,
-                                    command=command_line(),
-                                    progress=line,
-                                    say=screen.say,
-                                )
-                        print_verdict(result, screen.console)
-                        if part.expect is Verdict.NOT_MET and not result.reasons:
-                            journal.write(as_published(result))
-                        played += 1
-            finally:
-                if played < len(PARTS):
-                    left = ", ".join(part.folder for part in PARTS[played:])
-                    journal.write(records.Error(what=f"only {played} of {len(PARTS)} runs finished; missing: {left}"))
+    backend = open_backend(settings.backend)
+    head: dict[str, Any] = {"backend": settings.backend, "seed": settings.seed, "budgets": settings.budgets}
+    replay = shlex.join(["straybit", "demo", *options_of(**head)])
+    servers = sizes_of(settings.topology)
+    with record_run(folder, "demo", scenario="demo", servers=servers, replay=replay, **head) as journal:
+        played = 0
+        try:
+            with backend as runner, _begin_all(settings, folder) as begun:
+                for part in PARTS:
+                    screen.say(part.shows)
+                    journal.write(records.SubRun(folder=part.folder, expect=part.expect))
+                    with screen.live(f"{part.scenario}, defences {part.defences}", settings.budgets) as line:
+                        if part in begun:
+                            result = begun[part].result()
+                        else:
+                            scenario, own = find_scenario(part.scenario), part.settings(settings)
+                            place = folder / part.folder
+                            result = perform_attempts(
+                                scenario, own, runner, place, command=command_line(), progress=line, say=screen.say
+                            )
+                    print_verdict(result, screen.console)
+                    if part.expect is Verdict.NOT_MET and not result.reasons:
+                        journal.write(as_published(result))
+                    played += 1
+        finally:
+            if played < len(PARTS):
+                left = ", ".join(part.folder for part in PARTS[played:])
+                journal.write(records.Error(what=f"only {played} of {len(PARTS)} runs finished; missing: {left}"))
 
 
 @contextmanager
@@ -157,16 +156,3 @@ def _play_alone(part: DemoRun, settings: Settings, folder: Path, command: str) -
     with open_backend(settings.backend) as runner:
         scenario, own = find_scenario(part.scenario), part.settings(settings)
         return perform(scenario, own, runner, folder / part.folder, command=command)
-
-
-def _describe_demo(id: str, settings: Settings) -> records.RunStarted:
-    return describe_run(
-        "demo",
-        command=command_line(),
-        id=id,
-        backend=settings.backend,
-        seed=settings.seed,
-        budgets=settings.budgets,
-        servers=sizes_of(settings.topology),
-        replay=shlex.join(["straybit", "demo", *options_of(settings.backend, settings.seed, settings.budgets)]),
-    )

@@ -8,8 +8,8 @@ from pathlib import Path
 import click
 
 from straybit.campaign.diff import Diff, compare, read_map
-from straybit.cli._campaigns import one_line
-from straybit.cli._options import emit, json_option
+from straybit.cli._errors import one_line
+from straybit.cli._options import emit_or_print, json_option
 from straybit.report.map_words import headline
 
 
@@ -26,11 +26,8 @@ def command(old: Path, new: Path, bits: bool, as_json: bool) -> None:
     with one_line():
         before, after = read_map(old), read_map(new)
         found = compare(before, after)
-    if as_json:
-        emit(found)
-    else:
-        click.echo(f"old  {headline(before)}\nnew  {headline(after)}")
-        click.echo("\n".join(_describe(found, bits=bits)))
+    lines = [f"old  {headline(before)}", f"new  {headline(after)}", *_describe(found, bits=bits)]
+    emit_or_print(found, lines, as_json=as_json)
     sys.exit(1 if found.worse else 0 if before.complete and after.complete else 2)
 
 

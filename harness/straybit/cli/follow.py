@@ -16,7 +16,7 @@ from rich.text import Text
 
 from straybit.check.command import require_program
 from straybit.check.safety import Permit
-from straybit.cli._campaigns import one_line
+from straybit.cli._errors import one_line
 from straybit.cli._options import F, checked
 from straybit.follow.hops import HopVerdict, Way, format_way, headline, lost_protection, words_for
 from straybit.follow.page import way_html, way_svg

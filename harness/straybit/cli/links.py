@@ -7,7 +7,7 @@ from contextlib import closing
 import click
 
 from straybit.backends.containers.engine import find_engine
-from straybit.cli._campaigns import one_line
+from straybit.cli._errors import one_line
 from straybit.targets.compose.application import Application
 
 

@@ -10,14 +10,8 @@ import click
 
 
 @click.command("proxy")
-@click.option("--host", default="127.0.0.1", show_default=True, help="Address of the HTTP API.")
-@click.option(
-    "--port",
-    type=click.IntRange(0, 65535),
-    default=8474,
-    show_default=True,
-    help="Port of the HTTP API; 0 chooses a free one.",
-)
+@click.option("--host", default="127.0.0.1", help="Address of the HTTP API.")
+@click.option("--port", type=click.IntRange(0, 65535), default=8474, help="Port of the HTTP API; 0 chooses a free one.")
 @click.option(
     "--allow-host",
     "names",
@@ -28,7 +22,7 @@ import click
 @click.option(
     "--config", type=click.Path(path_type=Path), help="JSON file of proxies to create, as for POST /populate."
 )
-@click.option("--seed", type=click.IntRange(0), default=0, show_default=True, help="Seed for toxicity and jitter.")
+@click.option("--seed", type=click.IntRange(0), default=0, help="Seed for toxicity and jitter.")
 @click.option("--wire", "wires", multiple=True, metavar="MODULE:ATTR", help="Add a wire; can be repeated.")
 @click.option("--verbose", is_flag=True, help="Print every connection, flip and event.")
 def command(**options: Any) -> None:  # noqa: ANN401 - click checked them, and passes them on by name

@@ -13,27 +13,19 @@ import msgspec
 
 from straybit.campaign.spec import Setup
 from straybit.cli import cli
+from straybit.cli._campaigns import compare_outcomes, is_campaign_trial, list_folders, replay_stepped
 from straybit.cli._flips import replay_on_cluster, replay_on_target
-from straybit.cli._options import (
-    as_settings,
-    bad_parameter,
-    defences_option,
-    fresh_folder,
-    is_given,
-    refuse_options,
-    run_options,
-    size_options,
-)
+from straybit.cli._options import bad_parameter, fresh_folder, is_given, refuse_options
 from straybit.cli._screen import Screen
-from straybit.cli._stepped import compare_outcomes, is_campaign_trial, list_folders, replay_stepped
+from straybit.cli._settings import as_settings, defences_option, run_options, size_options
+from straybit.journal.file import JOURNAL
 from straybit.journal.head import run_id
 from straybit.journal.records import Trial
 from straybit.journal.result import RunResult
 from straybit.outcome import Outcome
 from straybit.released.commands import own_target, scenario_option
-from straybit.report import load_result
 from straybit.report.facts import replay_command
-from straybit.report.write import JOURNAL
+from straybit.report.write import load_result
 from straybit.targets.reference.settings import Settings
 from straybit_nodes.topology import Topology
 
@@ -56,15 +48,12 @@ _OF_THE_RUN = (*_OF_THE_CLUSTER, "seed", "backend", "budgets")
 @scenario_option
 @click.option("--stepped", is_flag=True, help="Repeat it as a campaign does: only gossip nodes, and no timers.")
 @click.option(
-    "--rounds",
-    type=click.IntRange(0, 100),
-    default=2,
-    show_default=True,
-    help="With --stepped: rounds of gossip after the flip.",
+    "--rounds", type=click.IntRange(0, 100), default=2, help="With --stepped: rounds of gossip after the flip."
 )
 @click.option(
     "--aftershock/--no-aftershock",
     default=True,
+    show_default=False,
     help="With --stepped (the default) or --target: restart servers at the end, to find latent damage.",
 )
 @click.option(

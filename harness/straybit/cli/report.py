@@ -9,8 +9,9 @@ import click
 
 from straybit.campaign.store import DATABASE
 from straybit.cli._screen import Screen, busy
+from straybit.journal.file import JOURNAL
 from straybit.journal.result import exit_code
-from straybit.report import write_reports
+from straybit.report.write import write_reports
 
 
 @click.command("report")
@@ -25,8 +26,8 @@ def command(folder: Path, as_json: bool) -> None:
         raise click.UsageError(
             f"{folder} belongs to a campaign; `straybit campaign --resume {folder}` regenerates its map"
         )
-    if not (folder / "journal.ndjson").is_file():
-        raise click.UsageError(f"{folder} has no journal.ndjson: name a run's folder, such as straybit-out/RUN ID")
+    if not (folder / JOURNAL).is_file():
+        raise click.UsageError(f"{folder} has no {JOURNAL}: name a run's folder, such as straybit-out/RUN ID")
     screen = Screen(as_json=as_json)
     try:
         with busy(f"reading {folder}"):  # a long run's journal takes a while

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import sys
+from collections.abc import Iterator
 from pathlib import Path
 
 import click
 
-from straybit.cli._options import emit, json_option
+from straybit.cli._options import emit, emit_or_print, json_option
 from straybit.cli.cluster import cluster_option
 from straybit.targets.reference.restore import RestoreError, StageResult, restore
 from straybit.targets.reference.restore_plan import RestoreStep, staged_plan
@@ -17,15 +18,12 @@ from straybit.targets.reference.standing import attach, read_card
 @click.command("restore")
 @cluster_option
 @click.option("--plan", "only_plan", is_flag=True, help="Print the stages, and change nothing.")
-@click.option(
-    "--batch", type=click.IntRange(1), default=2, show_default=True, help="Number of servers to start at a time."
-)
+@click.option("--batch", type=click.IntRange(1), default=2, help="Number of servers to start at a time.")
 @click.option(
     "--budget",
     "budget_s",
     type=click.FloatRange(min=0),
     default=60.0,
-    show_default=True,
     help="Time limit for all stages together, in seconds.",
 )
 @json_option
@@ -38,7 +36,7 @@ def command(folder: Path, only_plan: bool, batch: int, budget_s: float, as_json:
     """
     plan = staged_plan(read_card(folder).wanted.topology, batch)
     if only_plan:
-        _show_plan(plan, as_json=as_json)
+        emit_or_print({"plan": plan}, _describe_plan(plan), as_json=as_json)
         return
     stages: list[StageResult] = []
     error = ""
@@ -71,13 +69,10 @@ def _describe_stage(stage: StageResult, number: int, of: int) -> str:
     return f"{number:2}/{of} {took}  {'ok    ' if stage.ok else 'FAILED'}  {stage.name}: {stage.note}"
 
 
-def _show_plan(plan: tuple[RestoreStep, ...], *, as_json: bool) -> None:
-    if as_json:
-        emit({"plan": plan})
-        return
+def _describe_plan(plan: tuple[RestoreStep, ...]) -> Iterator[str]:
     for number, step in enumerate(plan, 1):
         who = f"{len(step.services)} services" if len(step.services) > 6 else ", ".join(step.services)
-        click.echo(f"{number:2}. {step.name} ({who})\n      step   {step.does}\n      check  {step.gate}")
+        yield f"{number:2}. {step.name} ({who})\n      step   {step.does}\n      check  {step.gate}"
 
 
 def _emit(stages: list[StageResult], error: str, culprits: tuple[str, ...]) -> None:

@@ -7,16 +7,9 @@ from pathlib import Path
 
 import click
 
-from straybit.cli._options import (
-    as_settings,
-    checked,
-    defences_option,
-    emit,
-    fresh_folder,
-    run_options,
-    size_options,
-)
+from straybit.cli._options import checked, emit_or_print, fresh_folder
 from straybit.cli._screen import Screen
+from straybit.cli._settings import as_settings, defences_option, run_options, size_options
 from straybit.journal.head import command_line, run_id
 from straybit.journal.result import exit_code
 from straybit.scenarios import Scenario, load_scenario
@@ -29,7 +22,7 @@ from straybit_nodes.topology import Topology
 @click.command("run")
 @click.argument("scenario", callback=checked(load_scenario), metavar="SCENARIO|FILE.py")
 @defences_option
-@click.option("--recovery", type=click.Choice(["none", "rolling", "staged"]), default="staged", show_default=True)
+@click.option("--recovery", type=click.Choice(["none", "rolling", "staged"]), default="staged")
 @size_options
 @click.option("--dry-run", is_flag=True, help="Print the faults that would be injected, and exit.")
 @run_options
@@ -41,7 +34,7 @@ def command(scenario: Scenario, settings: Settings, dry_run: bool, out: Path | N
     """
     if dry_run:
         plan = _plan(scenario, settings.topology, settings.seed)
-        emit(plan) if as_json else click.echo("".join(f"{line}\n" for line in plan), nl=False)
+        emit_or_print(plan, plan, as_json=as_json)
         return
     folder = fresh_folder(out, run_id(scenario.name, settings.seed, defences_word(settings.defences)))
     screen = Screen(as_json=as_json)

@@ -1,4 +1,4 @@
-"""`straybit sweep`: removes what a dead run left behind."""
+"""`straybit sweep`: remove what a killed run left behind."""
 
 from __future__ import annotations
 
@@ -46,8 +46,6 @@ def command(runs: tuple[str, ...], dry_run: bool, as_json: bool) -> None:
 
 
 def _why_left(alive: bool | None) -> str:
-    return (
-        "in use, left alone"
-        if alive
-        else "whether its process lives cannot be known from here, left alone; name it with --run"
-    )
+    if alive:
+        return "in use, left alone"
+    return "whether its process lives cannot be known from here, left alone; name it with --run"

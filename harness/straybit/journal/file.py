@@ -21,7 +21,10 @@ from typing import Self
 import google_crc32c
 import msgspec
 
-from straybit.journal.records import EVENTS, READERS, SCHEMA, Phase, Record, RunEnded, RunStarted
+from straybit.journal.records import EVENTS, READERS, SCHEMA, JournalRecord, Phase, RunEnded, RunStarted
+
+JOURNAL = "journal.ndjson"
+"""The name of the journal in the folder of a run."""
 
 _NAMES = {record: name for name, record in EVENTS.items()}
 _TAIL_LENGTH = len(b',"crc":"00000000"}\n')
@@ -58,7 +61,7 @@ class Journal:
         """Return the seconds since the start of the run."""
         return self._clock() - self.start
 
-    def write(self, record: Record) -> None:
+    def write(self, record: JournalRecord) -> None:
         """Append one line and hand it to the kernel before returning.
 
         Raises OSError, and ValueError if the journal is closed or the record is unreadable (a wrong type, a NaN).
@@ -95,7 +98,7 @@ class Journal:
         self.close()
 
 
-def _encode(record: Record) -> bytes:
+def _encode(record: JournalRecord) -> bytes:
     """Encode a record as JSON, and check that it can be read back. Text that is not valid Unicode is escaped."""
     try:
         encoded = msgspec.json.encode(record)
@@ -131,7 +134,7 @@ _HEAD = msgspec.json.Decoder(_Head)
 _FIRST = msgspec.json.Decoder(_First)
 
 
-def read_journal(path: Path) -> Iterator[Record]:
+def read_journal(path: Path) -> Iterator[JournalRecord]:
     """Yield the records of a journal, in order, without keeping them.
 
     Raises JournalDamaged at the first wrong line, which it names; JournalRefused for another schema;
@@ -146,13 +149,13 @@ def read_journal(path: Path) -> Iterator[Record]:
         raise JournalRefused(f"{path.name} is refused, {refused}") from None
 
 
-def intact_records(path: Path) -> Iterator[Record]:
+def intact_records(path: Path) -> Iterator[JournalRecord]:
     """Yield the records of a journal, up to the first damage. Raises JournalRefused for another schema."""
     with suppress(JournalDamaged):
         yield from read_journal(path)
 
 
-def _records(lines: Iterable[bytes]) -> Iterator[Record]:
+def _records(lines: Iterable[bytes]) -> Iterator[JournalRecord]:
     number = crc = 0
     ended = False
     for number, line in enumerate(lines, 1):
@@ -171,7 +174,7 @@ def _records(lines: Iterable[bytes]) -> Iterator[Record]:
         raise JournalDamaged(f"line {number + 1}: missing; the journal has no run-ended, so the run did not finish")
 
 
-def _decode(line: bytes, number: int) -> Record:
+def _decode(line: bytes, number: int) -> JournalRecord:
     try:
         event = _HEAD.decode(line).event
         if number == 1:

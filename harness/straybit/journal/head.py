@@ -35,25 +35,22 @@ def command_line() -> str:
     return shlex.join(["straybit", *sys.argv[1:]])
 
 
-def describe_run(  # `more` are members of the record
+def describe_run(
     scenario: str,
     *,
-    command: str,
     id: str,
-    backend: str,
-    seed: int,
     date: datetime | None = None,
     target: str = "reference",
-    **more: Any,  # noqa: ANN401
+    **more: Any,  # noqa: ANN401 - the other members of the record
 ) -> records.RunStarted:
-    """Return the first record of a run that starts now on this machine; `date` overrides the date."""
+    """Return the first record of a run that starts now on this machine; `date` overrides the date.
+
+    `more` must include `command`, `backend` and `seed`.
+    """
     return records.RunStarted(
         straybit=version("straybit"),
-        command=command,
         target=target,
         scenario=scenario,
-        backend=backend,
-        seed=seed,
         run_id=id,
         date=(date or datetime.now(UTC)).isoformat(timespec="seconds"),
         machine=machine(),

@@ -11,7 +11,7 @@ from typing import Any
 
 import msgspec
 
-from straybit.outcome import Outcome
+from straybit.outcome import DANGEROUS, Outcome
 from straybit_faults.receipt import Receipt
 
 SCHEMA = 1
@@ -45,7 +45,11 @@ class Local(StrEnum):
     UNKNOWN = "unknown"
 
 
-class RunStarted(msgspec.Struct, frozen=True, kw_only=True):
+class JournalRecord(msgspec.Struct, frozen=True):
+    """A line of the journal. Each subclass has a name in `EVENTS`."""
+
+
+class RunStarted(JournalRecord, frozen=True, kw_only=True):
     """The first line of every journal. `bin_s` is the width of a `Sample`'s bin, in seconds.
 
     `defended` describes the `defences` in words, and `off` has the other defences of the target.
@@ -75,14 +79,14 @@ class RunStarted(msgspec.Struct, frozen=True, kw_only=True):
     not_tested: tuple[str, ...] = ()
 
 
-class SubRun(msgspec.Struct, frozen=True, kw_only=True):
+class SubRun(JournalRecord, frozen=True, kw_only=True):
     """A run inside this one, in the folder `folder` beside this journal. `expect` is the verdict it should have."""
 
     folder: str
     expect: Verdict = Verdict.MET
 
 
-class Phase(msgspec.Struct, frozen=True, kw_only=True):
+class Phase(JournalRecord, frozen=True, kw_only=True):
     """A part of the run. Its budget, if it has one, is the run's budget of that name."""
 
     name: str
@@ -91,7 +95,7 @@ class Phase(msgspec.Struct, frozen=True, kw_only=True):
     note: str = ""
 
 
-class Sample(msgspec.Struct, frozen=True, kw_only=True):
+class Sample(JournalRecord, frozen=True, kw_only=True):
     """Requests of one region that began in the bin that starts at `at_s`."""
 
     region: str
@@ -122,7 +126,7 @@ class TrialPhases(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
     recovered_s: float | None = None
 
 
-class Trial(msgspec.Struct, frozen=True, kw_only=True):
+class Trial(JournalRecord, frozen=True, kw_only=True):
     """One trial and its outcome.
 
     `at_s` is when its first flip was sent; the times in `receipts` are seconds since the start of the run, too.
@@ -168,8 +172,13 @@ class Trial(msgspec.Struct, frozen=True, kw_only=True):
     host: bool = False
     replay: str = ""
 
+    @property
+    def is_surprise(self) -> bool:
+        """Whether the outcome is dangerous, and not the expected one."""
+        return self.outcome in DANGEROUS and self.outcome is not self.expected
 
-class Alarm(msgspec.Struct, frozen=True, kw_only=True):
+
+class Alarm(JournalRecord, frozen=True, kw_only=True):
     """An alarm of the run. It names a culprit, not a trial, and does not change the outcome of any trial."""
 
     name: str
@@ -177,7 +186,7 @@ class Alarm(msgspec.Struct, frozen=True, kw_only=True):
     at_s: float
 
 
-class FalseAlarm(msgspec.Struct, frozen=True, kw_only=True):
+class FalseAlarm(JournalRecord, frozen=True, kw_only=True):
     """A false alarm: a detection in a control trial, or an alarm that names the wrong service."""
 
     trial: str
@@ -185,7 +194,7 @@ class FalseAlarm(msgspec.Struct, frozen=True, kw_only=True):
     detail: str = ""
 
 
-class Expectation(msgspec.Struct, frozen=True, kw_only=True):
+class Expectation(JournalRecord, frozen=True, kw_only=True):
     """What the scenario expects, in words, and whether it happened.
 
     `about` has the ids of the trials whose dangerous outcome it names.
@@ -197,7 +206,7 @@ class Expectation(msgspec.Struct, frozen=True, kw_only=True):
     about: tuple[str, ...] = ()
 
 
-class RestoreStage(msgspec.Struct, frozen=True, kw_only=True):
+class RestoreStage(JournalRecord, frozen=True, kw_only=True):
     """One stage of a staged restore, and whether its check passed."""
 
     name: str
@@ -207,7 +216,7 @@ class RestoreStage(msgspec.Struct, frozen=True, kw_only=True):
     note: str = ""
 
 
-class Table(msgspec.Struct, frozen=True, kw_only=True):
+class Table(JournalRecord, frozen=True, kw_only=True):
     """A table made by the scenario, such as june-2008's client modes. Every row has a cell for every column."""
 
     name: str
@@ -215,7 +224,7 @@ class Table(msgspec.Struct, frozen=True, kw_only=True):
     rows: tuple[tuple[str | int | float, ...], ...]
 
 
-class LogLine(msgspec.Struct, frozen=True, kw_only=True):
+class LogLine(JournalRecord, frozen=True, kw_only=True):
     """A line of a service's log that is worth showing."""
 
     at_s: float
@@ -224,7 +233,7 @@ class LogLine(msgspec.Struct, frozen=True, kw_only=True):
     fields: dict[str, Any] = {}
 
 
-class Error(msgspec.Struct, frozen=True, kw_only=True):
+class Error(JournalRecord, frozen=True, kw_only=True):
     """Why there is no verdict.
 
     `host` means that the machine was at fault. Then an expectation that was not met proves nothing,
@@ -235,40 +244,22 @@ class Error(msgspec.Struct, frozen=True, kw_only=True):
     host: bool = False
 
 
-class Interrupted(msgspec.Struct, frozen=True, kw_only=True):
+class Interrupted(JournalRecord, frozen=True, kw_only=True):
     """The run was interrupted."""
 
 
-class Campaign(msgspec.Struct, frozen=True, kw_only=True):
+class Campaign(JournalRecord, frozen=True, kw_only=True):
     """The plan of a campaign, a `straybit.campaign.space.Plan` as built-in types, from which it can be resumed."""
 
     backend: str
     plan: dict[str, Any]
 
 
-class RunEnded(msgspec.Struct, frozen=True, kw_only=True):
+class RunEnded(JournalRecord, frozen=True, kw_only=True):
     """The last line of every complete journal."""
 
 
-Record = (
-    RunStarted
-    | SubRun
-    | Phase
-    | Sample
-    | Trial
-    | Alarm
-    | FalseAlarm
-    | Expectation
-    | RestoreStage
-    | Table
-    | LogLine
-    | Campaign
-    | Error
-    | Interrupted
-    | RunEnded
-)
-
-EVENTS: dict[str, type[Record]] = {
+EVENTS: dict[str, type[JournalRecord]] = {
     "run-started": RunStarted,
     "sub-run": SubRun,
     "phase": Phase,

@@ -15,9 +15,9 @@ from straybit.journal.records import (
     Expectation,
     FalseAlarm,
     Interrupted,
+    JournalRecord,
     LogLine,
     Phase,
-    Record,
     RestoreStage,
     RunStarted,
     Sample,
@@ -27,18 +27,23 @@ from straybit.journal.records import (
     TrialKind,
     Verdict,
 )
-from straybit.outcome import DANGEROUS, Outcome
+from straybit.outcome import Outcome
 from straybit.released.verdicts import as_judged
 
 R = TypeVar("R")
 
 
-class Series(msgspec.Struct, frozen=True, kw_only=True):
+class Series(msgspec.Struct, frozen=True):
     """Requests of one region over time: `total[i]` began in the bin that starts at `at_s[i]`; `ok[i]` succeeded."""
 
     at_s: tuple[float, ...]
     ok: tuple[int, ...]
     total: tuple[int, ...]
+
+    @property
+    def bins(self) -> list[tuple[float, int, int]]:
+        """`(at_s, ok, total)` of each bin in which a request began."""
+        return [(at, ok, total) for at, ok, total in zip(self.at_s, self.ok, self.total, strict=True) if total]
 
 
 class Measurements(msgspec.Struct, frozen=True, kw_only=True):
@@ -106,7 +111,9 @@ class RunResult(msgspec.Struct, frozen=True, kw_only=True):
         return tuple(trial for trial in self.trials if trial.kind is TrialKind.FAULT)
 
 
-def fold(records: Iterable[Record], *, damage: str = "", runs: Sequence[tuple[SubRun, RunResult]] = ()) -> RunResult:
+def fold(
+    records: Iterable[JournalRecord], *, damage: str = "", runs: Sequence[tuple[SubRun, RunResult]] = ()
+) -> RunResult:
     """Compute the result from these records, given in order.
 
     `damage` says what is wrong with the journal that they came from; if there is any, there is no verdict.
@@ -119,22 +126,24 @@ def fold(records: Iterable[Record], *, damage: str = "", runs: Sequence[tuple[Su
     controls = _controls(trials, false_alarms)
     expectations = (
         *_of(events, Expectation),
-        *(_expected_run(sub, result) for sub, result in runs),
-        *_no_false_alarm(controls, false_alarms),
+        *(_expect_verdict(sub, result) for sub, result in runs),
+        *_expect_no_false_alarm(controls, false_alarms),
     )
     if all(expectation.met for expectation in expectations):
-        expectations = (*expectations, *_nothing_dangerous(trials, expectations))
-    reasons = (*_reasons(events, controls, damage), *_inner_reasons(runs))
+        expectations = (*expectations, *_expect_nothing_dangerous(trials, expectations))
+    reasons = tuple(_reasons(events, controls, damage))
+    # The reasons of an inner run count even if it failed as expected.
+    reasons += tuple(f"{sub.folder}: {reason}" for sub, result in runs for reason in result.reasons)
     if not (reasons or expectations or trials):
         reasons = ("nothing was tested: there is no trial and no expectation",)
-    faults = [trial for trial in trials if trial.kind is TrialKind.FAULT]
-    counts = Counter(trial.outcome for trial in faults)
-    at_fault = any(error.host for error in _of(events, Error))
-    proven = not (damage or at_fault or counts[Outcome.INVALID] or controls.none_valid)
+    counts = Counter(trial.outcome for trial in trials if trial.kind is TrialKind.FAULT)
+    host_errors = [error.what for error in _of(events, Error) if error.host]
+    host_reasons = [*host_errors, *(trial.why for trial in trials if trial.host)]
+    proven = not (damage or host_errors or counts[Outcome.INVALID] or controls.none_valid)
     result = RunResult(
         verdict=decide(expectations, reasons, proven=proven),
         reasons=reasons,
-        host=next(_host_reasons(events), ""),
+        host=host_reasons[0] if host_reasons else "",
         expectations=expectations,
         outcomes={outcome.value: counts[outcome] for outcome in Outcome},
         alarms=_of(events, Alarm),
@@ -173,35 +182,25 @@ def _of(records: Iterable[object], kind: type[R]) -> tuple[R, ...]:
     return tuple(record for record in records if isinstance(record, kind))
 
 
-def _reasons(records: Sequence[Record], controls: Controls, damage: str) -> tuple[str, ...]:
-    """Return the reasons for having no verdict, most important first."""
-    invalid = [t for t in _of(records, Trial) if t.kind is TrialKind.FAULT and t.outcome is Outcome.INVALID]
-    named = ", ".join(t.id for t in invalid[:5]) + (", ..." if len(invalid) > 5 else "")
-    why = next((f": {t.why}" for t in invalid if t.why), "")
-    return (
-        *([damage] if damage else []),
-        *(error.what for error in _of(records, Error)),
-        *(["the run was interrupted"] if _of(records, Interrupted) else []),
-        *([f"{len(invalid)} trial{'s' * (len(invalid) > 1)} INVALID ({named}){why}"] if invalid else []),
-        *(["every control trial is INVALID, so a false alarm would not have shown"] if controls.none_valid else []),
-    )
-
-
-def _host_reasons(records: Iterable[Record]) -> Iterator[str]:
-    """Yield the reasons for having no verdict that are the machine's fault."""
-    yield from (record.what for record in records if isinstance(record, Error) and record.host)
-    yield from (record.why for record in records if isinstance(record, Trial) and record.host)
-
-
-def _inner_reasons(runs: Sequence[tuple[SubRun, RunResult]]) -> tuple[str, ...]:
-    """Return the inner runs' reasons for having no verdict. They count even if a run failed as expected."""
-    return tuple(f"{sub.folder}: {reason}" for sub, result in runs for reason in result.reasons)
+def _reasons(records: Sequence[JournalRecord], controls: Controls, damage: str) -> Iterator[str]:
+    """Yield the reasons for having no verdict, most important first."""
+    if damage:
+        yield damage
+    yield from (error.what for error in _of(records, Error))
+    if _of(records, Interrupted):
+        yield "the run was interrupted"
+    if invalid := [t for t in _of(records, Trial) if t.kind is TrialKind.FAULT and t.outcome is Outcome.INVALID]:
+        named = ", ".join(t.id for t in invalid[:5]) + (", ..." if len(invalid) > 5 else "")
+        why = next((f": {t.why}" for t in invalid if t.why), "")
+        yield f"{len(invalid)} trial{'s' * (len(invalid) > 1)} INVALID ({named}){why}"
+    if controls.none_valid:
+        yield "every control trial is INVALID, so a false alarm would not have shown"
 
 
 _ENDS = {Verdict.MET: "passes", Verdict.NOT_MET: "fails", Verdict.NO_VERDICT: "has no verdict"}
 
 
-def _expected_run(sub: SubRun, result: RunResult) -> Expectation:
+def _expect_verdict(sub: SubRun, result: RunResult) -> Expectation:
     """Return the expectation about an inner run's verdict. Without a verdict it is met, and the reasons apply."""
     ends = result.verdict is sub.expect
     return Expectation(
@@ -221,50 +220,33 @@ def _controls(trials: Sequence[Trial], false_alarms: Sequence[FalseAlarm]) -> Co
     )
 
 
-def _no_false_alarm(controls: Controls, false_alarms: Sequence[FalseAlarm]) -> tuple[Expectation, ...]:
+def _expect_no_false_alarm(controls: Controls, false_alarms: Sequence[FalseAlarm]) -> Iterator[Expectation]:
+    """Yield the expectation that there is no false alarm, unless nothing could have shown one."""
     count = max(len(false_alarms), controls.detected)
     valid = controls.trials - controls.invalid
-    if not (valid or count):
-        return ()
-    return (
-        Expectation(
-            text="no false alarm",
-            met=count == 0,
-            detail=f"{count} in {valid} control trial{'s' * (valid != 1)}",
-        ),
-    )
+    if valid or count:
+        detail = f"{count} in {valid} control trial{'s' * (valid != 1)}"
+        yield Expectation(text="no false alarm", met=count == 0, detail=detail)
 
 
-def _nothing_dangerous(trials: Sequence[Trial], expectations: Sequence[Expectation]) -> tuple[Expectation, ...]:
-    """Return a failed expectation if a trial had a dangerous outcome that the scenario did not expect."""
+def _expect_nothing_dangerous(trials: Sequence[Trial], expectations: Sequence[Expectation]) -> Iterator[Expectation]:
+    """Yield a failed expectation if a trial had a dangerous outcome that the scenario did not expect."""
     named = {id_ for expectation in expectations for id_ in expectation.about}
-    surprises = [t for t in trials if t.outcome in DANGEROUS and t.outcome is not t.expected and t.id not in named]
-    if not surprises:
-        return ()
-    worst = min(surprises, key=lambda trial: trial.outcome.rank)
-    detail = f"{worst.id} ended {worst.outcome}: {worst.why}"
-    return (Expectation(text="no trial has an unexpected dangerous outcome", met=False, detail=detail),)
+    if surprises := [trial for trial in trials if trial.is_surprise and trial.id not in named]:
+        worst = min(surprises, key=lambda trial: trial.outcome.rank)
+        detail = f"{worst.id} ended {worst.outcome}: {worst.why}"
+        yield Expectation(text="no trial has an unexpected dangerous outcome", met=False, detail=detail)
 
 
 def _measurements(samples: Sequence[Sample], started: RunStarted | None) -> Measurements:
-    regions = sorted({sample.region for sample in samples})
-    return Measurements(
-        bin_s=started.bin_s if started else Measurements().bin_s,
-        requests={region: _series([s for s in samples if s.region == region]) for region in regions},
-    )
-
-
-def _series(samples: Sequence[Sample]) -> Series:
-    ordered = sorted(samples, key=lambda sample: sample.at_s)
-    return Series(
-        at_s=tuple(sample.at_s for sample in ordered),
-        ok=tuple(sample.ok for sample in ordered),
-        total=tuple(sample.total for sample in ordered),
-    )
+    regions: dict[str, list[tuple[float, int, int]]] = {}
+    for sample in sorted(samples, key=lambda sample: (sample.region, sample.at_s)):
+        regions.setdefault(sample.region, []).append((sample.at_s, sample.ok, sample.total))
+    requests = {region: Series(*zip(*bins, strict=True)) for region, bins in regions.items()}
+    return Measurements(bin_s=started.bin_s if started else Measurements().bin_s, requests=requests)
 
 
 def _with_head(result: RunResult, started: RunStarted) -> RunResult:
     """Return the result with the facts from the run's first record."""
-    ours = set(RunResult.__struct_fields__)
-    head = {name: getattr(started, name) for name in RunStarted.__struct_fields__ if name in ours}
+    head = {name: getattr(started, name) for name in RunStarted.__struct_fields__ if hasattr(result, name)}
     return msgspec.structs.replace(result, **head)

@@ -9,12 +9,12 @@ from pathlib import Path
 
 import msgspec
 
-from straybit.journal.records import READERS, Campaign, Record
+from straybit.journal.records import READERS, Campaign, JournalRecord
 
 _JSON = msgspec.json.Decoder()
 
 
-def records_of(database: Path) -> Iterator[Record]:
+def records_of(database: Path) -> Iterator[JournalRecord]:
     """Yield the plan and the trials of a campaign's database, as its journal has them.
 
     0.1: the database can be read without the journal. Later ones have no plan, and nothing is yielded.

@@ -1,5 +1,1 @@
-"""Reports of a run, made from its journal alone."""
-
-from straybit.report.write import load_result, write_reports
-
-__all__ = ["load_result", "write_reports"]
+"""Reports of a run, made from its journal alone. `write.py` is the place to start."""

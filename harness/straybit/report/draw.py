@@ -11,10 +11,7 @@ def steps(series: Series, bin_s: float) -> str:
     """Return a path of steps, with gaps where a bin has no requests."""
     parts: list[str] = []
     drawn_to: float | None = None
-    for at, ok, total in zip(series.at_s, series.ok, series.total, strict=True):
-        if not total:
-            drawn_to = None
-            continue
+    for at, ok, total in series.bins:
         height = 99 - 98 * ok / total
         parts.append(f"{'L' if drawn_to is not None and abs(drawn_to - at) < 1e-6 else 'M'}{at:g} {height:g}")
         drawn_to = at + bin_s
@@ -25,9 +22,7 @@ def steps(series: Series, bin_s: float) -> str:
 def lost(series: Series, bin_s: float) -> str:
     """Return the area of failed requests. Neighbouring bins touch, so that no seam is visible."""
     return "".join(
-        f"M{at:g} 0H{at + bin_s:g}V{99 - 98 * ok / total:g}H{at:g}Z"
-        for at, ok, total in zip(series.at_s, series.ok, series.total, strict=True)
-        if total and ok < total
+        f"M{at:g} 0H{at + bin_s:g}V{99 - 98 * ok / total:g}H{at:g}Z" for at, ok, total in series.bins if ok < total
     )
 
 

@@ -5,10 +5,8 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
-import msgspec
-
 from straybit.campaign.map import Map
-from straybit.journal.records import Local, Table, Trial, TrialKind, Verdict
+from straybit.journal.records import Local, Table, Trial, Verdict
 from straybit.journal.result import RunResult
 from straybit.outcome import DANGEROUS, Outcome, did
 from straybit.report.figures import counted, down_after, outage
@@ -32,10 +30,6 @@ def seconds(value: float | None) -> str:
         return f"{value:.2g} s" if value < 9.95 else f"{value:.3g} s"
     minutes = round(value / 60)
     return f"{minutes} min" if minutes < 60 else f"{minutes // 60} h {minutes % 60:02d} min"
-
-
-def _times(count: int, noun: str) -> str:
-    return f"{count} {noun}{'' if count == 1 else 's'}"
 
 
 def runs_of(result: RunResult) -> tuple[RunResult, ...]:
@@ -70,22 +64,18 @@ def clients_table(result: RunResult) -> Table | None:
 def sentence(result: RunResult) -> str:
     """Return what happened, as one would tell a colleague."""
     if result.verdict is Verdict.NO_VERDICT:
-        more = f" (and {len(result.reasons) - 1} more)" if len(result.reasons) > 1 else ""
-        return f"No verdict: {_line(result.reasons[0]) if result.reasons else 'nothing is known'}{more}."
+        return f"No verdict: {_first_of(result.reasons) if result.reasons else 'nothing is known'}."
     told = [_passed(result.runs)] if result.runs else [*_describe_flips(result)]
     missed = [expectation.text for expectation in result.expectations if not expectation.met]
-    if missed and not any(_unexpected(trial) for trial in counted(result)):
-        more = f" (and {len(missed) - 1} more)" if len(missed) > 1 else ""
-        told.append(f"Expected, but not met: {_line(missed[0])}{more}")
+    if missed and not any(trial.is_surprise for trial in counted(result)):
+        told.append(f"Expected, but not met: {_first_of(missed)}")
     return f"{'. '.join(told) or 'Nothing was corrupted, and every expectation was met'}."
 
 
-def _unexpected(trial: Trial) -> bool:
-    return trial.outcome in DANGEROUS and trial.outcome is not trial.expected
-
-
-def _line(text: str) -> str:
-    return " ".join(text.split()).rstrip(".")
+def _first_of(texts: Sequence[str]) -> str:
+    """Return the first text as one line without a full stop, and count the others."""
+    more = f" (and {len(texts) - 1} more)" if len(texts) > 1 else ""
+    return " ".join(texts[0].split()).rstrip(".") + more
 
 
 def _passed(runs: Sequence[RunResult]) -> str:
@@ -107,7 +97,7 @@ def _describe_flips(result: RunResult) -> Iterator[str]:
     """Yield what the corrupted messages did; a trial may corrupt several."""
     trials = counted(result)
     total = sum(len(trial.flips) for trial in trials)
-    where = _down(result) if any(map(_unexpected, trials)) else None
+    where = _down(result) if any(trial.is_surprise for trial in trials) else None
     if where is not None:
         number = _NUMBERS[total] if total < len(_NUMBERS) else str(total)
         yield f"{number} flipped bit{'s' * (total != 1)} took the cluster down{where}"
@@ -138,14 +128,13 @@ def _down(result: RunResult) -> str | None:
 def _outcomes(result: RunResult, trials: Sequence[Trial], total: int) -> Iterator[str]:
     """Yield a sentence for each outcome: the worst first, or last where it was expected."""
     asked = [receipt.identity or "" for trial in trials for receipt in trial.receipts]
-    noun = (
-        "corrupted upload" if asked and all(identity.startswith("PUT ") for identity in asked) else "corrupted message"
-    )
+    are_uploads = asked and all(identity.startswith("PUT ") for identity in asked)
+    noun = "corrupted upload" if are_uploads else "corrupted message"
     if any(isinstance(_aim_of(flip), ToxicAim) for trial in trials for flip in trial.flips):
         noun = "fault"
     found = [outcome for outcome, _ in tally(result) if outcome is not Outcome.INVALID]
     left = total
-    for outcome in found if any(map(_unexpected, trials)) else reversed(found):
+    for outcome in found if any(trial.is_surprise for trial in trials) else reversed(found):
         some = [trial for trial in trials if trial.outcome is outcome]
         count = sum(len(trial.flips) for trial in some)
         if count:
@@ -168,7 +157,7 @@ def _did(result: RunResult, outcome: Outcome, trials: Sequence[Trial], count: in
     if outcome is Outcome.SPREAD:
         reached = max(trial.blast_radius for trial in trials)
         stayed = ", and the damage remained" if all(trial.sticky for trial in trials) else ""
-        return f"spread wrong values to {_times(reached, 'other server')}{stayed}{expected}"
+        return f"spread wrong values to {reached} other server{'s' * (reached != 1)}{stayed}{expected}"
     if outcome is Outcome.DETECTED:
         names = sorted({name for trial in trials for name in trial.detected_by})
         by = " and ".join(names) if len(names) < 3 else f"{len(names)} defences and checks"
@@ -186,13 +175,6 @@ def _stored_without_checksum(result: RunResult) -> int:
         return 0
     place = table.columns.index("checksum")
     return sum(int(row[-1]) for row in table.rows if row[place] == "-")
-
-
-def noticers(results: Sequence[RunResult]) -> tuple[str, ...]:
-    """Return everything that could notice a flip: the defences that were on in any run, then whatever else did."""
-    on = {name for run in results for name in run.defences}
-    did = {name for run in results for trial in run.faults for name in trial.detected_by}
-    return (*sorted(on), *sorted(did - on))
 
 
 def _aim_of(flip: str) -> Aim | None:
@@ -227,21 +209,12 @@ def worst_first(trials: Sequence[Trial]) -> list[Trial]:
     )
 
 
-class Group(msgspec.Struct, frozen=True):
-    """Trials that ended alike, worst first. The first one represents them all."""
-
-    outcome: Outcome
-    fault: str
-    expected: bool
-    trials: tuple[Trial, ...]
-
-
-def groups(result: RunResult) -> list[Group]:
+def group_trials(result: RunResult) -> list[list[Trial]]:
     """Group the fault trials by outcome, expectation and kind of flip, worst first."""
     found: dict[tuple[Outcome, bool, str], list[Trial]] = {}
     for trial in worst_first(result.faults):
         found.setdefault((trial.outcome, trial.outcome is trial.expected, fault_class(trial)), []).append(trial)
-    return [Group(outcome, fault, expected, tuple(ts)) for (outcome, expected, fault), ts in found.items()]
+    return [*found.values()]
 
 
 def replay_command(result: RunResult, trial: Trial) -> str:
@@ -253,19 +226,16 @@ def not_tested(result: RunResult) -> list[str]:
     """Return what this result does not cover: what the run itself lists, then what its trials leave out."""
     said = [text for run in (result, *result.runs) for text in run.not_tested]
     trials = [trial for run in runs_of(result) for trial in run.faults]
-    links = sorted({receipt.link for trial in trials for receipt in trial.receipts})
-    faults = sorted({fault_class(trial) for trial in trials})
-    derived = []
-    if faults:
-        derived.append(f"faults other than {', '.join(faults)}")
-    if links:
-        named = ", ".join(links[:LIST_LIMIT]) + (f" and {len(links) - LIST_LIMIT} more" if len(links) > 5 else "")
-        derived.append(f"links other than {named}")
+    if faults := sorted({fault_class(trial) for trial in trials}):
+        said.append(f"faults other than {', '.join(faults)}")
+    if links := sorted({receipt.link for trial in trials for receipt in trial.receipts}):
+        more = f" and {len(links) - LIST_LIMIT} more" if len(links) > LIST_LIMIT else ""
+        said.append(f"links other than {', '.join(links[:LIST_LIMIT])}{more}")
     if unread := sum(bool(trial.unread) for trial in trials):
-        derived.append(f"flips in {unread} of {len(trials)} trials: they were acknowledged, but may not have been read")
+        said.append(f"flips in {unread} of {len(trials)} trials: they were acknowledged, but may not have been read")
     first, *others = runs_of(result)
     if off := [name for name in first.off if all(name in run.off for run in others)]:
-        derived.append(f"defences that were never on: {', '.join(off)}")
-    if not any(trial.kind is TrialKind.CONTROL for run in runs_of(result) for trial in run.trials):
-        derived.append("false alarms: there was no control trial")
-    return list(dict.fromkeys([*said, *derived]))
+        said.append(f"defences that were never on: {', '.join(off)}")
+    if not any(run.controls.trials for run in runs_of(result)):
+        said.append("false alarms: there was no control trial")
+    return list(dict.fromkeys(said))

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 import msgspec
 
 from straybit.journal.records import Local, Phase, Trial
 from straybit.journal.result import RunResult, Series
 from straybit.outcome import Outcome
-from straybit.stats import Durations, interval, spread
+from straybit.stats import Durations, interval, summarise
 
 DOWN = 0.05
 """A region is down if a smaller share of its requests succeeds."""
@@ -47,7 +49,7 @@ class Timing(msgspec.Struct, frozen=True):
     """
 
     name: str
-    spread: Durations | None
+    took: Durations | None
     budget: float | None
     never: int
     over: int
@@ -64,7 +66,7 @@ def _timing(result: RunResult, name: str) -> Timing:
     values = tuple(value for value, _ in found if value is not None)
     budget = min((limit for _, limit in found if limit is not None), default=None)
     over = sum(value > limit for value, limit in found if value is not None and limit is not None)
-    return Timing(name, spread(values), budget, len(found) - len(values), over)
+    return Timing(name, summarise(values), budget, len(found) - len(values), over)
 
 
 def recovered(trial: Trial) -> float | None:
@@ -87,10 +89,10 @@ def flips_sent(result: RunResult) -> list[float]:
     return sorted(times)
 
 
-def budget_of(phase: Phase, budgets: dict[str, float]) -> float | None:
+def budget_of(phase: str, budgets: Mapping[str, float]) -> float | None:
     """Return the budget with the phase's name, or with its first word: `staged` applies to `staged restore`."""
-    first, *_ = [*phase.name.split(), ""]
-    return budgets.get(phase.name, budgets.get(first))
+    first, *_ = [*phase.split(), ""]
+    return budgets.get(phase, budgets.get(first))
 
 
 def outage(series: Series, bin_s: float) -> float:
@@ -99,19 +101,14 @@ def outage(series: Series, bin_s: float) -> float:
     Bins without requests neither end this time nor count towards it.
     """
     longest = current = 0.0
-    for ok, total in zip(series.ok, series.total, strict=True):
-        if total:
-            current = current + bin_s if ok / total < DOWN else 0.0
-            longest = max(longest, current)
+    for _, ok, total in series.bins:
+        current = current + bin_s if ok / total < DOWN else 0.0
+        longest = max(longest, current)
     return longest
 
 
 def down_after(series: Series, phase: Phase) -> bool:
     """Return whether almost no request succeeded in the phase's last two seconds."""
-    last = [
-        (ok, total)
-        for at, ok, total in zip(series.at_s, series.ok, series.total, strict=True)
-        if phase.until_s - 2 <= at < phase.until_s
-    ]
+    last = [(ok, total) for at, ok, total in series.bins if phase.until_s - 2 <= at < phase.until_s]
     total = sum(total for _, total in last)
     return total > 0 and sum(ok for ok, _ in last) / total < DOWN

@@ -69,8 +69,7 @@ def _beliefs(result: RunResult) -> Iterator[Moment]:
 
 def _success(region: str, series: Series, zero: float) -> list[Moment]:
     """Return when almost all requests of a region began to fail, and when they succeeded again for good."""
-    shares = [(at, ok / total) for at, ok, total in zip(series.at_s, series.ok, series.total, strict=True) if total]
-    after = [(at, value) for at, value in shares if at >= zero]
+    after = [(at, ok / total) for at, ok, total in series.bins if at >= zero]
     down = next((at for at, value in after if value < figures.DOWN), None)
     if down is None:
         return []

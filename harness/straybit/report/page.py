@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
 from typing import Any
 
@@ -9,8 +10,9 @@ import msgspec
 
 from straybit.journal.records import Trial
 from straybit.journal.result import RunResult
-from straybit.report import draw, facts, figures, picture, values
+from straybit.report import draw, facts, figures, values
 from straybit.report.history import HISTORY, happened_here
+from straybit.report.picture import picture_of
 from straybit.report.template import template
 from straybit_faults.receipt import Receipt
 
@@ -23,16 +25,17 @@ CHANGES_LIMIT = 12
 
 
 class ShownGroup(msgspec.Struct, frozen=True):
-    """A group of similar trials. The page shows the first in full, and only the flips of the others.
+    """A group of similar trials. The page shows the first in full if `is_full`, and only the flips of the others.
 
     `replay` is the command that repeats the first. It is empty if it is the run's command, which the page already has.
     `alike` means that the same command repeats the others, with their own flips in it.
     """
 
-    group: facts.Group
-    first: Trial | None
+    first: Trial
+    count: int
+    is_full: bool
     changes: tuple[tuple[Receipt, values.ChangedValue | None, tuple[values.DumpRow, ...]], ...]
-    others: tuple[Trial, ...]
+    others: Sequence[Trial]
     replay: str
     alike: bool
 
@@ -51,16 +54,12 @@ def report_html(result: RunResult) -> str:
 
 def _run_context(run: RunResult) -> dict[str, Any]:
     trials = figures.counted(run)
-    groups = facts.groups(run)
-    worst = [trial for group in groups if group.outcome is groups[0].outcome for trial in group.trials]
-    drawn = picture.picture_of(run, worst)
+    groups = facts.group_trials(run)
+    worst = [trial for group in groups for trial in group if trial.outcome is groups[0][0].outcome]
     clients = facts.clients_table(run)
     return {
         "result": run,
-        "title": facts.title(run),
-        "sentence": facts.sentence(run),
-        "picture": drawn,
-        "drawing": picture.draw(drawn) if drawn else None,
+        "picture": picture_of(run, worst),
         "worst": worst,
         "moments": happened_here(run) if run.timeline else (),
         "clients": clients,
@@ -70,18 +69,19 @@ def _run_context(run: RunResult) -> dict[str, Any]:
         "quiet": [name for name in run.defences if not any(name in trial.detected_by for trial in trials)],
         "timings": figures.timings(run),
         "success": _success_charts(run),
-        "phases": [(phase, figures.budget_of(phase, run.budgets)) for phase in run.timeline],
+        "phases": [(phase, figures.budget_of(phase.name, run.budgets)) for phase in run.timeline],
         "history": HISTORY.get(run.scenario),
-        "groups": [_show_group(run, group, number) for number, group in enumerate(groups)],
+        "groups": [_show_group(run, group, is_full=number < FULL_LIMIT) for number, group in enumerate(groups)],
     }
 
 
 def _detection_shares(run: RunResult, trials: Sequence[Trial]) -> list[tuple[str, figures.Share]]:
     """Return the share of trials that each check detected, and finally the share that no check detected."""
-    found = [(name, sum(name in trial.detected_by for trial in trials)) for name in facts.noticers([run])]
-    return [(name, figures.Share(count, len(trials))) for name, count in found if count] + [
-        ("nobody", figures.Share(sum(not trial.detected_by for trial in trials), len(trials)))
-    ]
+    counts = Counter(name for trial in trials for name in {*trial.detected_by})
+    defences_first = sorted(counts, key=lambda name: (name not in run.defences, name))
+    found = [(name, counts[name]) for name in defences_first]
+    found.append(("nobody", sum(not trial.detected_by for trial in trials)))
+    return [(name, figures.Share(count, len(trials))) for name, count in found]
 
 
 def _success_charts(run: RunResult) -> dict[str, Any] | None:
@@ -110,20 +110,17 @@ def _success_charts(run: RunResult) -> dict[str, Any] | None:
     }
 
 
-def _show_group(run: RunResult, group: facts.Group, number: int) -> ShownGroup:
-    full = number < FULL_LIMIT
-    first = group.trials[0]
-    receipts = first.receipts[:CHANGES_LIMIT] if full else ()
+def _show_group(run: RunResult, group: Sequence[Trial], *, is_full: bool) -> ShownGroup:
+    first = group[0]
+    receipts = first.receipts[:CHANGES_LIMIT] if is_full else ()
     command = facts.replay_command(run, first)
+    without_flips = {facts.replay_command(run, one).replace(" ".join(one.flips), "FLIP") for one in group}
     return ShownGroup(
-        group=group,
-        first=first if full else None,
+        first=first,
+        count=len(group),
+        is_full=is_full,
         changes=tuple((receipt, values.change_of(receipt), values.rows_of(receipt)) for receipt in receipts),
-        others=group.trials[1:] if full else group.trials,
+        others=group[1:] if is_full else group,
         replay="" if command == (run.replay or run.command) else command,
-        alike=len({_command_without_flips(run, trial) for trial in group.trials}) == 1,
+        alike=len(without_flips) == 1,
     )
-
-
-def _command_without_flips(run: RunResult, trial: Trial) -> str:
-    return facts.replay_command(run, trial).replace(" ".join(trial.flips), "FLIP")

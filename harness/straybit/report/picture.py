@@ -15,7 +15,7 @@ from straybit_faults.receipt import Receipt
 
 SERVICES = 16
 """Number of labels that fit around the ring on a phone."""
-WIDTH, RADIUS, DOT = 360, 92, 8
+WIDTH, RADIUS, DOT, MARGIN = 360, 92, 8, 40
 
 _DID = {
     Local.REFUSED: "rejected it",
@@ -43,11 +43,15 @@ class Arrow(msgspec.Struct, frozen=True):
 
 
 class Picture(msgspec.Struct, frozen=True):
-    """The services and links to draw; `hidden` counts the services that did not fit."""
+    """The services and links that templates/charts.html.j2 draws, legibly at the width of a phone.
+
+    `hidden` counts the services that did not fit.
+    """
 
     nodes: tuple[DrawnService, ...]
     arrows: tuple[Arrow, ...]
     hidden: int = 0
+    width: int = WIDTH
 
     @property
     def timed(self) -> bool:
@@ -60,6 +64,44 @@ class Picture(msgspec.Struct, frozen=True):
         links = "; ".join(f"{a.sender} to {a.receiver}" + f", {a.count} times" * (a.count > 1) for a in self.arrows)
         labels = "; ".join(f"{node.name} {node.label}" for node in self.nodes if node.label)
         return f"Corrupted messages: {links}. {labels or 'Nothing else happened'}."
+
+    @property
+    def middle(self) -> int:
+        """Half the height of the picture."""
+        count = len(self.nodes)
+        return MARGIN + (0 if count < 3 else 64 if count < 7 else 104 if count < 12 else 136)
+
+    def place(self, name: str) -> tuple[float, float]:
+        """Return the place of a service on an ellipse."""
+        names = [node.name for node in self.nodes]
+        first = math.pi if len(names) < 3 else -math.pi / 2
+        turn = first + 2 * math.pi * names.index(name) / len(names)
+        high = self.middle - MARGIN
+        return round(WIDTH / 2 + RADIUS * math.cos(turn), 1), round(self.middle + high * math.sin(turn), 1)
+
+    def place_label(self, name: str) -> tuple[str, float, float]:
+        """Return the anchor and the place of a service's name: outside the ring."""
+        x, y = self.place(name)
+        side = (x - WIDTH / 2) / RADIUS
+        if abs(side) < 0.2:
+            return "middle", x, y - 25 if y < self.middle else y + 21
+        return ("start", x + 13, y - 2) if side > 0 else ("end", x - 13, y - 2)
+
+    def bend(self, arrow: Arrow) -> tuple[str, str, float, float]:
+        """Return an arrow's curve, tip and midpoint. The curve bends inwards, so that it crosses no service."""
+        (x1, y1), (x2, y2) = self.place(arrow.sender), self.place(arrow.receiver)
+        bend_x = (x1 + x2) / 2 * 0.55 + WIDTH / 2 * 0.45
+        bend_y = (y1 + y2) / 2 * 0.55 + self.middle * 0.45
+        turn = math.atan2(y2 - bend_y, x2 - bend_x)
+        tip_x, tip_y = x2 - (DOT + 3) * math.cos(turn), y2 - (DOT + 3) * math.sin(turn)
+        wings = " ".join(
+            f"{tip_x - 11 * math.cos(turn + side):.1f},{tip_y - 11 * math.sin(turn + side):.1f}"
+            for side in (-0.45, 0.45)
+        )
+        shaft_x, shaft_y = tip_x - 6 * math.cos(turn), tip_y - 6 * math.sin(turn)
+        many_x, many_y = (0.1 * a + 0.4 * b + 0.5 * c for a, b, c in ((x1, bend_x, x2), (y1, bend_y, y2)))
+        curve = f"M{x1} {y1}Q{bend_x:.1f} {bend_y:.1f} {shaft_x:.1f} {shaft_y:.1f}"
+        return curve, f"{tip_x:.1f},{tip_y:.1f} {wings}", round(many_x, 1), round(many_y + 4, 1)
 
 
 def picture_of(run: RunResult, trials: Sequence[Trial]) -> Picture | None:
@@ -103,58 +145,3 @@ def _ends(receipt: Receipt) -> tuple[str, str]:
     """Return the sender and the receiver of a message."""
     caller, _, callee = receipt.link.partition(":")
     return (callee, caller) if receipt.direction == "down" else (caller, callee)
-
-
-class Drawing(msgspec.Struct, frozen=True):
-    """The layout of a picture for templates/charts.html.j2. It is legible at the width of a phone.
-
-    An arrow is (curve, tip, x of the count, y of the count, count).
-    A node is (service, x, y, anchor of the text, x of the text, y of the text).
-    """
-
-    width: int
-    height: int
-    arrows: tuple[tuple[object, ...], ...]
-    nodes: tuple[tuple[object, ...], ...]
-
-
-def draw(picture: Picture) -> Drawing:
-    """Place the services on an ellipse."""
-    count = len(picture.nodes)
-    high = 0 if count < 3 else 64 if count < 7 else 104 if count < 12 else 136
-    middle = high + 40
-    first = math.pi if count < 3 else -math.pi / 2
-    places = {}
-    for place, node in enumerate(picture.nodes):
-        turn = first + 2 * math.pi * place / count
-        places[node.name] = (round(WIDTH / 2 + RADIUS * math.cos(turn), 1), round(middle + high * math.sin(turn), 1))
-    return Drawing(
-        width=WIDTH,
-        height=2 * middle,
-        arrows=tuple((*_arrow(places[a.sender], places[a.receiver], middle), a.count) for a in picture.arrows),
-        nodes=tuple((node, *places[node.name], *_label(*places[node.name], middle)) for node in picture.nodes),
-    )
-
-
-def _arrow(start: tuple[float, float], end: tuple[float, float], middle: float) -> tuple[str, str, float, float]:
-    """Return an arrow's curve, tip and midpoint. The curve bends inwards, so that it crosses no service."""
-    (x1, y1), (x2, y2) = start, end
-    bend_x = (x1 + x2) / 2 * 0.55 + WIDTH / 2 * 0.45
-    bend_y = (y1 + y2) / 2 * 0.55 + middle * 0.45
-    turn = math.atan2(y2 - bend_y, x2 - bend_x)
-    tip_x, tip_y = x2 - (DOT + 3) * math.cos(turn), y2 - (DOT + 3) * math.sin(turn)
-    wings = " ".join(
-        f"{tip_x - 11 * math.cos(turn + side):.1f},{tip_y - 11 * math.sin(turn + side):.1f}" for side in (-0.45, 0.45)
-    )
-    shaft_x, shaft_y = tip_x - 6 * math.cos(turn), tip_y - 6 * math.sin(turn)
-    many_x, many_y = (0.1 * a + 0.4 * b + 0.5 * c for a, b, c in ((x1, bend_x, x2), (y1, bend_y, y2)))
-    curve = f"M{x1} {y1}Q{bend_x:.1f} {bend_y:.1f} {shaft_x:.1f} {shaft_y:.1f}"
-    return curve, f"{tip_x:.1f},{tip_y:.1f} {wings}", round(many_x, 1), round(many_y + 4, 1)
-
-
-def _label(x: float, y: float, middle: float) -> tuple[str, float, float]:
-    """Return the anchor and the place of a service's name: outside the ring."""
-    side = (x - WIDTH / 2) / RADIUS
-    if abs(side) < 0.2:
-        return "middle", x, y - 25 if y < middle else y + 21
-    return ("start", x + 13, y - 2) if side > 0 else ("end", x - 13, y - 2)

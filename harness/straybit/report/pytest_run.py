@@ -15,9 +15,9 @@ import msgspec
 import pytest
 
 from straybit.journal import records
-from straybit.journal.file import Journal
+from straybit.journal.file import JOURNAL, Journal
 from straybit.outcome import Outcome
-from straybit.report.write import JOURNAL, write_reports
+from straybit.report.write import write_reports
 
 LOGS = "logs"
 LOG_BYTES = 256 * 1024
@@ -27,26 +27,24 @@ MAX_NAME = 150
 FRAMES = 4
 """Number of lines of the user's own code that a failure shows."""
 
-_TRIAL = msgspec.json.Decoder(records.Trial)
-
 
 class ReportedTest(msgspec.Struct, frozen=True, kw_only=True):
-    """What a test with a cluster reports about itself. xdist's workers send it to the controller.
+    """What a test with a cluster reports about itself. xdist's workers send it to the controller as built-in types.
 
     `about` has the members of `RunStarted` that describe the cluster.
     `failure` is empty if the test passed. `unproven` means that one of its trials proved nothing.
     """
 
     test: str
-    trials: tuple[str, ...] = ()
+    trials: tuple[records.Trial, ...] = ()
     failure: str = ""
     unproven: bool = False
     about: dict[str, Any] = {}
 
 
 def summarise_test(test: str, trials: Iterable[Any], **more: Any) -> dict[str, Any]:  # noqa: ANN401 - trials, and its members
-    """Return a test's report about itself as built-in types, with the trials that were judged as JSON."""
-    found = tuple(msgspec.json.encode(trial.record).decode() for trial in trials if trial.record is not None)
+    """Return a test's report about itself as built-in types, with the trials that were judged."""
+    found = tuple(trial.record for trial in trials if trial.record is not None)
     return dict(msgspec.to_builtins(ReportedTest(test=test, trials=found, **more)))
 
 
@@ -127,10 +125,9 @@ def write_run(folder: Path, head: records.RunStarted, summaries: Sequence[dict[s
     return folder / "report.html"
 
 
-def _records(test: ReportedTest) -> Iterator[records.Record]:
+def _records(test: ReportedTest) -> Iterator[records.JournalRecord]:
     """Yield the trials of a test, then whether it passed. A dangerous outcome that the test accepts is expected."""
-    for number, text in enumerate(test.trials, 1):
-        trial = _TRIAL.decode(text)
+    for number, trial in enumerate(test.trials, 1):
         name = test.test if len(test.trials) == 1 else f"{test.test} #{number}"
         if trial.outcome is not Outcome.INVALID:  # the Error below gives the reason for an INVALID trial
             expected = trial.expected if test.failure else trial.outcome

@@ -77,13 +77,13 @@ def phases_table(result: RunResult) -> Table:
     for name in ("phase", "from", "took", "budget"):
         table.add_column(name, justify="left" if name == "phase" else "right", no_wrap=True)
     for phase in result.timeline:
-        budget, took = figures.budget_of(phase, result.budgets), phase.until_s - phase.at_s
+        budget, took = figures.budget_of(phase.name, result.budgets), phase.until_s - phase.at_s
         over = budget is not None and took > budget
         table.add_row(_text(phase.name), f"{phase.at_s:.1f} s", *_time_cells(took, budget, over=over))
     for timing in figures.timings(result):
-        if timing.spread:
-            name = f"trials {timing.name}" if timing.spread.count > 1 else f"trial {timing.name}"
-            table.add_row(name, "", *_time_cells(timing.spread.worst, timing.budget, over=timing.over > 0))
+        if timing.took:
+            name = f"trials {timing.name}" if timing.took.count > 1 else f"trial {timing.name}"
+            table.add_row(name, "", *_time_cells(timing.took.worst, timing.budget, over=timing.over > 0))
     return table
 
 

@@ -6,14 +6,13 @@ from pathlib import Path
 
 import msgspec
 
-from straybit.journal.file import JournalDamaged, JournalRefused, read_journal
-from straybit.journal.records import LogLine, Record, SubRun
+from straybit.journal.file import JOURNAL, JournalDamaged, JournalRefused, read_journal
+from straybit.journal.records import JournalRecord, LogLine, SubRun
 from straybit.journal.result import RunResult, fold
 from straybit.report.junit import junit_xml
 from straybit.report.page import ROWS_LIMIT, report_html
 from straybit.report.summary import summary_md
 
-JOURNAL = "journal.ndjson"
 EVENTS_LIMIT = 30_000
 """Maximum number of events, apart from log lines. A report of that many needs up to 300 MB of memory."""
 
@@ -45,7 +44,7 @@ def write_reports(folder: Path) -> RunResult:
 
 def _load(folder: Path) -> dict[Path, RunResult]:
     """Return the results of a run and of its inner runs, by folder, in the order in which result.json has them."""
-    records: list[Record] = []
+    records: list[JournalRecord] = []
     damage = ""
     lines = 0
     try:

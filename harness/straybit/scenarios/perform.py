@@ -14,7 +14,7 @@ from straybit.journal import records
 from straybit.journal.file import Journal
 from straybit.journal.head import describe_run
 from straybit.journal.result import RunResult
-from straybit.report import write_reports
+from straybit.report.write import write_reports
 from straybit.scenarios import Scenario
 from straybit.scenarios.run import BIN_S, Run
 from straybit.targets.reference.backends import ClusterBackend
@@ -38,7 +38,7 @@ def perform(
     *,
     command: str = "",
     progress: Callable[[str], None] = lambda _: None,
-    before: Iterable[records.Record] = (),
+    before: Iterable[records.JournalRecord] = (),
 ) -> RunResult:
     """Play `scenario` once and write journal, logs and reports to `folder`, which must not contain a journal yet.
 

@@ -112,7 +112,7 @@ class Run(RunAttributes):
 
     # -- the journal ---------------------------------------------------------------------------------------
 
-    def record(self, record: records.Record) -> None:
+    def record(self, record: records.JournalRecord) -> None:
         """Write a record, such as that of a trial, to the journal."""
         if isinstance(record, records.Trial):
             self._recorded.append(record)

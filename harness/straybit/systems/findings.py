@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 
 import msgspec
 
-from straybit.journal.records import Error, Expectation, Record, Table, Trial, TrialKind
+from straybit.journal.records import Error, Expectation, JournalRecord, Table, Trial, TrialKind
 from straybit.outcome import DANGEROUS, Outcome
 from straybit.systems.plan import aim_of, name_message
 from straybit.trial.attribution import receiver_of
@@ -93,7 +93,7 @@ def describe_fields(version: str, table: Table) -> Iterator[str]:
         yield f"Fields with a hang that did not happen again: {', '.join(unsure)}."
 
 
-def conclude(trials: Sequence[Trial]) -> Iterator[Record]:
+def conclude(trials: Sequence[Trial]) -> Iterator[JournalRecord]:
     """Yield the records that decide the verdict. There is no verdict if a control had an effect."""
     for trial in trials:
         if trial.kind is TrialKind.CONTROL and trial.outcome is not Outcome.MASKED:

@@ -12,7 +12,7 @@ from straybit.journal.file import Journal, read_journal
 from straybit.journal.head import describe_run
 from straybit.journal.records import Error, Expectation, RunEnded, SubRun, Table, Trial
 from straybit.outcome import Outcome
-from straybit.report import load_result, write_reports
+from straybit.report.write import load_result, write_reports
 from straybit.scenarios import COMPARISON
 
 

@@ -15,10 +15,10 @@ from straybit.journal.records import (
     Detection,
     Expectation,
     FalseAlarm,
+    JournalRecord,
     Local,
     LogLine,
     Phase,
-    Record,
     RestoreStage,
     RunEnded,
     RunStarted,
@@ -175,7 +175,7 @@ def july_trial(number: int, *, defended: bool) -> Trial:
     )
 
 
-def july_none() -> list[Record]:
+def july_none() -> list[JournalRecord]:
     """No defences: collapse, no help from a rolling restart, a staged restore."""
     lost = [(0, 1.0), (4.5, 0.7), (5.5, 0.3), (6.5, 0.0)]
     stages = ["stop all", "verify silence", "clear", "eu: batch 1", "eu: batch 2", "us: batch 1", "us: batch 2"]
@@ -205,7 +205,7 @@ def july_none() -> list[Record]:
     ]
 
 
-def july_2008() -> list[Record]:
+def july_2008() -> list[JournalRecord]:
     """The defences of 2008: every flip refused."""
     return [
         started("july-2008", OF_2008),
@@ -324,7 +324,7 @@ def june_trial(number: int, mode: str, header: str, *, defended: bool) -> Trial:
     )
 
 
-def june(*, defended: bool) -> list[Record]:
+def june(*, defended: bool) -> list[JournalRecord]:
     """One balancer of three changes bytes of the bodies it relays."""
     modes = list(MODES.items())
     trials = [june_trial(n, *modes[n % 6], defended=defended) for n in range(24)]
@@ -333,7 +333,7 @@ def june(*, defended: bool) -> list[Record]:
         mine = [t for t in trials if t.title.startswith(mode)]
         caught = sum(bool(t.detected_by) for t in mine)
         rows.append((mode, header or "-", len(mine), caught, len(mine) - caught))
-    end: list[Record] = [
+    end: list[JournalRecord] = [
         Table(name="client modes", columns=("mode", "checksum", "damaged", "noticed", "silent"), rows=tuple(rows)),
         Expectation(text="every damaged write with a checksum is refused", met=defended, detail=""),
         Expectation(
@@ -367,7 +367,7 @@ SAMPLES = {
 }
 
 
-def write_journal(folder: Path, records: Iterable[Record]) -> Path:
+def write_journal(folder: Path, records: Iterable[JournalRecord]) -> Path:
     """Write a journal of these records, with lines a tenth of a second apart."""
     folder.mkdir(parents=True, exist_ok=True)
     ticks = count()

@@ -14,9 +14,9 @@ from straybit.check.judge import Ending, Failure
 from straybit.check.plan import Candidate
 from straybit.check.result import Result, Skipped
 from straybit.journal.records import Alarm, Detection, Error, Expectation, LogLine, Phase, RunEnded, Sample, Table
-from straybit.report import write_reports
 from straybit.report.map_page import write_map
 from straybit.report.values import ChangedValue
+from straybit.report.write import write_reports
 
 pytestmark = pytest.mark.fetched
 

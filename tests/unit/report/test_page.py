@@ -38,11 +38,12 @@ from straybit.journal.records import (
 )
 from straybit.journal.result import fold
 from straybit.outcome import Outcome
-from straybit.report import facts, load_result, write_reports
+from straybit.report import facts
 from straybit.report.history import HISTORY, happened_here
 from straybit.report.page import FULL_LIMIT, report_html
 from straybit.report.picture import picture_of
 from straybit.report.values import change_of
+from straybit.report.write import load_result, write_reports
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction
 

@@ -26,8 +26,9 @@ from straybit.journal.records import (
 )
 from straybit.journal.result import Controls, decide, exit_code, fold
 from straybit.outcome import Outcome
-from straybit.report import load_result, write, write_reports
+from straybit.report import write
 from straybit.report.page import ROWS_LIMIT
+from straybit.report.write import load_result, write_reports
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction
 

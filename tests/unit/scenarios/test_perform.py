@@ -9,7 +9,7 @@ from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
 from straybit.journal.head import run_id
 from straybit.journal.records import Verdict
-from straybit.report import load_result
+from straybit.report.write import load_result
 from straybit.scenarios import Scenario
 from straybit.scenarios.perform import perform
 from straybit.scenarios.scenario import scenario as make_scenario

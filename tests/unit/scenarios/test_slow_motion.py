@@ -8,7 +8,7 @@ from straybit.journal.file import Journal
 from straybit.journal.head import describe_run
 from straybit.journal.records import Error, RunEnded, Trial
 from straybit.outcome import Outcome
-from straybit.report import load_result, write_reports
+from straybit.report.write import load_result, write_reports
 from straybit.scenarios import Scenario
 from straybit.scenarios.slow_motion import PACES, perform_attempts
 from straybit.targets.reference.settings import Settings

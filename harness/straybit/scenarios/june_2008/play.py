@@ -127,7 +127,7 @@ class June:
         """Judge what was seen, and record trials, alarms, tables and expectations."""
         seen, judged = self.seen, trials(self.seen)
         blind = (records.Error(what=f"bad-digest-alarm may have missed something: {error}") for error in seen.blind)
-        results: Iterable[records.Record] = (
+        results: Iterable[records.JournalRecord] = (
             *judged,
             *seen.alarms,
             *false_alarms(seen),
