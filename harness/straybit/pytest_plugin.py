@@ -271,6 +271,7 @@ def cluster(
     from straybit.targets.reference import Topology  # noqa: PLC0415 - nothing of ours until it is used
     from straybit.targets.reference.settings import describe_cluster  # noqa: PLC0415 - as above
     from straybit.targets.reference.system import ClusterSystem  # noqa: PLC0415 - as above
+    from straybit.trial.budgets import format_budgets  # noqa: PLC0415 - as above
     from straybit.trial.trials import Trials  # noqa: PLC0415 - as above
 
     played = request.node.stash[PLAYED] = Played(
@@ -278,7 +279,7 @@ def cluster(
             "defences": straybit_defences,
             "backend": straybit_backend,
             "seed": str(straybit_seed),
-            "budgets": _format_changed_budgets(straybit_budgets),
+            "budgets": ",".join(format_budgets(straybit_budgets)),
         }
     )
     found: Cluster | System
@@ -322,12 +323,6 @@ def _get_system(systems: Clusters, target: Target | Compose | str | Path, name: 
     except (BackendError, TargetError) as error:
         why = f"straybit_target: {error}"
     pytest.fail(why, pytrace=False)
-
-
-def _format_changed_budgets(budgets: dict[str, float]) -> str:
-    from straybit.trial.budgets import BUDGETS  # noqa: PLC0415 - as above
-
-    return ",".join(f"{name}={value:g}s" for name, value in sorted(budgets.items()) if BUDGETS.get(name) != value)
 
 
 def _get_cluster(clusters: Clusters, target: Topology, backend: str, defences: str, seed: int) -> Cluster:

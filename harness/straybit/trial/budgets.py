@@ -30,10 +30,14 @@ def budgets_with(changes: Iterable[str] | Mapping[str, float] = ()) -> dict[str,
     return {**BUDGETS, **parsed}
 
 
+def format_budgets(budgets: Mapping[str, float]) -> list[str]:
+    """Return the budgets that are not the default, each as `parse_budget` accepts it."""
+    return [f"{name}={_plain(value)}s" for name, value in sorted(budgets.items()) if BUDGETS.get(name) != value]
+
+
 def options_of(backend: str, seed: int, budgets: Mapping[str, float]) -> list[str]:
-    """Return the options that all replay commands share; budgets are included only if they are not the default."""
-    unusual = [(name, value) for name, value in sorted(budgets.items()) if BUDGETS.get(name) != value]
-    words = [word for name, value in unusual for word in ("--budget", f"{name}={_plain(value)}s")]
+    """Return the options that all replay commands share."""
+    words = [word for text in format_budgets(budgets) for word in ("--budget", text)]
     return ["--backend", backend, "--seed", str(seed), *words]
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from straybit.trial.budgets import BUDGETS, budgets_with, parse_budget
+from straybit.trial.budgets import BUDGETS, budgets_with, format_budgets, parse_budget
 
 
 @pytest.mark.parametrize(
@@ -34,3 +34,9 @@ def test_those_not_named_keep_their_defaults():
     assert budgets_with({"detected": 3.0}) == {**BUDGETS, "detected": 3.0}
     with pytest.raises(ValueError, match="unknown budget lunch; choose from detected, recovered, staged"):
         budgets_with({"lunch": 1.0})
+
+
+@pytest.mark.parametrize("seconds", [0.00005, 0.5, 1234.567, 1e6])
+def test_a_budget_in_a_command_is_read_back_unchanged(seconds):
+    """It has no exponent and is not rounded. Defaults are left out."""
+    assert [*map(parse_budget, format_budgets({**BUDGETS, "staged": seconds}))] == [("staged", seconds)]
