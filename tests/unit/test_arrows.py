@@ -23,7 +23,9 @@ ALLOWED = {
 def imports(source: str) -> set[str]:
     """Dotted names that a module imports, wherever in it the import stands."""
     found: set[str] = set()
-    for node in ast.walk(ast.parse(source)):
+    nodes: list[ast.AST] = [ast.parse(source)]
+    for node in nodes:
+        nodes += (child for child in ast.iter_child_nodes(node) if not isinstance(child, ast.expr))  # no import there
         if isinstance(node, ast.Import):
             found |= {alias.name for alias in node.names}
         elif isinstance(node, ast.ImportFrom) and node.module:
@@ -152,3 +154,10 @@ def test_commands_start_without_pytest():
     """Importing it would add a fifth to the time that a command takes to start."""
     script = "import sys, straybit.cli.check, straybit.cli.follow, straybit.cli.replay; print('pytest' in sys.modules)"
     assert subprocess.check_output([sys.executable, "-c", script], text=True) == "False\n"
+
+
+@pytest.mark.slow
+def test_a_command_is_checked_without_the_reference_cluster_and_docker():
+    """Importing them would slow down the start of `straybit check COMMAND`."""
+    script = "import sys, straybit.cli.check; print({'docker', 'straybit.targets.reference.cluster'} & {*sys.modules})"
+    assert subprocess.check_output([sys.executable, "-c", script], text=True) == "set()\n"

@@ -99,9 +99,9 @@ def test_a_defended_census_exits_0(straybit):
 
 def test_a_baseline_forgives_what_it_has(straybit):
     """Bits that are dangerous in the baseline do not fail the campaign; new ones do."""
-    census(straybit, "old")
-    assert census(straybit, "same", "--baseline", "old").returncode == 0
-    assert census(straybit, "new", "--baseline", "old", field="version").returncode == 1
+    assert census(straybit, "old", field="gossip-3.status").returncode == 1
+    assert census(straybit, "same", "--baseline", "old", field="gossip-3.status").returncode == 0
+    assert census(straybit, "new", "--baseline", "old", field="status").returncode == 1
 
 
 def test_a_baseline_that_ended_early_gives_no_verdict(straybit):

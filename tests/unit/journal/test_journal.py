@@ -1,8 +1,10 @@
 """Every change to a journal after it was written is detected."""
 
+import io
 import threading
 from itertools import count, permutations
 from pathlib import Path
+from types import SimpleNamespace
 
 import google_crc32c
 import msgspec
@@ -47,9 +49,10 @@ def path(tmp_path):
 
 
 def damaged(path: Path, data: bytes) -> str:
-    path.write_bytes(data)
+    """Return why a journal with these bytes is damaged. They stay in memory, since some tests try thousands."""
+    file = SimpleNamespace(name=path.name, open=lambda _: io.BytesIO(data))
     with pytest.raises((JournalDamaged, JournalRefused)) as caught:
-        [*read_journal(path)]
+        [*read_journal(file)]
     assert isinstance(caught.value, JournalDamaged), caught.value
     return str(caught.value)
 
