@@ -158,7 +158,7 @@ def played(case: Case, seed: int, backend: ClusterBackend, out: Path, *, size: S
     return ok
 
 
-@click.command(context_settings={"show_default": True})
+@click.command()
 @click.option("--seeds", type=click.IntRange(1), default=20, show_default=True)
 @click.option("--first", type=click.IntRange(0), default=0, show_default=True, help="The first seed.")
 @click.option("--only", type=click.Choice(list(SCENARIOS)), help=f"One scenario [{', '.join(USUAL)}].")

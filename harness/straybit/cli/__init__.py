@@ -57,10 +57,7 @@ class _Lazy(click.Group):
             formatter.write_dl([*COMMANDS.items()])
 
 
-_FOR_ALL_COMMANDS = {"help_option_names": ["-h", "--help"], "max_content_width": 100, "show_default": True}
-
-
-@click.group(cls=_Lazy, context_settings=_FOR_ALL_COMMANDS)
+@click.group(cls=_Lazy, context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 100})
 @click.version_option(package_name="straybit")
 def cli() -> None:
     """Flip one bit of one message, and report who noticed, how far the damage spread, and how long recovery took.

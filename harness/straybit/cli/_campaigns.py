@@ -14,7 +14,7 @@ from straybit.campaign.executors import Dask, Here, Lanes, ProcessLanes
 from straybit.campaign.spec import Setup, TrialSpec
 from straybit.campaign.store import DATABASE, StoreError, read_campaign
 from straybit.cli._errors import one_line
-from straybit.cli._options import emit, seed_option, together
+from straybit.cli._options import emit, option, seed_option, together
 from straybit.cli._screen import busy
 from straybit.cli._settings import defences_option
 from straybit.journal.records import Trial
@@ -34,9 +34,9 @@ def stepped_options(command: Callable[..., None]) -> Callable[..., None]:
     """Add the options that describe the cluster of stepped trials. The command gets them as `setup`."""
 
     @together(
-        click.option("--nodes", type=click.IntRange(2, NODES_MAX), default=3, help="Number of gossip nodes."),
-        click.option("--rounds", type=click.IntRange(0, 100), default=2, help="Rounds of gossip after the flip."),
-        click.option(
+        option("--nodes", type=click.IntRange(2, NODES_MAX), default=3, help="Number of gossip nodes."),
+        option("--rounds", type=click.IntRange(0, 100), default=2, help="Rounds of gossip after the flip."),
+        option(
             "--aftershock/--no-aftershock",
             default=True,
             help="Restart servers if nothing was noticed, to find latent damage.",
@@ -55,8 +55,8 @@ def stepped_options(command: Callable[..., None]) -> Callable[..., None]:
     return call
 
 
-lanes_option = click.option("--lanes", type=click.IntRange(1, LANES_MAX), default=1, help="Number of processes.")
-backend_option = click.option("--backend", type=click.Choice(list(BACKENDS)), default="sim")
+lanes_option = option("--lanes", type=click.IntRange(1, LANES_MAX), default=1, help="Number of processes.")
+backend_option = option("--backend", type=click.Choice(list(BACKENDS)), default="sim")
 
 
 def open_executor(lanes: int, scheduler: str | None = None) -> Lanes:

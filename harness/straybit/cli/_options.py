@@ -40,12 +40,17 @@ def checked(parse: Callable[[str], Any]) -> Callable[[click.Context, click.Param
     return callback
 
 
+def option(*names: str, **settings: Any) -> Callable[[F], F]:  # noqa: ANN401 - as for click
+    """Return a decorator like `click.option`. If the option has a default, its help shows it."""
+    return click.option(*names, show_default="default" in settings, **settings)
+
+
 def together(*options: Callable[[F], F]) -> Callable[[F], F]:
     """Return a decorator that adds these options, in this order."""
 
     def add(command: F) -> F:
-        for option in reversed(options):
-            command = option(command)
+        for each in reversed(options):
+            command = each(command)
         return command
 
     return add
@@ -63,11 +68,11 @@ def refuse_options(names: Collection[str], why: str) -> None:
             raise click.UsageError(f"{parameter.opts[0]} {why}; leave it out")
 
 
-seed_option = click.option("--seed", type=click.IntRange(0), default=0, help="Seed for all random choices.")
-out_option = click.option(
+seed_option = option("--seed", type=click.IntRange(0), default=0, help="Seed for all random choices.")
+out_option = option(
     "--out", type=click.Path(path_type=Path), help="Folder for the run's files [default: straybit-out/RUN ID]."
 )
-json_option = click.option("--json", "as_json", is_flag=True, help="Print only JSON.")
+json_option = option("--json", "as_json", is_flag=True, help="Print only JSON.")
 
 
 def emit(value: object) -> None:

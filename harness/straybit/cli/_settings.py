@@ -8,7 +8,7 @@ from typing import Any
 
 import click
 
-from straybit.cli._options import bad_parameter, checked, json_option, out_option, seed_option, together
+from straybit.cli._options import bad_parameter, checked, json_option, option, out_option, seed_option, together
 from straybit.targets.reference.backends import BACKENDS
 from straybit.targets.reference.settings import Settings
 from straybit.trial.budgets import budgets_with
@@ -22,7 +22,7 @@ def _read_budgets(_: click.Context, __: click.Parameter, texts: tuple[str, ...])
         return budgets_with(texts)
 
 
-defences_option = click.option(
+defences_option = option(
     "--defences",
     default="all",
     callback=checked(parse_defences),
@@ -30,9 +30,9 @@ defences_option = click.option(
     help="Which defences of the reference cluster are on.",
 )
 run_options = together(
-    click.option("--backend", type=click.Choice(list(BACKENDS)), default="process"),
+    option("--backend", type=click.Choice(list(BACKENDS)), default="process"),
     seed_option,
-    click.option(
+    option(
         "--budget",
         "budgets",
         multiple=True,
@@ -45,8 +45,8 @@ run_options = together(
 )
 """Options that `run`, `demo` and `replay` have in common."""
 size_options = together(
-    click.option("--servers", type=(int, int), default=(3, 5), help="Number of servers in eu and us."),
-    click.option("--balancers", type=(int, int), default=(1, 2), help="Number of load balancers in eu and us."),
+    option("--servers", type=(int, int), default=(3, 5), help="Number of servers in eu and us."),
+    option("--balancers", type=(int, int), default=(1, 2), help="Number of load balancers in eu and us."),
 )
 
 

@@ -9,7 +9,7 @@ from typing import Any
 
 import click
 
-from straybit.cli._options import checked, refuse_options, together
+from straybit.cli._options import checked, option, refuse_options, together
 
 _OF_SYSTEMS = ("settings", "bits", "only", "lanes")
 
@@ -25,7 +25,7 @@ def or_system(check_command: Callable[..., None]) -> Callable[..., None]:
     """Add the options for systems, and check a system instead of a command if no server is named."""
 
     @together(
-        click.option(
+        option(
             "--set",
             "settings",
             multiple=True,
@@ -33,15 +33,15 @@ def or_system(check_command: Callable[..., None]) -> Callable[..., None]:
             metavar="NAME=VALUE",
             help="With SYSTEM: a setting of its servers; can be repeated.",
         ),
-        click.option("--bits", type=click.IntRange(1, 64), default=2, help="With SYSTEM: flips in each field."),
-        click.option(
+        option("--bits", type=click.IntRange(1, 64), default=2, help="With SYSTEM: flips in each field."),
+        option(
             "--field",
             "only",
             multiple=True,
             metavar="[MESSAGE/]FIELD",
             help="With SYSTEM: only these fields; * stands for any text.",
         ),
-        click.option("--lanes", type=click.IntRange(1, 64), help="With SYSTEM: number of trials at a time."),
+        option("--lanes", type=click.IntRange(1, 64), help="With SYSTEM: number of trials at a time."),
     )
     @wraps(check_command)
     def call(**given: Any) -> None:  # noqa: ANN401 - click's options

@@ -28,7 +28,7 @@ from straybit.cli._campaigns import (
     stepped_options,
 )
 from straybit.cli._errors import one_line
-from straybit.cli._options import checked, emit, json_option, out_option
+from straybit.cli._options import checked, emit, json_option, option, out_option
 from straybit.journal.head import command_line, run_id
 from straybit.released.commands import rebuild_option
 from straybit.report.map_page import write_map
@@ -43,30 +43,28 @@ from straybit.targets.reference.stepped.record import record_message
 
 @click.command("campaign")
 @click.argument("target", default="reference")
-@click.option(
-    "--census", "every", metavar="LINK/KIND", callback=checked(Aimed.parse), help="Flip every bit of this message."
-)
-@click.option(
+@option("--census", "every", metavar="LINK/KIND", callback=checked(Aimed.parse), help="Flip every bit of this message.")
+@option(
     "--sample", "some", metavar="LINK/KIND", callback=checked(Aimed.parse), help="Flip a random selection of its bits."
 )
-@click.option("--margin", default="5%", callback=checked(read_share), help="Margin of error of a sample.")
-@click.option("--confidence", default="95%", callback=checked(read_share), help="Confidence level of a sample.")
-@click.option("--field", "fields", multiple=True, metavar="NAME", help="Flip only this field; can be repeated.")
-@click.option("--repair", is_flag=True, help="Correct the message's checksum after each flip.")
+@option("--margin", default="5%", callback=checked(read_share), help="Margin of error of a sample.")
+@option("--confidence", default="95%", callback=checked(read_share), help="Confidence level of a sample.")
+@option("--field", "fields", multiple=True, metavar="NAME", help="Flip only this field; can be repeated.")
+@option("--repair", is_flag=True, help="Correct the message's checksum after each flip.")
 @backend_option
 @stepped_options
 @lanes_option
-@click.option("--scheduler", metavar="tcp://HOST:PORT", help="Run the trials on this Dask cluster.")
-@click.option(
+@option("--scheduler", metavar="tcp://HOST:PORT", help="Run the trials on this Dask cluster.")
+@option(
     "--stop-at",
     "stops",
     multiple=True,
     metavar="OUTCOME[=N]",
     help="Stop at the first, or the N-th, trial with this outcome.",
 )
-@click.option("--time", "within", metavar="DURATION", help="Stop after this time, such as 90s, 5m or 1h.")
-@click.option("--resume", type=click.Path(path_type=Path), metavar="DIR", help="Continue the campaign in this folder.")
-@click.option(
+@option("--time", "within", metavar="DURATION", help="Stop after this time, such as 90s, 5m or 1h.")
+@option("--resume", type=click.Path(path_type=Path), metavar="DIR", help="Continue the campaign in this folder.")
+@option(
     "--baseline",
     type=click.Path(path_type=Path),
     metavar="MAP",

@@ -12,7 +12,7 @@ import click
 from rich.console import Console
 from rich.table import Table
 
-from straybit.cli._options import emit, emit_or_print, json_option, seed_option
+from straybit.cli._options import emit, emit_or_print, json_option, option, seed_option
 from straybit.cli._screen import busy
 from straybit.cli._settings import as_settings, defences_option, size_options
 from straybit.targets.reference.backends import BACKENDS
@@ -34,7 +34,7 @@ _FLIP = json.dumps(
     }
 )
 
-cluster_option = click.option(
+cluster_option = option(
     "--cluster", "folder", type=click.Path(path_type=Path), default=FOLDER, help="Folder of the cluster."
 )
 
@@ -48,7 +48,7 @@ def command() -> None:
 @cluster_option
 @defences_option
 @size_options
-@click.option("--backend", type=click.Choice(STANDING), default="process")
+@option("--backend", type=click.Choice(STANDING), default="process")
 @seed_option
 @json_option
 @as_settings
@@ -122,10 +122,10 @@ def _describe_cluster(card: Card, folder: Path) -> Iterator[str]:
     yield f"  aws --endpoint-url {url} s3 mb s3://photos"
     yield f"  aws --endpoint-url {url} s3 cp README.md s3://photos/"
     yield f"  curl -d '{_FLIP}' {proxy}/proxies/gossip-1:gossip-2/toxics"
-    option = "" if folder == FOLDER else f" --cluster {folder}"
-    yield f"  straybit cluster status{option}"
-    yield f"  straybit restore{option} --plan"
-    yield f"  straybit cluster down{option}"
+    where = "" if folder == FOLDER else f" --cluster {folder}"
+    yield f"  straybit cluster status{where}"
+    yield f"  straybit restore{where} --plan"
+    yield f"  straybit cluster down{where}"
 
 
 def _print_status(status: Status) -> None:

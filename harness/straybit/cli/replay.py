@@ -15,7 +15,7 @@ from straybit.campaign.spec import Setup
 from straybit.cli import cli
 from straybit.cli._campaigns import compare_outcomes, is_campaign_trial, list_folders, replay_stepped
 from straybit.cli._flips import replay_on_cluster, replay_on_target
-from straybit.cli._options import bad_parameter, fresh_folder, is_given, refuse_options
+from straybit.cli._options import bad_parameter, fresh_folder, is_given, option, refuse_options
 from straybit.cli._screen import Screen
 from straybit.cli._settings import as_settings, defences_option, run_options, size_options
 from straybit.journal.file import JOURNAL
@@ -38,25 +38,22 @@ _OF_THE_RUN = (*_OF_THE_CLUSTER, "seed", "backend", "budgets")
 
 @click.command("replay")
 @click.argument("ids", nargs=-1, required=True, metavar="TRIAL|FLIP...")
-@click.option("--run", "run_", type=click.Path(path_type=Path), help="Folder of the trial's run [default: the newest].")
-@click.option(
+@option("--run", "run_", type=click.Path(path_type=Path), help="Folder of the trial's run [default: the newest].")
+@option(
     "--target",
     metavar="FILE|MODULE:ATTR",
     callback=own_target,
     help="Your compose file or system [default: the reference cluster].",
 )
 @scenario_option
-@click.option("--stepped", is_flag=True, help="Repeat it as a campaign does: only gossip nodes, and no timers.")
-@click.option(
-    "--rounds", type=click.IntRange(0, 100), default=2, help="With --stepped: rounds of gossip after the flip."
-)
+@option("--stepped", is_flag=True, help="Repeat it as a campaign does: only gossip nodes, and no timers.")
+@option("--rounds", type=click.IntRange(0, 100), default=2, help="With --stepped: rounds of gossip after the flip.")
 @click.option(
     "--aftershock/--no-aftershock",
     default=True,
-    show_default=False,
     help="With --stepped (the default) or --target: restart servers at the end, to find latent damage.",
 )
-@click.option(
+@option(
     "--gossip-only",
     type=int,
     metavar="NODES",

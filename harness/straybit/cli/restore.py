@@ -8,7 +8,7 @@ from pathlib import Path
 
 import click
 
-from straybit.cli._options import emit, emit_or_print, json_option
+from straybit.cli._options import emit, emit_or_print, json_option, option
 from straybit.cli.cluster import cluster_option
 from straybit.targets.reference.restore import RestoreError, StageResult, restore
 from straybit.targets.reference.restore_plan import RestoreStep, staged_plan
@@ -17,9 +17,9 @@ from straybit.targets.reference.standing import attach, read_card
 
 @click.command("restore")
 @cluster_option
-@click.option("--plan", "only_plan", is_flag=True, help="Print the stages, and change nothing.")
-@click.option("--batch", type=click.IntRange(1), default=2, help="Number of servers to start at a time.")
-@click.option(
+@option("--plan", "only_plan", is_flag=True, help="Print the stages, and change nothing.")
+@option("--batch", type=click.IntRange(1), default=2, help="Number of servers to start at a time.")
+@option(
     "--budget",
     "budget_s",
     type=click.FloatRange(min=0),

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import click
 
-from straybit.cli._options import checked, emit_or_print, fresh_folder
+from straybit.cli._options import checked, emit_or_print, fresh_folder, option
 from straybit.cli._screen import Screen
 from straybit.cli._settings import as_settings, defences_option, run_options, size_options
 from straybit.journal.head import command_line, run_id
@@ -22,9 +22,9 @@ from straybit_nodes.topology import Topology
 @click.command("run")
 @click.argument("scenario", callback=checked(load_scenario), metavar="SCENARIO|FILE.py")
 @defences_option
-@click.option("--recovery", type=click.Choice(["none", "rolling", "staged"]), default="staged")
+@option("--recovery", type=click.Choice(["none", "rolling", "staged"]), default="staged")
 @size_options
-@click.option("--dry-run", is_flag=True, help="Print the faults that would be injected, and exit.")
+@option("--dry-run", is_flag=True, help="Print the faults that would be injected, and exit.")
 @run_options
 @as_settings
 def command(scenario: Scenario, settings: Settings, dry_run: bool, out: Path | None, as_json: bool) -> None:
