@@ -128,6 +128,20 @@ def test_work_for_a_thread_may_wait_on_virtual_time(tasks):
     assert seen == [1.0, 3.0]
 
 
+@pytest.mark.parametrize("divisor", [1, 0], ids=["returns", "raises"])
+def test_work_for_a_thread_may_end_after_its_caller_gave_up(tasks, caplog, divisor):
+    """The outcome is discarded without an error in the log, as when a request times out on a slow disk."""
+
+    def work():
+        tasks.pause(3.0)
+        return 1 / divisor
+
+    with pytest.raises(TimeoutError):
+        tasks.run(asyncio.to_thread(work), within_s=1.0)
+    tasks.pause(5.0)
+    assert caplog.messages == []
+
+
 def test_an_event_wakes_everyone_who_waits_for_it(tasks):
     """Two tasks wait until the event is set, and a third with a shorter timeout gives up."""
     event, seen = VirtualEvent(tasks), []

@@ -189,8 +189,9 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         def work() -> None:
             try:
                 future.set_result(func(*args))
-            except Exception as error:
-                future.set_exception(error)
+            except Exception as error:  # also InvalidStateError, if the caller has stopped waiting
+                if not future.cancelled():
+                    future.set_exception(error)
 
         greenlet(work).switch()
         return future
