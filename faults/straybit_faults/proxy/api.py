@@ -22,6 +22,7 @@ from urllib.parse import urlsplit
 import msgspec
 from aiohttp import web
 from aiohttp.typedefs import Handler
+from prometheus_client import generate_latest
 
 from straybit_faults.proxy.address import is_numeric, is_safe_name
 from straybit_faults.proxy.bodies import (
@@ -238,7 +239,7 @@ class Api:
             bodies = await self._body(request, list[ProxyBody])
             proxies = await self.call(lambda server: [describe_proxy(p) for p in server.populate(bodies)])
         except ApiError as error:
-            return _json({"error": error.text, "status": error.status, "proxies": error.proxies}, error.status)
+            return _json({"error": str(error), "status": error.status, "proxies": error.proxies}, error.status)
         return _json({"proxies": proxies}, 201)
 
     # -- straybit's additions ------------------------------------------------------------------------------------
@@ -246,7 +247,7 @@ class Api:
     async def metrics(self, request: web.Request) -> web.Response:
         """GET /metrics."""
         counters = await self.call(lambda server: Counters(server.proxies.values()))
-        return web.Response(body=counters.text(), headers={"Content-Type": METRICS_TYPE})
+        return web.Response(body=generate_latest(counters), headers={"Content-Type": METRICS_TYPE})
 
     async def receipts(self, request: web.Request) -> web.Response:
         """GET /receipts[?proxy=NAME][&toxic=NAME][&connection=N][&delivered=true|false][&since=SEQ], oldest first."""
@@ -327,5 +328,5 @@ def _json(value: object, status: int = 200) -> web.Response:
 
 
 def _error(error: ApiError) -> web.Response:
-    body = msgspec.json.encode({"error": error.text, "status": error.status}) + b"\n"
+    body = msgspec.json.encode({"error": str(error), "status": error.status}) + b"\n"
     return web.Response(status=error.status, body=body, headers={"Content-Type": "text/plain; charset=utf-8"})

@@ -16,7 +16,6 @@ class ApiError(Exception):
     def __init__(self, status: int, text: str) -> None:
         super().__init__(text)
         self.status = status
-        self.text = text
 
     @classmethod
     def bad_body(cls, why: object) -> ApiError:

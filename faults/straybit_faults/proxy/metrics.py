@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from prometheus_client import generate_latest
 from prometheus_client.core import CounterMetricFamily
 from prometheus_client.registry import Collector
 
@@ -30,7 +29,3 @@ class Counters(Collector):
     def collect(self) -> Iterable[CounterMetricFamily]:
         """Return the counters."""
         return self._families
-
-    def text(self) -> bytes:
-        """Return the counters in Prometheus' text format."""
-        return generate_latest(self)

@@ -121,7 +121,7 @@ def _populate(server: Server, config: Path) -> None:
     except OSError as error:
         raise ProxyStartError(f"the configuration {config} cannot be read: {error.strerror}") from error
     except ApiError as error:
-        raise ProxyStartError(f"the configuration {config} cannot be used: {error.text}") from error
+        raise ProxyStartError(f"the configuration {config} cannot be used: {error}") from error
 
 
 def _raise_descriptor_limit() -> None:
