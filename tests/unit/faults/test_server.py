@@ -134,6 +134,24 @@ def test_a_toxic_can_be_limited_to_connections(upstream: Any, proxy: Any) -> Non
     assert [server.recv(1) for _, server in pairs] == [b"@", b"@", b"A"]
 
 
+def test_toxics_of_a_group_count_together(upstream: Any, socket_link: Any, proxy: Any) -> None:
+    """A toxic that joins a group counts on from the others, on whatever proxy they are; a new group begins at 0."""
+    aim = {"wire": "framed", "message": "frame", "field": "payload", "bit": 0, "ordinal": 1, "group": "both"}
+
+    def send(link: Any) -> bytes:
+        client, server = link.connect()
+        client.sendall(b"\0\0\0\1@")
+        return server.recv(5, socket.MSG_WAITALL)[4:]
+
+    for _ in range(2):
+        proxy.add_toxic(upstream.name, "bitflip", aim)
+        assert send(upstream) == b"@"
+        proxy.add_toxic(socket_link.name, "bitflip", aim)
+        assert (send(socket_link), send(upstream)) == (b"A", b"@")
+        for link in (upstream, socket_link):
+            proxy.remove_toxic(link.name, "bitflip_upstream")
+
+
 def test_events_say_what_happened_and_can_be_read_on(upstream: Any, proxy: Any) -> None:
     """Events report once each what a toxic did and could not do, and can be read from a given number on."""
     start = len(events(proxy)) and events(proxy)[-1]["seq"] + 1
