@@ -37,17 +37,21 @@ from straybit_nodes.defences import parse_defences
 
 
 class DemoRun(NamedTuple):
-    """One of the demo's runs, its expected verdict, and what is printed before it begins."""
+    """One of the demo's runs, and what is printed before it begins."""
 
     scenario: str
     defences: str
-    expect: Verdict
     shows: str
 
     @property
     def folder(self) -> str:
         """The name of its folder."""
         return f"{self.scenario}-{self.defences}"
+
+    @property
+    def expect(self) -> Verdict:
+        """Its expected verdict: without defences it fails, as in 2008."""
+        return Verdict.NOT_MET if self.defences == "none" else Verdict.MET
 
     def settings(self, demo: Settings) -> Settings:
         """Return the demo's settings with the defences of this run."""
@@ -56,24 +60,15 @@ class DemoRun(NamedTuple):
 
 PARTS = (
     DemoRun(
-        "june-2008",
-        "none",
-        Verdict.NOT_MET,
-        "June 2008, as it happened: a load balancer changes single bytes of customers' objects.",
+        "june-2008", "none", "June 2008, as it happened: a load balancer changes single bytes of customers' objects."
     ),
-    DemoRun(
-        "june-2008",
-        "2008",
-        Verdict.MET,
-        "June 2008 again, but storage nodes verify the checksums that clients send:",
-    ),
+    DemoRun("june-2008", "2008", "June 2008 again, but storage nodes verify the checksums that clients send:"),
     DemoRun(
         "july-2008",
         "none",
-        Verdict.NOT_MET,
         "July 2008, as it happened: six bits flip in messages between servers, which have no checksum.",
     ),
-    DemoRun("july-2008", "2008", Verdict.MET, "July 2008 again, but every message has a checksum:"),
+    DemoRun("july-2008", "2008", "July 2008 again, but every message has a checksum:"),
 )
 
 

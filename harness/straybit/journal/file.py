@@ -14,9 +14,8 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager, suppress
 from pathlib import Path
-from typing import Self
 
 import google_crc32c
 import msgspec
@@ -42,7 +41,7 @@ class JournalRefused(JournalError):
     """A journal is complete but has another schema."""
 
 
-class Journal:
+class Journal(AbstractContextManager["Journal"]):
     """Appends records to a new file. Thread-safe.
 
     `start` is when the run started on `clock`, a monotonic clock in seconds; None means now.
@@ -90,9 +89,6 @@ class Journal:
         """Close the file; closing twice is fine. Without a `RunEnded` before it, the journal reads as damaged."""
         with self._lock:
             self._file.close()
-
-    def __enter__(self) -> Self:
-        return self
 
     def __exit__(self, *_: object) -> None:
         self.close()

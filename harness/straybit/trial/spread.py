@@ -27,19 +27,6 @@ class Damage(msgspec.Struct, frozen=True, order=True):
         return f"{self.service} holds {self.fact} = {self.value}{f' instead of {self.was}' if self.was else ''}"
 
 
-class Adoption(msgspec.Struct, frozen=True):
-    """`holder` adopted a wrong value from `source`, which is empty for the flipped message itself.
-
-    `hops` is the distance from the service that received the flipped message, which itself has 0.
-    `at` is when the holder was first seen with the value.
-    """
-
-    holder: str
-    source: str
-    hops: int
-    at: float
-
-
 def differences(golden: State, now: State) -> Iterator[Damage]:
     """Yield every fact that differs from the golden run; skip services that are new or do not answer."""
     for service, facts in now.items():
@@ -64,11 +51,15 @@ class Spread:
         self.silent = tuple(service for service, facts in golden.items() if isinstance(facts, Late | None))
         self.late: tuple[str, ...] = ()
         """Those of the `silent` services that answer, but are behind."""
-        self.adoptions: list[Adoption] = []
+        self.believed: dict[str, float] = {}
+        """The time at which each server was first seen with a wrong value, in order of time."""
+        self.hops: dict[str, dict[str, int]] = {}
+        """For each fact that is wrong now, the distance of each server that holds it from a receiver."""
+        self.depth = 0
+        """The largest number of hops that a wrong value travelled; 0 if it never left the receivers."""
         self.golden = golden
         self._server = server
         self._receivers = frozenset(map(server, receivers))
-        self._hops: dict[str, dict[str, int]] = {}
         self._counts: list[int] = []
 
     def look(self, state: State, step: Step = None, *, at: float = 0.0) -> tuple[Damage, ...]:
@@ -101,19 +92,6 @@ class Spread:
         return any(self.is_receiver(one.service) for one in self.ever)
 
     @property
-    def believed(self) -> dict[str, float]:
-        """The time at which each server was first seen with a wrong value, in order of time."""
-        found: dict[str, float] = {}
-        for each in self.adoptions:
-            found.setdefault(each.holder, each.at)
-        return found
-
-    @property
-    def depth(self) -> int:
-        """The largest number of hops that a wrong value travelled from a receiver; 0 if it never left the receivers."""
-        return max((each.hops for each in self.adoptions), default=0)
-
-    @property
     def half_life(self) -> int | None:
         """The number of steps from the peak of wrong values until half were gone; None if that never happened."""
         most = max(self._counts, default=0)
@@ -127,26 +105,24 @@ class Spread:
         return next(map(str, sorted(self.ever, key=lambda one: (self.is_receiver(one.service), one))), "")
 
     def _trace(self, talked: tuple[str, ...], at: float) -> None:
-        """Record the source of each new wrong value.
+        """Record when each new wrong value was seen, and how far it has come.
 
         A wrong value that changes is not new. A holder that was right in between adopts the value again.
         """
         now: dict[str, set[str]] = {}
         for one in self.now:
             now.setdefault(one.fact, set()).add(self._server(one.service))
-        before, self._hops = self._hops, {}
+        before, self.hops = self.hops, {}
         for fact, holders in now.items():
             known = before.get(fact, {})  # a server that is right again by now may still be the source
             for holder in sorted(holders - known.keys(), key=lambda name: (name not in self._receivers, name)):
-                source, known[holder] = self._source(holder, known, talked)
-                self.adoptions.append(Adoption(holder, source, known[holder], at))
-            self._hops[fact] = {holder: known[holder] for holder in holders}
+                known[holder] = self._count_hops(holder, known, talked)
+                self.depth = max(self.depth, known[holder])
+                self.believed.setdefault(holder, at)
+            self.hops[fact] = {holder: known[holder] for holder in holders}
 
-    def _source(self, holder: str, known: dict[str, int], talked: tuple[str, ...]) -> tuple[str, int]:
+    def _count_hops(self, holder: str, known: dict[str, int], talked: tuple[str, ...]) -> int:
         partner = next((name for name in talked if name != holder and holder in talked), None)
         if partner in known:
-            return partner, known[partner] + 1
-        if holder in self._receivers or not known:
-            return "", 0 if holder in self._receivers else 1
-        hops, source = min((hops, name) for name, hops in known.items())
-        return source, hops + 1
+            return known[partner] + 1
+        return 0 if holder in self._receivers else min(known.values(), default=0) + 1

@@ -15,46 +15,60 @@ def state(*holders, fact="gossip-9.address", value="5"):
     return {f"gossip-{n}": {fact: value} if n in holders else {} for n in range(1, 7)}
 
 
-def test_each_adoption_names_its_source_and_its_distance():
+def hops(found):
+    """Return the distance of each node that holds the wrong value now, by its number."""
+    return {int(name[-1]): count for name, count in found.hops.get("gossip-9.address", {}).items()}
+
+
+def test_each_holder_is_one_hop_further_than_its_source():
     """A look after every exchange: the partner of the last exchange is the source."""
     found = spread()
     found.look(state(2), ("gossip-1", "gossip-2"), at=0)
     found.look(state(2, 3), ("gossip-3", "gossip-2"), at=1)
     found.look(state(2, 3, 4), ("gossip-3", "gossip-4"), at=2)
     assert found.believed == {"gossip-2": 0, "gossip-3": 1, "gossip-4": 2}
-    assert [(a.holder, a.source, a.hops, a.at) for a in found.adoptions] == [
-        ("gossip-2", "", 0, 0),
-        ("gossip-3", "gossip-2", 1, 1),
-        ("gossip-4", "gossip-3", 2, 2),
-    ]
+    assert hops(found) == {2: 0, 3: 1, 4: 2}
     assert (found.depth, found.reached, found.adopted) == (2, ("gossip-3", "gossip-4"), True)
 
 
-def test_between_two_looks_the_nearest_holder_is_named():
+def test_between_two_looks_the_nearest_holder_is_the_source():
     """If several exchanges happen between two looks, the path is unknown and the nearest holder is the source."""
     found = spread()
     found.look(state(2))
     found.look(state(2, 3, 4))
-    assert [(a.holder, a.source, a.hops) for a in found.adoptions[1:]] == [
-        ("gossip-3", "gossip-2", 1),
-        ("gossip-4", "gossip-2", 1),
-    ]
+    assert hops(found) == {2: 0, 3: 1, 4: 1}
+
+
+def two_hops():
+    """Return the spread after the value has gone from the receiver to node 3, and on to node 4."""
+    found = spread()
+    found.look(state(2, 3), at=0)
+    found.look(state(2, 3, 4), ("gossip-3", "gossip-4"), at=1)
+    return found
 
 
 def test_a_value_that_changes_while_it_is_wrong_is_no_news():
-    """A wrong value that changes is not a new adoption, but a relapse after healing is."""
-    found = spread()
-    for at, look in enumerate([state(2), state(2, value="6"), state(), state(2)]):
-        found.look(look, at=at)
-    assert [a.at for a in found.adoptions] == [0, 3]
+    """A wrong value that changes keeps its distance."""
+    found = two_hops()
+    found.look(state(2, 3, 4, value="6"), ("gossip-2", "gossip-4"), at=2)
+    assert hops(found) == {2: 0, 3: 1, 4: 2}
 
 
-def test_one_that_was_healed_can_be_infected_again():
-    """A healed node can adopt the wrong value again while another node holds it throughout."""
-    found = spread()
-    for at, look in enumerate([state(2, 3), state(2), state(2, 3)]):
-        found.look(look, at=at)
-    assert [(a.holder, a.at) for a in found.adoptions] == [("gossip-2", 0), ("gossip-3", 0), ("gossip-3", 2)]
+@pytest.mark.parametrize("between", [(2, 3), ()])
+def test_one_that_was_healed_can_be_infected_again(between):
+    """It gets a new distance, whether or not others held the value throughout. The depth and the first times stay."""
+    found = two_hops()
+    found.look(state(*between), at=2)
+    found.look(state(2, 3, 4), at=3)
+    assert hops(found) == {2: 0, 3: 1, 4: 1}
+    assert (found.depth, found.believed) == (2, {"gossip-2": 0, "gossip-3": 0, "gossip-4": 1})
+
+
+def test_one_that_is_right_again_may_have_passed_the_value_on():
+    """It held the value at the look before."""
+    found = two_hops()
+    found.look(state(5), ("gossip-4", "gossip-5"))
+    assert hops(found) == {5: 3}
 
 
 def test_the_half_life_counts_from_the_peak():
@@ -97,33 +111,22 @@ def test_the_example_prefers_damage_beyond_the_receiver():
     assert found.example() == str(Damage("gossip-3", "gossip-9.address", "5"))
 
 
-def test_a_relapse_of_everybody_is_an_adoption_too():
-    """After a look in which nothing was wrong the receiver adopts anew."""
-    found = spread()
-    for at, holders in enumerate([[2], [], [2]]):
-        found.look(state(*holders), at=at)
-    assert [(a.holder, a.at) for a in found.adoptions] == [("gossip-2", 0), ("gossip-2", 2)]
-
-
 def test_the_receiver_comes_first_in_a_look():
     """Within one look, the receiver is listed first and is the source of the other holders."""
     found = spread()
     found.look(state(1, 2))
-    assert [(a.holder, a.source, a.hops) for a in found.adoptions] == [
-        ("gossip-2", "", 0),
-        ("gossip-1", "gossip-2", 1),
-    ]
+    assert ([*found.believed], hops(found)) == (["gossip-2", "gossip-1"], {2: 0, 1: 1})
 
 
 def test_a_holder_without_any_known_source_is_one_hop_away():
     """The receiver may have been right again before the first look."""
     found = spread()
     found.look(state(4))
-    assert [(a.source, a.hops) for a in found.adoptions] == [("", 1)]
+    assert hops(found) == {4: 1}
 
 
 def test_an_exchange_of_others_is_no_source():
     """An exchange between other nodes does not determine a holder's source."""
     found = spread()
     found.look(state(1, 2, 4, 5), ("gossip-1", "gossip-4"))
-    assert found.adoptions[-1].source == "gossip-2"
+    assert hops(found) == {2: 0, 1: 1, 4: 2, 5: 1}
