@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import shutil
+import socket
 import threading
 from contextlib import ExitStack, asynccontextmanager, contextmanager
 from pathlib import Path
@@ -47,6 +48,18 @@ class Nobody:
         yield 0
 
 
+def client_of(port, **config):
+    config.setdefault("s3", {})["addressing_style"] = "path"
+    return boto3.client(
+        "s3",
+        endpoint_url=f"http://127.0.0.1:{port}",
+        aws_access_key_id="access",
+        aws_secret_access_key="secret",
+        region_name="us-east-1",
+        config=Config(retries={"mode": "standard", "total_max_attempts": 1}, **config),
+    )
+
+
 class Lone:
     """A running node, with helpers for sending requests to it."""
 
@@ -62,16 +75,7 @@ class Lone:
         return self.running.node.listener.port
 
     def s3(self, **config):
-        config.setdefault("s3", {})["addressing_style"] = "path"
-        settings = Config(retries={"mode": "standard", "total_max_attempts": 1}, **config)
-        return boto3.client(
-            "s3",
-            endpoint_url=self.url,
-            aws_access_key_id="access",
-            aws_secret_access_key="secret",
-            region_name="us-east-1",
-            config=settings,
-        )
+        return client_of(self.port, **config)
 
     def request(self, method, target, body=None, **headers):
         named = {name.replace("_", "-"): value for name, value in headers.items()}
@@ -94,7 +98,7 @@ class Lone:
 
 
 @contextmanager
-def run_lone(folder, *, defences=GROUPS["all"], held=False, limits=None, **config):
+def run_lone(folder, *, defences=GROUPS["all"], held=False, limits=None, port=0, **config):
     """Run a lone storage node over `folder` in a thread."""
     log = folder / "node.ndjson"
     service = Service("storage-1", ServiceKind.STORAGE, "eu", 1, 0x0A010001)
@@ -102,7 +106,7 @@ def run_lone(folder, *, defences=GROUPS["all"], held=False, limits=None, **confi
         service=service,
         members=(Service("gossip-1", ServiceKind.GOSSIP, "eu", 1, 0x0A010001),),
         dials=(),
-        listen=("127.0.0.1", 0),
+        listen=("127.0.0.1", port),
         control=("127.0.0.1", 0),
         token=TOKEN,
         data_dir=str(folder / "data"),
@@ -150,11 +154,34 @@ def folder(folders):
         yield Path(name)
 
 
+@pytest.fixture(scope="session")
+def port():
+    """A port that stays reserved for one `lone` after another, so that they can share a client."""
+    with socket.socket() as reserved:
+        reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        reserved.bind(("127.0.0.1", 0))
+        yield reserved.getsockname()[1]
+
+
+@pytest.fixture(scope="session")
+def shared_client(port):
+    """Creating a client and making its first call take longer than most tests."""
+    return client_of(port)
+
+
 @pytest.fixture
-def lone(folder):
+def lone(folder, port):
     """A lone node with every defence on."""
-    with run_lone(folder) as lone:
+    with run_lone(folder, port=port) as lone:
         yield lone
+
+
+@pytest.fixture
+def s3(lone, shared_client):
+    """A client of `lone`, which has the empty bucket `photos`."""
+    shared_client.create_bucket(Bucket="photos")
+    yield shared_client
+    shared_client.close()  # closes only its connections
 
 
 @pytest.fixture

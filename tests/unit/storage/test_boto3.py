@@ -20,14 +20,6 @@ KEYS = [
 ]
 
 
-@pytest.fixture
-def s3(lone):
-    client = lone.s3()
-    client.create_bucket(Bucket="photos")
-    yield client
-    client.close()
-
-
 def code_of(call, **arguments):
     with pytest.raises(ClientError) as refused:
         call(**arguments)

@@ -39,12 +39,9 @@ class Here:
 
 
 @pytest.fixture
-def s3(lone):
-    client = lone.s3()
-    client.create_bucket(Bucket="photos")
-    client.put_object(Bucket="photos", Key="k", Body=b"data")
-    yield client
-    client.close()
+def s3(s3):
+    s3.put_object(Bucket="photos", Key="k", Body=b"data")
+    return s3
 
 
 @pytest.fixture

@@ -46,14 +46,6 @@ class Upload:
         return self.s3.complete_multipart_upload(**self.name, MultipartUpload=wanted, **arguments)
 
 
-@pytest.fixture
-def s3(lone):
-    client = lone.s3()
-    client.create_bucket(Bucket="photos")
-    yield client
-    client.close()
-
-
 def objects(s3):
     return [item["Key"] for item in s3.list_objects_v2(Bucket="photos").get("Contents", [])]
 

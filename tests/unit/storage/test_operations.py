@@ -15,14 +15,6 @@ def code_of(call, **arguments):
     return refused.value.response["Error"]["Code"]
 
 
-@pytest.fixture
-def s3(lone):
-    client = lone.s3()
-    client.create_bucket(Bucket="photos")
-    yield client
-    client.close()
-
-
 def put(s3, *keys, body=b"data"):
     for key in keys:
         s3.put_object(Bucket="photos", Key=key, Body=body)
