@@ -28,6 +28,9 @@ settings.load_profile(os.environ.get("STRAYBIT_PROPERTIES", "straybit"))
 # A process holds thousands of tests and all that they import, and each full collection would look at all of it.
 gc.set_threshold(20_000, 10, 10)
 
+LEAN = "-p no:hypothesispytest -p no:valkey"
+"""Options for the pytest runs that tests start: importing these two plugins would take most of their time."""
+
 _BUSY = re.compile(r"INVALID: (the machine stalled|other programs took \d+%|the processors were fully busy)")
 """What a trial without a verdict says if the machine was too busy."""
 _WHY: pytest.StashKey[str] = pytest.StashKey()
@@ -129,6 +132,20 @@ def pytest_terminal_summary(terminalreporter, config):
 
 def _count(items):
     return sum(item.get_closest_marker("docker") is not None for item in items)
+
+
+@pytest.fixture(scope="session", autouse=True)
+def _lean_pytest_runs():
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("PYTEST_ADDOPTS", LEAN)
+        yield
+
+
+@pytest.fixture
+def pytester(pytester, monkeypatch):
+    """pytest's own fixture, which clears PYTEST_ADDOPTS."""
+    monkeypatch.setenv("PYTEST_ADDOPTS", LEAN)
+    return pytester
 
 
 @pytest.fixture(scope="session")
