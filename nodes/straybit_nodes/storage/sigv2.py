@@ -24,7 +24,7 @@ _SECONDS_MAX = 2**40
 
 def is_presigned(target: str) -> bool:
     """Return whether a raw target has a signature of version 2."""
-    return "AWSAccessKeyId=" in target.partition("?")[2]
+    return any(parameter.startswith("AWSAccessKeyId=") for parameter in target.partition("?")[2].split("&"))
 
 
 def verify_url(method: str, target: str, headers: Mapping[str, str], *, credentials: Credentials, now_s: float) -> None:

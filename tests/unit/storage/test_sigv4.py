@@ -199,6 +199,13 @@ def test_a_presigned_url_of_default_settings_works(node):
     thief.close()
 
 
+@pytest.mark.parametrize("query", ["xAWSAccessKeyId=access", "prefix=AWSAccessKeyId="])
+def test_a_query_that_only_mentions_an_access_key_is_not_presigned(node, query):
+    """The request is refused for its missing signature, and not with an internal error."""
+    answer = node.request("GET", f"/photos?{query}")
+    assert (answer.status, b"AccessDenied" in answer.data) == (403, True)
+
+
 class Chain:
     """Predictable signatures."""
 
