@@ -30,7 +30,7 @@ from straybit_nodes.storage.request import parse_request
 from straybit_nodes.storage.service import S3Service
 
 from ...linearizable import History, Operation, unexplained
-from .test_coordinator import Fake
+from .test_coordinator import Fake, run
 
 OPERATIONS = int(os.environ.get("STRAYBIT_OPERATIONS", "600"))
 NODES = ("storage-1", "storage-2", "storage-3")
@@ -38,20 +38,6 @@ CLIENTS = 6
 KEYS = 12
 SKEW_S = 0.2
 """How much the balancers' clocks differ."""
-
-
-class VirtualLoop(asyncio.SelectorEventLoop):
-    """An event loop that moves its clock to the next timer instead of waiting for it."""
-
-    now = 1_000_000.0
-
-    def time(self):
-        return self.now
-
-    def _run_once(self):
-        if not self._ready and self._scheduled:
-            self.now = max(self.now, self._scheduled[0]._when)
-        super()._run_once()
 
 
 class Virtual(Machine):
@@ -85,7 +71,7 @@ class Node:
         self.mender.note(bucket, key)
 
     def kill(self):
-        for task in [*self.requests, *self.coordinator._legs._tasks]:
+        for task in [*self.requests, *self.coordinator.legs.tasks]:
             task.cancel()
         self.replica.replaced.clear()
         self.start()
@@ -162,7 +148,7 @@ class World:
         self.answered = 0
 
     def now_ns(self, skew_s=0.0):
-        return int((asyncio.get_running_loop().time() + skew_s) * 1e9)
+        return int((1_000_000 + asyncio.get_running_loop().time() + skew_s) * 1e9)
 
     async def run(self):
         MACHINE.set(Virtual())
@@ -174,10 +160,10 @@ class World:
         relays = [HereRelay(self, 0.0), HereRelay(self, SKEW_S)]
         storm = [asyncio.ensure_future(each) for each in (self.storm(), self.mend())]
         await asyncio.gather(*(self.client(number, relays[number % 2]) for number in range(CLIENTS)))
-        for task in storm:
-            task.cancel()
+        ended = [task for task in storm if task.done()]
         for task in asyncio.all_tasks() - {asyncio.current_task()}:
             task.cancel()
+        assert not ended, "the faults or the repairs ended before the clients"
 
     async def client(self, number, relay):
         while self.left > 0:
@@ -216,18 +202,19 @@ class World:
     async def mend(self):
         while True:
             for node in self.nodes.values():
-                await node.mender.work()
+                work = asyncio.ensure_future(node.mender.work())
+                node.requests.add(work)  # a kill ends it, like a request
+                await asyncio.wait([work])
+                node.requests.discard(work)
+                if not work.cancelled():
+                    work.result()
             await asyncio.sleep(0.2)
 
 
 def storm(seed, faults=("pause", "kill", "cut")):
     """A world whose clients have made all their operations under `faults`."""
-    loop = VirtualLoop()
     world = World(seed, faults)
-    try:
-        loop.run_until_complete(world.run())
-    finally:
-        loop.close()
+    run(world.run())
     return world
 
 
