@@ -15,7 +15,7 @@ pytestmark = [pytest.mark.docker, pytest.mark.alone]
 
 PROJECT = "straybit-test-by-hand"
 ADDED = 40e6
-"""Bytes of straybit and the four packages that its nodes import, with what those need."""
+"""Bytes of straybit and the packages that its nodes import, with what those need."""
 CLIENTS = os.environ.get("STRAYBIT_S3_CLIENTS")
 KEYS = {"AWS_ACCESS_KEY_ID": "any", "AWS_SECRET_ACCESS_KEY": "will do", "AWS_DEFAULT_REGION": "us-east-1"}
 
