@@ -12,9 +12,8 @@ from pathlib import Path
 
 import msgspec
 
-from straybit.campaign.conduct import conduct
+from straybit.campaign.conduct import conduct, play_golden_runs
 from straybit.campaign.executors import Here, Lanes, ProcessLanes
-from straybit.campaign.golden import play_golden_runs
 from straybit.campaign.map import draw_map
 from straybit.campaign.space import census
 from straybit.campaign.spec import Aimed, Setup, TrialSpec

@@ -1,5 +1,6 @@
 """Conduct a campaign: play the trials of its plan that have no result yet, and record each try as soon as it ends.
 
+Two golden runs come first: they show that the system is steady without a fault.
 Each session writes a journal. A resumed campaign plays only the trials that no journal has, even after a SIGKILL.
 """
 
@@ -12,17 +13,21 @@ from pathlib import Path
 
 import msgspec
 
+from straybit.backends import BackendError
 from straybit.campaign.executors import Lanes
+from straybit.campaign.space import Plan
+from straybit.campaign.spec import TrialSpec
 from straybit.campaign.stop import Stop
 from straybit.campaign.store import Store, journal_paths
 from straybit.journal import records
 from straybit.journal.file import Journal
 from straybit.journal.head import describe_run
-from straybit.outcome import DANGEROUS
+from straybit.journal.records import Trial
+from straybit.outcome import DANGEROUS, Outcome
 
 
 class Tally(msgspec.Struct, frozen=True):
-    """Progress of a campaign: `done` of `planned` trials have a result, which is `dangerous` for so many flips.
+    """Progress of a campaign: `done` of `planned` trials have a result, and `dangerous` flips were found.
 
     `played` and `elapsed_s` are about this session. `stopped` says why it stopped early, if it did.
     """
@@ -112,3 +117,28 @@ def _open_journal(store: Store, folder: Path, command: str) -> Iterator[Journal]
         finally:
             journal.write(records.RunEnded())
             store.save(folder)
+
+
+def play_golden_runs(plan: Plan, lanes: Lanes, backend: str) -> None:
+    """Play the plan's first trial, which is a control, twice.
+
+    Raises BackendError if the run is not steady: its outcome is not MASKED, it loses a request,
+    its message is not the recorded one, or, in the simulator, the two runs differ.
+    """
+    specs = [TrialSpec(id=f"golden-{number}", flips=plan.flips[:1], setup=plan.setup) for number in (1, 2)]
+    with closing(lanes.run(backend, specs)) as played:
+        runs = [attempts[-1] for attempts in played]
+    for run in runs:
+        _check_golden(run, "" if plan.setup.target else plan.message.crc)  # a target's messages may vary
+    if backend == "sim" and runs[0] != msgspec.structs.replace(runs[1], id=runs[0].id):
+        raise BackendError("two golden runs of one seed differ in the simulator: this is a bug in straybit")
+
+
+def _check_golden(run: Trial, crc: str) -> None:
+    if run.outcome is not Outcome.MASKED:
+        raise BackendError(f"the golden run is not steady: without a fault it ended {run.outcome}, {run.why}")
+    if run.requests_lost:
+        raise BackendError(f"the golden run is not steady: without a fault it lost {run.requests_lost} request legs")
+    carried = run.receipts[0].crc
+    if crc and carried and carried != crc:
+        raise BackendError(f"the golden run carried another message ({carried}) than was recorded ({crc})")

@@ -109,7 +109,7 @@ class ProcessLanes:
         return ProcessPoolExecutor(self.lanes, mp_context=multiprocessing.get_context("spawn"))
 
     def _replace_pool(self) -> None:
-        """Replace a pool that is broken because one of its processes has died. That of Dask never breaks."""
+        """Replace a pool that is broken because one of its processes has died. Dask's pool never breaks."""
         self.close()
         self._pool = self._open_pool()
 

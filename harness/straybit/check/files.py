@@ -7,15 +7,15 @@ from pathlib import Path
 
 import msgspec
 
-from straybit.check.coverage import MEANING, MessageCoverage, coverage_of, headline, names_of
-from straybit.check.findings import remedies, sentence, worst
+from straybit.check.coverage import MEANING, MessageCoverage, coverage_of, headline, names_of, row_name
+from straybit.check.findings import is_finding, remedies, sentence, worst
+from straybit.check.judge import Ending, outcome_of
 from straybit.check.notes import notes
 from straybit.check.page import check_html
-from straybit.check.result import Result
-from straybit.check.run_result import repeat_command, run_result
-from straybit.check.values import Protection
-from straybit.journal.records import Expectation, RunStarted
-from straybit.report.junit import junit_xml
+from straybit.check.result import Repetition, Result
+from straybit.journal.records import Error, Expectation, JournalRecord, LogLine, RunStarted, Table, Trial
+from straybit.journal.result import RunResult, fold
+from straybit.report.ci import junit_xml
 from straybit.report.markdown import code, plain, table
 
 COLUMNS = ("message", "flips", "by a check", "by luck", "returned wrong", "stored wrong", "hung", "pass", "coverage")
@@ -47,16 +47,16 @@ def _summary_lines(result: Result, gates: tuple[Expectation, ...], trouble: str)
     yield ""
     if trouble:
         yield f"- No verdict: {plain(trouble)}"
-    for verdict in (Protection.THROUGH, Protection.UNCLEAR):
+    for verdict, meaning in MEANING.items():
         for name in names_of(coverage, verdict):
-            yield f"- {MEANING[verdict].capitalize()}: {plain(name)}"
+            yield f"- {meaning.capitalize()}: {plain(name)}"
     for gate in gates:
         yield f"- {'✅' if gate.met else '❌'} {plain(gate.text)}{f': {plain(gate.detail)}' if gate.detail else ''}"
     found = worst(result.repetitions)
     if found:
         yield from ["", "### The worst findings", ""]
     for one in found:
-        yield f"1. {plain(sentence(one))}  \n   {code(repeat_command(result, one.shot))}"
+        yield f"1. {plain(sentence(one))}  \n   {code(result.repeat_command(one.shot))}"
     for text in remedies(found):
         yield f"\nWhat helps: {plain(text)}."
     yield from table(COLUMNS, [_cells(row) for row in (*coverage.rows, coverage.total)])
@@ -66,3 +66,47 @@ def _summary_lines(result: Result, gates: tuple[Expectation, ...], trouble: str)
 
 def _cells(row: MessageCoverage) -> tuple[str, ...]:
     return (row.name, *map(str, row.counts), f"{row.percent}%" if row.values else "-")
+
+
+def run_result(
+    result: Result, started: RunStarted, expectations: tuple[Expectation, ...] = (), trouble: str = ""
+) -> RunResult:
+    """Return a check with the records, outcomes and verdict of any other run. Undelivered flips become log lines."""
+    return fold([started, *_records(result), *expectations, *([Error(what=trouble)] if trouble else [])])
+
+
+def _records(result: Result) -> Iterator[JournalRecord]:
+    for number, one in enumerate(result.repetitions, 1):
+        if one.ending is Ending.INVALID:
+            yield LogLine(at_s=0.0, service=one.shot.test, what="not delivered", fields={"flip": str(one.shot.flip)})
+        else:
+            yield _trial(f"f{number}", one, result)
+    for skipped in result.skipped:
+        yield LogLine(at_s=0.0, service=skipped.subject, what="skipped", fields={"why": skipped.why})
+    coverage = coverage_of(result.repetitions)
+    columns = ("message", "flips", "noticed by a check", "by luck", "returned", "stored", "hung", "pass")
+    rows = [(row.name, *row.counts) for row in (*coverage.rows, coverage.total)]
+    yield Table(name="integrity coverage", columns=columns, rows=tuple(rows))
+    values = [(row_name(one.shot), one.name, one.verdict.value, one.flips, one.noticed_by) for one in coverage.values]
+    yield Table(name="values", columns=("message", "value", "verdict", "flips", "noticed by"), rows=tuple(values))
+    if not coverage.total.flips:
+        yield Error(what="no flip was delivered")
+
+
+def _trial(name: str, one: Repetition, result: Result) -> Trial:
+    evidence = one.evidence
+    receipt = None if one.receipt is None else one.receipt.relative_to(result.began)
+    outcome = outcome_of(evidence)
+    return Trial(
+        id=name,
+        outcome=outcome,
+        expected=outcome,  # findings fail a check only through the limits that the user sets
+        title=one.shot.test,
+        why=sentence(one) if is_finding(one) else ", ".join(evidence.noticed_by) or one.ending.value,
+        flips=(str(one.shot.flip),),
+        at_s=None if receipt is None else receipt.sent,
+        receipts=() if receipt is None else (receipt,),
+        detected_by=evidence.noticed_by,
+        by_luck=one.ending is Ending.NOTICED and not evidence.by_check,
+        replay=result.repeat_command(one.shot),
+    )

@@ -28,7 +28,7 @@ _SEVERITY = {Ending.STORED: 0, Ending.RETURNED: 1, Ending.HUNG: 3, Ending.PASSED
 _UNSEEN = 2
 """Severity of a wrong number that no test checks: a customer may be charged that amount."""
 _MILD = {"key": 5, COUNT: 6}
-"""Severity of values that are rarely believed: a wrong key usually finds nothing, and few programs read a count."""
+"""Severity of values that rarely do harm: a wrong key usually finds nothing, and few programs read a count."""
 
 
 def is_finding(one: Repetition) -> bool:

@@ -33,7 +33,7 @@ class _InconclusiveError(Exception):
 
 
 def flip_baseline(session: CheckSession, baseline: BaselineReader, time_s: float) -> None:
-    """Flip bits of the kept values first, however few flips were asked for."""
+    """Flip bits in the baseline's values first, regardless of the limit on flips."""
     kept = baseline(session.targets())
     session.run(
         MAX_FLIPS * len(kept),
@@ -115,13 +115,13 @@ def _compare_with_baseline(result: Result, values: Sequence[JudgedValue], kept: 
 
 
 def _pending(kept: Sequence[BaselineValue], result: Result) -> set[BaselineValue]:
-    """Return the kept values that may be among those for which there was no time; all if a test was left out."""
+    """Return the baseline's values that time may have run out for; all of them if a test was skipped for time."""
     is_late, left = any(one.why.endswith(MORE_TIME) for one in result.skipped), result.untried()
     return {one for one in kept if is_late or any(map(one.matches, left))}
 
 
 def _require_enough(result: Result, values: Sequence[JudgedValue]) -> None:
-    """Raise _InconclusiveError if so few flips say nothing about the whole.
+    """Raise _InconclusiveError if too few values were tried to compare the result with a limit.
 
     A value was tried if a flip passed, or if enough were noticed. Some values have fewer plausible bits.
     """

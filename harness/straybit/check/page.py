@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from functools import partial
 
 import msgspec
 
@@ -15,7 +14,6 @@ from straybit.check.notes import notes
 from straybit.check.plan import Candidate
 from straybit.check.reading import Sent
 from straybit.check.result import Repetition, Result
-from straybit.check.run_result import repeat_command
 from straybit.report.template import template
 from straybit_faults.wire import FieldClass
 from straybit_faults.wires.header_names import header_class
@@ -61,12 +59,12 @@ def check_html(result: Result, *, command: str = "") -> str:
         notes=list(notes(result)),
         table=ENDINGS,
         sentence=sentence,
-        repeat_command=partial(repeat_command, result),
+        repeat_command=result.repeat_command,
     )
 
 
 def _is_certain(one: Repetition, shown: Sequence[Repetition]) -> bool:
-    """Return whether the flip was repeated. Of flips with which the test passed, only the worst are."""
+    """Return whether the flip was repeated. If the test passed, only the worst flips are repeated."""
     return one.ending is not Ending.PASSED or one in shown
 
 

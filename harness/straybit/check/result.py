@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections import Counter
 from collections.abc import Sequence
 from itertools import islice
@@ -76,6 +77,12 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
         """Return the values in which no flip was delivered."""
         tried = {one.shot.value_key for one in self.repetitions if one.evidence.delivered}
         return [key for key in self.values(1) if key not in tried]
+
+    def repeat_command(self, shot: Shot) -> str:
+        """Return the command that repeats one flip."""
+        if self.command:
+            return shlex.join(["straybit", "check", f"--repeat={shot.flip}", *self.command])
+        return shlex.join(["pytest", shot.test, "--straybit-check", *self.options, f"--straybit-repeat={shot.flip}"])
 
 
 def merge(results: Sequence[Result]) -> Result:

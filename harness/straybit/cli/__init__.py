@@ -10,9 +10,9 @@ from importlib import import_module
 
 import click
 
-from straybit.backends.signals import Terminated, interruption, raise_on_termination
-from straybit.cli._ending import describe_interruption
-from straybit.cli._pipe import outlive_readers
+from straybit.backends import BackendError
+from straybit.backends.signals import Terminated, chain, interruption, raise_on_termination
+from straybit.cli._pipe import ignore_closed_output
 from straybit_faults.names import what_there_is
 
 __all__ = ["main"]
@@ -76,7 +76,7 @@ def main() -> None:
     """
     if sys.__stderr__ is not None and not faulthandler.is_enabled():
         faulthandler.enable(sys.__stderr__)
-    outlive_readers()
+    ignore_closed_output()
     with raise_on_termination() as raised:
         code = _run(raised)
     sys.exit(code)
@@ -96,7 +96,7 @@ def _run(raised: list[Terminated]) -> int:
         if isinstance(error, click.ClickException):
             click.echo(f"Error: {' '.join(error.format_message().split())}", err=True)
         elif interrupt is not None or isinstance(error, click.Abort):
-            click.echo(describe_interruption(error, interrupt), err=True)
+            click.echo(_describe_interruption(error, interrupt), err=True)
         else:
             _print_error(error)
         return 128 + interrupt.number if isinstance(interrupt, Terminated) else NO_VERDICT
@@ -105,10 +105,34 @@ def _run(raised: list[Terminated]) -> int:
 
 def _print_error(error: BaseException) -> None:
     """Print an error in one line. An unexpected one is reported as a bug."""
-    from straybit.backends import BackendError  # noqa: PLC0415 - `straybit --help` needs none of it
-
     if os.environ.get("STRAYBIT_DEBUG"):
         traceback.print_exc()
     known = isinstance(error, OSError | BackendError)
     text = str(error) if known else f"a bug in straybit: {type(error).__name__}: {error}"
     click.echo(f"straybit: {' '.join(text.split())}", err=True)
+
+
+def _describe_interruption(error: BaseException, interrupt: KeyboardInterrupt | None) -> str:
+    """Return a line that names the interruption, and what may still be running if `error` stopped the cleanup."""
+    how = f"ended by {interrupt}" if isinstance(interrupt, Terminated) else "interrupted"
+    failure = _find_failure(error)
+    if failure is None:
+        return f"straybit: {how}; everything it started has been stopped"
+    cause, left = failure
+    line = f"straybit: {how}, and cleaning up failed: {' '.join(str(cause).split())}"
+    if "`straybit sweep`" in line:
+        return line
+    return f"{line}; {left} may be left: `straybit sweep` removes containers, and processes end by themselves"
+
+
+def _find_failure(error: BaseException) -> tuple[BaseException, str] | None:
+    """Return the outermost error of the cleanup, and what it left running."""
+    if isinstance(error, Exception) and not isinstance(error, click.Abort):
+        return error, next(filter(None, (getattr(each, "left", "") for each in chain(error))), "something")
+    outermost = None
+    for each in chain(error):
+        if isinstance(each, BackendError):
+            outermost = outermost or each
+            if each.left:
+                return outermost, each.left
+    return None

@@ -66,18 +66,6 @@ def open_executor(lanes: int, scheduler: str | None = None) -> Lanes:
     return Here(Player) if lanes == 1 else ProcessLanes(Player, lanes)
 
 
-def read_share(text: str) -> float:
-    """Parse a share, such as `5%` or `0.05`. Raises ValueError."""
-    number = text.removesuffix("%")
-    try:
-        share = float(number) / (100 if text.endswith("%") else 1)
-    except ValueError:
-        share = 0.0
-    if not 0 < share < 1:
-        raise ValueError(f"{text!r} is not a share between 0 and 1, such as 5% or 0.05")
-    return share
-
-
 def is_campaign_trial(text: str) -> bool:
     """Return whether the text looks like the id of a campaign's trial: six hex digits and a number."""
     return re.fullmatch(r"[0-9a-f]{6}-[0-9]+", text) is not None

@@ -13,11 +13,14 @@ from straybit.campaign.executors import ExecutorError
 from straybit.campaign.store import StoreError
 from straybit.trial.errors import TargetError
 
+_KNOWN = (BackendError, TargetError, ExecutorError, StoreError, ValueError, OSError, sqlite3.Error)
+
 
 @contextmanager
-def one_line() -> Iterator[None]:
-    """Turn known errors into a usage error of one line, with exit code 2."""
+def one_line(*others: type[Exception]) -> Iterator[None]:
+    """Turn known errors, and these `others`, into a usage error of one line, with exit code 2."""
+    errors: tuple[type[Exception], ...] = (*_KNOWN, *others)
     try:
         yield
-    except (BackendError, TargetError, ExecutorError, StoreError, ValueError, OSError, sqlite3.Error) as error:
+    except errors as error:
         raise click.UsageError(" ".join(str(error).split())) from error

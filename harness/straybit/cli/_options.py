@@ -40,6 +40,18 @@ def checked(parse: Callable[[str], Any]) -> Callable[[click.Context, click.Param
     return callback
 
 
+def read_share(text: str) -> float:
+    """Parse a share, such as `5%` or `0.05`. Raises ValueError."""
+    number = text.removesuffix("%")
+    try:
+        share = float(number) / (100 if text.endswith("%") else 1)
+    except ValueError:
+        share = 0.0
+    if not 0 < share < 1:
+        raise ValueError(f"{text!r} is not a share between 0 and 1, such as 5% or 0.05")
+    return share
+
+
 def option(*names: str, **settings: Any) -> Callable[[F], F]:  # noqa: ANN401 - as for click
     """Return a decorator like `click.option`. If the option has a default, its help shows it."""
     return click.option(*names, show_default="default" in settings, **settings)

@@ -25,7 +25,7 @@ class _Output(io.FileIO):
             return len(memoryview(data))
 
 
-def outlive_readers() -> None:
+def ignore_closed_output() -> None:
     """Drop what is printed once the reader of standard output is gone, instead of ending with an error."""
     old = sys.stdout
     if old is not None and old is sys.__stdout__ and isinstance(old, io.TextIOWrapper):

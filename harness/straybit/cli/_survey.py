@@ -21,12 +21,10 @@ from straybit.journal.head import run_id
 from straybit.journal.records import Table, Trial
 from straybit.journal.result import exit_code
 from straybit.report.write import write_reports
-from straybit.systems.find import S3, find_system
 from straybit.systems.findings import conclude, describe_fields, tabulate_fields
 from straybit.systems.lane import Wanted
-from straybit.systems.s3 import plan_objects, tabulate_clients
-from straybit.systems.s3_survey import describe_clients, open_endpoint
-from straybit.systems.survey import Survey
+from straybit.systems.s3 import describe_clients, open_endpoint, plan_objects, tabulate_clients
+from straybit.systems.survey import S3, Survey, find_system
 from straybit_faults.flip import Flip
 
 
@@ -109,7 +107,7 @@ def _run(options: _Options) -> int:
 
 
 def _show_progress(check: _Check) -> Iterator[Trial]:
-    """Yield the trials, and show a bar on a terminal or a line now and then."""
+    """Yield the trials, and show a bar on a terminal or a line after every 50 trials."""
     console = Console(stderr=True)
     shown = track(check.trials, "trials", check.total, console=console, transient=True, disable=not console.is_terminal)
     for number, trial in enumerate(shown, 1):

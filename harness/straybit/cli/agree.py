@@ -12,9 +12,9 @@ import msgspec
 
 from straybit.campaign.executors import Lanes
 from straybit.campaign.spec import TrialSpec
-from straybit.cli._campaigns import INVALID_SHARE, lanes_option, open_executor, read_share
+from straybit.cli._campaigns import INVALID_SHARE, lanes_option, open_executor
 from straybit.cli._errors import one_line
-from straybit.cli._options import checked, emit, fresh_folder, json_option, option, out_option, seed_option
+from straybit.cli._options import checked, emit, fresh_folder, json_option, option, out_option, read_share, seed_option
 from straybit.cli._screen import busy
 from straybit.journal.file import JOURNAL, Journal
 from straybit.journal.head import command_line, describe_run, run_id

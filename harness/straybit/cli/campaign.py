@@ -11,24 +11,16 @@ from pathlib import Path
 import click
 from rich.console import Console
 
-from straybit.campaign.conduct import Tally, conduct
+from straybit.campaign.conduct import Tally, conduct, play_golden_runs
 from straybit.campaign.diff import check_comparable, newly_dangerous, read_map
-from straybit.campaign.golden import play_golden_runs
 from straybit.campaign.map import Map, draw_map
 from straybit.campaign.space import Margin, Plan, census, sample
 from straybit.campaign.spec import Aimed, Setup
 from straybit.campaign.stop import Stop, read_stop
 from straybit.campaign.store import Store, StoreError, journal_paths, read_campaign
-from straybit.cli._campaigns import (
-    INVALID_SHARE,
-    backend_option,
-    lanes_option,
-    open_executor,
-    read_share,
-    stepped_options,
-)
+from straybit.cli._campaigns import INVALID_SHARE, backend_option, lanes_option, open_executor, stepped_options
 from straybit.cli._errors import one_line
-from straybit.cli._options import checked, emit, json_option, option, out_option
+from straybit.cli._options import checked, emit, json_option, option, out_option, read_share
 from straybit.journal.head import command_line, run_id
 from straybit.released.commands import rebuild_option
 from straybit.report.map_page import write_map

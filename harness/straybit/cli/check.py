@@ -44,6 +44,8 @@ from straybit.targets.command import filled
 from straybit_faults.client import ProxyError
 from straybit_faults.flip import Flip
 
+_ERRORS = (ProxyError, StateError)
+
 
 def _pattern(text: str) -> re.Pattern[str]:
     try:
@@ -138,12 +140,16 @@ def command(
     straybit check etcd --set experimental-corrupt-check-time=5s
     straybit check s3 http://127.0.0.1:9000
     """  # noqa: D301 - click looks for the character \b, after which it wraps no lines
-    with _one_line():
+    with one_line():
         server, variables = _servers(words, to, through, Permit(may_damage))
         flip = None if repeat is None else Flip.parse(repeat)
         out = out if flip is None else out / "repeat"
         remove_files(out)
-    with _one_line(), closing(ProxyProcess()) as proxy, TemporaryDirectory(prefix="straybit-") as top:
+    with (
+        one_line(*_ERRORS),
+        closing(ProxyProcess()) as proxy,
+        TemporaryDirectory(prefix="straybit-") as top,
+    ):
         links = ProxyLinks(proxy.address, brief=True)
         folder = Path(top) / "dir" if any("{dir}" in word for word in words) else None
         places: dict[str, object] = {"dir": folder}
@@ -177,15 +183,6 @@ def command(
     sys.exit(code)
 
 
-@contextmanager
-def _one_line() -> Iterator[None]:
-    try:
-        with one_line():
-            yield
-    except (ProxyError, StateError) as error:
-        raise click.UsageError(str(error)) from error
-
-
 def _arguments() -> tuple[str, ...]:
     """Return the arguments behind `straybit check`, without passwords and without an earlier `--repeat`."""
     words = without_passwords(sys.argv[2:])
@@ -215,7 +212,7 @@ def _servers(
 
 
 def _record(session: CheckSession, runner: CommandRunner, name: str, servers: Iterable[Address]) -> None:
-    """Run the command unharmed. Raises ValueError if that does not tell what is right."""
+    """Run the command without a flip. Raises ValueError if there is nothing to compare with, or nothing to flip."""
     session.record([name])
     if session.skipped:
         for host, port in servers:
@@ -267,7 +264,7 @@ def _flip(session: CheckSession, runner: CommandRunner, flips: int, time_s: floa
 
 @contextmanager
 def _progress(flips: int) -> Iterator[Callable[[Repetition], None]]:
-    """Count repetitions on a terminal; say nothing elsewhere."""
+    """Show a progress bar on a terminal, and nothing elsewhere."""
     console = Console(stderr=True)
     columns = (BarColumn(), MofNCompleteColumn(), TextColumn("flips"), TimeRemainingColumn())
     with Progress(*columns, console=console, transient=True, disable=not console.is_terminal) as progress:

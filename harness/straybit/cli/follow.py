@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 import sys
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from itertools import takewhile
 from pathlib import Path
@@ -17,7 +17,7 @@ from rich.text import Text
 from straybit.check.command import require_program
 from straybit.check.safety import Permit
 from straybit.cli._errors import one_line
-from straybit.cli._options import F, checked
+from straybit.cli._options import F, checked, emit_or_print
 from straybit.follow.hops import HopVerdict, Way, format_way, headline, lost_protection, words_for
 from straybit.follow.page import way_html, way_svg
 from straybit.follow.search import MOST, SearchError
@@ -86,8 +86,8 @@ def command(
 
     The compose file stays as it is, and the application runs as before when this command has ended.
     """  # noqa: D301 - click looks for the character \b, after which it wraps no lines
-    with one_line(), _proxies_answer():
-        for name in ("way.json", "way.svg", "report.html"):  # they would be taken for the result of this run
+    with one_line(), _advise_on_proxy_errors():
+        for name in ("way.json", "way.svg", "report.html"):  # old files could be mistaken for this run's result
             if baseline is None or (out / name).resolve() != baseline.resolve():
                 (out / name).unlink(missing_ok=True)
         require_program(words[0])
@@ -111,7 +111,7 @@ def command(
     (out / "way.json").write_bytes(msgspec.json.format(msgspec.json.encode(way)))
     (out / "way.svg").write_text(way_svg(way))
     (out / "report.html").write_text(way_html(way, search.secrets.mask(_without_options(words)), MOST))
-    _show(way, values[1:], out, as_json=as_json)
+    emit_or_print(way, _describe(way, values[1:], out), as_json=as_json)
     lost = [] if before is None else lost_protection(before, way)
     for hop in lost:
         _say(f"FAILED: damage is no longer noticed from {hop.sender} to {hop.receiver}, in {hop.message}")
@@ -119,7 +119,7 @@ def command(
 
 
 @contextmanager
-def _proxies_answer() -> Iterator[None]:
+def _advise_on_proxy_errors() -> Iterator[None]:
     try:
         yield
     except ProxyError as error:
@@ -143,13 +143,8 @@ def _say(text: str) -> None:
     click.echo(text, err=True)
 
 
-def _show(way: Way, others: Iterable[str], out: Path, *, as_json: bool) -> None:
-    if as_json:
-        click.echo((out / "way.json").read_text())
-        return
-    for line in format_way(way):
-        click.echo(line)
-    more = [f"--follow {shlex.quote(other)}" for other in others][:3]
-    if more:
-        click.echo(f"\nOther values: {', '.join(more)}")
-    click.echo(f"\nReport: {out / 'report.html'}")
+def _describe(way: Way, others: Sequence[str], out: Path) -> Iterator[str]:
+    yield from format_way(way)
+    if others:
+        yield "\nOther values: " + ", ".join(f"--follow {shlex.quote(other)}" for other in others[:3])
+    yield f"\nReport: {out / 'report.html'}"

@@ -30,7 +30,7 @@ PROOF = 2
 
 
 class Hit(msgspec.Struct, frozen=True):
-    """One flip: what the value became, and who noticed, in its own words."""
+    """One flip: what the value became, which service noticed, and what that service said."""
 
     now: str
     verdict: HopVerdict
@@ -116,7 +116,7 @@ def hop_of(kind: Kind, value: str, spelling: str = "", *, hits: Sequence[Hit] = 
 def weigh_flips(counts: Counter[HopVerdict]) -> HopVerdict:
     """Return what the flips of one value showed together.
 
-    Each verdict needs `PROOF` flips. A single one that no service noticed is no hole, but rules out protection.
+    Each verdict needs `PROOF` flips. One unnoticed flip does not prove a hole, but it rules out protection.
     """
     missed = counts[HopVerdict.UNNOTICED] + counts[HopVerdict.TEST]
     if missed >= PROOF:

@@ -134,7 +134,7 @@ class Search:
 
     def _listen(self) -> tuple[Sent, ...]:
         """Return what is sent while no test runs."""
-        time.sleep(IDLE_S)  # there is no event for what a service does not do
+        time.sleep(IDLE_S)  # no event signals that the services are idle
         return self.traffic.exchange().messages
 
     def run(self, place: Place | None = None, bit: int = 0) -> CommandRun:
@@ -226,12 +226,12 @@ class Search:
             if len(kinds) == 1 and (kinds[HopVerdict.UNSEEN] >= PROOF or kinds[HopVerdict.HARMLESS] >= ENOUGH):
                 break
         missed = [flip for flip, hit in zip(flips, hits, strict=False) if hit.verdict in OPEN] or flips
-        if len(missed) == 1:  # once may be an accident
+        if len(missed) == 1:  # a single miss may be a coincidence
             hits.append(self._flip(place, way, *missed[0]))
         return hop_of(place.kind, place.value, place.spelling.name, hits=hits)
 
     def _flip(self, place: Place, way: Sequence[Place], bit: int, now: str) -> Hit:
-        """Flip one bit. After an effect, let the application recover; try again if it may be an earlier one's."""
+        """Flip one bit. After an effect, let the application recover, and retry if an earlier flip may be the cause."""
         was_clean = self._is_clean
         hit = self._try(place, way, bit, now)
         if hit.verdict is HopVerdict.UNSEEN:  # the message came in another order
@@ -309,7 +309,7 @@ class Search:
         return bool(found)
 
     def _ends_at(self, place: Place, way: Sequence[Place]) -> bool:
-        """Return whether the receiver keeps the value out of sight, so that accepting a wrong one is the damage.
+        """Return whether the value cannot be traced beyond the receiver, so that accepting a wrong one is the damage.
 
         An answer may only repeat what the receiver knows; it counts if no other message of that service has the value.
         """

@@ -139,7 +139,7 @@ def plausible_flips(value: str, spelling: Spelling) -> list[tuple[int, str]]:
 
 
 def is_like(value: str, other: str) -> bool:
-    """Return whether nobody would see that `other` is damaged: digits stay digits, and letters stay letters."""
+    """Return whether `other` looks as plausible as `value`: digits stay digits, and letters stay letters."""
     if _NUMBER.fullmatch(value):
         with suppress(InvalidOperation):
             was, now = Decimal(value), Decimal(other)

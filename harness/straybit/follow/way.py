@@ -111,7 +111,7 @@ def common_contents(runs: Sequence[Contents]) -> Contents:
 
 
 def find_changes(usual: Contents, messages: Iterable[Sent], earlier: Iterable[Sent] = ()) -> dict[Spot, bytes]:
-    """Return what these messages hold and neither an unharmed run nor `earlier` did, where unharmed runs agree."""
+    """Return new contents of the fields in `usual`: those that are neither there nor in the `earlier` messages."""
     now, old = contents_of(messages), contents_of(earlier)
     return {key: min(new) for key in now if key in usual and (new := now[key].difference(usual[key], old.get(key, ())))}
 
@@ -147,7 +147,7 @@ def _score(text: str) -> int:
 def find_places(value: str, messages: Sequence[Sent], idle: Iterable[Sent] = ()) -> list[Place]:
     """Return the places of a value in the messages of a run, the first few in each kind of message.
 
-    Those of one kind are written alike: beside 19.99, the digits 1999 may be a year.
+    All places in one kind of message must have the same spelling: next to 19.99, the digits 1999 may be a year.
     Kinds of messages that have the value although no test runs, as those of `idle`, are left out.
     """
     places: dict[Kind, list[Place]] = defaultdict(list)
@@ -196,8 +196,8 @@ def _holds_data(sent: Sent, at: int) -> bool:
 def find_encrypted(messages: Iterable[Sent], places: Sequence[Place]) -> Iterator[Sent]:
     """Yield a message of each encrypted link that the value probably takes.
 
-    It goes from the service that got it last to one that has not got it yet, or longer ago, and not back at once.
-    Unless the test sends it in the clear, the test may have had it from the start.
+    A service probably passes the value on if it received the value more recently than the receiver did,
+    and from another service. If the test never sends the value unencrypted, assume that it had it from the start.
     """
     is_clear = any(place.sender == TEST for place in places)
     got = {} if is_clear else {TEST: (0.0, "")}  # when each service got it, and from whom

@@ -62,7 +62,7 @@ def clients_table(result: RunResult) -> Table | None:
 
 
 def sentence(result: RunResult) -> str:
-    """Return what happened, as one would tell a colleague."""
+    """Return a summary of what happened, in a few plain sentences."""
     if result.verdict is Verdict.NO_VERDICT:
         return f"No verdict: {_first_of(result.reasons) if result.reasons else 'nothing is known'}."
     told = [_passed(result.runs)] if result.runs else [*_describe_flips(result)]

@@ -11,29 +11,20 @@ _SPECIAL = re.compile(r"[\\`*\[<&|~]|(?<!\w)_|_(?!\w)")
 """Characters with a meaning inside a line of Markdown. An underscore inside a word has none."""
 
 
-class Code(str):
-    """Markdown that must not be escaped again."""
-
-
-def table(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> Iterator[str]:
-    """Yield an empty line and the lines of a table; nothing if it has no rows. Cells are text or `Code`."""
-    if rows:
-        yield ""
-        yield f"| {' | '.join(map(_cell, columns))} |"
-        yield "|" + " --- |" * len(columns)
-        for row in rows:
-            yield f"| {' | '.join(map(_cell, row))} |"
-
-
-def _cell(text: str) -> str:
-    return text if isinstance(text, Code) else plain(text)
-
-
 def plain(text: str) -> str:
     """Return text as one line, escaped so that it creates no tags, links, styles or table cells."""
     return _SPECIAL.sub(r"\\\g<0>", printable(" ".join(text.split())))
 
 
-def code(text: str) -> Code:
+def code(text: str) -> str:
     """Return text formatted as code. Text that backticks cannot hold gets a `<code>` tag."""
-    return Code(f"<code>{plain(text)}</code>" if set(text) & set("`\\|\n") else f"`{printable(text)}`")
+    return f"<code>{plain(text)}</code>" if set(text) & set("`\\|\n") else f"`{printable(text)}`"
+
+
+def table(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> Iterator[str]:
+    """Yield an empty line and the lines of a table of plain text."""
+    yield ""
+    yield f"| {' | '.join(map(plain, columns))} |"
+    yield "|" + " --- |" * len(columns)
+    for row in rows:
+        yield f"| {' | '.join(map(plain, row))} |"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from collections.abc import Sequence
 from typing import Any
@@ -9,8 +10,8 @@ from typing import Any
 import msgspec
 
 from straybit.journal.records import Trial
-from straybit.journal.result import RunResult
-from straybit.report import draw, facts, figures, values
+from straybit.journal.result import RunResult, Series
+from straybit.report import facts, figures, values
 from straybit.report.history import HISTORY, happened_here
 from straybit.report.picture import picture_of
 from straybit.report.template import template
@@ -96,8 +97,8 @@ def _success_charts(run: RunResult) -> dict[str, Any] | None:
         "charts": [
             {
                 "region": region,
-                "curve": draw.steps(one, bin_s),
-                "lost": draw.lost(one, bin_s),
+                "curve": _draw_steps(one, bin_s),
+                "lost": _draw_losses(one, bin_s),
                 "down": figures.outage(one, bin_s),
                 "ok": sum(one.ok),
                 "total": sum(one.total),
@@ -105,7 +106,7 @@ def _success_charts(run: RunResult) -> dict[str, Any] | None:
             for region, one in series.items()
         ],
         "span": (low, high),
-        "ticks": draw.ticks(low, high),
+        "ticks": _choose_ticks(low, high),
         "flips": sorted({round(100 * (at - low) / (high - low), 1) for at in figures.flips_sent(run)}),
     }
 
@@ -124,3 +125,30 @@ def _show_group(run: RunResult, group: Sequence[Trial], *, is_full: bool) -> Sho
         replay="" if command == (run.replay or run.command) else command,
         alike=len(without_flips) == 1,
     )
+
+
+def _draw_steps(series: Series, bin_s: float) -> str:
+    """Return an SVG path of steps, in the units of templates/charts.html.j2, with gaps where a bin has no requests."""
+    parts: list[str] = []
+    drawn_to: float | None = None
+    for at, ok, total in series.bins:
+        height = 99 - 98 * ok / total
+        parts.append(f"{'L' if drawn_to is not None and abs(drawn_to - at) < 1e-6 else 'M'}{at:g} {height:g}")
+        drawn_to = at + bin_s
+        parts.append(f"L{drawn_to:g} {height:g}")
+    return "".join(parts)
+
+
+def _draw_losses(series: Series, bin_s: float) -> str:
+    """Return the area of failed requests. Neighbouring bins touch, so that no seam is visible."""
+    return "".join(
+        f"M{at:g} 0H{at + bin_s:g}V{99 - 98 * ok / total:g}H{at:g}Z" for at, ok, total in series.bins if ok < total
+    )
+
+
+def _choose_ticks(low: float, high: float) -> list[float]:
+    """Return about six round numbers between two others."""
+    rough = (high - low) / 6
+    power = 10 ** math.floor(math.log10(rough))
+    step = next(power * factor for factor in (1, 2, 5, 10) if power * factor >= rough)
+    return [step * n for n in range(math.ceil(low / step), math.floor(high / step) + 1)]

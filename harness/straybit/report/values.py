@@ -26,7 +26,7 @@ _DIGIT = re.compile(rb"\d")
 class ChangedValue(msgspec.Struct, frozen=True, kw_only=True):
     """A value before and after a flip.
 
-    `about` names its field or its message, and `place` says which byte and bits changed, if a receipt tells.
+    `about` names its field or its message, and `place` says which byte and bits changed, if that is known.
     """
 
     about: str
@@ -97,7 +97,7 @@ def numbers_in(before: bytes, after: bytes, form: Form | None, *, little: bool) 
 def readable(before: bytes, after: bytes, at: int) -> tuple[str, str]:
     """Return the smallest readable part of a value that holds its changed byte `at`, before and after the flip."""
     start, end = _around(before, at, _SPACE)
-    if not _DIGIT.search(before, start, end):  # a word alone tells little
+    if not _DIGIT.search(before, start, end):  # a single word needs more context
         start, end = _around(before, at, _MARK)
     window = slice(max(start, at - NEAR), min(end, at + NEAR))
     marks = ("..." if window.start > start else "", "..." if window.stop < end else "")

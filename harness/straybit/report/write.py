@@ -9,9 +9,8 @@ import msgspec
 from straybit.journal.file import JOURNAL, JournalDamaged, JournalRefused, read_journal
 from straybit.journal.records import JournalRecord, LogLine, SubRun
 from straybit.journal.result import RunResult, fold
-from straybit.report.junit import junit_xml
+from straybit.report.ci import junit_xml, summary_md
 from straybit.report.page import ROWS_LIMIT, report_html
-from straybit.report.summary import summary_md
 
 EVENTS_LIMIT = 30_000
 """Maximum number of events, apart from log lines. A report of that many needs up to 300 MB of memory."""

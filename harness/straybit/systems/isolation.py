@@ -13,12 +13,12 @@ from pathlib import Path
 
 _NEW_NETWORK, _NEW_USER = 0x40000000, 0x10000000
 _NEW_IPC = 0x08000000
-"""So that the shared memory of a killed server ends with the process."""
+"""A separate IPC namespace frees the shared memory of killed servers when this process exits."""
 _SET_FLAGS, _UP = 0x8914, 1
 
 
 def isolate() -> None:
-    """Move this process, which must have only one thread, and its future children there. Raises OSError."""
+    """Move this single-threaded process and its future children into a new namespace. Raises OSError."""
     user, group = os.geteuid(), os.getegid()
     if ctypes.CDLL(None, use_errno=True).unshare(_NEW_NETWORK | _NEW_IPC | (_NEW_USER if user else 0)):
         raise OSError(ctypes.get_errno(), "no network namespace can be created")

@@ -127,7 +127,7 @@ class Replicated(System, ABC):
             return [f"a request failed: {error}"]
 
     def drive(self, link: str) -> Iterable[Answer]:
-        """Add, change and delete prices. What a flip did to one write is not undone by the next."""
+        """Add, change and delete prices. Each call uses new keys, so later writes cannot hide a flip's damage."""
         self._drives += 1
         if self._event is not None and self._drives == 1:
             with suppress(OSError):  # what counts is whether the system works afterwards

@@ -15,10 +15,21 @@ from straybit.systems.findings import settle
 from straybit.systems.isolation import can_isolate
 from straybit.systems.lane import Wanted, enter_lane, play_flip, record_traffic
 from straybit.systems.plan import aim_of, name_message, plan_flips
+from straybit.systems.replicated import Replicated
+from straybit.targets.find import find_target
 from straybit_faults.flip import Flip
+from straybit_faults.names import what_there_is
 
 MOST_LANES = 16
 """Limit of the default: each lane runs three Python processes and a whole cluster."""
+
+S3 = "s3"
+SYSTEMS = {
+    "etcd": "straybit.systems.etcd:Etcd",
+    "nats": "straybit.systems.nats:Nats",
+    "postgres-replication": "straybit.systems.postgres:PostgresReplication",
+    "valkey-cluster": "straybit.systems.valkey:ValkeyCluster",
+}
 
 
 class Survey:
@@ -92,3 +103,16 @@ def _place(flip: Flip) -> tuple[object, ...]:
 def _is_chosen(flip: Flip, pattern: str) -> bool:
     field = aim_of(flip).field
     return fnmatchcase(field, pattern) or fnmatchcase(f"{name_message(flip)}/{field}", pattern)
+
+
+def find_system(name: str) -> type[Replicated]:
+    """Return the system with this name, or at `MODULE:CLASS`. Raises ValueError and TargetError."""
+    if name not in SYSTEMS and ":" not in name:
+        raise ValueError(
+            "name the server: --to HOST:PORT, or --through VARIABLE if COMMAND reads it from there. "
+            f"Or name a system; {what_there_is(name, sorted([*SYSTEMS, S3]), 'there are')}"
+        )
+    found = type(find_target(SYSTEMS.get(name, name)))
+    if issubclass(found, Replicated):
+        return found
+    raise ValueError(f"{name} is no subclass of Replicated; for other targets, use straybit campaign")

@@ -5,7 +5,7 @@ import pytest
 from campaign_samples import MESSAGE, PLAN, one
 
 from straybit.backends import BackendError
-from straybit.campaign.golden import play_golden_runs
+from straybit.campaign.conduct import play_golden_runs
 from straybit.campaign.space import census
 from straybit.campaign.spec import Setup
 from straybit_faults.flip import Flip

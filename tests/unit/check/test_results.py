@@ -8,6 +8,7 @@ from check_samples import repetition, reply, shot
 
 from straybit.check.change import changed_value
 from straybit.check.coverage import coverage_of, headline, names_of
+from straybit.check.files import run_result
 from straybit.check.findings import confirm, sentence, worst
 from straybit.check.judge import Ending, Failure
 from straybit.check.notes import notes
@@ -15,10 +16,9 @@ from straybit.check.page import check_html
 from straybit.check.plan import Candidate
 from straybit.check.reading import TrafficReader
 from straybit.check.result import Result, merge
-from straybit.check.run_result import run_result
 from straybit.check.values import Protection, is_settled
 from straybit.journal.head import describe_run
-from straybit.report.junit import junit_xml
+from straybit.report.ci import junit_xml
 from straybit.report.values import ChangedValue
 from straybit_faults.receipt import Receipt
 from straybit_faults.traffic import Passage

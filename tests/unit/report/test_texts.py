@@ -17,8 +17,7 @@ from straybit.journal.records import Error, Expectation, RunEnded, Table
 from straybit.journal.result import Series, fold
 from straybit.outcome import Outcome
 from straybit.report import facts, figures
-from straybit.report.junit import junit_xml
-from straybit.report.summary import LIMIT_BYTES, summary_md
+from straybit.report.ci import LIMIT_BYTES, junit_xml, summary_md
 from straybit.report.terminal import print_result
 from straybit.report.write import load_result, write_reports
 

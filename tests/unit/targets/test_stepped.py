@@ -5,8 +5,8 @@ from weak_nodes import WrittenUnread, planted
 
 from straybit import DANGEROUS, stepped
 from straybit.backends import BackendError
+from straybit.campaign.conduct import play_golden_runs
 from straybit.campaign.executors import Here
-from straybit.campaign.golden import play_golden_runs
 from straybit.campaign.space import census
 from straybit.campaign.spec import Aimed, NeverCameError, Setup, TrialSpec
 from straybit.journal.records import Detection, Local, Trial, TrialPhases

@@ -1,4 +1,4 @@
-"""junit.xml: expectations and trials as test cases, for CI systems that read no other format."""
+"""Reports for CI systems: junit.xml has expectations and trials as test cases; summary.md is a job's step summary."""
 
 from __future__ import annotations
 
@@ -7,8 +7,16 @@ from typing import Any
 from straybit.journal.records import Verdict
 from straybit.journal.result import RunResult
 from straybit.outcome import DANGEROUS, Outcome
-from straybit.report import facts
+from straybit.report import facts, figures
 from straybit.report.template import template
+
+LIMIT_BYTES = 1024 * 1024 - 1
+"""GitHub refuses a step summary of 1,024 KiB or more."""
+
+ROWS_LIMIT = 200
+"""Number of trials that the summary lists per run; the page has them all."""
+
+_CUT = "\n\n*Cut short here: the rest is in report.html and result.json.*\n"
 
 
 def junit_xml(result: RunResult) -> bytes:
@@ -30,3 +38,14 @@ def _suite(run: RunResult) -> dict[str, Any]:
         "failures": sum(not expectation.met for expectation in run.expectations),
         "errors": sum(trial.outcome is Outcome.INVALID for trial in run.faults) + len(reasons),
     }
+
+
+def summary_md(result: RunResult) -> str:
+    """Return the report as Markdown. If it is too long, lines at its end are left out."""
+    page = template("summary.md.j2")
+    text = page.render(result=result, facts=facts, timings=figures.timings, rows_limit=ROWS_LIMIT)
+    data = text.encode()
+    if len(data) <= LIMIT_BYTES:
+        return text
+    kept = data[: LIMIT_BYTES - len(_CUT.encode())]
+    return kept[: kept.rfind(b"\n")].decode() + _CUT
