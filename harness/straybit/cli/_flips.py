@@ -30,18 +30,21 @@ from straybit.trial.trials import target_command
 from straybit_faults.flip import Flip
 
 
-def replay_on_cluster(ids: Sequence[str], settings: Settings, *, out: Path | None, screen: Screen) -> int:
+def replay_on_cluster(
+    ids: Sequence[str], settings: Settings, *, aftershock: bool, out: Path | None, screen: Screen
+) -> int:
     """Play one trial on the reference cluster; return the exit code. Raises click.BadParameter for impossible flips."""
     with bad_parameter("FLIP"):
         flips = tuple(map(Flip.parse, ids))
         for flip in flips:
             check_flip(flip, settings.topology)
     folder = fresh_folder(out, run_id("replay", settings.seed))
+    replay = settings.replay_command(flips) + (" --aftershock" if aftershock else "")
     with open_backend(settings.backend) as runner:
         head = describe_cluster(settings.topology, settings.defences)
         head |= {"backend": settings.backend, "date": runner.clock.date(), "now": runner.clock.now}
         start = _start_cluster(runner, settings, folder)
-        return _replay(flips, start, settings, folder, screen, replay=settings.replay_command(flips), **head)
+        return _replay(flips, start, settings, folder, screen, replay=replay, aftershock=aftershock, **head)
 
 
 def replay_on_target(
@@ -78,7 +81,7 @@ def _replay(
     screen: Screen,
     *,
     replay: str,
-    aftershock: bool = False,
+    aftershock: bool,
     **head: Any,  # noqa: ANN401 - as for record_run
 ) -> int:
     """Play one trial on the system that `start` starts, and write its journal and reports. Return the exit code."""

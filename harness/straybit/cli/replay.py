@@ -50,8 +50,7 @@ _OF_THE_RUN = (*_OF_THE_CLUSTER, "seed", "backend", "budgets")
 @option("--rounds", type=click.IntRange(0, 100), default=2, help="With --stepped: rounds of gossip after the flip.")
 @click.option(
     "--aftershock/--no-aftershock",
-    default=True,
-    help="With --stepped (the default) or --target: restart servers at the end, to find latent damage.",
+    help="Restart servers at the end, to find latent damage [default: only with --stepped].",
 )
 @option(
     "--gossip-only",
@@ -89,15 +88,14 @@ def command(
         )
         if settings.backend != "process":
             raise click.UsageError(f"a --target decides itself where it runs; leave out --backend {settings.backend}")
-        shock = aftershock and is_given("aftershock")
-        sys.exit(replay_on_target(ids, target, settings, aftershock=shock, out=out, screen=screen))
+        sys.exit(replay_on_target(ids, target, settings, aftershock=aftershock, out=out, screen=screen))
     if stepped or (len(ids) == 1 and is_campaign_trial(ids[0])):
         setup = Setup(
             nodes=gossip_only or Setup().nodes,
             defences=tuple(sorted(settings.defences)),
             seed=settings.seed,
             rounds=rounds,
-            aftershock=aftershock,
+            aftershock=aftershock or not is_given("aftershock"),
         )
         sys.exit(replay_stepped(ids, run_, setup, settings.backend if is_given("backend") else "", as_json=as_json))
     if len(ids) == 1 and not _FLIP.match(ids[0]):
@@ -106,7 +104,7 @@ def command(
     if gossip_only is not None:
         with bad_parameter("--gossip-only"):
             settings = msgspec.structs.replace(settings, topology=Topology.gossip_only(gossip_only))
-    sys.exit(replay_on_cluster(ids, settings, out=out, screen=screen))
+    sys.exit(replay_on_cluster(ids, settings, aftershock=aftershock, out=out, screen=screen))
 
 
 def _repeat_trial(name: str, run: Path | None, out: Path | None, screen: Screen) -> int:

@@ -9,6 +9,7 @@ import pytest
 
 from straybit.campaign.store import DATABASE
 from straybit.cli import main
+from straybit.targets.reference.cluster import Cluster
 
 STATE = "gossip-1:gossip-2/state"
 FLIP = "1/gossip-1:gossip-2/up/state/0/gossip-3.version/62"
@@ -205,3 +206,23 @@ def test_a_backend_agrees_with_itself(straybit, tmp_path):
     assert (found["overall"]["same"], found["differing"]) == (20, [])
     assert (tmp_path / "a" / "sim-2" / "journal.ndjson").is_file()
     assert json.loads((tmp_path / "a" / "agreement.json").read_bytes()) == found
+
+
+@pytest.mark.parametrize("flags", [(), ("--no-aftershock",), ("--aftershock",)])
+def test_a_replay_restarts_the_cluster_only_if_asked_to(straybit, monkeypatch, flags):
+    """`--aftershock` restarts every node, and the replay line keeps the option."""
+    restarted, restart = [], Cluster.restart
+    monkeypatch.setattr(Cluster, "restart", lambda cluster, name: restarted.append(name) or restart(cluster, name))
+    done = straybit("replay", f"{FLIP}/control", "--backend", "sim", "--gossip-only", "3", "--json", *flags)
+    (trial,) = json.loads(done.stdout)["trials"]
+    is_asked = "--aftershock" in flags
+    assert (done.returncode, trial["outcome"]) == (0, "MASKED")
+    assert restarted == (["gossip-1", "gossip-2", "gossip-3"] if is_asked else [])
+    assert trial["replay"].endswith(" --aftershock") is is_asked
+
+
+@pytest.mark.parametrize(("flags", "is_on"), [((), True), (("--aftershock",), True), (("--no-aftershock",), False)])
+def test_a_stepped_replay_has_an_aftershock_by_default(straybit, flags, is_on):
+    """A stepped replay has the same default as a campaign."""
+    trial = json.loads(straybit("replay", FLIP, "--stepped", "--json", *flags).stdout)
+    assert ("--no-aftershock" not in trial["replay"]) is is_on
