@@ -10,6 +10,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator
 from itertools import takewhile
 
+from straybit.check.change import changed_value
 from straybit.check.reading import Sent, TrafficReader
 from straybit.outcome import Outcome
 from straybit.target import System, Target
@@ -45,7 +46,7 @@ def _try_change(target: Target, flip: Flip, change: str) -> str:
     with start_target(target) as system:
         try:
             record = Trial(system, flip, raises=False).play()
-        except TargetError:  # an exception in one of its methods cannot be missed either
+        except TargetError:  # one of its methods raised an exception, so the flip had a visible effect
             return ""
     if record.outcome is Outcome.INVALID:
         return f"{change}, and the trial proves nothing: {record.why}"
@@ -85,15 +86,6 @@ def _changes_of(sent: Sent, number: int) -> Iterator[tuple[Flip, str]]:
         if not (bits := [*plausible_bits(sent, value)]):
             continue
         bit = bits[len(bits) // 2]
-        field = next(field for field in sent.fields if field.name == value.field)
-        data = bytearray(sent.data)
-        byte, place = field.locate(bit)
-        data[field.at + byte] ^= 1 << place
-        before, after = (bytes(text[value.at : value.at + value.length]) for text in (sent.data, data))
-        flip = Flip(Link.parse(sent.link), sent.direction, FieldAim(sent.kind, number, field.name, (bit,)))
-        yield flip, f"{message} was changed from {_shorten(before)!r} to {_shorten(after)!r}"
-
-
-def _shorten(data: bytes) -> str:
-    text = data.decode(errors="backslashreplace")
-    return text if len(text) <= 40 else f"{text[:40]}..."
+        if change := changed_value(sent, value.field, bit):
+            flip = Flip(Link.parse(sent.link), sent.direction, FieldAim(sent.kind, number, value.field, (bit,)))
+            yield flip, f"{message} was changed from {change.before!r} to {change.after!r}"
