@@ -64,7 +64,7 @@ install()
 
 def __getattr__(name: str) -> object:
     """Import a name when it is first used: the plugin brings this package into every pytest run."""
-    from importlib import import_module  # noqa: PLC0415 - as said
+    from importlib import import_module  # noqa: PLC0415 - see the docstring
 
     if name not in _HOMES:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -151,7 +151,7 @@ def straybit_budgets(pytestconfig: pytest.Config) -> dict[str, float]:
 def straybit_target(pytestconfig: pytest.Config) -> Topology | Target | Compose:
     """System under test: a compose file, your own target, or the size of the reference cluster as a `Topology`."""
     if name := setting(pytestconfig, "target"):
-        from straybit.targets.find import find_target  # noqa: PLC0415 - as above
+        from straybit.targets.start import find_target  # noqa: PLC0415 - as above
         from straybit.trial.errors import TargetError  # noqa: PLC0415 - as above
 
         try:
@@ -268,7 +268,7 @@ def cluster(
 
     `with cluster.trial(flip) as trial:` flips a bit in it.
     """
-    from straybit.targets.reference import Topology  # noqa: PLC0415 - nothing of ours until it is used
+    from straybit.targets.reference import Topology  # noqa: PLC0415 - imported only if the fixture is used
     from straybit.targets.reference.settings import describe_cluster  # noqa: PLC0415 - as above
     from straybit.targets.reference.system import ClusterSystem  # noqa: PLC0415 - as above
     from straybit.trial.budgets import format_budgets  # noqa: PLC0415 - as above

@@ -74,13 +74,8 @@ def read_messages(wire: Wire, up: bytes, down: bytes = b"") -> list[ReadMessage]
 
     Raises UnreadableError, with the reason, if the wire cannot read them.
     """
-    connection = Connection(wire)
-    return [
-        ReadMessage(found.kind, found.identity, _texts(found, data[start:]))
-        for stream, data in ((connection.up, up), (connection.down, down))
-        for start, found in stream.feed_at(data)
-        if isinstance(found, Message)
-    ]
+    messages = _find_messages(wire, up, down)
+    return [ReadMessage(one.kind, one.identity, _field_bytes(one, data)) for _, one, data in messages]
 
 
 def check_wire(wire: Wire, up: bytes, down: bytes = b"") -> None:
@@ -92,8 +87,12 @@ def check_wire(wire: Wire, up: bytes, down: bytes = b"") -> None:
 
     Raises AssertionError with what is wrong, and UnreadableError if the sample itself cannot be read.
     """
-    read_messages(wire, up, down)
-    _check_names(wire, up, down)
+    for direction, message, _ in _find_messages(wire, up, down):
+        for field in message.fields:
+            try:
+                check_aim(wire, direction, message.kind, identity=message.identity, field=field.name)
+            except ValueError as error:
+                raise AssertionError(f"{wire.name} finds what it does not declare: {error}") from None
     expected = _events(wire, [up], [down])
     draw = random.Random(0)
     for ups, downs in _cuts(up, down, draw):
@@ -145,20 +144,19 @@ def _drive(system: System, link: str) -> list[Answer]:
     return answers
 
 
-def _check_names(wire: Wire, up: bytes, down: bytes) -> None:
+def _find_messages(wire: Wire, up: bytes, down: bytes) -> list[tuple[Direction, Message, bytes]]:
+    """Return each message of a sample with its direction, and the bytes from its start on."""
     connection = Connection(wire)
-    for direction, stream, data in ((Direction.UP, connection.up, up), (Direction.DOWN, connection.down, down)):
-        for message in stream.feed(data):
-            if isinstance(message, Message):
-                for field in message.fields:
-                    try:
-                        check_aim(wire, direction, message.kind, identity=message.identity, field=field.name)
-                    except ValueError as error:
-                        raise AssertionError(f"{wire.name} finds what it does not declare: {error}") from None
+    return [
+        (direction, found, data[start:])
+        for direction, stream, data in ((Direction.UP, connection.up, up), (Direction.DOWN, connection.down, down))
+        for start, found in stream.feed_at(data)
+        if isinstance(found, Message)
+    ]
 
 
 def _events(wire: Wire, ups: Iterable[bytes], downs: Iterable[bytes]) -> list[object]:
-    """Everything that is found in both directions, and why reading ended early."""
+    """Return everything that is found in both directions, and why reading ended early."""
     connection = Connection(wire)
     events: list[object] = []
     for stream, pieces in ((connection.up, ups), (connection.down, downs)):
@@ -186,7 +184,7 @@ def _add(events: list[object], start: int, found: Message | Part) -> None:
 
 
 def _cuts(up: bytes, down: bytes, draw: random.Random) -> Iterator[tuple[list[bytes], list[bytes]]]:
-    """Both streams byte by byte, cut at each place, and in random pieces."""
+    """Yield both streams byte by byte, cut at each place, and in random pieces."""
     yield [bytes([byte]) for byte in up], [bytes([byte]) for byte in down]
     for place in range(min(MAX_PLACES, max(len(up), len(down)))):
         yield [up[:place], up[place:]], [down[:place], down[place:]]
@@ -200,7 +198,7 @@ def _pieces(data: bytes, draw: random.Random) -> list[bytes]:
 
 
 def _damaged(up: bytes, down: bytes, draw: random.Random) -> Iterator[tuple[list[bytes], list[bytes]]]:
-    """The sample with one flipped bit in each byte in turn, its pieces in another order, and noise."""
+    """Yield the sample with one flipped bit in each byte in turn, its pieces in another order, and noise."""
     for place in range(min(MAX_PLACES, len(up))):
         yield [_flipped(up, place, draw)], [down]
     for place in range(min(MAX_PLACES, len(down))):
@@ -219,8 +217,6 @@ def _flipped(data: bytes, place: int, draw: random.Random) -> bytes:
     return data[:place] + bytes([data[place] ^ 1 << draw.randrange(8)]) + data[place + 1 :]
 
 
-def _texts(message: Message, data: bytes) -> dict[str, bytes]:
-    """The bytes of each field whose length is known."""
-    return {
-        field.name: data[field.at : field.at + field.length] for field in message.fields if field.length is not None
-    }
+def _field_bytes(message: Message, data: bytes) -> dict[str, bytes]:
+    """Return the bytes of each field whose length is known."""
+    return {one.name: data[one.at : one.at + one.length] for one in message.fields if one.length is not None}

@@ -126,7 +126,7 @@ class Nothing:
         "[straybit.targets]",
         "nothing = nothing:Nothing",
         """
-from straybit.targets.find import find_target
+from straybit.targets.start import find_target
 assert type(find_target("nothing")).__name__ == "Nothing"
 print("works")
 """,

@@ -15,9 +15,8 @@ from straybit.campaign.spec import Aimed, Setup, TrialSpec
 from straybit.cli import main
 from straybit.target import System
 from straybit.targets.campaigns import TargetPlayer, record_message
-from straybit.targets.find import find_target
 from straybit.targets.reference.campaigns import Player
-from straybit.targets.start import reusable, start_target
+from straybit.targets.start import find_target, reusable, start_target
 from straybit.trial.budgets import BUDGETS
 
 

@@ -14,9 +14,8 @@ from straybit import BitFlip, Flip, InvalidTrial, Trial
 from straybit.backends.clock import LIVE
 from straybit.target import Answer, System
 from straybit.targets.command import Command
-from straybit.targets.find import find_target
 from straybit.targets.pool import Pool
-from straybit.targets.start import reusable, start_target
+from straybit.targets.start import find_target, reusable, start_target
 from straybit.trial import guard
 from straybit.trial.errors import TargetError
 

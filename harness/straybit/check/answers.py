@@ -83,14 +83,12 @@ def _free(
 
 def _after(exchange: Exchange, first: Mapping[ConnectionKey, int | None]) -> set[tuple[str, Direction, int]]:
     """Return the places of messages that do not precede that answer; `first` has its number in each conversation."""
-    free = set()
+    free: set[int] = set()
     for key, messages in connections_in(exchange).items():
-        answers = -1
-        for sent in messages:
-            answers += sent.direction is Direction.DOWN
-            start = first.get(key)
-            if start is not None and answers >= start:
-                free.add(id(sent))
+        answers = [place for place, sent in enumerate(messages) if sent.direction is Direction.DOWN]
+        start = first.get(key)
+        if start is not None and start < len(answers):
+            free.update(map(id, messages[answers[start] :]))
     places: dict[tuple[str, Direction], int] = defaultdict(int)
     found = set()
     for sent in exchange.messages:

@@ -9,8 +9,8 @@ import msgspec
 
 from straybit.check.plan import Candidate, ValueKey, value_at
 from straybit.check.values import JudgedValue, Protection
-from straybit.released.baselines import Kept as KeptFlip
-from straybit.released.baselines import read_flips
+from straybit.released.verdicts import Kept as KeptFlip
+from straybit.released.verdicts import read_flips
 from straybit_faults.wire import Direction
 
 SCHEMA = 2

@@ -42,7 +42,7 @@ class Checksums:
         self._binary = [order for digest in every for order in (digest, digest[::-1])]
 
     def places(self, data: bytes, start: int = 0, stop: int | None = None) -> Iterator[tuple[int, int]]:
-        """Yield where one of them stands in that part of `data`."""
+        """Yield the start and end of each checksum in that part of `data`."""
         stop = len(data) if stop is None else stop
         for word in _WORD.finditer(data, start, stop) if self._texts else ():
             if word[0] in self._texts or word[0].lower() in self._texts:
@@ -54,7 +54,7 @@ class Checksums:
                     yield place, place + len(digest)
 
     def without(self, data: bytes, value: Value) -> Iterator[Value]:
-        """Yield the parts of a value that are no checksum."""
+        """Yield the parts of a value that are not checksums."""
         at, stop = value.at, value.at + value.length
         for first, last in sorted(self.places(data, at, stop)):
             if _WORD.search(data, at, first):

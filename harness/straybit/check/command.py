@@ -259,7 +259,7 @@ def _describe_failed_suite(model: UsualOutput, output: Output) -> Failure:
 
 
 def _complaint(model: UsualOutput, output: Output) -> str:
-    """Return the most telling error message that unharmed runs do not print; an empty string if there is none.
+    """Return the most informative error message that unharmed runs do not print; an empty string if there is none.
 
     If they print something on standard error, such as progress, only additional words about errors count:
     the usual lines may quote a flipped value, or the name of a temporary file.

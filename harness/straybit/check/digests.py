@@ -374,7 +374,7 @@ def install() -> None:
 def _replace(wrapped: dict[int, Any]) -> None:
     own = {__name__, "random", "_hashlib", "_sha2", "_md5"}
     for module in [module for name, module in list(sys.modules.items()) if name not in own]:
-        with suppress(Exception):  # some modules are no modules
+        with suppress(Exception):  # sys.modules may hold any object
             for name, value in list(vars(module).items()):
                 if id(value) in wrapped:
                     setattr(module, name, wrapped[id(value)])

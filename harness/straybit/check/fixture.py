@@ -100,7 +100,7 @@ class OwnLink:
                     yield self.flip(identity, field=one.name, bit=bit, **which)
 
 
-@dataclass
+@dataclass(eq=False, repr=False)  # a message may have passwords
 class Flipping:
     """One flip, while its `with` block runs. Afterwards, `sent` is the message as its sender sent it.
 

@@ -35,7 +35,7 @@ _PLAIN = (str, bytes, int, float, Decimal, dict, list, tuple, set)
 """Types of data. Other objects, such as exceptions, may quote a value that was refused."""
 
 _FLOW = (StopIteration, StopAsyncIteration, GeneratorExit, BlockingIOError, InterruptedError, asyncio.CancelledError)
-"""Exceptions that steer a program, and whose number depends on timing."""
+"""Exceptions that are used for control flow, and whose number depends on timing."""
 
 _ADDRESS = re.compile(r"0x[0-9a-f]{6,}")
 

@@ -88,7 +88,8 @@ class ProxyLinks:
         self._next = 0
         self._next_receipt = 0
         self._listens: dict[Address, Address] = {}
-        self._armed: str | None = None
+        self.armed: str | None = None
+        """The link that has an armed flip."""
         self._receipt: Receipt | None = None
 
     def through(self, host: str, port: int) -> Address:
@@ -148,7 +149,7 @@ class ProxyLinks:
 
     def passages(self) -> list[Passage]:
         """Return what passed the links since the last call, and remove an armed flip."""
-        armed, self._armed = self._armed, None
+        armed, self.armed = self.armed, None
         traffic = self.server.traffic(self._next, self._next_receipt, remove=None if armed is None else (armed, FLIP))
         if traffic.passages:
             self._next = traffic.passages[-1].seq + 1
@@ -160,12 +161,12 @@ class ProxyLinks:
     def arm(self, shot: Shot) -> None:
         """Arm a flip in the next message that `shot` names."""
         toxic_in(shot.wire, shot.flip).arm(self.server, FLIP)
-        self._armed = shot.link
+        self.armed = shot.link
 
     def arm_at(self, link: str, direction: Direction, aim: Mapping[str, Any]) -> None:
         """Add a flip with these attributes."""
         self.server.add_toxic(link, "bitflip", aim, stream=STREAMS[direction], name=FLIP)
-        self._armed = link
+        self.armed = link
 
     def receipt(self) -> Receipt | None:
         """The receipt of the flip that the last `exchange` removed, if the changed bytes reached their receiver."""

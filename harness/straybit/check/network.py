@@ -55,12 +55,12 @@ class RedirectedNetwork:
     # -- hooks of pytest -----------------------------------------------------------------------------------------
 
     def pytest_collectstart(self) -> None:
-        """Redirect connections that a module makes when it is imported, although a conftest.py may bring gevent."""
+        """Redirect connections that a module makes when it is imported, even if a conftest.py has loaded gevent."""
         self.redirect.install()
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_fixture_setup(self) -> None:
-        """Redirect connections that a fixture makes, although a plugin may have restored the usual methods."""
+        """Redirect connections that a fixture makes, even if a plugin has restored the original methods."""
         self.redirect.install()
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)

@@ -46,7 +46,7 @@ def setting(config: pytest.Config, name: str) -> str:
 
 
 def on_command_line(config: pytest.Config, *names: str) -> tuple[str, ...]:
-    """Return those of these options that stand on the command line, so that another command can have them, too."""
+    """Return those of these options that were given on the command line, to pass them on to another command."""
     values = ((name, getattr(config.known_args_namespace, dest(name), None)) for name in names)
     return tuple(f"--straybit-{name}={value}" for name, value in values if value is not None)
 

@@ -17,7 +17,7 @@ from straybit_faults.about import Value, whole
 from straybit_faults.wire import Direction
 
 SHORTEST = 2
-"""Number of bytes from which on a value is no coincidence in a result."""
+"""Minimum size of a value, in bytes; a shorter one may appear in a result by chance."""
 
 LARGEST = 4_194_304
 """Number of bytes of a result that are searched."""

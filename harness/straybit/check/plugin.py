@@ -187,7 +187,7 @@ class CheckPlugin:
     def _in_time(self, runner: TestRunner, tests: Sequence[str], tried: list[str]) -> Iterator[str]:
         """Yield tests to record, and add them to `tried`, until only the time for flips is left.
 
-        Limit the time for each, since one that hangs must not cost all others theirs. The first one may start servers.
+        Limit the time for each test, in case it hangs. The first one is exempt, because it may start servers.
         """
         until = self.deadline - FLIPPING * self.settings.time_s
         with self._progress("recording tests", len(tests)) as advance:

@@ -1,14 +1,18 @@
-"""What unharmed runs of a test have in common: the messages that can be flipped; pure."""
+"""What unharmed runs of a test have in common: the messages that can be flipped, and their kinds; pure.
+
+The kind of a message is its identity with `*` for the parts that change, such as `SET order:*`.
+"""
 
 from __future__ import annotations
 
+import re
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
+from functools import cache
 
 import msgspec
 
 from straybit.check.checksums import Checksums
-from straybit.check.kinds import generalise, merge
 from straybit.check.logins import Conversations
 from straybit.check.names import display_name
 from straybit.check.plan import ENCRYPTED, Candidate, data_in
@@ -19,6 +23,10 @@ from straybit_faults.wire import Direction
 
 _StreamKey = tuple[str, Direction, str]
 """A link, a direction, and the wire's name for a kind of message."""
+
+_SEPARATORS = re.compile(r"([\s:/?&=,;|.#@_-]+)")
+_VERSION = re.compile(r"v\d{1,2}")
+_REPEATED = re.compile(r"\*(?:[-_.]\*)+")
 
 
 class Recording(msgspec.Struct, frozen=True, kw_only=True):
@@ -127,3 +135,23 @@ def _kinds(runs: Sequence[Sequence[Sent]]) -> dict[str, str]:
                 first = merged
         kinds.update((identity, first) for identity in several if matches(first, identity))
     return kinds
+
+
+@cache
+def generalise(identity: str) -> str:
+    """Write `*` for each part that has a digit: `GET order:7` becomes `GET order:*`."""
+    verb, space, rest = identity.partition(" ")
+    parts = ["*" if _changes(part) else part for part in _SEPARATORS.split(rest)]
+    return verb + space + _REPEATED.sub("*", "".join(parts))
+
+
+def merge(one: str, other: str) -> str | None:
+    """Return the kind that includes both; None if they differ in more than the values of some parts."""
+    ours, theirs = _SEPARATORS.split(one), _SEPARATORS.split(other)
+    if len(ours) != len(theirs) or ours[0] != theirs[0] or ours[1::2] != theirs[1::2]:
+        return None
+    return "".join(a if a == b else "*" for a, b in zip(ours, theirs, strict=True))
+
+
+def _changes(part: str) -> bool:
+    return any(map(str.isdigit, part)) and not _VERSION.fullmatch(part)

@@ -60,7 +60,7 @@ class Redirect:
         """Descriptions of connections that no link can carry."""
         self._ours: set[Callable[..., Any]] = set()
         self._usual: dict[tuple[type, str], Any] = {}
-        """What stood in each class of sockets before; None if it inherits the method."""
+        """The original method of each class of sockets; None if the class inherits it."""
 
     @property
     def is_installed(self) -> bool:

@@ -286,9 +286,8 @@ class CheckSession:
         if not self._find_trouble(subject):
             return
         self.runner.renew()
-        if trouble := self._find_trouble(subject) and self._find_trouble(
-            subject
-        ):  # the first run of a process fills caches
+        # The first run in a new process fills caches, so the subject gets a second one.
+        if self._find_trouble(subject) and (trouble := self._find_trouble(subject)):
             why = "no longer passes without a flip, even in a new process; a flip may have left lasting damage"
             self._skip(subject, f"{why}: {trouble}")
 

@@ -54,7 +54,7 @@ _ERROR = re.compile(r"\s*(?:Uncaught |Unhandled |Exception in thread \S+ )?[\w.$
 
 
 _COLOUR = re.compile(r"\x1b\[[\d;]*m")
-"""Maven also prints colours where nobody sees them."""
+"""Maven prints colours even if its output is not a terminal."""
 
 
 class FailedTest(msgspec.Struct, frozen=True):

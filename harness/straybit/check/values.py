@@ -19,7 +19,7 @@ MAX_FLIPS = 20
 """Maximum number of flips in a value, if they do not arrive or no test reads it again."""
 
 LONG = 256
-"""Size of a field, in bytes, from which on one harmless flip says nothing about the rest of it."""
+"""In a field of this many bytes or more, one harmless flip says nothing about the rest of it."""
 
 
 class Protection(StrEnum):

@@ -19,10 +19,9 @@ from straybit.outcome import DANGEROUS, Outcome
 from straybit.report.write import write_reports
 from straybit.target import System
 from straybit.targets.compose.target import Compose
-from straybit.targets.find import find_target
 from straybit.targets.reference.backends import ClusterBackend, open_backend
 from straybit.targets.reference.settings import Settings, describe_cluster
-from straybit.targets.start import start_target
+from straybit.targets.start import find_target, start_target
 from straybit.trial.errors import TargetError
 from straybit.trial.flips import check_flip
 from straybit.trial.trial import Trial

@@ -28,9 +28,9 @@ from straybit.report.map_words import map_text
 from straybit.targets.campaigns import TargetPlayer
 from straybit.targets.campaigns import record_message as record_on_target
 from straybit.targets.compose.target import Compose
-from straybit.targets.find import find_target
 from straybit.targets.reference.settings import defences_word, defended
 from straybit.targets.reference.stepped.record import record_message
+from straybit.targets.start import find_target
 
 
 @click.command("campaign")

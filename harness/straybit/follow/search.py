@@ -13,8 +13,8 @@ import msgspec
 from straybit.backends.containers.containers import service_of
 from straybit.check.command import CommandRunner
 from straybit.check.evidence import error_in
-from straybit.check.kinds import generalise
 from straybit.check.reading import Exchange, Sent, is_setup
+from straybit.check.recording import generalise
 from straybit.check.session import UNHARMED_RUNS
 from straybit.follow.hops import OPEN, PROOF, Hit, Hop, HopVerdict, hop_of
 from straybit.follow.spelling import find_value

@@ -15,8 +15,8 @@ from math import inf
 
 import msgspec
 
-from straybit.check.kinds import generalise
 from straybit.check.reading import Exchange, Sent, is_setup
+from straybit.check.recording import generalise
 from straybit.follow.spelling import Excerpt, Spelling, find_value, plausible_flips
 from straybit.targets.compose.traffic import TEST, ends_of
 from straybit_faults.aim import places_of

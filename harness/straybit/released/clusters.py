@@ -1,4 +1,4 @@
-"""Earlier methods of the reference cluster and of a scenario's run."""
+"""Earlier methods of the reference cluster and of a scenario's run, and trials that take a cluster."""
 
 from __future__ import annotations
 
@@ -6,7 +6,11 @@ from collections.abc import Callable
 from functools import wraps
 from typing import Any, TypeVar
 
+from straybit.target import System
+
 T = TypeVar("T")
+
+F = TypeVar("F", bound=Callable[..., None])
 
 
 class ClusterMethods:
@@ -50,3 +54,17 @@ class WatchAttributes:
     def stalled(self: Any) -> bool:
         """Return whether the machine stalled for too long."""
         return bool(self.late_s > self.stall_s)
+
+
+def accepts_cluster(init: F) -> F:
+    """0.1: `Trial(cluster, *flips, traffic=None, steady=None)` instead of a `System`."""
+
+    @wraps(init)
+    def create(trial: Any, system: Any, *flips: Any, traffic: Any = None, steady: Any = None, **options: Any) -> None:
+        if not isinstance(system, System):
+            of_test = system.system
+            system = of_test if traffic is steady is None else type(of_test)(system, traffic=traffic, steady=steady)
+            system.trials = of_test.trials
+        init(trial, system, *flips, **options)
+
+    return create  # type: ignore[return-value]  # it has every argument of `init`

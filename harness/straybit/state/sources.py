@@ -249,7 +249,7 @@ def folder_state(top: Path) -> Iterator[tuple[str, str | bytes]]:
         name, status = str(path.relative_to(top)), path.lstat()
         yield f"{name}: mode", stat.filemode(status.st_mode)
         if stat.S_ISREG(status.st_mode):
-            yield f"{name}: time", str(status.st_mtime_ns)  # unharmed runs agree on it only if it was copied
+            yield f"{name}: time", str(status.st_mtime_ns)  # equal in all runs only if it is copied from a source
             facts = _content(name, path, left)
             yield from facts
             left = max(0, left - sum(len(value) for _, value in facts))

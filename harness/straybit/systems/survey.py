@@ -16,7 +16,7 @@ from straybit.systems.isolation import can_isolate
 from straybit.systems.lane import Wanted, enter_lane, play_flip, record_traffic
 from straybit.systems.plan import aim_of, name_message, plan_flips
 from straybit.systems.replicated import Replicated
-from straybit.targets.find import find_target
+from straybit.targets.start import find_target
 from straybit_faults.flip import Flip
 from straybit_faults.names import what_there_is
 

@@ -15,9 +15,8 @@ from straybit.journal.records import Trial as Record
 from straybit.journal.records import TrialKind
 from straybit.outcome import DANGEROUS, Outcome
 from straybit.target import System
-from straybit.targets.find import find_target
 from straybit.targets.pool import Pool
-from straybit.targets.start import CLEAN, reusable
+from straybit.targets.start import CLEAN, find_target, reusable
 from straybit.trial.errors import TargetError
 from straybit.trial.flips import check_link
 from straybit.trial.trial import Trial

@@ -1,10 +1,13 @@
-"""Start a target on its own backend, and stop everything that was started."""
+"""Find a target, start it on its own backend, and stop everything that was started."""
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress
 from copy import copy
+from importlib import import_module
+from importlib.metadata import entry_points
 from pathlib import Path
 
 from straybit.backends.processes.fork_server import ForkServer
@@ -21,11 +24,38 @@ from straybit.trial.spread import Spread
 from straybit.trial.steady import await_nothing_wrong
 from straybit.trial.trials import Trials
 from straybit_faults.client import ProxyError
+from straybit_faults.names import what_there_is
 
 START_S = 60.0
 """Time limit for a target to start its services. The system then has the same time to become steady."""
 CLEAN = frozenset({Outcome.DETECTED, Outcome.MASKED})
 """Outcomes of trials after which a system can be used again."""
+
+GROUP = "straybit.targets"
+
+
+def find_target(name: str) -> Target | Compose:
+    """Return the target that `name` stands for: a compose file, `MODULE:ATTR`, or an entry point in `GROUP`.
+
+    If it is a class, call it without arguments. Raises TargetError.
+    """
+    if name.endswith((".yaml", ".yml")):
+        return Compose(name)
+    installed = {entry.name: entry for entry in entry_points(group=GROUP)}
+    if ":" not in name and name not in installed:
+        there = f"; {what_there_is(name, installed, 'installed are')}" if installed else ""
+        raise TargetError(f"there is no target {name!r}{there}; give MODULE:ATTR, such as shop:Shop")
+    if str(Path.cwd()) not in sys.path:
+        sys.path.insert(0, str(Path.cwd()))  # as `python -m` does
+    try:
+        module, _, attribute = name.partition(":")
+        found = getattr(import_module(module), attribute) if attribute else installed[name].load()
+        target: Target | Compose = found() if isinstance(found, type) else found
+    except Exception as error:
+        raise TargetError(f"target {name!r} cannot be loaded: {type(error).__name__}: {error}") from error
+    if not isinstance(target, Compose) and not callable(getattr(target, "start", None)):
+        raise TargetError(f"target {name!r} has no method start(backend)")
+    return target
 
 
 @contextmanager
@@ -78,7 +108,7 @@ class ReusableSystem:
         self._golden = Guard(system).golden()
 
     def prove_clean(self) -> bool:
-        """Return whether nothing is wrong with the system, and nothing can be that no trial has seen.
+        """Return whether the system works, and no earlier trial can have left hidden damage.
 
         Damage found by a trial counts even if it is no longer visible, because a system may not implement `state`.
         A changed message that nobody noticed may do damage later, for which the next flip would be blamed.

@@ -57,7 +57,7 @@ class Collector:
         self._notices: list[Notice] = []
         self._whole: set[int] = set()
         self.deaf: set[str] = set()
-        """Those of the `unread` receivers that would have shown it, as of the last `all_felt`."""
+        """The `unread` receivers that report what they read, so they did not read the flip; set by `all_felt`."""
         self.receipts: tuple[Receipt, ...] = ()
         self.felt: dict[int, float] = {}
         self.answers: list[Answer] = []
@@ -65,7 +65,7 @@ class Collector:
         self.reread: tuple[Answer, ...] = ()
         """What they got when they read again, after the fault was removed."""
         self.is_doubtful = False
-        """Whether this trial may have caused damage again that clients found after an earlier one already."""
+        """Whether clients found damage that an earlier trial left, but that this trial may also have caused."""
         self._old: tuple[Answer, ...] = ()
         self._before: dict[tuple[str, str], bool] = {}
         self.suspects: tuple[str, ...] = ()
@@ -106,7 +106,7 @@ class Collector:
     def read_again(self) -> tuple[Answer, ...]:
         """Read again what was written, and return the answers that show damage.
 
-        Damage that clients found after an earlier trial already is set aside, unless this trial asked for the same.
+        Damage that was already found after an earlier trial is ignored, unless this trial used the same resource.
         """
         written = {answer.about for answer in self.answers}.union(*map(names_of, self.receipts))
         found = [self._stamped(answer, "") for answer in self._system.reread()]
@@ -125,11 +125,11 @@ class Collector:
 
     @property
     def hung(self) -> tuple[Answer, ...]:
-        """The same, if the client had to be killed."""
+        """The requests since the first flip whose client had to be killed."""
         return tuple(answer for answer in self._affected() if answer.hung)
 
     def _affected(self) -> list[Answer]:
-        """Return the answers of both kinds that came after the first flip was sent."""
+        """Return the answers from `drive` and `reread` that came after the first flip was sent."""
         sent = min((r.sent for r in self.receipts if r.sent is not None), default=math.inf)
         return [answer for answer in (*self.answers, *self.reread) if (answer.at or 0.0) >= sent]
 
@@ -184,7 +184,7 @@ class Collector:
         return len(self.felt) == len(self.receipts)
 
     def _feel(self, receipt: Receipt) -> bool:
-        """Record when the message was read. Return False if the receiver would have shown that and did not."""
+        """Record when the message was read. Return False if the receiver is known not to have read it."""
         if receipt.bytes and receipt.sent is None:  # any answer belongs to another request of the same name
             return True
         about = (receipt.proxy, receipt.identity)
@@ -235,8 +235,8 @@ class Collector:
     def _all_notices(self) -> tuple[list[Notice], frozenset[str]]:
         """Return what the system and its clients noticed during the trial, and the names of changed messages.
 
-        Clients, and systems that run one trial at a time, notice nothing but this trial's flips, whatever they call
-        them. So their notices are sure, unless they name a message that another flip has changed.
+        Clients, and systems that run one trial at a time, can only notice this trial's flips, under any name.
+        So their notices count for this trial, unless they name a message that another flip has changed.
         """
         if not self._is_over:
             self._notices += self._system.notices()

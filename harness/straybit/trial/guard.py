@@ -19,7 +19,7 @@ T = TypeVar("T")
 LIMIT_S = 30.0
 """Time limit for one call; a method that takes longer counts as hung."""
 ENDED_S = 1.0
-"""Time limit for the news that a service has ended to arrive; its clients may know first."""
+"""How long to wait for the backend to report that a service has ended; its clients may fail earlier."""
 
 
 _BUSY: WeakSet[System] = WeakSet()
@@ -134,7 +134,7 @@ class Guard(System):
     def _unless_ended(self, ask: Callable[[], T], otherwise: T) -> T:
         """Return what `ask` returns. If it raises because a service has just ended, return `otherwise`.
 
-        Few clients expect that, and a crash is an outcome.
+        Few clients handle a crashed service, and the crash is an outcome of the trial, not an error of the target.
         """
         try:
             return ask()

@@ -7,7 +7,7 @@ from contextlib import ExitStack, contextmanager, suppress
 
 from straybit.backends.stalls import stalled_for
 from straybit.journal import records
-from straybit.released.trials import accepts_cluster
+from straybit.released.clusters import accepts_cluster
 from straybit.target import QUIET_S, Answer, System
 from straybit.trial.budgets import budgets_with
 from straybit.trial.errors import InvalidTrial
@@ -187,7 +187,7 @@ class Phases:
         except NotSteadyError as error:
             course.missing, came_back = error.missing, error.came_back
         away = self._backend.away()
-        if away and self._seen.spread.silent:  # one that went during the last look may be known to be away now
+        if away and self._seen.spread.silent:  # a silent service may have been stopped during the last look
             self.look()
         course.sticky = bool(self._seen.spread.now)
         course.hung = self._silent()
@@ -335,8 +335,8 @@ class Phases:
         """Return why the machine may have hidden or caused what was seen, or an empty string if it cannot have.
 
         A service that ended by itself has crashed, however busy the machine was.
-        Damage that was seen counts all the same in a reference cluster, where no slow machine can cause it.
-        The servers of any other system may have taken each other for failed, and changed values because of that.
+        In a reference cluster, damage always counts, because a slow machine cannot cause it.
+        In any other system, servers may have marked each other as failed, and changed values because of that.
         """
         course = self._course
         is_proven = bool(self._seen.crashed()) or (self._system.is_own and self._is_damaged)
@@ -354,7 +354,7 @@ class Phases:
     def _excuse(self, *, came: bool) -> str:
         """Return why the machine may have caused a delay, or an empty string if it cannot have.
 
-        Busy processors explain only what `came` in the end.
+        `came` means that the awaited event happened, but late. Busy processors can only explain that case.
         """
         return self._host.excuse or (self._host.overload if came else "")
 

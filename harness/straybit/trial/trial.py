@@ -133,7 +133,7 @@ class Trial(Phases):
             self._check_outcome(self.record)
 
     def _expecting(self, record: records.Trial) -> records.Trial:
-        """Return the record with the expected outcome: its own if that was named."""
+        """Return the record with `expected` set: to its own outcome if the test named that, else to a named one."""
         if not self._expected:
             return record
         expected = record.outcome if record.outcome in self._expected else min(self._expected)
@@ -176,7 +176,7 @@ class Trial(Phases):
             raise InvalidTrial(self._say(f"INVALID: {why}"), self._course.replay)
 
     def _late(self, text: str, *, came: bool) -> None:
-        """Raise TrialFailed, or InvalidTrial if the host may have caused the delay of what `came` late or never."""
+        """Raise TrialFailed, or InvalidTrial if the host may have caused the delay; see `_excuse` for `came`."""
         if excuse := self._excuse(came=came):
             raise InvalidTrial(self._say(f"INVALID: {excuse}; {text}"), self._course.replay)
         self._fail(text)

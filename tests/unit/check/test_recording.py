@@ -2,8 +2,7 @@
 
 from check_samples import exchange, reply, sent
 
-from straybit.check.kinds import generalise, merge
-from straybit.check.recording import record
+from straybit.check.recording import generalise, merge, record
 
 
 def kinds(*runs):

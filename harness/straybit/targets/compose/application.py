@@ -25,7 +25,7 @@ from straybit.passwords import Secrets
 from straybit.targets.compose.image import proxy_image
 from straybit.targets.compose.links import ComposeLink, Model, connections_in, find_links, outside_hosts, settings_of
 from straybit.targets.compose.override import API, Override, build_override
-from straybit.targets.compose.proxies import Proxies
+from straybit.targets.compose.traffic import Proxies
 from straybit_faults.client import ProxyServer
 
 PROJECT = "com.docker.compose.project"
@@ -157,7 +157,7 @@ class Application:
         return links
 
     def _refuse(self, hosts: dict[str, str]) -> None:
-        """Raise EngineError unless all hosts may be damaged; each comes with the words that lead up to its name."""
+        """Raise EngineError unless all hosts may be damaged; the values say where each host was found."""
         if refused := [host for host in hosts if not self._permit.allows(host)]:
             options = " ".join(f"--may-damage {host}" for host in refused)
             raise EngineError(

@@ -15,8 +15,8 @@ from straybit.backends.stalls import HostWatch
 from straybit.check.logins import UNKNOWN
 from straybit.check.reading import TrafficReader
 from straybit.target import Exit
-from straybit.targets.compose.proxies import Proxies
 from straybit.targets.compose.services import ComposeServices
+from straybit.targets.compose.traffic import Proxies
 from straybit_faults.flip import FlipIdError
 from straybit_faults.names import what_there_is
 from straybit_faults.values import known_schemes

@@ -127,7 +127,7 @@ class ComposeSystem(System):
             self._services.revive()
         is_reset = False
         if not self._is_damaged():
-            with suppress(BackendError):  # the fault may have struck that service
+            with suppress(BackendError):  # the fault may have stopped that service
                 self._services.reset()
                 is_reset = self._is_settled
         answers = self._run()
