@@ -25,7 +25,7 @@ import msgspec
 from defects import Defect
 from noticed import Project, Runner
 
-REFERENCE = ("agreement", "alarms", "beliefs", "campaigns", "cluster", "control", "felt", "notices", "probe")
+REFERENCE = ("agreement", "alarms", "beliefs", "campaigns", "cluster", "control", "probe", "receivers")
 REFERENCE += ("restore", "restore_plan", "system", "traffic")
 STRAYBIT = Project(
     root=Path(__file__).parents[1],

@@ -76,7 +76,7 @@ class Clock:
             return tuple(workers.each(lambda call: call(), calls))
 
     @contextmanager
-    def often(self, look: Callable[[], None], every_s: float) -> Iterator[None]:
+    def often(self, look: Callable[[], object], every_s: float) -> Iterator[None]:
         """Call `look` every `every_s` seconds during the block, one at a time. Raises the first error at the end."""
         stop, workers = self.event(), self.workers(1, "straybit-often")
         errors: list[Exception] = []

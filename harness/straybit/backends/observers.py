@@ -39,15 +39,15 @@ class Observation(msgspec.Struct, frozen=True):
 class Follower:
     """Reads what was appended to each service's NDJSON log since the last call; a file may be created later.
 
-    With `news`, lines that exist already are skipped.
+    With `news`, what exists already is skipped, except for the last `tail_bytes` of each file.
     Lines of one file stay in order; an incomplete line is left for later.
     `gaps` counts, for each service, how often its log had been truncated, or could not be read.
     """
 
-    def __init__(self, files: Mapping[str, Path], *, news: bool = False) -> None:
+    def __init__(self, files: Mapping[str, Path], *, news: bool = False, tail_bytes: int = 0) -> None:
         self._files = dict(files)
         self.gaps: Counter[str] = Counter()
-        self._at = {service: _size(path) if news else 0 for service, path in files.items()}
+        self._at = {service: max(0, _size(path) - tail_bytes) if news else 0 for service, path in files.items()}
 
     def look(self) -> Iterator[Observation]:
         """Yield the new complete lines, service by service."""

@@ -27,9 +27,8 @@ from straybit.journal.result import RunResult, exit_code
 from straybit.report.terminal import print_verdict
 from straybit.report.write import write_reports
 from straybit.scenarios import find_scenario
-from straybit.scenarios.as_published import as_published
-from straybit.scenarios.perform import perform
-from straybit.scenarios.slow_motion import perform_attempts
+from straybit.scenarios.perform import perform, perform_attempts
+from straybit.scenarios.scenario import as_published
 from straybit.targets.reference.backends import open_backend
 from straybit.targets.reference.settings import Settings, sizes_of
 from straybit.trial.budgets import options_of

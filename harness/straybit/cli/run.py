@@ -13,7 +13,7 @@ from straybit.cli._settings import as_settings, defences_option, run_options, si
 from straybit.journal.head import command_line, run_id
 from straybit.journal.result import exit_code
 from straybit.scenarios import Scenario, load_scenario
-from straybit.scenarios.slow_motion import perform_attempts
+from straybit.scenarios.perform import perform_attempts
 from straybit.targets.reference.backends import open_backend
 from straybit.targets.reference.settings import Settings, defences_word
 from straybit_nodes.topology import Topology

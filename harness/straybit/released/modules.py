@@ -48,6 +48,7 @@ MOVED = {
 RENAMED = {
     # 0.1
     "straybit.backends.nursery.NurseryError": "ForkServerError",
+    "straybit.clients.S3Like": "S3",
     "straybit.control.Sample": "MetricSample",
     "straybit.control.Frames": "ReceivedFrames",
     "straybit.ledger.Digest": "ValueDigest",

@@ -8,6 +8,8 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
+import msgspec
+
 from straybit.backends import BackendError
 from straybit.backends.signals import interruption
 from straybit.journal import records
@@ -28,6 +30,11 @@ DEBUG = "STRAYBIT_DEBUG"
 
 _EXPECTED_ERRORS = (BackendError, ControlError, ProxyError, OSError)
 """Errors whose messages are written for users."""
+PACES = {1.0: "at full speed", 2.0: "at half speed", 4.0: "at a quarter of the speed"}
+"""Speeds of the first try and of two more in slow motion, in which a stall of the host matters less.
+
+A host that stalls every time is unsuitable for measurements.
+"""
 
 
 def perform(
@@ -93,6 +100,46 @@ def perform(
             write_reports(folder)
         raise
     return write_reports(folder)
+
+
+def perform_attempts(
+    scenario: Scenario,
+    settings: Settings,
+    backend: ClusterBackend,
+    folder: Path,
+    *,
+    command: str = "",
+    progress: Callable[[str], None] = lambda _: None,
+    say: Callable[[str], None] = lambda _: None,
+) -> RunResult:
+    """Play as `perform` does. A run on a stalled host proves nothing: say so and repeat it slower, at most twice.
+
+    The last attempt's files are in `folder`, those of earlier attempts in `folder/try-N`. The last log names them.
+    Raises what `perform` raises.
+    """
+    earlier: list[records.LogLine] = []
+    paces = [*PACES]
+    for number, pace in enumerate(paces, 1):
+        existing = set(folder.iterdir()) if folder.is_dir() else set()
+        slowed = msgspec.structs.replace(settings, pace=settings.pace * pace)
+        result = perform(scenario, slowed, backend, folder, command=command, progress=progress, before=earlier)
+        why = result.host
+        if not why or number == len(paces):
+            break
+        name, repeated = f"try-{number}", f"repeated {PACES[paces[number]]}"
+        _set_aside(folder, existing, name)
+        what = f"{name} proved nothing, and was {repeated}: {why}"
+        earlier.append(records.LogLine(at_s=0.0, service="host", what=what))
+        say(f"{scenario.name}: no verdict, {why}; {repeated}; that attempt is kept in {folder / name}")
+    return result
+
+
+def _set_aside(folder: Path, existing: set[Path], name: str) -> None:
+    """Move the files of an attempt, all but the `existing` ones, into the subfolder `name`."""
+    left = [path for path in folder.iterdir() if path not in existing]
+    (folder / name).mkdir()
+    for path in left:
+        path.rename(folder / name / path.name)
 
 
 @contextmanager

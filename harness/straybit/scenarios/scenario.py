@@ -6,7 +6,9 @@ from collections.abc import Callable, Iterable
 
 import msgspec
 
-from straybit.journal.records import Table
+from straybit.journal.records import Expectation, Table
+from straybit.journal.result import RunResult
+from straybit.outcome import Outcome
 from straybit.scenarios.run import Run
 from straybit_nodes.topology import Topology
 
@@ -39,6 +41,24 @@ def comparison_table(incident: str, rows: Iterable[tuple[str, bool]]) -> Table:
     """Return the table `COMPARISON`. Each row says what happened in the incident, and whether the run repeated it."""
     cells = tuple((text, "yes" if repeated else "no") for text, repeated in rows)
     return Table(name=COMPARISON, columns=(f"in {incident}", "in this run"), rows=cells)
+
+
+def as_published(result: RunResult) -> Expectation:
+    """Return whether an undefended cluster failed as published: every row of the comparison must have come true.
+
+    The answer is also no if the run has a reason for having no verdict, or any INVALID trial, controls included.
+    The detail names what went differently.
+    """
+    rows = [row for table in result.tables if table.name == COMPARISON for row in table.rows]
+    wrong = [f"not met: {row[0]}" for row in rows if row[-1] != "yes"]
+    wrong += result.reasons
+    wrong += [f"trial {trial.id} is INVALID" for trial in result.trials if trial.outcome is Outcome.INVALID]
+    defences = ", ".join(result.defences) or "none"
+    return Expectation(
+        text=f"{result.scenario} with defences {defences} fails as in 2008",
+        met=bool(rows) and not wrong,
+        detail="; ".join(wrong) or f"{len(rows)} of {len(rows)} steps match",
+    )
 
 
 def scenario(

@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from straybit.workload.ledger import Ledger
-from straybit.workload.s3_clients import Reply, S3Like
+from straybit.workload.s3_clients import S3, Reply
 
 BUCKET = "straybit"
 """The bucket to which a scenario's workload writes."""
@@ -22,7 +22,7 @@ class Stored(msgspec.Struct, frozen=True):
 class LedgerClient:
     """Writes and reads objects of `bucket` through `s3`, and checks them against `ledger`. Thread-safe if both are."""
 
-    def __init__(self, s3: S3Like, ledger: Ledger, *, bucket: str = BUCKET) -> None:
+    def __init__(self, s3: S3, ledger: Ledger, *, bucket: str = BUCKET) -> None:
         self._s3 = s3
         self._ledger = ledger
         self._bucket = bucket

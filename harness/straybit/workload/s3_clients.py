@@ -14,7 +14,7 @@ import functools
 import hashlib
 import threading
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any
 
 import msgspec
 
@@ -86,26 +86,11 @@ class Reply(msgspec.Struct, frozen=True):
         return not (self.status or self.noticed_by)
 
 
-class S3Like(Protocol):
-    """The client that a workload needs. Its methods raise no exception for errors of the server or the network."""
-
-    def create_bucket(self, bucket: str) -> Reply:
-        """Create a bucket; it is no error if it exists."""
-
-    def put(self, bucket: str, key: str, body: bytes) -> Reply:
-        """PUT an object."""
-
-    def get(self, bucket: str, key: str) -> Reply:
-        """GET an object completely."""
-
-    def close(self) -> None:
-        """Close connections."""
-
-
 class S3:
     """One boto3 client in one mode against one endpoint; safe to use from several threads.
 
     It waits up to `deadline_s` for a connection, and again for bytes. It signs with `keys`, access and secret key.
+    Its methods raise no exception for errors of the server or the network.
     `answer` replaces the network where there is none; its exceptions count as errors of the network.
     """
 

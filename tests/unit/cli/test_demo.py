@@ -58,7 +58,7 @@ def play(tmp_path, monkeypatch, capsys):
             more = more() if callable(more) else more
             return told(folder, settings, *as_published(settings), *more, name=scenario.name)
 
-        monkeypatch.setattr("straybit.scenarios.slow_motion.perform", perform)
+        monkeypatch.setattr("straybit.scenarios.perform.perform", perform)
         monkeypatch.setattr(demo, "open_backend", lambda _: nullcontext())
         monkeypatch.setattr(sys, "argv", ["straybit", "demo", "--out", str(tmp_path / "out")])
         with pytest.raises(SystemExit) as ended:

@@ -11,7 +11,7 @@ from straybit.journal.result import fold
 from straybit.outcome import Outcome
 from straybit.scenarios.june_2008.judge import Seen, comparison, expectations, false_alarms, modes, trials
 from straybit.scenarios.june_2008.plan import june_plan
-from straybit.targets.reference.felt import request_felt
+from straybit.targets.reference.receivers import request_felt
 from straybit.trial.budgets import budgets_with
 from straybit.workload.checked_client import Stored
 from straybit.workload.s3_clients import MODES, Reply

@@ -7,6 +7,7 @@ import msgspec
 import pytest
 
 from straybit.backends.clock import LIVE
+from straybit.backends.observers import Follower, Observation, Observers
 from straybit.journal.records import Alarm, Error, FalseAlarm
 from straybit.scenarios.june_2008 import play as june_2008
 from straybit.scenarios.june_2008.plan import june_plan
@@ -199,18 +200,18 @@ def test_recovery_counts_from_when_the_balancer_was_taken_out(plan, monkeypatch,
     assert ["lb-1 does not answer" in record.what for record in run.told] == [True] * (late_s is None)
 
 
-def test_lines_that_were_just_written_are_judged_too(plan):
+def test_lines_that_were_just_written_are_judged_too(plan, tmp_path):
     """The services' logs are read to the end, and the host's excuse is kept."""
-    run, lines = FakeRun(), {}
-    observers = SimpleNamespace(
-        catch_up=lambda: lines.update(refused=["a refusal"]), seen=lambda kind: lines.get(kind, [])
-    )
+    run, log = FakeRun(), tmp_path / "lb-1.ndjson"
+    observers = Observers(Follower({"lb-1": log}))
+    log.write_text('{"t": 1.0, "event": "refused"}\n')
+    refusal = Observation(1.0, "lb-1", "refused", {})
     run.cluster, run.started = SimpleNamespace(observers=observers, proxy=FakeRun.cluster.proxy), 100.0
     monitor = SimpleNamespace(alarms=[], errors=[])
     for excuse in ("", "the machine stalled for 0.4 s"):
         june = June(run, plan)
         june.collect(monitor, SimpleNamespace(excuse=excuse))
-        assert (june.seen.lines, june.seen.excuse, june.seen.started) == (["a refusal"], excuse, 100.0)
+        assert (june.seen.lines, june.seen.excuse, june.seen.started) == ([refusal], excuse, 100.0)
 
 
 def test_what_the_monitor_tripped_over_is_on_record(plan):

@@ -10,7 +10,7 @@ from straybit.journal.records import Error, RunEnded, Trial
 from straybit.outcome import Outcome
 from straybit.report.write import load_result, write_reports
 from straybit.scenarios import Scenario
-from straybit.scenarios.slow_motion import PACES, perform_attempts
+from straybit.scenarios.perform import PACES, perform_attempts
 from straybit.targets.reference.settings import Settings
 
 SCENARIO = Scenario(name="mine", title="mine", incident="", plan=lambda *_: (), play=lambda _: None)
@@ -36,7 +36,7 @@ def play(tmp_path, monkeypatch):
             write_reports(folder)
             return load_result(folder)
 
-        monkeypatch.setattr("straybit.scenarios.slow_motion.perform", perform)
+        monkeypatch.setattr("straybit.scenarios.perform.perform", perform)
         said = []
         return perform_attempts(SCENARIO, Settings(), None, tmp_path / "run", say=said.append), said
 

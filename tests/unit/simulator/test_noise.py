@@ -3,7 +3,7 @@
 import pytest
 
 from straybit.backends import BackendError
-from straybit.backends.virtual.network_noise import FAIR, Noise
+from straybit.backends.virtual.network import FAIR, Noise
 from straybit.targets.reference.probe import wait_steady
 from straybit.targets.reference.virtual.backend import SimBackend
 from straybit_nodes.defences import GROUPS

@@ -6,7 +6,7 @@ import pytest
 
 from straybit.backends.observers import Observation
 from straybit.targets.reference.control import Frame
-from straybit.targets.reference.felt import felt, request_felt
+from straybit.targets.reference.receivers import felt, request_felt
 
 
 def receipt(sent=10.0):

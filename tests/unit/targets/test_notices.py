@@ -1,7 +1,7 @@
 """Notices in the logs of reference nodes."""
 
 from straybit.backends.observers import Observation
-from straybit.targets.reference.notices import notice_of
+from straybit.targets.reference.receivers import notice_of
 
 
 def test_a_notice_is_sure_only_if_the_caller_says_so():

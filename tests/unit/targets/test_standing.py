@@ -15,8 +15,7 @@ from straybit.targets.reference.settings import Settings
 from straybit.targets.reference.standing import keeper
 from straybit.targets.reference.standing.cluster_file import Card, NoClusterError, read_card, write_card
 from straybit.targets.reference.standing.keeper import Door
-from straybit.targets.reference.standing.remote import Remote, ask, end
-from straybit.targets.reference.standing.start import start
+from straybit.targets.reference.standing.remote import Remote, ask, end, start
 from straybit.targets.reference.standing.status import read_alarms
 from straybit_nodes.topology import Topology
 

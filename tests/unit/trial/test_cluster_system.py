@@ -53,7 +53,7 @@ def test_a_notice_is_reported_once(cluster, system):
     ]
     assert isinstance(told[0], Notice)
     assert [*system.notices()] == []
-    cluster.observers.catch_up = lambda: cluster.log("refused", defence="gossip-crc", crc=9)
+    cluster.log("refused", defence="gossip-crc", crc=9)
     assert [notice.by for notice in system.notices()] == ["gossip-crc"]  # a line that was just written counts
 
 

@@ -170,9 +170,7 @@ class Containers(Lives):
 
     def kill(self, name: str) -> None:
         """See Services.kill."""
-        id = self._ask_to_end(name)
-        with suppress(EngineError):  # if it is not gone already, the wait below fails
-            self._engine.ask(lambda api: api.kill(id, "SIGKILL"), f"{name} cannot be killed")
+        self._signal(name, "SIGKILL")
         self._await_gone(name)
 
     def pause(self, name: str) -> None:
@@ -186,7 +184,7 @@ class Containers(Lives):
 
     def unpause(self, name: str) -> None:
         """See Services.unpause."""
-        self._engine.ask(lambda api: api.unpause(self._containers[name]), f"{name} cannot go on")
+        self._engine.ask(lambda api: api.unpause(self._containers[name]), f"{name} cannot be resumed")
         self.set_paused(name, False)
 
     def terminate(self, name: str) -> None:
@@ -216,6 +214,12 @@ class Containers(Lives):
         """See Services.pid. The id belongs to the engine's machine."""
         return int(self.inspect(name)["State"]["Pid"])
 
+    def _signal(self, name: str, signal_name: str) -> None:
+        """Send a signal that ends a container. The caller waits for the exit, and so notices if this has failed."""
+        id = self._ask_to_end(name)
+        with suppress(EngineError):  # it may have ended already
+            self._engine.ask(lambda api: api.kill(id, signal_name), f"{name} cannot be sent {signal_name}")
+
     def _ask_to_end(self, name: str) -> str:
         if self.ending(name):  # a paused process does not handle signals
             self.unpause(name)
@@ -234,7 +238,7 @@ class Containers(Lives):
     def inspect(self, name: str) -> dict[str, Any]:
         """Return all that the engine knows about a container."""
         id = self._containers[name]
-        return self._engine.ask(lambda api: api.inspect_container(id), f"{name} cannot be looked at")
+        return self._engine.ask(lambda api: api.inspect_container(id), f"{name} cannot be inspected")
 
 
 def _status(code: str | int) -> int:

@@ -114,10 +114,7 @@ class July:
             finally:
                 over.update(trial.flips)
 
-        def look() -> None:
-            trial.look()
-
-        with self.run.cluster.clock.often(look, LOOK_EVERY_S):
+        with self.run.cluster.clock.often(trial.look, LOOK_EVERY_S):
             in_time, *_ = self.run.together(watch, *(partial(self.chase, flip, over) for flip in trial.flips))
         return in_time and trial.wait_delivered(self.flips_s)
 

@@ -12,7 +12,7 @@ from straybit.journal.records import Detection, Local, TrialKind
 from straybit.outcome import Evidence, Outcome
 from straybit.scenarios.june_2008.plan import JunePlan, PlannedWrite
 from straybit.scenarios.scenario import comparison_table
-from straybit.targets.reference.felt import identity, request_felt
+from straybit.targets.reference.receivers import identity, request_felt
 from straybit.trial.record import Course, trial_record
 from straybit.workload.checked_client import Stored
 from straybit.workload.ledger import digest

@@ -117,7 +117,6 @@ class June:
     def collect(self, monitor: BadDigestMonitor, host: HostWatch) -> None:
         """Add what the proxy, the services' logs, the monitor and the watch on the host have seen."""
         proxy, observers = self.run.cluster.proxy, self.run.cluster.observers
-        observers.catch_up()
         self.seen.receipts = [one for link in self.links for one in proxy.receipts(link) if one.toxic == TOXIC]
         self.seen.lines = [line for kind in ("refused", "request") for line in observers.seen(kind)]
         self.seen.alarms, self.seen.blind = monitor.alarms, monitor.errors

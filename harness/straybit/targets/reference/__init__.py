@@ -1,4 +1,4 @@
-"""The reference cluster: the storage and gossip nodes of 2008, and what can be asked of them."""
+"""The reference cluster: the storage and gossip nodes of 2008, and the code that runs and observes them."""
 
 from straybit_nodes.topology import Topology
 

@@ -10,7 +10,7 @@ from pkgutil import resolve_name
 from typing import Any, Self
 
 from straybit.backends import BackendError
-from straybit.backends.clock import Clock
+from straybit.backends.clock import LIVE, Clock
 from straybit.backends.threads import HeldBack
 from straybit.targets.reference.cluster import Cluster, Spec
 from straybit.targets.reference.control import ControlError
@@ -30,7 +30,7 @@ class ClusterBackend(ABC):
 
     name: str
     """The name for the option `--backend`."""
-    clock: Clock
+    clock: Clock = LIVE
     """The source of time, clients and concurrency for its clusters."""
     start_s = 30.0
     """Time limit for a whole cluster to start; a busy machine needs many times as long as an idle one."""

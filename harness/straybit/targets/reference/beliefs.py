@@ -13,6 +13,8 @@ from ipaddress import IPv4Address
 
 import msgspec
 
+from straybit.target import State
+
 
 class Entry(msgspec.Struct, frozen=True):
     """What one member believes about another; numbers are encoded as on the wire."""
@@ -100,6 +102,14 @@ def wrong_values(
     Fetch the views before asking the owners. Otherwise, a fresh heartbeat looks wrong.
     """
     return tuple(sorted(_wrong(views, said, outdated)))
+
+
+def wrong_state(holders: Iterable[str], values: Iterable[Wrong], *, silent: Iterable[str]) -> State:
+    """Return the wrong values of each holder as its facts, and None for the holders that do not answer."""
+    state: dict[str, dict[str, object]] = {name: {} for name in holders}
+    for wrong in values:
+        state[wrong.holder][wrong.fact] = wrong.description
+    return {**state, **dict.fromkeys(silent)}
 
 
 def disagreements(holder: str, view: Beliefs, said: Mapping[str, Originated]) -> tuple[str, ...]:

@@ -17,11 +17,10 @@ from straybit.targets.reference.cluster import Spec
 from straybit.targets.reference.clusters import Clusters, Wanted
 from straybit.targets.reference.control import ControlError
 from straybit.targets.reference.settings import defences_word
-from straybit.targets.reference.stepped.members import Members
 from straybit.targets.reference.stepped.on_cluster import ClusterMembers
 from straybit.targets.reference.stepped.on_cores import CoreMembers
 from straybit.targets.reference.stepped.script import STEPPED
-from straybit.targets.reference.stepped.system import SteppedSystem
+from straybit.targets.reference.stepped.system import Members, SteppedSystem
 from straybit.targets.reference.system import ClusterSystem
 from straybit.trial.errors import TargetError
 from straybit.trial.flips import check_link

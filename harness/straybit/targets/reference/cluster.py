@@ -23,7 +23,7 @@ from straybit.targets.reference.beliefs import Oracle, Originated, Wrong, disagr
 from straybit.targets.reference.control import Control, ControlError, View
 from straybit.targets.reference.host_faults import HostFault, HostReceipt, StorageFault, struck
 from straybit.targets.reference.network_toxics import Shown, network_toxic
-from straybit.workload.s3_clients import MODES, S3, S3Like
+from straybit.workload.s3_clients import MODES, S3
 from straybit_faults.client import ProxyError, ProxyServer, Stream
 from straybit_faults.flip import FlipIdError
 from straybit_faults.names import what_there_is
@@ -189,7 +189,7 @@ class Cluster(ClusterMethods):
             raise ValueError(f"{balancer!r} is no balancer of this cluster; it has {names}")
         return self._endpoints[balancer]
 
-    def s3(self, balancer: str, mode: str = "today-default") -> S3Like:
+    def s3(self, balancer: str, mode: str = "today-default") -> S3:
         """Return a new S3 client for a balancer, with the timeout of the cluster's rules. Raises ValueError."""
         url, deadline_s = self.endpoint(balancer), self.spec.rules.deadline_s
         return S3(url, MODES[mode], deadline_s=deadline_s, keys=self.spec.keys, answer=self.clock.transport(deadline_s))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import secrets
 import time
 from collections.abc import Callable, Mapping
-from contextlib import closing, suppress
+from contextlib import closing
 from pathlib import Path
 from shutil import rmtree
 
@@ -19,7 +19,7 @@ from straybit.backends.containers.subnets import free_nets
 from straybit.backends.threads import Workers
 from straybit.target import Exit
 from straybit.targets.reference.control import Control
-from straybit.targets.reference.readiness import await_held
+from straybit.targets.reference.readiness import resume_restarted
 from straybit_nodes.contained import BACK, CONTROL, FRONT
 
 LOGS_S = 3.0
@@ -90,8 +90,7 @@ class ClusterContainers(Containers):
         control = self.controls[name]
         control.move((control.address[0], self.port(name, CONTROL)))
         self._follow_log(name)
-        await_held(control, self, budget_s=RESTART_S)
-        control.resume()
+        resume_restarted(control, self, budget_s=RESTART_S)
 
     def end(self) -> None:
         """See Services.end. Stops `ENDING` containers at a time, and gives their logs time to arrive."""
@@ -101,9 +100,7 @@ class ClusterContainers(Containers):
 
         def stop(name: str) -> None:
             try:
-                id = self._ask_to_end(name)
-                with suppress(EngineError):  # if it is not gone already, the wait below fails
-                    self._engine.ask(lambda api: api.kill(id, "SIGTERM"), f"{name} cannot be told to end")
+                self._signal(name, "SIGTERM")
                 if not self.wait([name], GRACE_S):
                     self.kill(name)
             except BackendError as error:

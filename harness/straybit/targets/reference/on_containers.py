@@ -10,7 +10,6 @@ from pathlib import Path
 import msgspec
 
 from straybit.backends import BackendError, clean_up_on_error
-from straybit.backends.clock import LIVE
 from straybit.backends.containers.engine import Engine, compose_version, find_engine
 from straybit.backends.containers.guardian import Guardian
 from straybit.backends.containers.images import require_images
@@ -40,7 +39,6 @@ class DockerBackend(ClusterBackend):
     """
 
     name = "docker"
-    clock = LIVE
     start_s = 60.0
 
     def __init__(self) -> None:

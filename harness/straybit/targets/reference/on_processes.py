@@ -8,14 +8,13 @@ from functools import partial
 from pathlib import Path
 
 from straybit.backends import clean_up_on_error
-from straybit.backends.clock import LIVE
 from straybit.backends.processes.fork_server import ForkServer
 from straybit.backends.processes.host import ProcessHost
 from straybit.backends.processes.processes import HOST
 from straybit.targets.reference.backends import ClusterBackend
 from straybit.targets.reference.cluster import Cluster, Spec
 from straybit.targets.reference.control import Control
-from straybit.targets.reference.readiness import await_held, make_ready
+from straybit.targets.reference.readiness import make_ready, resume_restarted
 from straybit.targets.reference.wiring import configs, ports_needed, share_out
 
 RESTART_S = 10.0
@@ -29,7 +28,6 @@ class ProcessBackend(ClusterBackend):
     """
 
     name = "process"
-    clock = LIVE
 
     def __init__(self) -> None:
         super().__init__()
@@ -54,7 +52,8 @@ class ProcessBackend(ClusterBackend):
             host.proxy.populate(wiring.proxies())
             for name, config in configs(spec, wiring, token=token, data=host.data, logs=host.logs).items():
                 Path(config.data_dir).mkdir(parents=True, exist_ok=True)
-                host.fork(name, f"{PROGRAMS[-1]}:node", config, ready=partial(_resume, controls[name], host))
+                resume = partial(resume_restarted, controls[name], host, budget_s=RESTART_S)
+                host.fork(name, f"{PROGRAMS[-1]}:node", config, ready=resume)
             make_ready(cluster, host, budget_s=self.start_s)
         return cluster
 
@@ -71,8 +70,3 @@ class ProcessBackend(ClusterBackend):
                 self._release()
                 self._fork_server = ForkServer(PROGRAMS)
             return self._fork_server
-
-
-def _resume(control: Control, host: ProcessHost) -> None:
-    await_held(control, host, budget_s=RESTART_S)
-    control.resume()

@@ -9,7 +9,7 @@ from collections.abc import Collection
 from straybit.targets.reference.cluster import Cluster
 from straybit.trial.steady import EVERY_S, PROBES, Steady, await_steady
 from straybit.workload.ledger import payload
-from straybit.workload.s3_clients import Reply, S3Like
+from straybit.workload.s3_clients import S3, Reply
 
 BUCKET = "straybit-steady"
 BODY_BYTES = 64
@@ -49,7 +49,7 @@ def probe_steady(
 class _Prober:
     """Writes a new value through one balancer and reads it back."""
 
-    def __init__(self, balancer: str, s3: S3Like) -> None:
+    def __init__(self, balancer: str, s3: S3) -> None:
         self._balancer = balancer
         self._s3 = s3
         self._numbers = itertools.count()

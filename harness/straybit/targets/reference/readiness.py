@@ -21,6 +21,12 @@ def await_held(control: Control, watched: Watched, *, budget_s: float, every_s: 
     await_call(look, control.name, watched, budget_s, every_s, NodeSilentError)
 
 
+def resume_restarted(control: Control, watched: Watched, *, budget_s: float) -> None:
+    """Wait for a service that was started again, and let it run. Raises BackendError and ControlError."""
+    await_held(control, watched, budget_s=budget_s)
+    control.resume()
+
+
 def await_agreement(cluster: Cluster, *, budget_s: float) -> None:
     """Return when every view lists every member as that member describes itself. Raises BackendError."""
     lines = await_nothing_wrong(cluster.disagreements, cluster.clock, budget_s, give_up=cluster.exits, every_s=POLL_S)

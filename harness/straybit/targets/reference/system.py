@@ -10,16 +10,15 @@ from contextlib import suppress
 from copy import copy
 from functools import partial
 
-from straybit.backends.observers import Observation
 from straybit.outcome import LUCK
 from straybit.released.traffic import today
 from straybit.target import Answer, Notice, State, Step, System
+from straybit.targets.reference.beliefs import wrong_state
 from straybit.targets.reference.cluster import Cluster
 from straybit.targets.reference.control import ControlError, NodeSilentError, View
-from straybit.targets.reference.felt import felt, request_felt
 from straybit.targets.reference.host_faults import BitRot, HostReceipt
-from straybit.targets.reference.notices import notice_of
 from straybit.targets.reference.probe import probe_steady
+from straybit.targets.reference.receivers import felt, notice_of, request_felt
 from straybit.targets.reference.settings import Settings
 from straybit.targets.reference.traffic import Traffic, traffic_for
 from straybit.trial.attribution import receiver_of
@@ -127,21 +126,19 @@ class ClusterSystem(System):
     def state(self) -> State:
         """Return the values that a member holds and their owners never announced: none while nothing is wrong."""
         views = self._cluster.views()
-        state: dict[str, dict[str, object]] = {service.name: {} for service in self._cluster.topology.services()}
-        for wrong in self._cluster.wrong(views):
-            state[wrong.holder][wrong.fact] = wrong.description
-        return {**state, **{name: None for name, view in views.items() if isinstance(view, NodeSilentError)}}
+        silent = [name for name, view in views.items() if isinstance(view, NodeSilentError)]
+        return wrong_state(self.golden(), self._cluster.wrong(views), silent=silent)
 
     def notices(self) -> Iterable[Notice]:
         """Return what nodes rejected or could not parse, according to their logs."""
-        new = self._read_logs(self._first_unread)
+        new = self._cluster.observers.seen(since=self._first_unread)
         self._first_unread += len(new)
         return [notice for line in new if (notice := notice_of(line)) is not None]
 
     def felt(self, receipt: Receipt) -> float | None:
         """Return when the receiver read the message. Every member lists the gossip frames that it has read."""
         if self._wires.get(receipt.proxy) == "http1":
-            return request_felt(receipt, self._read_logs(self._first_line))
+            return request_felt(receipt, self._cluster.observers.seen(since=self._first_line))
         name = receiver_of(receipt)
         with suppress(ControlError):
             frames = self._cluster.control(name).frames(self._frames.get(name, 0)).frames
@@ -169,10 +166,6 @@ class ClusterSystem(System):
         for service in self._cluster.topology.services():
             self._cluster.restart(service.name)
             yield None
-
-    def _read_logs(self, since: int) -> list[Observation]:
-        self._cluster.observers.catch_up()
-        return self._cluster.observers.seen(since=since)
 
     def _next_frame(self, name: str) -> int:
         try:

@@ -34,13 +34,17 @@ class Wiring(msgspec.Struct, frozen=True):
     services: dict[str, Ports]
     links: dict[str, int]
 
+    def routes(self) -> dict[int, tuple[str, str, int]]:
+        """Return the name of each link, its wire and the port of its callee, by the port that its caller dials."""
+        return {
+            self.links[link.name]: (link.name, link.wire, self.services[link.callee].for_role(link.role))
+            for link in self.topology.links()
+        }
+
     def proxies(self) -> list[NewProxy]:
         """Return the proxy of each link, in the form that `populate` expects."""
-        proxies = []
-        for link in self.topology.links():
-            listen, upstream = self.links[link.name], self.services[link.callee].for_role(link.role)
-            proxies.append(NewProxy(link.name, f"{HOST}:{listen}", f"{HOST}:{upstream}", link.wire))
-        return proxies
+        routes = self.routes().items()
+        return [NewProxy(name, f"{HOST}:{port}", f"{HOST}:{callee}", wire) for port, (name, wire, callee) in routes]
 
     def endpoints(self) -> dict[str, str]:
         """Return the URL of each balancer for clients, which leads through the proxy."""

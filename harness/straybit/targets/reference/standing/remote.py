@@ -1,9 +1,11 @@
-"""Use a standing cluster from another process, as a `Cluster` whose services are controlled through the keeper."""
+"""Start, use and stop a standing cluster from another process, through its keeper."""
 
 from __future__ import annotations
 
 import itertools
 import socket
+import subprocess
+import sys
 import time
 from collections.abc import Mapping
 from pathlib import Path
@@ -16,6 +18,7 @@ from straybit.backends.observers import Follower, Observers
 from straybit.target import Exit
 from straybit.targets.reference.cluster import Cluster, Spec
 from straybit.targets.reference.control import Control
+from straybit.targets.reference.settings import Settings
 from straybit.targets.reference.standing.cluster_file import Card, NoClusterError, read_card, remove_card
 from straybit.targets.reference.system import ClusterSystem
 from straybit_faults.client import ProxyServer
@@ -66,6 +69,48 @@ def ask(card: Card, call: str, *names: str) -> Any:  # noqa: ANN401 - depends on
     if answer.error:
         raise BackendError(answer.error)
     return answer.result
+
+
+def start(wanted: Settings, folder: Path) -> Card:
+    """Run a keeper in a new session, and wait for its cluster. Raises BackendError, also if `folder` has one."""
+    folder = folder.resolve()
+    _prepare_folder(folder)
+    with (folder / "keeper.err").open("ab") as errors:
+        keeper = subprocess.Popen(
+            [sys.executable, "-P", "-m", "straybit.targets.reference.standing.keeper", str(folder)],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=errors,
+            start_new_session=True,
+        )
+    assert keeper.stdin is not None
+    assert keeper.stdout is not None
+    try:
+        with keeper.stdin, keeper.stdout:
+            keeper.stdin.write(msgspec.json.encode(wanted))
+            keeper.stdin.close()
+            said = keeper.stdout.readline().decode().strip()
+    except KeyboardInterrupt:
+        keeper.terminate()
+        keeper.wait()
+        raise
+    if said != "ready":
+        raise BackendError(said or f"the keeper exited without a message; see {folder / 'keeper.err'}")
+    return read_card(folder)
+
+
+def _prepare_folder(folder: Path) -> None:
+    try:
+        folder.mkdir(parents=True, exist_ok=True)
+    except OSError as error:
+        raise BackendError(f"{folder} cannot be made: {error.strerror}; name another folder with --cluster") from None
+    try:
+        ask(read_card(folder), "exits")
+    except NoClusterError:
+        remove_card(folder)
+        return
+    why = f"a cluster is already running in {folder}"
+    raise BackendError(f"{why}; `straybit cluster down` stops it, --cluster names another folder")
 
 
 def end(folder: Path) -> Card:

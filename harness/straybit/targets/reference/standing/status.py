@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import time
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping
-from contextlib import suppress
+from collections.abc import Iterable
 from functools import partial
 from pathlib import Path
-from typing import Any
 
 import msgspec
 
+from straybit.backends.observers import Follower, Observers
 from straybit.targets.reference.alarms import BadDigestMonitor
 from straybit.targets.reference.cluster import Cluster
 from straybit.targets.reference.control import ControlError, View
@@ -81,11 +80,10 @@ def read_status(cluster: Cluster) -> Status:
 def read_alarms(logs: Path, services: Iterable[str], now: float) -> tuple[RaisedAlarm, ...]:
     """Return the alarms at the end of the logs, one per name and culprit. `now` is on the monotonic clock."""
     found: dict[tuple[str, str], dict[str, float]] = {}
-    for service in services:
-        for line in _tail(logs / f"{service}.ndjson"):
-            if line.get("event") == "alarm":
-                key = str(line.get("defence")), str(line.get("culprit"))
-                found.setdefault(key, {})[service] = float(line.get("t", 0.0))
+    files = {service: logs / f"{service}.ndjson" for service in services}
+    for line in Observers(Follower(files, news=True, tail_bytes=TAIL_BYTES)).seen("alarm"):
+        key = str(line.fields.get("defence")), str(line.fields.get("culprit"))
+        found.setdefault(key, {})[line.source] = line.t
     return tuple(
         RaisedAlarm(name=name, culprit=culprit, by=tuple(sorted(by)), ago_s=round(now - max(by.values()), 1))
         for (name, culprit), by in sorted(found.items())
@@ -103,18 +101,3 @@ def _node(service: Service, view: View | ControlError | None, wrong: int) -> Nod
     if not isinstance(view, View):
         return status(state="out of service" if view is None else "silent")
     return status(state=view.state, knows=len(view.entries), marked=view.marked, queued=view.queued, wrong=wrong)
-
-
-_FIELDS = msgspec.json.Decoder(dict[str, Any])
-
-
-def _tail(path: Path) -> Iterator[Mapping[str, Any]]:
-    try:
-        with path.open("rb") as file:
-            file.seek(max(0, path.stat().st_size - TAIL_BYTES))
-            lines = file.read().split(b"\n")
-    except OSError:
-        return
-    for line in lines:
-        with suppress(msgspec.DecodeError):
-            yield _FIELDS.decode(line)

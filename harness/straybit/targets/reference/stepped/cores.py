@@ -21,7 +21,7 @@ import msgspec
 from straybit.backends.observers import Observation
 from straybit.backends.virtual.line import VirtualLine
 from straybit.backends.virtual.loop import ScheduledCall, VirtualLoop
-from straybit.backends.virtual.network_noise import FAIR
+from straybit.backends.virtual.network import FAIR
 from straybit.backends.virtual.proxies import VirtualProxies
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction

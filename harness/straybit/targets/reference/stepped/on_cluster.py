@@ -15,8 +15,7 @@ from straybit.target import Notice
 from straybit.targets.reference.beliefs import Beliefs
 from straybit.targets.reference.cluster import Cluster
 from straybit.targets.reference.control import Control, ControlError, Frame, NodeSilentError, View
-from straybit.targets.reference.felt import felt
-from straybit.targets.reference.notices import notice_of
+from straybit.targets.reference.receivers import felt, notice_of
 from straybit_faults.client import ProxyError
 from straybit_faults.flip import Link
 from straybit_faults.receipt import Receipt
@@ -84,7 +83,7 @@ class ClusterMembers:
     # -- steps ---------------------------------------------------------------------------------------------
 
     def exchange(self, caller: str, peer: str) -> bool:
-        """See Members. A caller that is gone or hangs exchanges nothing."""
+        """See Members. The exchange fails if the caller has ended or hangs."""
         try:
             ok = self.backend.control(caller).exchange(peer).ok
         except NodeSilentError:
@@ -93,7 +92,7 @@ class ClusterMembers:
         return ok
 
     def heartbeat(self, name: str) -> None:
-        """See Members. A member that is gone or hangs has none."""
+        """See Members. Does nothing if the member has ended or hangs."""
         self._seen = None
         with suppress(NodeSilentError):
             self.backend.control(name).heartbeat()
@@ -150,7 +149,7 @@ class ClusterMembers:
         return tuple(name for name, view in self._look().items() if isinstance(view, NodeSilentError))
 
     def came(self) -> Mapping[str, int]:
-        """See Members; as the receiver counted them."""
+        """See Members. The receiver counts them."""
         return Counter(frame.kind or "unreadable" for frame in self._received() if frame.sender in (self._sender, ""))
 
     def felt(self, receipt: Receipt) -> float | None:
@@ -164,8 +163,7 @@ class ClusterMembers:
             return ()
 
     def notices(self) -> list[Notice]:
-        """See Members; as the members' logs tell."""
-        self.backend.observers.catch_up()
+        """See Members. They come from the members' logs."""
         lines = self.backend.observers.seen(since=self._mark)
         self._mark += len(lines)
         return [notice for line in lines if (notice := notice_of(line, is_sure=True)) is not None]

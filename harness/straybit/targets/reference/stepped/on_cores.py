@@ -10,7 +10,7 @@ from typing import cast
 from straybit.backends.stalls import HostWatch
 from straybit.target import Exit, Notice
 from straybit.targets.reference.beliefs import Beliefs
-from straybit.targets.reference.notices import notice_of
+from straybit.targets.reference.receivers import notice_of
 from straybit.targets.reference.stepped.cores import Cores
 from straybit.targets.reference.stepped.script import STEPPED
 from straybit.trial.attribution import receiver_of
@@ -21,7 +21,7 @@ from straybit_nodes.gossip.messages import KIND_OF
 from straybit_nodes.topology import Topology
 
 SETTLE_S = 600.0
-"""Virtual seconds in which everything that a step sets off must end."""
+"""Time limit for everything that a step starts, in virtual seconds."""
 
 
 class CoreMembers:

@@ -1,4 +1,4 @@
-"""How the message of a campaign is recorded: the stepped script up to the flip, played once in the simulator."""
+"""Record the message of a campaign: play the stepped script up to the flip, once, in the simulator."""
 
 from __future__ import annotations
 

@@ -1,11 +1,11 @@
 """A reference cluster of gossip nodes alone, stepped through the same script on every backend.
 
 Theory of operation.
-A message means the same twice only if everything before it was the same.
+A message is the same in two runs only if everything before it was the same.
 So members are cleared, introduced and given heartbeats in a fixed order. Then one exchange carries the flip.
 Then rings of exchanges, in an order that the seed decides, give the damage its chances to spread,
-with a look at all views after each of them.
-One more heartbeat of every owner shows whether it repeats what it was taught.
+and all views are checked after each exchange.
+One more heartbeat of every owner shows whether it repeats a wrong value that it has adopted.
 The exchanges that requests need show which requests would fail, and a rolling restart shows which damage survives.
 If nothing was seen, a "bad day" reveals latent damage: the receiver is killed and restarted, and then all others.
 """
@@ -13,18 +13,67 @@ If nothing was seen, a "bad day" reveals latent damage: the receiver is killed a
 from __future__ import annotations
 
 import itertools
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Protocol
 
 import msgspec
 
-from straybit.target import Answer, Notice, State, Step, System
-from straybit.targets.reference.beliefs import Originated, Wrong, wrong_values
+from straybit.target import Answer, Backend, Notice, State, Step, System
+from straybit.targets.reference.beliefs import Beliefs, Originated, Wrong, wrong_state, wrong_values
 from straybit.targets.reference.stepped import script
-from straybit.targets.reference.stepped.members import Members
-from straybit_faults.flip import Flip
+from straybit_faults.flip import Flip, Link
 from straybit_faults.receipt import Receipt
+from straybit_faults.wire import Direction
 from straybit_nodes.gossip.messages import UP
-from straybit_nodes.topology import GENERATION
+from straybit_nodes.topology import GENERATION, Topology
+
+
+class Members(Protocol):
+    """A gossip-only cluster whose rounds are stepped: nothing happens between two calls.
+
+    Every call may raise BackendError, ControlError, ProxyError and OSError when the host fails.
+    """
+
+    @property
+    def topology(self) -> Topology:
+        """The members and their links."""
+
+    @property
+    def backend(self) -> Backend:
+        """The backend on which the members run."""
+
+    def watch(self, link: Link, direction: Direction) -> None:
+        """Count messages and notices from now on; a flip on `link` follows, in that direction."""
+
+    def exchange(self, caller: str, peer: str) -> bool:
+        """Carry out one exchange and everything it sets off; return False when it failed."""
+
+    def heartbeat(self, name: str) -> None:
+        """Make a member increase its own version."""
+
+    def kill(self, name: str) -> None:
+        """End a member at once, as SIGKILL does."""
+
+    def start(self, name: str) -> None:
+        """Start a member again: same disk, empty memory."""
+
+    def views(self) -> Mapping[str, Beliefs]:
+        """Return what each member that is up believes."""
+
+    def marked(self) -> Mapping[str, frozenset[str]]:
+        """Return the peers that each member that is up has marked as failed."""
+
+    def silent(self) -> tuple[str, ...]:
+        """Return the members that are up and do not answer."""
+
+    def came(self) -> Mapping[str, int]:
+        """Return how many messages of each kind passed on the watched link in that direction since `watch`."""
+
+    def felt(self, receipt: Receipt) -> float | None:
+        """Return when the receiver read the flipped frame, or None if it never did."""
+
+    def notices(self) -> list[Notice]:
+        """Return what members have rejected or could not parse since the last call."""
 
 
 class SteppedSystem(System):
@@ -48,7 +97,7 @@ class SteppedSystem(System):
         self._driven: Step = ()
 
     def prepare(self, flips: Sequence[Flip]) -> Iterable[str]:
-        """Introduce all members, up to where the first flip's link carries it."""
+        """Play the script up to the exchange that carries the first flip."""
         link, self._hit = flips[0].link, flips[0].receiver
         for pair in script.introductions(self._names):
             self.members.exchange(*pair)
@@ -72,10 +121,7 @@ class SteppedSystem(System):
 
     def state(self) -> State:
         """Return the values that a member holds and that their owners never announced."""
-        state: dict[str, dict[str, object]] = {name: {} for name in self._names}
-        for wrong in self._wrong():
-            state[wrong.holder][wrong.fact] = wrong.description
-        return {**state, **dict.fromkeys(self.members.silent())}
+        return wrong_state(self._names, self._wrong(), silent=self.members.silent())
 
     def steady(self) -> Iterable[str]:
         """Return the members that do not answer, or have marked a healthy peer as failed."""
@@ -92,7 +138,7 @@ class SteppedSystem(System):
         return self.members.felt(receipt)
 
     def came(self, link: str) -> str:
-        """Return how many messages of each kind came."""
+        """Return how many messages of each kind passed the link."""
         return ", ".join(f"{count} {kind}" for kind, count in sorted(self.members.came().items())) or "nothing"
 
     def go_on(self) -> Iterator[Step]:

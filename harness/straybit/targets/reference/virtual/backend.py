@@ -7,18 +7,15 @@ from pathlib import Path
 
 import msgspec
 
-from straybit.backends import BackendError
+from straybit.backends import BackendError, clean_up_on_error
 from straybit.backends.folders import cluster_folder, data_folder
-from straybit.backends.observers import Follower, Observers
-from straybit.backends.virtual.network import Route, VirtualNetwork
-from straybit.backends.virtual.network_noise import FAIR, Noise
+from straybit.backends.virtual.network import FAIR, Noise, VirtualNetwork
 from straybit.targets.reference.backends import ClusterBackend
 from straybit.targets.reference.cluster import Cluster, Spec
 from straybit.targets.reference.readiness import let_run
 from straybit.targets.reference.virtual.clock import SimClock
-from straybit.targets.reference.virtual.control import SimControl
-from straybit.targets.reference.virtual.services import SimServices
-from straybit.targets.reference.wiring import Wiring, configs, ports_needed, share_out
+from straybit.targets.reference.virtual.services import SimControl, SimServices
+from straybit.targets.reference.wiring import configs, ports_needed, share_out
 
 AGREE_S = 30.0
 """Virtual seconds for all views to list all members."""
@@ -50,8 +47,7 @@ class SimBackend(ClusterBackend):
         data = data_folder(home, keep=spec.keep)
         wiring = share_out(spec.topology, range(FIRST_PORT, FIRST_PORT + ports_needed(spec.topology)))
         tasks = self.clock.tasks
-        tasks.loop.network = network = VirtualNetwork(tasks.loop, _routes(wiring), self._noise, seed=spec.seed)
-        logs = {name: home / "logs" / f"{name}.ndjson" for name in wiring.services}
+        tasks.loop.network = network = VirtualNetwork(tasks.loop, wiring.routes(), self._noise, seed=spec.seed)
         unsigned = msgspec.structs.replace(spec, keys=("", ""))  # boto3 signs with the real date, unknown to the nodes
         services = SimServices(
             network,
@@ -67,25 +63,14 @@ class SimBackend(ClusterBackend):
             controls={name: SimControl(name, services) for name in wiring.services},
             proxy=network.proxies,
             endpoints=wiring.endpoints(),
-            observers=Observers(Follower(logs), self.clock),
             clock=self.clock,
         )
-        try:
+        with clean_up_on_error(cluster.close):
             for service in spec.topology.services():
                 services.boot(service.name)
             let_run(cluster, budget_s=AGREE_S)
-        except BaseException:
-            cluster.close()
-            raise
         return cluster
 
     def _release(self) -> None:
         gc.set_threshold(*self._usual_threshold)
         gc.unfreeze()
-
-
-def _routes(wiring: Wiring) -> dict[int, Route]:
-    return {
-        int(listen.rpartition(":")[2]): (name, wire or "raw", int(upstream.rpartition(":")[2]))
-        for name, listen, upstream, wire in wiring.proxies()
-    }

@@ -8,7 +8,8 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from random import Random
-from typing import NamedTuple
+from typing import Any, NamedTuple
+from urllib.parse import parse_qsl, urlsplit
 
 import msgspec
 
@@ -17,8 +18,9 @@ from straybit.backends.virtual.loop import Process
 from straybit.backends.virtual.network import VirtualNetwork
 from straybit.backends.virtual.tasks import Tasks, VirtualWorkers
 from straybit.target import Exit
+from straybit.targets.reference.control import ANSWER_S, Control, NodeRefusedError, NodeSilentError
 from straybit_nodes.config import NodeConfig
-from straybit_nodes.control import Ask
+from straybit_nodes.control import Ask, BadCommandError
 from straybit_nodes.machine import MACHINE, Machine
 from straybit_nodes.serve import RunningNode, start_node
 from straybit_nodes.topology import GENERATION
@@ -146,6 +148,25 @@ class SimServices:
         if not keep:
             for folder in self._temporary:
                 shutil.rmtree(folder, ignore_errors=True)
+
+
+class SimControl(Control):
+    """The control port of a simulated node: a call reaches the node itself, without HTTP."""
+
+    def __init__(self, name: str, services: SimServices) -> None:
+        super().__init__(name, ("sim", 0), "")
+        self._services = services
+
+    def _send(self, method: str, path: str, body: dict[str, Any] | None = None, wait_s: float | None = None) -> bytes:
+        url = urlsplit(path)
+        ask = Ask({**dict(parse_qsl(url.query)), **(body or {})})
+        try:
+            return self._services.ask(self.name, method, url.path, ask, within_s=wait_s or ANSWER_S)
+        except BadCommandError as error:
+            why = f"{self.name}: {method} {path} was refused with {error.status}: {error}"
+            raise NodeRefusedError(why, error.status) from None
+        except OSError as error:
+            raise NodeSilentError(f"{self.name}: no answer to {method} {path}: {error or 'timeout'}") from None
 
 
 async def _close_in_time(node: RunningNode) -> None:

@@ -1,12 +1,17 @@
-"""Find out when the receiver read the message of a receipt: the receipt's third time, `felt`. Pure."""
+"""What receivers did with messages: when they read them (`felt` in a receipt), and which they rejected. Pure."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
 
 from straybit.backends.observers import Observation
+from straybit.outcome import LUCK
+from straybit.target import Notice
 from straybit.targets.reference.control import Frame
 from straybit_faults.receipt import Receipt
+
+BYTE_CHECKS = LUCK | {"gossip-crc", "content-checksum"}
+"""Checks that reject a message only if its bytes were changed in transit or cannot be parsed."""
 
 
 def felt(receipt: Receipt, frames: Iterable[Frame]) -> float | None:
@@ -36,3 +41,13 @@ def request_felt(receipt: Receipt, lines: Iterable[Observation]) -> float | None
 def identity(line: Observation) -> str:
     """Return the request that a log line is about, in the form that receipts use."""
     return f"{line.fields.get('method')} {line.fields.get('target')}"
+
+
+def notice_of(line: Observation, *, is_sure: bool = False) -> Notice | None:
+    """Return the notice in a log line, or None if the line is about something else."""
+    if line.kind not in {"refused", "parse-error"}:
+        return None
+    by = "parse" if line.kind == "parse-error" else str(line.fields["defence"])
+    crc = line.fields.get("crc")
+    about = str(line.fields.get("target")) if crc is None else f"crc {crc:08x}"
+    return Notice(by=by, service=line.source, at=line.t, about=about, is_damage=by in BYTE_CHECKS, is_sure=is_sure)
