@@ -24,6 +24,8 @@ FIRST_PORT = 10_000
 TOKEN = "sim"
 GC_THRESHOLD = 50_000
 """New objects between two garbage collections. With Python's 700, requests in flight are scanned again and again."""
+USUAL_THRESHOLD = gc.get_threshold()
+"""Read only once: a backend that is opened while another one runs would find `GC_THRESHOLD`."""
 
 
 class SimBackend(ClusterBackend):
@@ -36,7 +38,6 @@ class SimBackend(ClusterBackend):
         super().__init__()
         self.clock = SimClock()
         self._noise = noise
-        self._usual_threshold = gc.get_threshold()
 
     def _launch(self, spec: Spec, folder: Path | None) -> Cluster:
         if any(not cluster.closed for cluster in self._clusters):
@@ -72,5 +73,5 @@ class SimBackend(ClusterBackend):
         return cluster
 
     def _release(self) -> None:
-        gc.set_threshold(*self._usual_threshold)
+        gc.set_threshold(*USUAL_THRESHOLD)
         gc.unfreeze()
