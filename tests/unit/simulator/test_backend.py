@@ -340,3 +340,11 @@ def test_logs_are_left_as_real_nodes_leave_them(cluster, tmp_path):
     here.close()
     assert {path.stem for path in (tmp_path / "logs").iterdir()} == {f"gossip-{n}" for n in range(1, 7)}
     assert '"event":"refused"' in (tmp_path / "logs" / "gossip-2.ndjson").read_text()
+
+
+def test_a_paused_node_is_reported_with_a_reason(cluster):
+    """The error names the timeout, as it does on processes."""
+    here = cluster(Topology.gossip_only(2))
+    here.pause("gossip-2")
+    with pytest.raises(NodeSilentError, match="no answer to GET /view: timeout$"):
+        here.control("gossip-2").view()

@@ -166,7 +166,7 @@ class SimControl(Control):
             why = f"{self.name}: {method} {path} was refused with {error.status}: {error}"
             raise NodeRefusedError(why, error.status) from None
         except OSError as error:
-            raise NodeSilentError(f"{self.name}: no answer to {method} {path}: {error or 'timeout'}") from None
+            raise NodeSilentError(f"{self.name}: no answer to {method} {path}: {str(error) or 'timeout'}") from None
 
 
 async def _close_in_time(node: RunningNode) -> None:
