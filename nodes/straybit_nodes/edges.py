@@ -2,10 +2,50 @@
 
 from __future__ import annotations
 
-from straybit_nodes.config import NodeConfig
-from straybit_nodes.dial import DialTable
+import asyncio
+from collections.abc import Iterable
+
+from straybit_nodes.config import Dial, NodeConfig
 from straybit_nodes.logs import NodeLog
 from straybit_nodes.metrics import Metrics
+from straybit_nodes.topology import ServiceKind
+
+STREAM_LIMIT = 64 * 1024
+"""Number of bytes that a stream reads ahead; limits the memory of a stalled connection."""
+
+
+class DialTable:
+    """Maps a role at an advertised address to the proxy of one of this node's own links, and connects to it.
+
+    An address that is not in the table is never contacted.
+    It behaves like a black hole (TimeoutError after `connect_timeout_s`)
+    or, if `slow_failure` is off, like a host that refuses connections (ConnectionRefusedError at once).
+    """
+
+    def __init__(self, rows: Iterable[Dial], *, connect_timeout_s: float = 0.5, slow_failure: bool = True) -> None:
+        self.rows = {(row.address, row.role): (row.host, row.port) for row in rows}
+        self._timeout_s = connect_timeout_s
+        self._slow = slow_failure
+
+    async def find(self, address: int, role: ServiceKind) -> tuple[str, int]:
+        """Return the host and port for `role` at `address`; for a black hole, wait until cancelled.
+
+        Raises ConnectionRefusedError for an unknown address if `slow_failure` is off.
+        """
+        place = self.rows.get((address, role))
+        if place is None and self._slow:
+            await asyncio.get_running_loop().create_future()
+        if place is None:
+            raise ConnectionRefusedError(f"nobody has the role {role} at address {address}")
+        return place
+
+    async def connect(self, address: int, role: ServiceKind) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+        """Open a new connection.
+
+        Raises TimeoutError after `connect_timeout_s`, and OSError if the host refuses the connection.
+        """
+        async with asyncio.timeout(self._timeout_s):
+            return await asyncio.open_connection(*await self.find(address, role), limit=STREAM_LIMIT)
 
 
 class Edges:

@@ -12,7 +12,7 @@ import itertools
 import logging
 import socket
 import threading
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterable
 from concurrent.futures import Future
 from functools import partial
 from math import inf
@@ -23,9 +23,12 @@ import msgspec
 from aiohttp import web
 from aiohttp.typedefs import Handler
 from prometheus_client import generate_latest
+from prometheus_client.core import CounterMetricFamily
+from prometheus_client.registry import Collector
 
 from straybit_faults.proxy.address import is_numeric, is_safe_name
 from straybit_faults.proxy.bodies import (
+    DIRECTIONS,
     EventQuery,
     ProxyBody,
     ReceiptQuery,
@@ -41,7 +44,7 @@ from straybit_faults.proxy.bodies import (
 )
 from straybit_faults.proxy.errors import ApiError
 from straybit_faults.proxy.events import Event
-from straybit_faults.proxy.metrics import Counters
+from straybit_faults.proxy.proxy import Proxy
 from straybit_faults.proxy.server import Server
 from straybit_faults.traffic import ObservedTraffic
 
@@ -67,6 +70,8 @@ _LOG = logging.getLogger("straybit.proxy.api")
 _LOG.addHandler(logging.NullHandler())
 _LOG.propagate = False  # a full stderr pipe must not block the API; problems are logged as events
 _identifiers = itertools.count(1)
+
+_METRIC_LABELS = ("direction", "proxy", "listener", "upstream")
 
 
 class ApiCall(NamedTuple):
@@ -312,6 +317,24 @@ class Api:
         if proxies:
             await self.loop.run_in_executor(None, look_up_hosts, proxies)
         return body
+
+
+class Counters(Collector):
+    """The bytes that each proxy has received and sent in each direction. Must be created in the data thread."""
+
+    def __init__(self, proxies: Iterable[Proxy]) -> None:
+        received = CounterMetricFamily("toxiproxy_proxy_received_bytes", "Bytes received", labels=_METRIC_LABELS)
+        sent = CounterMetricFamily("toxiproxy_proxy_sent_bytes", "Bytes sent", labels=_METRIC_LABELS)
+        for proxy in proxies:
+            for name, direction in DIRECTIONS.items():
+                labels, counts = (name, proxy.name, proxy.listen, proxy.upstream), proxy.counts(direction)
+                received.add_metric(labels, counts[0])
+                sent.add_metric(labels, counts[1])
+        self._families = (received, sent)
+
+    def collect(self) -> Iterable[CounterMetricFamily]:
+        """Return the counters."""
+        return self._families
 
 
 def _host(request: web.Request) -> str:

@@ -1,4 +1,4 @@
-"""Numbered logs, such as those of receipts and events, that can be read from any number on."""
+"""Numbered logs of receipts, events and traffic, which can be read from any number on."""
 
 from __future__ import annotations
 
@@ -10,7 +10,16 @@ from typing import ClassVar, Generic, TypeVar
 
 import msgspec
 
+from straybit_faults.traffic import Passage, PassageKind
+from straybit_faults.wire import Direction
+
 T = TypeVar("T")
+
+MAX_TRAFFIC = 67_108_864
+"""Maximum size of the traffic log in bytes; a reader that falls further behind sees a gap in the numbers."""
+
+OVERHEAD = 256
+"""Memory in bytes that a passage needs in addition to its data."""
 
 
 class Log(Generic[T]):
@@ -63,3 +72,54 @@ class EventLog(Log[Event]):
         super().add(event)
         for listener in self.listeners:
             listener(event)
+
+
+class TrafficLog(Log[Passage]):
+    """The passages that the toxic `observe` has recorded on all links, in order; GET /traffic reads them."""
+
+    most = None  # limited by size in bytes instead
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.size = 0
+        self._read = 0  # number of the first passage that nobody has read yet
+
+    def record(
+        self,
+        proxy: str,
+        connection: int,
+        direction: Direction,
+        event: PassageKind,
+        data: bytes,
+        omitted: int = 0,
+        t: float | None = None,
+    ) -> None:
+        """Append a passage that happened at `t`, by default now, and remove the oldest ones beyond the limit.
+
+        Bytes that are not recorded are added to the previous passage if possible, so they take no memory.
+        """
+        if omitted and not data and self.next > self._read:
+            last = self.records[-1]
+            if last.omitted and (last.proxy, last.connection, last.direction) == (proxy, connection, direction):
+                self.records[-1] = msgspec.structs.replace(last, omitted=last.omitted + omitted)
+                return
+        self.add(
+            Passage(
+                seq=self.next,
+                t=time.monotonic() if t is None else t,
+                proxy=proxy,
+                connection=connection,
+                event=event,
+                direction=direction,
+                data=data,
+                omitted=omitted,
+            )
+        )
+        self.size += len(data) + OVERHEAD
+        while self.size > MAX_TRAFFIC:
+            self.size -= len(self.records.popleft().data) + OVERHEAD
+
+    def since(self, seq: int) -> list[Passage]:
+        """Return the passages numbered `seq` and later, oldest first. They don't change any more."""
+        self._read = self.next
+        return super().since(seq)

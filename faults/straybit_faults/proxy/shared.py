@@ -7,10 +7,9 @@ from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 
 from straybit_faults.proxy.address import resolve
-from straybit_faults.proxy.events import EventLog, Log
+from straybit_faults.proxy.events import EventLog, Log, TrafficLog
 from straybit_faults.proxy.loop import Loop
 from straybit_faults.proxy.pipes import PipePool
-from straybit_faults.proxy.traffic import TrafficLog
 from straybit_faults.receipt import Receipt
 
 _RESOLVERS = 4  # threads that resolve host names

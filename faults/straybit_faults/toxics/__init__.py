@@ -15,23 +15,11 @@ Begin the module's docstring with "`NAME`: what it does", which `straybit list f
 
 from importlib import import_module
 
-from straybit_faults.toxics.base import Armed, LineClock, Next, Stage, Timer, Toxic, ToxicLine
+from straybit_faults.toxics.base import Armed, LineClock, Next, Stage, Timer, Toxic
 from straybit_faults.toxics.content import Content, Matcher
 from straybit_faults.toxics.whole import Whole
 
-__all__ = [
-    "TOXICS",
-    "Armed",
-    "Content",
-    "LineClock",
-    "Matcher",
-    "Next",
-    "Stage",
-    "Timer",
-    "Toxic",
-    "ToxicLine",
-    "Whole",
-]
+__all__ = ["TOXICS", "Armed", "Content", "LineClock", "Matcher", "Next", "Stage", "Timer", "Toxic", "Whole"]
 
 _CLASSES = {
     "bandwidth": "Bandwidth",

@@ -8,15 +8,66 @@ Other methods are called `method`; their identity is the name of the queue or ex
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 
 import msgspec
 
 from straybit_faults.about import About
+from straybit_faults.numbers import Form
 from straybit_faults.wire import Direction, Field, Message
 from straybit_faults.wire import FieldClass as C
-from straybit_faults.wires.amqp_properties import PROPERTIES, properties_in
 from straybit_faults.wires.framed import Framed, Frames, Kind, Kinds, Part, number
+from straybit_faults.wires.header_names import header_class
+
+_PROPERTIES = (
+    *("content_type", "content_encoding", "headers", "delivery_mode", "priority", "correlation_id", "reply_to"),
+    *("expiration", "message_id", "timestamp", "type", "user_id", "app_id", "cluster_id"),
+)
+_PROPERTY_SIZES = {"delivery_mode": 1, "priority": 1, "timestamp": 8}
+_NUMBERS = {
+    **{b"b": (1, Form.SIGNED), b"B": (1, Form.INTEGER), b"s": (2, Form.SIGNED), b"u": (2, Form.INTEGER)},
+    **{b"I": (4, Form.SIGNED), b"i": (4, Form.INTEGER), b"l": (8, Form.SIGNED), b"L": (8, Form.SIGNED)},
+    **{b"f": (4, Form.FLOAT), b"d": (8, Form.FLOAT)},
+    **{b"T": (8, None), b"t": (1, None), b"D": (5, None), b"V": (0, None)},  # time, boolean, decimal, no value
+}
+"""Sizes of values in a table, and how those that are numbers are written."""
+
+
+def _properties_in(data: bytes) -> Iterator[Field]:
+    """Yield the properties of a message, and its headers; a bit in front says whether each property is present.
+
+    See https://www.rabbitmq.com/amqp-0-9-1-errata.
+    """
+    flags, at = int.from_bytes(data[:2]), 2
+    for place, name in enumerate(_PROPERTIES):
+        if flags >> (15 - place) & 1 and at < len(data):
+            if name == "headers":
+                size = int.from_bytes(data[at : at + 4])
+                yield from _table(data, at + 4, at + 4 + size, "headers")
+                at += 4 + size
+                continue
+            size = _PROPERTY_SIZES.get(name, data[at])
+            at += name not in _PROPERTY_SIZES
+            yield Field(name, at, size, C.PAYLOAD if name in ("expiration", "type") else C.PROTOCOL)
+            at += size
+
+
+def _table(data: bytes, at: int, stop: int, owner: str) -> Iterator[Field]:
+    """Yield the values of a table; those in a list are left out."""
+    while at < min(stop, len(data)):
+        name = data[at + 1 : at + 1 + data[at]]
+        at += 1 + len(name)
+        kind, at, title = data[at : at + 1], at + 1, f"{owner}.{name.decode(errors='replace')}"
+        size, form = _NUMBERS.get(kind, (int.from_bytes(data[at : at + 4]), None))
+        at += 0 if kind in _NUMBERS else 4
+        if kind == b"F":
+            yield from _table(data, at, at + size, title)
+        elif kind in (b"S", b"x") or form is not None:
+            yield Field(title, at, size, header_class(title), number=form is not None, form=form)
+        at += size
+
+
+# -- frames ------------------------------------------------------------------------------------------------------------
 
 
 def _text(name: str, cls: C = C.TYPE) -> tuple[Part, Part]:
@@ -69,7 +120,7 @@ _FRAMES = Frames(
         0,
         {
             b"\1": Kinds(7, _METHODS, other=_OTHER),
-            b"\2": Kind("header", (*_SIZE, Part("properties", -1, C.PROTOCOL, inside=properties_in))),
+            b"\2": Kind("header", (*_SIZE, Part("properties", -1, C.PROTOCOL, inside=_properties_in))),
             b"\3": Kind("body", (Part("body", -1),), piece=7),
             b"\x08": Kind("heartbeat"),
         },
@@ -126,7 +177,7 @@ WIRE = Framed(
     setup=("protocol", "connection", "channel", "heartbeat"),
     session=_Session,
     identity="publish shop order.7",
-    renamed={"properties": (*PROPERTIES, "headers.NAME")},
+    renamed={"properties": (*_PROPERTIES, "headers.NAME")},
     about=About(
         schemes={"amqp": 5672, "amqps": 5671},
         usual=("body", "body"),

@@ -26,8 +26,8 @@ from straybit_faults.about import About
 from straybit_faults.numbers import MAX_VARINT, Form, read_number, size_of
 from straybit_faults.released import FixedFrames
 from straybit_faults.wire import Conversation, Direction, Field, FieldClass, Message
+from straybit_faults.wires.bounded import Pending
 from straybit_faults.wires.grammar import Checksum, Expected, Frames, Kind, Kinds, Part, Repeat, Session, number
-from straybit_faults.wires.pending import Pending
 
 __all__ = ["MAX_ANSWERS", "MAX_FIELDS", "MAX_TEXT", "WIRE", "Checksum", "Expected", "Framed", "FramedParser"]
 __all__ += ["Frames", "Kind", "Kinds", "Part", "Repeat", "Session", "number"]

@@ -21,8 +21,8 @@ from typing import ClassVar
 
 from straybit_faults.about import About, Value, WholeMessage, whole
 from straybit_faults.wire import Conversation, Direction, Field, FieldClass, Message, Part, Wire
+from straybit_faults.wires.bounded import Pending
 from straybit_faults.wires.header_names import header_class
-from straybit_faults.wires.pending import Pending
 
 MAX_HEAD = 65_536
 """Maximum size of a head in bytes; most servers allow 8 to 64 KiB."""

@@ -14,8 +14,8 @@ import msgspec
 
 from straybit_faults.about import About
 from straybit_faults.wire import Field, FieldClass, Message
+from straybit_faults.wires.bounded import Pending
 from straybit_faults.wires.lines import LineKind, Lines
-from straybit_faults.wires.pending import Pending
 
 MAX_LOGIN = 512
 """Number of bytes in which a name and a password fit."""

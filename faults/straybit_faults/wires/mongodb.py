@@ -16,9 +16,9 @@ from straybit_faults.about import COUNT, About, Value, WholeMessage, payload
 from straybit_faults.numbers import read_number
 from straybit_faults.wire import Field, Message
 from straybit_faults.wire import FieldClass as C
+from straybit_faults.wires.bounded import Recent
 from straybit_faults.wires.bson import fields_in
 from straybit_faults.wires.framed import Framed, Frames, Kind, Kinds, Part, number
-from straybit_faults.wires.recent import Recent
 
 _DATA = re.compile(
     r"(?:documents|(?:updates|deletes)\.\d+\.[qu]|filter|query|update|pipeline|cursor\.\w+Batch|values?|upserted)\."

@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 
-from straybit_faults.numbers import Form, read_number
-from straybit_faults.wire import Direction, Field, Message
+from straybit_faults.numbers import Form, read_number, size_of
+from straybit_faults.wire import Direction, Field, FieldClass, Message
+from straybit_faults.wires.bounded import Pending, Recent
 from straybit_faults.wires.framed import Expected
-from straybit_faults.wires.mysql_binary import UNSIGNED, Column, params_in, values_in_row
-from straybit_faults.wires.pending import Pending
-from straybit_faults.wires.recent import Recent
 from straybit_faults.wires.sql import abridge, name_columns, rename_fields
 
 HEAD = 2
@@ -23,7 +21,7 @@ LONGEST = 0xFFFFFF + 4
 """Size of the longest packet. Only rows can be that long."""
 
 _COMPRESS, _ATTRIBUTES = 0x400_0020, 0x800_0000  # flags of a login: zlib or zstd, and query attributes
-_UNSIGNED, _MORE_RESULTS, _CURSOR = 0x20, 0x08, 0x40  # flags of a column and of a status
+_IS_UNSIGNED, _MORE_RESULTS, _CURSOR = 0x20, 0x08, 0x40  # flags of a column and of a status
 
 _LATEST = b"\xff" * 4
 """In MariaDB, the number of the statement that was prepared last."""
@@ -126,7 +124,7 @@ class MysqlSession:
             self.stage = kind
         elif kind == "column":
             self.definitions -= self.definitions > 0
-            sign = UNSIGNED if _integer(words["flags"]) & _UNSIGNED else 0
+            sign = UNSIGNED if _integer(words["flags"]) & _IS_UNSIGNED else 0
             statement.columns.append((words["name"], _integer(words["type"]) + sign))
         elif kind == "prepared":
             self.known[words["statement"]] = statement
@@ -152,3 +150,63 @@ _WORDS = frozenset(
 
 def _integer(data: bytes) -> int:
     return int.from_bytes(data, "little")
+
+
+# -- values of prepared statements, which are sent in binary form ------------------------------------------------------
+
+# https://dev.mysql.com/doc/dev/mysql-server/latest/page_protocol_binary_resultset.html
+
+Column = tuple[str, int]
+"""The name of a value, and its type with the flag `UNSIGNED`."""
+
+UNSIGNED = 0x8000
+
+_SIZES = {1: 1, 2: 2, 13: 2, 3: 4, 9: 4, 4: 4, 8: 8, 5: 8, 6: 0}
+"""Sizes of numbers, by type; other values begin with their length."""
+
+_FLOATS = frozenset({4, 5})
+_TIMES = frozenset({7, 10, 11, 12})
+
+
+def values_in_row(data: bytes, at: int, columns: Sequence[Column]) -> Iterator[Field]:
+    """Yield the values of a row; `data` begins at `at`, with a bit for each value that is missing, after two others."""
+    start = (len(columns) + 9) // 8
+    return _values(data, start, int.from_bytes(data[:start], "little") >> 2, at, columns)
+
+
+def params_in(data: bytes, at: int, known: Sequence[Column], named: bool) -> tuple[Sequence[Column], Iterator[Field]]:
+    """Return the types of parameters, which a client only sends the first time, and the parameters.
+
+    If they are `named`, their number comes first, each type has a name, and query attributes may follow them.
+    """
+    count, place = _length(data, 0) if named else (len(known), 0)
+    start = place + (count + 7) // 8 + 1
+    missing = int.from_bytes(data[place : start - 1], "little")
+    if data[start - 1 : start] == b"\1":
+        types = []
+        for number in range(1, count + 1):
+            types.append((f"param{number}", int.from_bytes(data[start : start + 2], "little")))
+            start = sum(_length(data, start + 2)) if named else start + 2
+        known = types[: len(known)]
+    return known, _values(data, start, missing, at, known)
+
+
+def _length(data: bytes, place: int) -> tuple[int, int]:
+    """Return the number at `place`, and where it ends."""
+    end = place + size_of(Form.LENENC, data[place : place + 1])
+    return int(read_number(data[place:end], Form.LENENC) or 0), end
+
+
+def _values(data: bytes, place: int, missing: int, at: int, columns: Sequence[Column]) -> Iterator[Field]:
+    for number, (name, type_) in enumerate(columns):
+        if missing >> number & 1 or place >= len(data):
+            continue
+        kind = type_ & 0xFF
+        size = _SIZES.get(kind)
+        if size is None:
+            size, place = _length(data, place)
+            yield Field(name, at + place, size, FieldClass.TYPE if kind in _TIMES else FieldClass.PAYLOAD)
+        else:
+            form = Form.FLOAT if kind in _FLOATS else Form.INTEGER if type_ & UNSIGNED else Form.SIGNED
+            yield Field(name, at + place, size, form=form)
+        place += size

@@ -13,9 +13,9 @@ import msgspec
 
 from straybit_faults.about import About, Value, WholeMessage, payload
 from straybit_faults.wire import Field, FieldClass, Message
+from straybit_faults.wires.bounded import Recent
 from straybit_faults.wires.header_names import header_class
 from straybit_faults.wires.lines import LineKind, Lines
-from straybit_faults.wires.recent import Recent
 
 _TO = rb"\s+(?P<subject>\S+)"
 _SIZES = rb"(?:\s+(?P<reply_to>\S+))?\s+(?P<size>\d{1,10})"

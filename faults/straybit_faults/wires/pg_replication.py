@@ -16,8 +16,8 @@ import msgspec
 
 from straybit_faults.wire import Field, Message
 from straybit_faults.wire import FieldClass as C
+from straybit_faults.wires.bounded import Recent
 from straybit_faults.wires.framed import MAX_CONTENT, Kind, Kinds, Part, Repeat, number
-from straybit_faults.wires.recent import Recent
 from straybit_faults.wires.sql import name_columns
 
 

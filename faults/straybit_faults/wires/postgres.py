@@ -20,10 +20,9 @@ import msgspec
 from straybit_faults.about import About, WholeMessage
 from straybit_faults.wire import Field, Message
 from straybit_faults.wire import FieldClass as C
+from straybit_faults.wires.bounded import Pending, Recent
 from straybit_faults.wires.framed import Expected, Framed, Frames, Kind, Kinds, Part, Repeat, number
-from straybit_faults.wires.pending import Pending
 from straybit_faults.wires.pg_replication import COPIED, Replication
-from straybit_faults.wires.recent import Recent
 from straybit_faults.wires.sql import abridge, data_in_sql, name_columns, rename_fields
 from straybit_faults.wires.tls import OPAQUE, RECORDS
 from straybit_faults.wires.tls import SETUP as TLS_SETUP

@@ -20,7 +20,7 @@ from typing import ClassVar
 
 from straybit_faults.about import COUNT, About, Value, WholeMessage, whole
 from straybit_faults.wire import Conversation, Direction, Field, FieldClass, Message, Part, Wire
-from straybit_faults.wires.pending import Pending
+from straybit_faults.wires.bounded import Pending
 from straybit_faults.wires.snapshot import values_at
 
 SMALL = 4_096

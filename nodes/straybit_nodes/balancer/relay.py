@@ -15,7 +15,6 @@ from collections.abc import Callable, Sequence
 import msgspec
 
 from straybit_nodes import machine
-from straybit_nodes.balancer.budget import RetryBudget
 from straybit_nodes.http1 import HttpError, HttpReply, NoReply, Request, talk
 from straybit_nodes.storage.errors import INTEGRITY_CODES, S3Error
 from straybit_nodes.storage.gathering import RATE
@@ -33,6 +32,11 @@ _EXTRA_S = 8.0
 _SPAN = re.compile("bytes=([0-9]{1,19})-([0-9]{1,19})").fullmatch
 _STAMPS = 3
 """Maximum number of stamps for one write."""
+
+RETRY_SHARE = 0.2
+"""Retries allowed per request; a higher value makes outages worse, a lower one gives up sooner."""
+RESERVE_PER_S = 32.0
+"""Retries allowed per second regardless of requests, so that a quiet cluster can always retry."""
 
 
 class Account(msgspec.Struct):
@@ -63,6 +67,37 @@ def allowance_s(request: Request) -> float:
     )
     size = min(max(int(asked[2]) - int(asked[1]), 0), MAX_BODY) if asked else len(request.body)
     return size / RATE
+
+
+class RetryBudget:
+    """The remaining retries, at most one second's reserve plus the share of 100 requests. `clock` is in seconds.
+
+    Without a limit, each request to a failing cluster is sent three times, just when the cluster can least handle it.
+    The design follows Finagle: a share for busy times, a reserve for quiet ones.
+    """
+
+    def __init__(self, clock: Callable[[], float]) -> None:
+        self._clock = clock
+        self._most = RESERVE_PER_S + 100 * RETRY_SHARE
+        self._left = self._most
+        self._at = clock()
+
+    def earn(self) -> None:
+        """Count a request, which adds its share of a retry."""
+        self._refill(RETRY_SHARE)
+
+    def take(self) -> bool:
+        """Use one retry; return False if none is left."""
+        self._refill(0.0)
+        if self._left < 1.0:
+            return False
+        self._left -= 1.0
+        return True
+
+    def _refill(self, earned: float) -> None:
+        now = self._clock()
+        self._left = min(self._most, self._left + earned + RESERVE_PER_S * (now - self._at))
+        self._at = now
 
 
 class Relay:

@@ -33,13 +33,11 @@ from straybit_nodes.gossip.checks import Checks
 from straybit_nodes.gossip.codec import Bad
 from straybit_nodes.gossip.jobs import Jobs
 from straybit_nodes.gossip.own import Origin, OwnEntry
-from straybit_nodes.gossip.peers import Peers
+from straybit_nodes.gossip.peers import Peers, Silence
 from straybit_nodes.gossip.places import Job
 from straybit_nodes.gossip.rules import Rules
 from straybit_nodes.gossip.seal import Seals
-from straybit_nodes.gossip.silence import Silence
 from straybit_nodes.gossip.sync import Sync
-from straybit_nodes.gossip.timers import Timers
 from straybit_nodes.gossip.view import EntryTable
 
 __all__ = ["IDLE_FACTOR", "LEAVE_FANOUT", "TOMBSTONE_BEATS", "Core", "Origin"]
@@ -74,7 +72,7 @@ class Core:
         self.view = EntryTable(_memory_id(origin, now))
         self.peers = Peers(origin.name, members, self.view, rng)
         self.out = fx.Outbox()
-        self.timers = Timers()
+        self.timers = fx.Timers()
         self.jobs = Jobs(origin, self.peers, rules, defences, self.out, self.timers)
         self._checks = Checks(
             Seals(origin.key) if "entry-digest" in defences else None,

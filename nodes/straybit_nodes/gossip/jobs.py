@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 from straybit_nodes.gossip import effects as fx
-from straybit_nodes.gossip.alarm import FailureAlarm
-from straybit_nodes.gossip.damping import Damping
+from straybit_nodes.gossip.failures import Damping, FailureAlarm
 from straybit_nodes.gossip.messages import Denied, Granted, Reason
 from straybit_nodes.gossip.own import Origin
 from straybit_nodes.gossip.peers import Peers
 from straybit_nodes.gossip.places import Job, Places, Work
 from straybit_nodes.gossip.rules import Rules
-from straybit_nodes.gossip.timers import Timers
 
 ANSWER_FACTOR = 2
 """Time for a connected peer to answer, in connect timeouts: the peer is alive, but may be slow or paused.
@@ -28,7 +26,7 @@ class Jobs:
     """
 
     def __init__(
-        self, origin: Origin, peers: Peers, rules: Rules, defences: frozenset[str], out: fx.Outbox, timers: Timers
+        self, origin: Origin, peers: Peers, rules: Rules, defences: frozenset[str], out: fx.Outbox, timers: fx.Timers
     ) -> None:
         self.running = False
         self.places = Places(rules.slots, rules.queue)

@@ -1,8 +1,9 @@
-"""The peers of a member: their addresses, and the choice of peers to contact."""
+"""The peers of a member: their addresses, which of them to contact, and which have been silent."""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
+from itertools import takewhile
 from random import Random
 
 from straybit_nodes.gossip.messages import LEFT
@@ -74,3 +75,31 @@ class Peers:
         """Return up to `count` random peers to tell about the member `about`."""
         others = [each for each in self.known() if each != about and each not in marked]
         return self._rng.sample(others, min(count, len(others)))
+
+
+class Silence:
+    """Finds members that have been silent for too long. It keeps owners in the order of their last news.
+
+    Time is measured in the member's own heartbeats instead of seconds:
+    a member that was paused, or whose clock jumped, had no heartbeats in the meantime and therefore suspects nobody.
+    """
+
+    def __init__(self) -> None:
+        self.beat = 0
+        self._heard: dict[str, int] = {}
+
+    def heard(self, owner: str) -> None:
+        """Record news of `owner`, from any source."""
+        self._heard.pop(owner, None)
+        self._heard[owner] = self.beat
+
+    def forget(self, owner: str) -> None:
+        """Stop tracking `owner`."""
+        self._heard.pop(owner, None)
+
+    def overdue(self, beats: int) -> list[str]:
+        """Return the owners without news for `beats` heartbeats; each is reported again only after as many more."""
+        due = list(takewhile(lambda owner: self.beat - self._heard[owner] >= beats, self._heard))
+        for owner in due:
+            self.heard(owner)
+        return due

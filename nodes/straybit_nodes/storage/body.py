@@ -13,7 +13,7 @@ from straybit_nodes.storage.chunked import decode
 from straybit_nodes.storage.errors import S3Error
 from straybit_nodes.storage.record import STAMP_HEADER
 from straybit_nodes.storage.request import MAX_BODY, check_size, parse_number
-from straybit_nodes.storage.sigv4 import Signed
+from straybit_nodes.storage.signatures import Signed
 
 IDLE_S = 5.0
 """Time without data after which a client is answered RequestTimeout."""

@@ -13,7 +13,7 @@ import hmac
 import re
 
 from straybit_nodes.storage.errors import S3Error
-from straybit_nodes.storage.sigv4 import Signed
+from straybit_nodes.storage.signatures import Signed
 
 _HEAD = re.compile(rb"([0-9a-fA-F]{1,8})(?:;chunk-signature=([0-9a-fA-F]{64}))?")
 _HEAD_LIMIT = 256

@@ -1,8 +1,6 @@
-"""S3's errors: a table of codes, and their XML format."""
+"""S3's errors: their codes and HTTP statuses."""
 
 from __future__ import annotations
-
-from straybit_nodes.storage.xml import document
 
 _CODES = {
     400: (
@@ -49,12 +47,6 @@ class Outdated(S3Error):
     def __init__(self, newest: str) -> None:
         super().__init__("ServiceUnavailable", "A newer version is there; please try again.")
         self.newest = newest
-
-
-def error_xml(error: S3Error, resource: str, request_id: str) -> bytes:
-    """Return the body of an error answer in S3's format."""
-    origin = {"Resource": resource, "RequestId": request_id, "HostId": "straybit"}
-    return document("Error", {"Code": error.code, "Message": error, **origin}, attributes="")
 
 
 def error_code(body: bytes) -> str:

@@ -17,8 +17,7 @@ from straybit_nodes.storage.errors import S3Error
 from straybit_nodes.storage.record import STAMP_HEADER, unseal_stamp
 from straybit_nodes.storage.request import COPY_SOURCE, MAX_BODY, Operation, S3Call, parse_request
 from straybit_nodes.storage.service import S3Service
-from straybit_nodes.storage.sigv2 import is_presigned, verify_url
-from straybit_nodes.storage.sigv4 import Credentials, Signed, verify
+from straybit_nodes.storage.signatures import Credentials, Signed, is_presigned, verify, verify_url
 
 _STORED = frozenset({Operation.PUT_OBJECT, Operation.UPLOAD_PART})
 _LARGE = 64 * 1024

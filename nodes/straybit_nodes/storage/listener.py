@@ -10,7 +10,8 @@ from aiohttp import web
 
 from straybit_nodes import machine
 from straybit_nodes.logs import NodeLog
-from straybit_nodes.storage.errors import Outdated, S3Error, error_xml
+from straybit_nodes.storage.answers import error_xml
+from straybit_nodes.storage.errors import Outdated, S3Error
 from straybit_nodes.storage.record import STAMP_HEADER, seal_stamp
 from straybit_nodes.web import HttpListener, send
 

@@ -3,7 +3,7 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
-from straybit_nodes.balancer.budget import RESERVE_PER_S, SHARE, RetryBudget
+from straybit_nodes.balancer.relay import RESERVE_PER_S, RETRY_SHARE, RetryBudget
 
 
 def spend(budget):
@@ -17,7 +17,7 @@ def test_a_budget_is_spent_and_earned():
     """An idle budget holds more than one second's reserve; each request adds a fifth, and each second a reserve."""
     now = [0.0]
     budget = RetryBudget(lambda: now[0])
-    assert spend(budget) == int(RESERVE_PER_S + 100 * SHARE)
+    assert spend(budget) == int(RESERVE_PER_S + 100 * RETRY_SHARE)
     assert not budget.take()
     for _ in range(11):
         budget.earn()
@@ -37,5 +37,5 @@ def test_retries_are_a_share_of_requests_and_a_reserve(seconds):
             budget.earn()
             requests += 1
             taken += sum(budget.take() for _ in range(2))
-    saved = RESERVE_PER_S + 100 * SHARE
-    assert taken <= SHARE * requests + RESERVE_PER_S * now[0] + saved + 1e-6
+    saved = RESERVE_PER_S + 100 * RETRY_SHARE
+    assert taken <= RETRY_SHARE * requests + RESERVE_PER_S * now[0] + saved + 1e-6

@@ -4,7 +4,7 @@ import pytest
 from hpack import Encoder
 
 from straybit_faults.wire import FieldClass
-from straybit_faults.wires.header_block import MAX_BLOCK, HeaderBlocks
+from straybit_faults.wires.http2 import MAX_BLOCK, HeaderBlocks
 
 
 def test_credentials_are_no_payload():

@@ -6,13 +6,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from straybit_nodes.gossip.alarm import WINDOW, FailureAlarm
 from straybit_nodes.gossip.bounds import ALLOWANCE_S, Bounds
-from straybit_nodes.gossip.damping import PERIOD_S, Damping
+from straybit_nodes.gossip.effects import Timers
+from straybit_nodes.gossip.failures import PERIOD_S, WINDOW, Damping, FailureAlarm
 from straybit_nodes.gossip.messages import LEFT, DigestRow, GossipEntry
 from straybit_nodes.gossip.own import Origin, OwnEntry
 from straybit_nodes.gossip.places import Job, Places, Work
-from straybit_nodes.gossip.timers import Timers
 from straybit_nodes.gossip.view import EntryTable, wins
 from straybit_nodes.topology import GENERATION
 

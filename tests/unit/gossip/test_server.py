@@ -12,12 +12,11 @@ import pytest
 
 from straybit_nodes.config import Dial, NodeConfig
 from straybit_nodes.control import BadCommandError
-from straybit_nodes.dial import DialTable
-from straybit_nodes.edges import Edges
+from straybit_nodes.edges import DialTable, Edges
 from straybit_nodes.gossip import connection, core, member
 from straybit_nodes.gossip import messages as m
 from straybit_nodes.gossip.codec import encode
-from straybit_nodes.gossip.damping import PERIOD_S
+from straybit_nodes.gossip.failures import PERIOD_S
 from straybit_nodes.gossip.layout import HEADER
 from straybit_nodes.gossip.member import GossipMember
 from straybit_nodes.gossip.rules import Rules

@@ -14,7 +14,7 @@ from prometheus_client.parser import text_string_to_metric_families
 from straybit_nodes.__main__ import main
 from straybit_nodes.config import Dial
 from straybit_nodes.control import BadCommandError, ControlServer, control_routes
-from straybit_nodes.dial import DialTable
+from straybit_nodes.edges import DialTable
 from straybit_nodes.gossip.member import member_routes
 from straybit_nodes.logs import NodeLog
 from straybit_nodes.metrics import Metrics

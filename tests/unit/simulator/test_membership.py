@@ -6,8 +6,8 @@ from straybit.targets.reference.stepped.cores import Cores
 from straybit_nodes.gossip import core as core_module
 from straybit_nodes.gossip import messages as m
 from straybit_nodes.gossip.core import Core
+from straybit_nodes.gossip.peers import Silence
 from straybit_nodes.gossip.rules import Rules
-from straybit_nodes.gossip.silence import Silence
 from straybit_nodes.topology import GENERATION, Topology
 
 

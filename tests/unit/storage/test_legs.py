@@ -8,7 +8,7 @@ import pytest
 
 from straybit_nodes import machine
 from straybit_nodes.config import Dial
-from straybit_nodes.dial import DialTable
+from straybit_nodes.edges import DialTable
 from straybit_nodes.storage.legs import RECORD_HEADER, RemoteReplica, leg_crc, pack_record, target_of
 from straybit_nodes.storage.record import Record, make_stamp
 from straybit_nodes.storage.region import StorageRegion

@@ -21,8 +21,9 @@ from straybit_nodes.balancer import relay as relay_module
 from straybit_nodes.balancer.relay import Account, Relay, Request
 from straybit_nodes.http1 import HttpReply
 from straybit_nodes.machine import MACHINE, Machine
+from straybit_nodes.storage.answers import error_xml
 from straybit_nodes.storage.coordinator import Coordinator
-from straybit_nodes.storage.errors import Outdated, S3Error, error_code, error_xml
+from straybit_nodes.storage.errors import Outdated, S3Error, error_code
 from straybit_nodes.storage.mender import Mender
 from straybit_nodes.storage.record import STAMP_HEADER, Record, Stamps, make_stamp, seal_stamp, unseal_stamp
 from straybit_nodes.storage.replica import ReplicaError

@@ -7,7 +7,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from straybit_nodes.storage.errors import S3Error, error_code, error_xml
+from straybit_nodes.storage.answers import error_xml
+from straybit_nodes.storage.errors import S3Error, error_code
 from straybit_nodes.storage.metadata import stored_headers
 from straybit_nodes.storage.request import Operation, parse_range, parse_request
 from straybit_nodes.storage.service import S3Service

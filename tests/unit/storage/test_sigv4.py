@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 
 from straybit_nodes.storage.chunked import decode
 from straybit_nodes.storage.errors import S3Error
-from straybit_nodes.storage.sigv4 import SKEW_S, Credentials, verify
+from straybit_nodes.storage.signatures import SKEW_S, Credentials, verify
 
 KEYS = Credentials("access", "secret")
 

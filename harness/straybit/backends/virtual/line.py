@@ -32,7 +32,7 @@ class SendingEnd(Protocol):
 
 
 class VirtualLine:
-    """Implements `toxics.ToxicLine` and `EditorStream`. Its timers belong to no process, since proxies outlive them.
+    """Implements `ToxicLine` and `EditorStream`. Its timers belong to no process, since proxies outlive them.
 
     `random` returns numbers in [0, 1).
     """

@@ -11,9 +11,9 @@ import re
 from collections.abc import Callable
 
 from straybit_faults.wire import Field, FieldClass, Message
+from straybit_faults.wires.bounded import Recent
 from straybit_faults.wires.framed import Part, locate, number
 from straybit_faults.wires.lines import LineKind, Lines
-from straybit_faults.wires.recent import Recent
 
 
 def _eight(*names: str) -> list[Part]:

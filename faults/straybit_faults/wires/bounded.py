@@ -1,15 +1,17 @@
-"""Requests that wait for an answer; answers arrive in the order of the requests."""
+"""Containers with a size limit, in which a wire keeps what it knows about a connection."""
 
 from __future__ import annotations
 
-from collections import deque
+from collections import OrderedDict, deque
 from typing import TypeVar
 
 T = TypeVar("T")
 
+K = TypeVar("K")
+
 
 class Pending(deque[T]):
-    """Data about each pending request, oldest first; at most `limit` of them.
+    """The requests that wait for an answer, oldest first, if answers come in that order; at most `limit` of them.
 
     If there are more, answers can no longer be matched to requests: the queue stays empty, and `lost` is the reason.
     The connection may still be readable, for instance if answers are encrypted.
@@ -31,3 +33,17 @@ class Pending(deque[T]):
         """Stop matching answers to requests."""
         self.lost = self.lost or reason
         self.clear()
+
+
+class Recent(OrderedDict[K, T]):
+    """A mapping that keeps only the `limit` items that were set last."""
+
+    def __init__(self, limit: int = 4_096) -> None:
+        super().__init__()
+        self.limit = limit
+
+    def __setitem__(self, key: K, value: T) -> None:
+        super().__setitem__(key, value)
+        self.move_to_end(key)
+        if len(self) > self.limit:
+            self.popitem(last=False)
