@@ -1,4 +1,4 @@
-"""What is known about a protocol apart from its layout: which bytes are data, what is an error, and what helps."""
+"""The meaning of a protocol's messages: which bytes are data, what is an error, and how to detect damage."""
 
 from __future__ import annotations
 

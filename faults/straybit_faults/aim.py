@@ -72,7 +72,7 @@ def _size(wire: Wire, kind: str, name: str, owners: Collection[str]) -> int | No
     raise ValueError(f"message {kind} of {wire.name} has no field {name!r}; {what_there_is(name, there)}")
 
 
-@lru_cache(1000)  # every trial of a campaign asks the same
+@lru_cache(1000)  # every trial of a campaign repeats the same calls
 def _stands_for(declared: str, name: str, owners: tuple[str, ...]) -> bool:
     """Return whether `name` matches `declared`, in which words in capitals are placeholders."""
     words = {"N": "[0-9][0-9.]*", "OWNER": "|".join(map(re.escape, owners)) or ".+"}

@@ -193,7 +193,7 @@ class ProxyServer:
         return self._call("post", f"/proxies/{_quote(proxy)}/toxics", _TOXIC, json=body)
 
     def update_toxic(self, proxy: str, name: str, **changes: object) -> ToxicInfo:
-        """Change `attributes` (key by key) or `toxicity` of a toxic; naming a leased one renews its lease."""
+        """Change `attributes` (key by key) or `toxicity` of a toxic; any update renews its lease."""
         return self._call("post", f"/proxies/{_quote(proxy)}/toxics/{_quote(name)}", _TOXIC, json=changes)
 
     def remove_toxic(self, proxy: str, name: str) -> None:
@@ -214,7 +214,7 @@ class ProxyServer:
         return self._call("get", "/receipts", _RECEIPTS, fields=params)
 
     def missed(self, toxic: str) -> str:
-        """Return why a toxic has not changed the message that it was aimed at since it was added, if there is a reason.
+        """Return why a toxic last missed its message; empty if it has missed none since it was added.
 
         Real Toxiproxy has no events, so the call raises ProxyError.
         """

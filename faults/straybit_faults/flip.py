@@ -195,7 +195,7 @@ def _parse_kind(part: str, text: str) -> tuple[str, str | None]:
     if not _NAME.fullmatch(kind):
         raise FlipIdError(f"message kind {kind!r} in flip id {text!r} is not a name")
     if named and not _IDENTITY.fullmatch(identity):
-        raise FlipIdError(f"identity {identity!r} in flip id {text!r} is not one, such as PUT+/bucket/key")
+        raise FlipIdError(f"identity {identity!r} in flip id {text!r} is not an identity, such as PUT+/bucket/key")
     return kind, decode_identity(identity) if named else None
 
 

@@ -79,11 +79,11 @@ def plausible_bits_of(data: bytes, form: Form | None = None, *, little: bool = F
         if form is Form.VARINT:
             yield 8 * (bit // 7) + bit % 7
         elif form is Form.LENENC and len(data) == 1 and data[0] ^ 1 << bit >= 0xFB:
-            continue  # no number any more
+            continue  # the byte would become a mark
         else:
             yield bit + 8 * (form is Form.LENENC and len(data) > 1)
 
 
 def shown(number: float | None) -> str:
-    """Return a number as people write it."""
+    """Format a number for display."""
     return "NULL" if number is None else str(number)

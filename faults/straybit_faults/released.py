@@ -149,7 +149,7 @@ class _Parser:
         """Return the next event. Raises ValueError if the rest of the stream cannot be read."""
         event = self._events[0] if self._events else None
         if isinstance(event, Lost):
-            raise ValueError(event.reason)  # noqa: TRY004 - the stream is wrong, and not a type
+            raise ValueError(event.reason)  # noqa: TRY004 - the stream is invalid, not the type
         return event
 
     def _free(self, event: Message | Part | End | None) -> today.Part | int:

@@ -12,7 +12,7 @@ from straybit_faults.numbers import plausible_bits_of
 from straybit_faults.wires.registry import find_wire, load_wires
 
 LARGEST = 65_536
-"""Number of bytes of a value that are searched for members, and flipped; more would take long, and tell nothing new."""
+"""Number of bytes of a value that are searched for members, and flipped; more would be slow and add nothing."""
 
 MAX_DEPTH = 64
 """Maximum depth of nested JSON."""
@@ -90,7 +90,7 @@ def plausible_bits(message: WholeMessage, value: Value) -> Iterator[int]:
 def _ends(data: bytes) -> tuple[int, int]:
     """Return how many bytes at both ends of compressed data hold a header, or padding and a checksum.
 
-    Nobody reads some of their bits, such as a file's name. See RFC 1950, 2.2, and RFC 1952, 2.3.
+    Decompressors ignore some of these bits, such as a file name. See RFC 1950, 2.2, and RFC 1952, 2.3.
     """
     if data.startswith(_GZIP):
         return (data.find(b"\0", 10) + 1 if data[3:4] == b"\x08" else 10), 9

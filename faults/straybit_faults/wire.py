@@ -116,7 +116,7 @@ class Message(msgspec.Struct, frozen=True, dict=True):
     `sender` is the default owner for a field name without one; fields of entries are named `OWNER.field`.
     `awaits` holds what the sender of an open message expects from the other side before it sends the next part.
     `unnamed` says why there is no identity, if messages of this kind usually have one.
-    `error` is the code of an error that the message reports, if its bytes alone don't tell.
+    `error` is the code of an error that the message reports, if its bytes alone do not show it.
     """
 
     kind: str

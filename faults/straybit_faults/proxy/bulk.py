@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import deque
 
 KEPT = 65_536
-"""Number of bytes at the beginning of a message that are never called bulk."""
+"""Number of bytes at the beginning of a message that never count as bulk."""
 
 MAX_PIECES = 4_096
 """Maximum number of pieces that are remembered, for example chunks of HTTP."""

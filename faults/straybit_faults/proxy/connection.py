@@ -62,7 +62,7 @@ class TcpConnection:
     sought: dict[str, Wire] = field(default_factory=dict)
     """Wires that will start to read at the next request."""
     has_missed: bool = False
-    """Whether the caller has sent bytes that none of these wires took for a request."""
+    """Whether the caller has sent bytes that none of these wires recognised as a request."""
     guesses: bool = field(init=False)
     """Whether to choose the wire by the first request."""
     greeting: bytes = b""
@@ -189,7 +189,7 @@ class TcpConnection:
     def _hear(self, data: memoryview) -> None:
         """Keep what the upstream sends first, since the wire that reads it is not known before the first request."""
         if not self.guesses:
-            return  # the request has come, and this is its answer
+            return  # this is the answer to the first request, not a greeting
         self.greeting += bytes(data)
         if len(self.greeting) > MAX_GREETING:
             self.guesses, self.greeting = False, b""
@@ -214,7 +214,7 @@ class TcpConnection:
                 self._follow(wire, unnamed=UNNAMED)
 
     def _follow(self, wire: Wire, greeting: bytes = b"", *, unnamed: str = "") -> None:
-        """Read with `wire` from here on. `unnamed` says why replies cannot be matched to requests, if so."""
+        """Read with `wire` from here on. If replies cannot be matched to requests, `unnamed` says why."""
         conversation = wire.open()
         self.followed.add(wire.name)
         self.greeting = b""

@@ -84,7 +84,7 @@ class UdpProxy(Proxy):
         if isinstance(toxic, Delay) and toxic.wire != "datagram":
             raise ApiError.bad_body("delay holds whole datagrams: aim it by the wire datagram")
         if isinstance(toxic, Content) and toxic.is_about_bytes:
-            raise ApiError.bad_body("a udp link is no stream; aim by wire and message")
+            raise ApiError.bad_body("a udp link is not a stream; aim by wire and message")
         if not isinstance(toxic, Content | Latency | Timeout):
             raise ApiError.bad_body(f"toxic {kind} has no meaning on a udp link")
 

@@ -56,7 +56,7 @@ class Edit:
         runs = self.runs.setdefault(part.field, [])
         first = runs[-1].first + runs[-1].length if runs else 0
         if not self.is_held:
-            runs.clear()  # these bytes are dealt with, and the message may never end
+            runs.clear()  # earlier runs are done, and an endless message must not fill the memory
         runs.append(FieldPiece(first, start - self.start + part.at, part.length))
         return runs[-1]
 

@@ -54,7 +54,7 @@ class Editor:
         self.last_size = 0  # its size, as far as it is known
         self._last: Message | None = None  # that message, if it began while a toxic searched
         self.bulk = Bulk()
-        self.is_observed = False  # whether a recording asks for the bulk
+        self.is_observed = False  # whether the toxic `observe` needs to know the bulk
         self.out = self.stream.accepted  # number of bytes passed on, as the receiver counts them
         self.kept = bytearray()  # bytes that were received, but not passed on yet
         self.readers: list[Reader] = []
@@ -164,7 +164,7 @@ class Editor:
         return max(0, min(ahead, default=ENDLESS) - self.base)
 
     def _note_bulk(self, reader: Reader, first: int, last: int) -> None:
-        """Remember content that no other reader of the same bytes needs, if it has got as far as this one."""
+        """Mark content as bulk if it is far inside a message, the parser has not seen it, and no other wire reads."""
         first = max(first, self.start + KEPT, reader.looked)
         if first < last and len(self.readers) == 1:
             self.bulk.append((first, last))
@@ -421,7 +421,7 @@ class Editor:
         self._aim_at_bytes(matcher, toxic.offset, 1, f"{connection}/{toxic.offset}")
 
     def _aim_at_content(self, matcher: Matcher, data: bytes) -> None:
-        """Search the next bytes. No byte is held back for that, so a flip may come too late for divided content."""
+        """Search the next bytes. No byte is held back for that, so a flip may be too late if two reads split it."""
         toxic: Content = matcher.attributes
         before = self.searching[matcher]
         place = matcher.look(before + data, len(before))
@@ -438,7 +438,7 @@ class Editor:
         self._place(step, start, FieldPiece(0, 0, length))
 
     def _name_found(self) -> None:
-        """Note the message and the field in which content was found, if that is the last one that began."""
+        """Record the message and field in which content was found, if it lies in the latest message."""
         message = self._last
         for offset, _, step in self.patches:
             at = offset - self.start
@@ -503,9 +503,9 @@ class Editor:
         return True
 
     def answer(self, data: bytes, wire: Wire) -> None:
-        """Send what a held message waits for, as the other side would if it had got the message's first part.
+        """Send the reply that the sender of a held message waits for, such as `100 Continue`.
 
-        Does nothing in the middle of a message: the sender then waits until its patience ends.
+        Does nothing in the middle of a message: the sender then waits until its own timeout.
         """
         if not self.kept and any(reader.wire is wire and reader.at == self.base for reader in self.readers):
             self._send(memoryview(data))

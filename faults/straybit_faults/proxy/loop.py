@@ -54,7 +54,7 @@ class Loop:
         self.add(self._wake_read, lambda _: self._drain())
 
     def add(self, fd: int, ready: Callable[[int], None], wants: Wants = lambda: (True, False)) -> None:
-        """Watch `fd`. After each event, `ready` must read or write until it would block, or `wants` it no more."""
+        """Watch `fd`. After each event, `ready` must read or write until it would block or `wants` says no."""
         self.handlers[fd] = ready
         self.poller.add(fd, wants)
 

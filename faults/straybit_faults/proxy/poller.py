@@ -52,9 +52,9 @@ class EpollPoller:
 
 
 class SelectorPoller:
-    """Asks each descriptor before each call what it waits for, which takes longer the more there are.
+    """Updates the events of every descriptor before each poll, so its cost grows with their number.
 
-    Otherwise it would report again and again what nobody can read or write yet.
+    Without that, a descriptor that cannot be served yet would be reported as ready again and again.
     """
 
     def __init__(self) -> None:

@@ -31,7 +31,7 @@ class Reader:
 
     All bytes before the stream offset `at` belong to recognised messages;
     later bytes are held back until the next message is recognised.
-    `unnamed` says why identities that the parser finds cannot be relied on, if so; messages then have none.
+    If the identities that the parser finds are unreliable, `unnamed` says why, and messages get none.
     """
 
     def __init__(self, wire: Wire, parser: Parser, at: int, *, unnamed: str = "") -> None:
@@ -41,7 +41,7 @@ class Reader:
         self.looked = at  # stream offset after the last byte that the parser was shown
         self.window = WINDOW
         self.is_late = False
-        """Whether the next message is not waited for any more, because its rest did not come in time."""
+        """Whether the editor has stopped waiting for the next message, because its rest did not arrive in time."""
         self.parser = parser
         self._pass_over = getattr(parser, "pass_over", None)
         self._fed = at  # stream offset after the last byte that was fed
@@ -58,7 +58,7 @@ class Reader:
 
     @property
     def has_part(self) -> bool:
-        """Return whether the beginning of a message has come that cannot be recognised yet."""
+        """Return whether a message has begun that is still too short to be recognised."""
         return bool(self._head)
 
     def skip(self, count: int) -> bool:

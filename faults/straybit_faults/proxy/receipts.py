@@ -109,7 +109,7 @@ def unacknowledged(sock: socket.SocketType) -> int:
 def is_there(sock: socket.SocketType) -> bool:
     """Return whether the peer is on this machine and has not closed the connection.
 
-    If so, what the kernel sends now is in the peer's socket at once.
+    If so, bytes that the kernel sends now reach the peer's socket immediately.
     """
     if sys.platform != "linux":
         return False

@@ -6,12 +6,12 @@ A direction is always in one of two modes:
 *splice* moves bytes through a pooled pipe inside the kernel.
 Splicing starts when a read has filled the buffer and no toxic needs the bytes that follow.
 It ends before the next byte that a toxic needs (a flip by offset needs only one), and after several short reads.
-A wire that reads for no toxic does not end it: it gets a copy of the bytes, from a peek at the socket.
+A wire without toxics does not end splicing: it gets a copy of the bytes, from a peek at the socket.
 While a wire finds large messages, it only gets their heads.
 Events are edge-triggered, so `resume` reads until the socket is empty or the receiver blocks.
 Unsent data is at most one buffer (`left`) or one pipe, and nothing more is read until it is sent.
 A short read means that the socket is empty, unless the peer has hung up: then the end must also be read.
-Only a read can tell the end of the stream, because a splice also stops at urgent data.
+Only a read can detect the end of the stream, because a splice also stops at urgent data.
 """
 
 from __future__ import annotations

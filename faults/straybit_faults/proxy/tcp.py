@@ -1,7 +1,7 @@
 """A TCP proxy: a listener, and a connection to the upstream for each client.
 
 Connections use `socket.SocketType`, the built-in base of `socket.socket`.
-Python takes half of the time of a new connection, and the subclass adds to that whenever it opens or closes a socket.
+Half of the cost of a new connection is Python code, and the subclass would add more for every open and close.
 """
 
 from __future__ import annotations

@@ -40,11 +40,11 @@ class BitFlip(Content, kw_only=True, omit_defaults=True):
         if len(bits) > MAX_BITS or len(set(bits)) != len(bits) or any(bit < 0 for bit in bits):
             raise ValueError(f"bits must be 1 to {MAX_BITS} different numbers from 0 on")
         if bits and not self.is_about_bytes and self.field is None:
-            raise ValueError("bits that are named need the name of their field")
+            raise ValueError("bit and bits need the name of their field")
         if self.classes is not None and not self.classes:
             raise ValueError("classes needs at least one class to draw from")
         if self.field is not None and self.classes is not None:
-            raise ValueError("a field that is named needs no classes")
+            raise ValueError("give a field or classes, not both")
 
     @property
     def drawn(self) -> int:

@@ -44,7 +44,7 @@ class Decision(msgspec.Struct, frozen=True):
 
 
 class Content(Toxic, kw_only=True, omit_defaults=True):
-    """The aim. `control` does everything but change the bytes; `until` is the first ordinal that is left alone.
+    """A toxic's aim. `control` does everything except change the bytes; `until` is the first ordinal to skip.
 
     Toxics of one `group` count their messages together, on whichever proxies they are.
     `process` limits a toxic to the connections that this process group has opened.
@@ -99,7 +99,7 @@ class Content(Toxic, kw_only=True, omit_defaults=True):
         if self.rate is not None:
             _alone(self, "rate", "ordinal", "every")
         elif self.control_rate:
-            raise ValueError("control_rate needs a rate beside it")
+            raise ValueError("control_rate needs a rate as well")
         if self.until is not None and self.until <= (self.ordinal or 0):
             raise ValueError(f"until {self.until} leaves no message: ordinals count from 0")
 
@@ -208,7 +208,7 @@ class Matcher(Armed[Any]):
         return decision
 
     def look(self, data: bytes, known: int) -> int | None:
-        """Return where in `data` the content is that the toxic is to change, counting all places that have it.
+        """Count the occurrences of the content in `data`; return the offset of the one to change, if it is there.
 
         Places within the first `known` bytes were counted before.
         """

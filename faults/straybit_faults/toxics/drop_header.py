@@ -19,7 +19,7 @@ class DropHeader(Whole, kw_only=True, omit_defaults=True):
         """Raise ValueError without a valid header name, or if headers cannot be removed."""
         super().check(direction)
         if not re.fullmatch(r"[!#$%&'*+.^_`|~0-9A-Za-z-]+", self.name):
-            raise ValueError(f"name must be a header's, such as Content-MD5, not {self.name!r}")
+            raise ValueError(f"name must be a header name, such as Content-MD5, not {self.name!r}")
         if self.wire == "http2":
             raise ValueError("the headers of http2 are not lines, and none can be removed: later ones refer to them")
         check_aim(find_wire(self.wire or ""), direction, self.message or "", field=f"header.{self.name.lower()}")

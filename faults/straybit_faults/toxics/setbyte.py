@@ -25,7 +25,7 @@ class SetByte(Content, kw_only=True):
         if self.value is not None and self.mask is not None:
             raise ValueError("give a value or a mask, not both")
         if not self.is_about_bytes and self.field is None:
-            raise ValueError("a set byte by message needs the name of a field")
+            raise ValueError("aiming setbyte at a message needs the name of a field")
 
     @property
     def aimed(self) -> list[int]:

@@ -43,7 +43,7 @@ class Claim:
         self.timer = self.clock.at(self.clock.now() + seconds, lambda: self.pass_on(reason))
 
     def pass_on(self, reason: str | None) -> None:
-        """Pass the message on unchanged. Report why the toxic could not act, unless the delay is what it does."""
+        """Pass the message on unchanged. With a `reason`, report that the toxic could not act."""
         if reason is not None:
             self.missed(reason)
             self.decision = None

@@ -144,7 +144,7 @@ class _Session:
     def __init__(self) -> None:
         self.contents: dict[tuple[Direction, bytes], str] = {}
         self.asked: dict[bytes, tuple[bytes, str, bool]] = {}
-        """By channel: the method and the identity of the last request, and whether it was only a question."""
+        """By channel: the method and the identity of the last request, and whether it was a passive declare."""
 
     def name(self, message: Message, text: Callable[[Field], bytes]) -> Message:
         """Name a message after its exchange and routing key, or after its queue."""

@@ -5,9 +5,8 @@ from __future__ import annotations
 from collections import OrderedDict, deque
 from typing import TypeVar
 
-T = TypeVar("T")
-
 K = TypeVar("K")
+T = TypeVar("T")
 
 
 class Pending(deque[T]):

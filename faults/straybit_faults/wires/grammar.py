@@ -102,7 +102,7 @@ class Kinds(msgspec.Struct, frozen=True):
 
 
 class Expected(msgspec.Struct, frozen=True):
-    """Kinds that look alike: the session tells them apart, by the first byte at `at` and what it expects.
+    """Kinds without a tag of their own: the session tells them apart by the byte at `at` and its own state.
 
     The session knows them by the keys of `kinds`.
     """

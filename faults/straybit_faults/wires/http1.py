@@ -306,7 +306,7 @@ def _data(message: WholeMessage) -> Iterator[Value]:
 
 
 def _error(message: WholeMessage) -> str:
-    """Return the status if it is an error. 404 and 410 are not: a changed name looks like one that doesn't exist."""
+    """Return the status if it is an error. 404 and 410 are not: a flipped name just looks like a missing one."""
     status = message.data[9:12].decode("latin-1") if message.kind == "reply" else ""
     return status if status.startswith(("4", "5")) and status not in ("404", "410") else ""
 

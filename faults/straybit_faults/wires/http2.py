@@ -27,7 +27,7 @@ MAX_CONTENT = 1 << 20  # bytes of a frame that are searched for headers or messa
 
 _END_STREAM, _END_HEADERS, _PADDED, _PRIORITY = 0x01, 0x04, 0x08, 0x20
 _PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
-_NO_ERRORS = (0, 8)  # of RST_STREAM: the request has ended, or nobody needs the answer any more
+_NO_ERRORS = (0, 8)  # codes of RST_STREAM: NO_ERROR and CANCEL
 _BEFORE_CONTENT = {"data": 0, "headers": 0, "continuation": 0, "push_promise": 4, "rst_stream": 0}
 """Frames that belong to a request, and the size of what precedes their content."""
 
@@ -74,10 +74,10 @@ class HeaderBlocks:
 
 
 def _locate_headers(block: memoryview, names: Iterable[str]) -> Iterator[Field]:
-    """Yield the values of headers, which the decoder does not locate. One that was sent before may only be a number."""
+    """Yield the values of headers, which the decoder does not locate. A repeated header may be just an index."""
     at = 0
     for name in names:
-        while block[at] & 0xE0 == 0x20:  # another size of the table
+        while block[at] & 0xE0 == 0x20:  # an update of the table size
             at += decode_integer(block[at:], 5)[1]
         first = block[at]
         index, size = decode_integer(block[at:], 7 if first & 0x80 else 6 if first & 0x40 else 4)
@@ -100,7 +100,7 @@ class _Stream:
 
     def note(self, headers: dict[str, str]) -> str:
         """Take the name of the request from its headers. Return the code of an error that they report."""
-        if self.identity is None and (path := headers.get(":path")):  # a later path is that of a promise
+        if self.identity is None and (path := headers.get(":path")):  # a later path belongs to a PUSH_PROMISE
             self.is_grpc = headers.get("content-type", "").startswith("application/grpc")
             self.identity = path if self.is_grpc else f"{headers.get(':method', '')} {path}"
         status, grpc = headers.get(":status", ""), headers.get("grpc-status", "0")

@@ -1,4 +1,4 @@
-"""Declarative wires for protocols whose messages are lines, some of them with a number of bytes behind them.
+"""Declarative wires for protocols whose messages are lines, some of which are followed by a body.
 
 Each kind of line has a regular expression, whose named groups become the fields of the message.
 If there is a group `size`, that many bytes follow the line, and another line end.

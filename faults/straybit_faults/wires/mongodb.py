@@ -1,6 +1,6 @@
 """The wire `mongodb`: MongoDB (https://www.mongodb.com/docs/manual/reference/mongodb-wire-protocol/).
 
-Kinds: `message` for commands and replies; a client may ask its first question with a `query`, and get an `answer`.
+Kinds: `message` for commands and replies; a client's handshake may use the older `query` and `answer`.
 Fields are the paths of values, such as `documents.0.price` and `cursor.firstBatch.0.name`.
 Identity: the command with its database and collection, such as `insert shop.orders`, also for its replies.
 """
@@ -69,7 +69,7 @@ _FRAMES = Frames(
         {
             b"\xdd\7\0\0": Kind("message", (_FLAGS, Part("sections", cls=C.PROTOCOL, inside=_sections))),
             b"\xdc\7\0\0": Kind("compressed", (Part("data", cls=C.PROTOCOL),)),
-            b"\xd4\7\0\0": Kind(  # only for the first question of a client
+            b"\xd4\7\0\0": Kind(  # only for the handshake
                 "query", (_FLAGS, Part("name", b"\0", C.TYPE), Part("range", 8, C.PROTOCOL), _document("query"))
             ),
             b"\1\0\0\0": Kind("answer", (_FLAGS, Part("range", 16, C.PROTOCOL), _document("reply"))),

@@ -169,7 +169,7 @@ _TIMES = frozenset({7, 10, 11, 12})
 
 
 def values_in_row(data: bytes, at: int, columns: Sequence[Column]) -> Iterator[Field]:
-    """Yield the values of a row; `data` begins at `at`, with a bit for each value that is missing, after two others."""
+    """Yield the values of a row; `data` is at offset `at`, and begins with a bitmap of NULLs from bit 2 on."""
     start = (len(columns) + 9) // 8
     return _values(data, start, int.from_bytes(data[:start], "little") >> 2, at, columns)
 

@@ -57,7 +57,7 @@ _ERROR = re.compile(
     r'|\{"type":"io\.nats\.jetstream\.api[^{]*"error":\{"code":(?!404)(\d+)'
     r'|\{"error":\{"code":(?!404)(\d+),"err_code"'  # a stream refuses a message
 )
-"""The refusals of the server, of services and of JetStream; 404 answers a question."""
+"""Errors of the server, of services and of JetStream; 404 is a normal answer to a lookup."""
 
 _API = re.compile(r"\$JS\.API\.(?!DIRECT\.GET\.)")
 """Requests that manage streams and consumers. The exception reads a stored message, such as a value in a bucket."""

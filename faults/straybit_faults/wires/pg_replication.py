@@ -22,7 +22,7 @@ from straybit_faults.wires.sql import name_columns
 
 
 def _eight(*names: str) -> list[Part]:
-    """Return places in the log, and times in microseconds since 2000."""
+    """Return numbers of eight bytes: positions in the log, or times in microseconds since 2000."""
     return [number(name, 8, C.PROTOCOL) for name in names]
 
 
@@ -82,7 +82,7 @@ _VERBS = {
 }
 _WORDS = frozenset({"what", "change", "relation", "schema", "table"})
 _LOGICAL = re.compile(rb"\bLOGICAL\b.*\bproto_version\b", re.DOTALL)
-"""What pgoutput asks for, and other plugins do not."""
+"""Matches a START_REPLICATION for pgoutput; other plugins have no `proto_version`."""
 
 
 class Replication:

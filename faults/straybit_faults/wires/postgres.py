@@ -318,7 +318,7 @@ _TYPE_SEARCH = b"WITH RECURSIVE typeinfo_tree("
 
 _CATALOGUE = re.compile(r"\b(?:pg_|information_schema\b)", re.IGNORECASE)
 _SETTING = re.compile(rb"\bset_config\(\s*'search_path'|\bpg_is_in_recovery\(", re.IGNORECASE)
-"""What restores begin with."""
+"""Matches the statements with which a restore begins."""
 
 
 def _is_setup(message: WholeMessage) -> bool:

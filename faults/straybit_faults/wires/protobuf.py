@@ -1,7 +1,7 @@
 """Where the values in a message of Protocol Buffers are (https://protobuf.dev/programming-guides/encoding/); pure.
 
 The bytes have no names, and text, bytes and nested messages look the same.
-So fields are called by their numbers, and what is not readable text is nested if all of it can be read as fields.
+So fields are named by their numbers, and a value that is not text counts as nested if it parses as fields.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ _HEAD = 5 + MAX_VARINT
 
 _FIXED = {1: 8, 5: 4}
 _LARGEST = 1e15
-"""Numbers of 8 or 4 bytes are floating point if they have a usual size then; otherwise they are integers."""
+"""Numbers of 8 or 4 bytes count as floats if that gives a plausible magnitude, otherwise as integers."""
 
 
 def message_fields(data: bytes, at: int, stop: int) -> list[Field]:

@@ -57,7 +57,7 @@ _TYPES = {**_WHOLE, 1: (_text,), 2: (_text,), 14: (_text,), 4: (_text, _text), 5
 
 
 def data_at(snapshot: bytes, at: int = 0) -> int:
-    """Return where the data begins, behind facts about the server such as the time; `at` if this is no snapshot."""
+    """Return where the data begins, after the facts about the server; `at` if this is not a snapshot."""
     if not snapshot.startswith((b"REDIS", b"VALKEY"), at):
         return at
     place = at + _HEADER

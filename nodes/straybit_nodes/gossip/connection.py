@@ -14,7 +14,7 @@ _UNREAD_MAX = 4 << 20
 
 
 class ConnectionOwner(Protocol):
-    """The owner of connections."""
+    """The object that handles the events of gossip connections."""
 
     def on_open(self, connection: GossipConnection) -> None:
         """Handle a new connection."""

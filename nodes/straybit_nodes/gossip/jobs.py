@@ -1,4 +1,4 @@
-"""The jobs that a member starts by itself, and its reactions to failed ones."""
+"""The jobs that a member starts by itself, and its reactions when they fail."""
 
 from __future__ import annotations
 

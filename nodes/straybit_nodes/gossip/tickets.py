@@ -1,4 +1,4 @@
-"""Requests for places."""
+"""The client side of places: request one from a gossip member, wait for it, and release it."""
 
 from __future__ import annotations
 

@@ -174,7 +174,7 @@ def test_fields_of_other_wires_are_found_in_datagrams(udp: UdpLink) -> None:
 @pytest.mark.parametrize(
     ("kind", "attributes", "why"),
     [
-        ("bitflip", {"offset": 1, "bit": 1}, "no stream"),
+        ("bitflip", {"offset": 1, "bit": 1}, "not a stream"),
         ("bandwidth", {"rate": 1}, "no meaning on a udp link"),
         ("delay", {"wire": "framed", "message": "frame", "delay": 5}, "aim it by the wire datagram"),
         ("delay", {**ALL, "delay": -5}, ">= 0.*delay"),
