@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Sequence
 from random import Random
 
@@ -201,12 +202,13 @@ def _plan(
         if number % CONTROL_EVERY == 0:
             flips.append(msgspec.structs.replace(flip, control=True))
         flips.append(flip)
+    drawn = Counter(name for name, _ in bits)
     return Plan(
         message=message,
         setup=setup,
         whole=wanted == _count_bits(fields),
         flips=tuple(map(str, flips)),
         sizes={field.name: field.bits for field in fields},
-        drawn={field.name: sum(name == field.name for name, _ in bits) for field in fields},
+        drawn={field.name: drawn[field.name] for field in fields},
         repair=repair,
     )
