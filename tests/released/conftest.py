@@ -5,6 +5,8 @@ from pathlib import Path
 
 import pytest
 
+from straybit.cli import main
+
 sys.path.insert(0, str(Path(__file__).parent))  # the module beside it
 
 collect_ignore = ["stored"]  # files that earlier versions wrote, with the tests that they belong to
@@ -35,10 +37,16 @@ def play(pytester):
 
 
 @pytest.fixture
-def straybit(pytester):
-    """Run a command in a process of its own."""
+def straybit(tmp_path, monkeypatch, capsys):
+    """Run a command in this process, with `tmp_path` as the current folder."""
+    monkeypatch.chdir(tmp_path)
 
     def _straybit(*words):
-        return pytester.run(sys.executable, "-c", "from straybit.cli import main; main()", *words)
+        monkeypatch.setattr(sys, "argv", ["straybit", *words])
+        with pytest.raises(SystemExit) as end:
+            main()
+        said = capsys.readouterr()
+        print(said.out, said.err, file=sys.__stderr__)  # pytest shows it if the test fails
+        return pytest.RunResult(end.value.code, said.out.splitlines(), said.err.splitlines(), duration=0)
 
     return _straybit

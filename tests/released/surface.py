@@ -183,6 +183,7 @@ def pytest_facts() -> Iterator[str]:
 def command_facts() -> Iterator[str]:
     """Yield commands, their options, and the names that `straybit list` prints."""
     import click
+    from click.testing import CliRunner
 
     from straybit.cli import cli
 
@@ -211,8 +212,9 @@ def command_facts() -> Iterator[str]:
     for line in commands:
         what = line.removeprefix("straybit list takes ")
         if what != line and " " not in what:
-            said = subprocess.run([*_STRAYBIT, "list", what, "--json"], capture_output=True, check=True).stdout
-            for row in json.loads(said):
+            listed = CliRunner().invoke(cli, ["list", what, "--json"], catch_exceptions=False)
+            assert listed.exit_code == 0, listed.output
+            for row in json.loads(listed.stdout):
                 about = (row.get("wire") or row.get("of") or "") if what != "links" else ""
                 yield " ".join(filter(None, ("listed", what, about, row.get("message") or "", row["name"])))
 

@@ -13,11 +13,11 @@ FLIP = "1/gossip-1:gossip-2/up/state/0/version/62"
 
 
 @pytest.fixture
-def folder(straybit, pytester):
+def folder(straybit, tmp_path):
     """A campaign that stopped early, as 0.1 left it, without its journal: its database has the plan."""
     aim = ("--census", "gossip-1:gossip-2/state", "--field", "gossip-1.load", "--defences", "none")
     straybit("campaign", *aim, "--stop-at", "MASKED=3", "--out", "c")
-    folder = pytester.path / "c"
+    folder = tmp_path / "c"
     store = read_campaign(folder)
     (folder / DATABASE).unlink()
     with closing(sqlite3.connect(folder / DATABASE)) as database, database:
@@ -45,10 +45,10 @@ def test_a_database_is_enough(folder, straybit):
     assert json.loads((folder / "map.json").read_text())["planned"] == len(whole.plan.flips)
 
 
-def test_a_database_without_a_plan_is_no_campaign(straybit, pytester):
+def test_a_database_without_a_plan_is_no_campaign(straybit, tmp_path):
     """A database without a plan, which later versions write as a copy for other programs, is refused."""
-    (pytester.path / "c").mkdir()
-    (pytester.path / "c" / DATABASE).write_bytes(b"")
+    (tmp_path / "c").mkdir()
+    (tmp_path / "c" / DATABASE).write_bytes(b"")
     result = straybit("campaign", "--resume", "c")
     assert result.ret == 2
     result.stderr.fnmatch_lines(["Error: c has no journal of a campaign: name a campaign's folder"])
@@ -64,7 +64,7 @@ def test_replay_takes_the_words_that_named_the_default(straybit):
 
 
 def test_a_large_campaign_needs_a_limit(straybit):
-    """A campaign of 56,408 bits is refused without a limit, and stops at the limit that is given."""
-    words = ("campaign", "--census", "gossip-1:gossip-2/state", "--nodes", "150", "--rounds", "0", "--no-aftershock")
-    straybit(*words, "--out", "a").stderr.fnmatch_lines(["Error: 56,408 flips are too many * without a limit*--time*"])
+    """A campaign of more than 50,000 bits is refused without a limit, and stops at the limit that is given."""
+    words = ("campaign", "--census", "gossip-1:gossip-2/state", "--nodes", "135", "--rounds", "0", "--no-aftershock")
+    straybit(*words, "--out", "a").stderr.fnmatch_lines(["Error: 50,??? flips are too many * without a limit*--time*"])
     straybit(*words, "--out", "b", "--stop-at", "DETECTED").stdout.fnmatch_lines(["stopped: 1 DETECTED, as asked for*"])

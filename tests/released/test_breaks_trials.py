@@ -33,6 +33,7 @@ def test_a_dangerous_outcome_can_be_named_until_the_test_ends(play):
             pass
         """,
         "--straybit-defences=none",
+        "--straybit-budgets=recovered=1s",
     )
     result.assert_outcomes(passed=3, failed=1, errors=1)
     result.stdout.fnmatch_lines(["*: with cluster.trial(*# nobody names this one", "*the test goes on"])

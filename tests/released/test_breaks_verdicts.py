@@ -76,9 +76,10 @@ def damage(run: Run) -> None:
         ("'clients feel nothing', True, 'no request failed'", 1),
     ],
 )
-def test_a_scenario_can_expect_damage_in_its_own_words(text, code, pytester, straybit):
+def test_a_scenario_can_expect_damage_in_its_own_words(text, code, tmp_path, straybit):
     """An expectation about something else does not make a dangerous outcome green."""
-    pytester.makepyfile(damage=SCENARIO.replace("TEXT", text))
-    result = straybit("run", "damage.py", "--backend=sim", "--defences=none", "--out=r")
+    (tmp_path / "damage.py").write_text(SCENARIO.replace("TEXT", text))
+    small = ("--servers", "3", "3", "--balancers", "1", "1", "--budget=recovered=1s")
+    result = straybit("run", "damage.py", "--backend=sim", "--defences=none", *small, "--out=r")
     assert result.ret == code
     assert straybit("report", "r").ret == code

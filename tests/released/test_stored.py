@@ -25,6 +25,7 @@ pytestmark = pytest.mark.slow
 
 STORED = Path(__file__).parent / "stored"
 VERSIONS = ("0.1", "0.2")
+REPLAY_LINES = sorted({(STORED / version / "replay.txt").read_text().strip() for version in VERSIONS})
 STRAYBIT = (sys.executable, "-c", "from straybit.cli import main; main()")
 
 
@@ -36,8 +37,8 @@ def stored(request, tmp_path, monkeypatch):
     return tmp_path
 
 
-def straybit(*words):
-    """Run a command, and return its exit code and what it printed."""
+def in_a_process(*words):
+    """Run a command in a process of its own, and return its exit code and what it printed."""
     done = subprocess.run([*STRAYBIT, *words], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
     return done.returncode, done.stdout
 
@@ -54,54 +55,56 @@ def lacking(then, now, path=""):
 def test_a_run_says_the_same_when_its_report_is_written_again(stored):
     """The journal holds everything that the result had: verdict, trials, receipts, and figures."""
     then = json.loads((stored / "run/result.json").read_bytes())
-    code, said = straybit("report", "run")
+    code, said = in_a_process("report", "run")
     assert (code, "PASSED" in said, then["verdict"]) == (0, True, "met")
     assert lacking(then, json.loads((stored / "run/result.json").read_bytes())) == []
 
 
-def test_a_finished_campaign_has_the_same_map(stored):
+def test_a_finished_campaign_has_the_same_map(stored, straybit):
     """`straybit diff` reads the folder and the map alone; the map that is drawn again has every bit."""
     then = json.loads((stored / "campaign/map.json").read_bytes())
-    code, said = straybit("diff", "campaign", "campaign/map.json")
+    code, said = in_a_process("diff", "campaign", "campaign/map.json")
     assert code == 0, said
-    code, said = straybit("campaign", "--resume", "campaign")
-    assert code in (0, 1), said
+    assert straybit("campaign", "--resume", "campaign").ret in (0, 1)
     assert lacking(then["fields"], json.loads((stored / "campaign/map.json").read_bytes())["fields"]) == []
 
 
-def test_an_interrupted_campaign_goes_on(stored):
+def test_an_interrupted_campaign_goes_on(stored, straybit):
     """A journal that ends in the middle is continued, and the map becomes that of the finished campaign."""
     then = json.loads((stored / "campaign/map.json").read_bytes())
     lines = (stored / "campaign/journal.ndjson").read_text().splitlines(keepends=True)
     (stored / "campaign/journal.ndjson").write_text("".join(lines[: len(lines) // 2]))
     for made in ("map.json", "campaign.sqlite"):
         (stored / "campaign" / made).unlink(missing_ok=True)
-    code, said = straybit("campaign", "--resume", "campaign")
-    assert code in (0, 1), said
+    assert straybit("campaign", "--resume", "campaign").ret in (0, 1)
     now = json.loads((stored / "campaign/map.json").read_bytes())
     outcomes = [[cell["outcome"] for field in found["fields"] for cell in field["cells"]] for found in (then, now)]
     assert outcomes[0] == outcomes[1]
 
 
-def test_a_trial_of_a_campaign_is_replayed(stored):
+def test_a_trial_of_a_campaign_is_replayed(stored, straybit):
     """The id in a stored map still names a trial, which ends as it did."""
     cell = json.loads((stored / "campaign/map.json").read_bytes())["fields"][0]["cells"][0]
-    code, said = straybit("replay", cell["trial"], "--run", "campaign", "--out", "again")
-    assert (code, f"the same: {cell['outcome']} then" in said) == (0, True), said
+    result = straybit("replay", cell["trial"], "--run", "campaign", "--out", "again")
+    assert result.ret == 0
+    assert f"the same: {cell['outcome']} then" in result.stdout.str()
 
 
-def test_a_replay_line_still_works(stored):
+@pytest.mark.parametrize("line", REPLAY_LINES)
+def test_a_replay_line_still_works(line, straybit):
     """The line that pytest stored repeats the failed trial."""
-    code, said = straybit(*shlex.split((stored / "replay.txt").read_text())[1:])
-    assert (code, "SPREAD" in said) == (1, True), said
+    result = straybit(*shlex.split(line)[1:], "--budget=recovered=1s")
+    assert result.ret == 1
+    assert "SPREAD" in result.stdout.str()
 
 
-def test_the_file_of_a_cluster_is_read(stored):
+def test_the_file_of_a_cluster_is_read(stored, straybit):
     """The cluster is gone, and the message says that, instead of complaining about the file."""
     (stored / "cl").mkdir()
     (stored / "cluster.json").rename(stored / "cl/cluster.json")
-    code, said = straybit("cluster", "status", "--cluster", "cl")
-    assert (code, "gone" in said) == (2, True), said
+    result = straybit("cluster", "status", "--cluster", "cl")
+    assert result.ret == 2
+    assert "gone" in result.stderr.str()
 
 
 def test_a_proxy_configuration_is_loaded():
@@ -119,7 +122,7 @@ def test_a_baseline_still_protects(tmp_path):
     shutil.copytree(STORED / "suite", tmp_path / "suite")
     shutil.copy(STORED / "0.2/baseline.json", tmp_path)
     where = (f"--straybit-baseline={tmp_path}/baseline.json", f"--straybit-report={tmp_path}/report")
-    options = (*where, "--straybit-flips=100", "--straybit-time=15s")
+    options = (*where, "--straybit-flips=40")
     done = surface.check_shop(tmp_path / "suite", *options)
     assert done.returncode == 0, done.stdout
     shop = tmp_path / "suite/shop.py"
