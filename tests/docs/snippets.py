@@ -2,6 +2,7 @@
 
 - `sh`: run with bash; it has to end with exit code 0, or with the one in a comment before it: `<!-- exit code 1 -->`.
 - `python`: saved if its first line names a file (`# test_shop.py`); otherwise run, with pytest if it defines tests.
+  Blocks of tests that follow each other share one run of pytest.
   A test of the reference cluster runs in the simulator, where a busy machine does not matter.
 - `toml`: parsed and saved, by the same first line. `json`: parsed.
 - `text`: what the last command printed, line by line; it may print more.
@@ -19,6 +20,7 @@ import sys
 import tomllib
 from collections.abc import Mapping
 from dataclasses import dataclass
+from itertools import zip_longest
 from pathlib import Path
 
 from pages import tokens
@@ -26,6 +28,8 @@ from pages import tokens
 COMMENT = re.compile(r"<!-- (not run: (?P<why>.{10,})|exit code (?P<code>\d+)) -->")
 FILE = re.compile(r"# (?P<name>[\w/.-]+\.\w+)\n")
 LIMIT_S = 400
+QUICK_PIP = {"PIP_DISABLE_PIP_VERSION_CHECK": "1", "PIP_NO_DEPS": "1"}
+"""pip looks only for the packages that a page names; tests/package installs straybit with all that it needs."""
 
 
 @dataclass(frozen=True)
@@ -52,6 +56,11 @@ class Block:
         """Return whether the block is run, which it is unless the page says otherwise."""
         return not (self.comment and self.comment["why"])
 
+    @property
+    def is_test(self) -> bool:
+        """Return whether the block is run with pytest, instead of being saved for a later command."""
+        return self.language == "python" and not self.file and "def test_" in self.code
+
 
 def sections(page: Path) -> dict[str, list[Block]]:
     """The blocks of each section that has any, by its heading."""
@@ -70,7 +79,9 @@ def sections(page: Path) -> dict[str, list[Block]]:
 def run(blocks: list[Block], folder: Path, *, replaced: Mapping[str, str]) -> None:
     """Run blocks one after the other; `replaced` maps text in the page to what is run instead."""
     output = ""
-    for block in (block for block in blocks if block.runs):
+    tests: dict[str, str] = {}
+    blocks = [block for block in blocks if block.runs]
+    for block, following in zip_longest(blocks, blocks[1:]):
         code = block.code
         for usual, real in replaced.items():
             code = code.replace(usual, real)
@@ -84,18 +95,31 @@ def run(blocks: list[Block], folder: Path, *, replaced: Mapping[str, str]) -> No
                 tomllib.loads(code)
         elif block.language == "sh":
             output = call(code, folder, exit_code=block.exit_code)
+        elif block.is_test:
+            tests[f"test_snippet_{len(tests)}.py"] = code
+            if not (following and following.is_test and block.exit_code == following.exit_code == 0):
+                output = _run_tests(tests, folder, exit_code=block.exit_code)
+                tests = {}
         elif block.language == "python":
-            name = "test_snippet.py" if "def test_" in code else "snippet.py"
-            (folder / name).write_text(code)
-            program = "pytest" if "test" in name else "python"
-            options = " --straybit-backend=sim" if "(cluster)" in code else ""
-            output = call(f"{program} {name}{options}", folder, exit_code=block.exit_code)
+            (folder / "snippet.py").write_text(code)
+            output = call("python snippet.py", folder, exit_code=block.exit_code)
         elif block.language == "json":
             json.loads(code)
         elif block.language == "text":
             _compare(code, output)
         else:
             raise AssertionError(f"a block of {block.language or 'no language'} is neither run nor saved:\n{code}")
+
+
+def _run_tests(files: Mapping[str, str], folder: Path, *, exit_code: int) -> str:
+    """Save these files, and run pytest on them; return what it prints."""
+    for name, code in files.items():
+        (folder / name).write_text(code)
+    text = "".join(files.values())
+    options = ["--straybit-backend=sim"] if "(cluster)" in text else []
+    if '"SPREAD"' in text:  # such a trial waits for a recovery that never comes
+        options.append("--straybit-budgets=recovered=1s")
+    return call(" ".join(["pytest", *files, *options]), folder, exit_code=exit_code)
 
 
 def call(command: str, folder: Path, *, exit_code: int = 0) -> str:
@@ -106,7 +130,7 @@ def call(command: str, folder: Path, *, exit_code: int = 0) -> str:
     done = subprocess.run(
         ["bash", "-euo", "pipefail", "-c", command],
         cwd=folder,
-        env=told | {"PATH": path, "PYTEST_ADDOPTS": options, "COLUMNS": "80"},
+        env=told | QUICK_PIP | {"PATH": path, "PYTEST_ADDOPTS": options, "COLUMNS": "80"},
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
         text=True,

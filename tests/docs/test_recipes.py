@@ -39,26 +39,17 @@ def gitlab(recipe):
     return recipe["integrity"]["script"]
 
 
-@pytest.mark.parametrize(
-    ("file", "schema"),
-    [
-        ("github-actions", "github-workflows"),
-        ("github-follow", "github-workflows"),
-        ("github-proxy-image", "github-workflows"),
-        ("gitlab-ci", "gitlab-ci"),
-        ("gitlab-follow", "gitlab-ci"),
-    ],
-)
-def test_a_recipe_is_valid(file, schema, tmp_path):
+@pytest.mark.parametrize(("host", "schema"), [("github", "github-workflows"), ("gitlab", "gitlab-ci")])
+def test_the_recipes_are_valid(host, schema, tmp_path):
     """Each recipe is valid according to the schema that editors use."""
-    call(f"check-jsonschema --builtin-schema vendor.{schema} {ROOT}/examples/{file}.yml", tmp_path)
+    call(f"check-jsonschema --builtin-schema vendor.{schema} {ROOT}/examples/{host}-*.yml", tmp_path)
 
 
 @pytest.mark.parametrize(("file", "commands"), [("github-actions", github), ("gitlab-ci", gitlab)])
 def test_the_commands_of_a_recipe_work(file, commands, tmp_path, monkeypatch):
     """A recipe's commands produce the summary, the report and the baseline in a project with one test."""
     monkeypatch.setenv("GITHUB_STEP_SUMMARY", str(tmp_path / "step-summary.md"))
-    monkeypatch.setenv("PYTEST_ADDOPTS", "--straybit-flips=20")
+    monkeypatch.setenv("PYTEST_ADDOPTS", "--straybit-flips=20", prepend=" ")
     (tmp_path / "requirements.txt").write_text("redis\n")
     recipe = YAML(typ="safe").load(ROOT / "examples" / f"{file}.yml")
     with ValkeyServer(port=free_port()) as server:

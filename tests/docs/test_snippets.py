@@ -45,10 +45,15 @@ MAKE = f"make -C {ROOT} VENV={sys.prefix}"
 IN_CHECKOUT = {
     "make demo BACKEND=sim": f'{MAKE} demo BACKEND=sim DEMO="--out $PWD/demo"',
     "make demo ": f"{MAKE} --dry-run demo ",  # the same on processes, which tests/cluster/test_demo.py plays
-    "make test ": f"{MAKE} test PYTEST_ARGS=tests/unit/test_outcome.py ",  # one file stands for all
-    "pip install .": f"pip install --no-build-isolation --no-deps --target installed {ROOT}",
+    "make test ": f"{MAKE} test PYTEST_ARGS='-n0 tests/unit/test_outcome.py' ",  # one file stands for all
+    "pip install .": f"pip install --no-build-isolation --no-deps --no-compile --target installed {ROOT}",
 }
 """Commands that need a checkout, and how tests run them from another folder without changing the environment."""
+SHORTER = {
+    "late_news.py --defences none": "late_news.py --defences none --budget recovered=1s",  # it never recovers
+    "test_photos.py --straybit-check --straybit-flips=50": "test_photos.py --straybit-check --straybit-flips=20",
+}
+"""Commands that print the same in less time."""
 
 
 def sections_of_guides():
@@ -73,7 +78,7 @@ def test_a_section_does_what_it_says(blocks, tmp_path):
     text = "".join(block.code for block in blocks)
     with ExitStack() as stack:
         servers = {usual: stack.enter_context(start()) for usual, start in SERVERS.items() if usual in text}
-        run(blocks, tmp_path, replaced=IN_CHECKOUT | servers)
+        run(blocks, tmp_path, replaced=IN_CHECKOUT | SHORTER | servers)
 
 
 def test_every_block_of_the_readme_is_run():
