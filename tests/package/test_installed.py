@@ -10,6 +10,7 @@ import pytest
 
 ROOT = Path(__file__).parents[2]
 LIMIT_MB = 100
+PIP = (sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check")
 
 pytestmark = [pytest.mark.fetched, pytest.mark.timeout(900)]
 
@@ -41,11 +42,11 @@ def installed(tmp_path_factory):
     dist, home = tmp_path_factory.mktemp("dist"), tmp_path_factory.mktemp("environment")
     call(sys.executable, "-m", "hatchling", "build", "--target", "sdist", "--directory", str(dist), folder=ROOT)
     (archive,) = dist.glob("*.tar.gz")
-    call(sys.executable, "-m", "pip", "wheel", "--quiet", "--no-deps", "-w", str(dist), str(archive), folder=dist)
+    call(*PIP, "wheel", "--no-deps", "--no-build-isolation", "-w", dist, archive, folder=dist)
     (wheel,) = dist.glob("*.whl")
-    venv.create(home, with_pip=True)
+    venv.create(home, symlinks=True)
     before = size_mb(home)
-    call(home / "bin" / "pip", "install", "--quiet", "--disable-pip-version-check", str(wheel), folder=dist)
+    call(*PIP, "--python", home / "bin" / "python", "install", wheel, folder=dist)
     assert size_mb(home) - before <= LIMIT_MB
     return home / "bin"
 

@@ -181,7 +181,7 @@ def code(tmp_path_factory):
     """A copy of the code with the additions of every row of the table."""
     top = tmp_path_factory.mktemp("code")
     for folder in FOLDERS:
-        shutil.copytree(ROOT / folder, top / folder, ignore=shutil.ignore_patterns("__pycache__"))
+        shutil.copytree(ROOT / folder, top / folder)  # with its bytecode: only what changes is compiled again
     for row in ROWS.values():
         (top / row.file).write_text(row.code)
         table = top / row.table
@@ -195,12 +195,14 @@ def code(tmp_path_factory):
 
 
 def test_every_row_of_the_table_is_done_here():
+    """The rows in this file are those of the table."""
     text = (ROOT / "CONTRIBUTING.md").read_text().partition("| to add |")[2].partition("\n## ")[0]
     assert re.findall(r"^\| (an? [^|]+) \|", text, re.M) == [*ROWS]
 
 
 @pytest.mark.parametrize("row", ROWS)
 def test_one_file_and_one_line_are_enough(row, code, tmp_path):
+    """What a row adds can be used."""
     environment = os.environ | {"PYTHONPATH": os.pathsep.join(str(code / folder) for folder in FOLDERS)}
     done = subprocess.run(
         [sys.executable, "-c", ROWS[row].use],

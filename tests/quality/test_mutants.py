@@ -5,9 +5,8 @@ import subprocess
 import sys
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).parents[2] / "benchmarks"))
-
 import mutants
+import pytest
 from defects import defects_in
 from mutants import EQUIVALENT, STRAYBIT, draw, equivalent
 
@@ -26,6 +25,12 @@ def judge(seen: list[int], host: str = "") -> bool:
     seen.sort()
     return any(n >= LIMIT and n in (4, 5) for n in seen if n)
 '''
+
+
+@pytest.fixture(scope="module")
+def defects():
+    """Every defect that can be planted in straybit."""
+    return STRAYBIT.defects()
 
 
 def planted(source):
@@ -53,9 +58,8 @@ def test_each_defect_changes_one_thing_that_decides():
     assert not any(word in before for before, _ in found for word in ("WAIT_S", "A module", "import", "def judge"))
 
 
-def test_every_defect_in_our_own_modules_compiles():
+def test_every_defect_in_our_own_modules_compiles(defects):
     """Every test would notice one that does not, which would inflate the score."""
-    defects = STRAYBIT.defects()
     for defect in draw(defects, 1, 300):
         compile(defect.source, defect.path, "exec")
     assert draw(defects, 1, 5) == draw(defects, 1, 5) != draw(defects, 2, 5)
@@ -69,11 +73,11 @@ def test_a_defect_is_listed_as_it_is_printed():
     assert equivalent(f"Nobody reads it.\n- {first} (line 5, 3 tests)\n- something else\n") == {str(first)}
 
 
-def test_every_listed_defect_can_still_be_planted():
+def test_every_listed_defect_can_still_be_planted(defects):
     """An entry whose line has changed must be removed or rewritten."""
     listed = equivalent(EQUIVALENT.read_text())
     assert listed
-    assert listed - {str(defect) for defect in STRAYBIT.defects()} == set()
+    assert listed - {str(defect) for defect in defects} == set()
 
 
 SCRIPT = """

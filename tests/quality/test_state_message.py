@@ -61,10 +61,10 @@ def test_every_dangerous_bit_is_refused_by_the_checksum_of_2008():
     assert {cell.by for cell in cells(found, "version")} == {("gossip-crc",)}
 
 
-def test_damage_from_before_the_checksum_gets_through_and_the_owners_digest_stops_it(undefended):
+def test_damage_from_before_the_checksum_gets_through_and_the_owners_digest_stops_it():
     """With only `gossip-crc`, repaired flips act as without defences; with `entry-digest`, none of them does."""
     through = surveyed("gossip-crc", repair=True, every=3)
-    assert through.dangerous.count > 0.9 * through.tried * len(FIELDS) / len(FIELDS) * 0.8
+    assert through.dangerous.count > 0.9 * through.tried * 0.8
     kinds = {cell.outcome for cell in cells(through, "version", *range(32, 64))}
     assert kinds == {Outcome.SPREAD}
     stopped = surveyed("gossip-crc,entry-digest", repair=True, every=3)
