@@ -4,6 +4,7 @@ import re
 import subprocess
 import sys
 import xml.etree.ElementTree as ET
+from textwrap import dedent
 
 import pytest
 
@@ -21,15 +22,26 @@ DETECTED = """
         trial.expect_recovered(within_s=5)
         trial.expect_outcome("DETECTED")
 """
+THREE_NODES = """
+    import pytest
+    from straybit_nodes.topology import Topology
+
+    @pytest.fixture
+    def straybit_target():
+        return Topology.gossip_only(3)
+"""
+REPLAY = "straybit replay 1/gossip-1:gossip-2/up/state/0/version/62 --defences none"
+UNDEFENDED = ("--straybit-backend=sim", "--straybit-defences=none", "--straybit-budgets=recovered=0.5s")
+"""Without defences a cluster never recovers, so each trial waits for this whole budget."""
 
 
 @pytest.fixture
-def run(pytester):
+def run(pytester, run_pytest):
     """Run pytest in a process of its own over one file."""
 
-    def _run(source, *args):
+    def _run(source, *args, fresh=False):
         pytester.makepyfile(source)
-        return pytester.runpytest_subprocess("-p", "no:cacheprovider", *args)
+        return run_pytest(*args, fresh=fresh)
 
     return _run
 
@@ -67,7 +79,7 @@ def test_a_defended_cluster_passes_and_says_so_once(run, backend, request):
     """The README's kind of test passes on every backend, one header line names defences, backend and seed."""
     if backend == "docker":
         request.getfixturevalue("docker_engine")
-    result = run(DETECTED, f"--straybit-backend={backend}")
+    result = run(DETECTED, f"--straybit-backend={backend}", fresh=True)
     result.assert_outcomes(passed=1)
     result.stdout.fnmatch_lines([f"straybit: defences all, backend {backend}, seed 0; 1 test uses a cluster"])
     assert "repeat" not in result.stdout.str()
@@ -75,9 +87,10 @@ def test_a_defended_cluster_passes_and_says_so_once(run, backend, request):
 
 def test_an_undefended_cluster_fails_with_one_replay_line(run, pytester):
     """Without the defence the expectation fails, says what was seen instead, and how to repeat it."""
-    result = run(DETECTED, "--straybit-defences=none", "--straybit-seed=7")
+    pytester.makeconftest(THREE_NODES)
+    result = run(DETECTED, "--straybit-backend=sim", "--straybit-defences=none", "--straybit-seed=7")
     result.assert_outcomes(failed=1)
-    line = "straybit replay 1/gossip-1:gossip-2/up/state/0/version/62 --defences none --backend process --seed 7"
+    line = f"{REPLAY} --backend sim --seed 7 --gossip-only 3"
     said = [
         "gossip-crc did not notice within 2 s; nobody did",
         "",
@@ -89,8 +102,9 @@ def test_an_undefended_cluster_fails_with_one_replay_line(run, pytester):
     assert (pytester.path / "straybit-out" / "replay.txt").read_text() == f"{line}\n"
 
 
-def test_a_trial_that_proved_nothing_is_an_error(run):
+def test_a_trial_that_proved_nothing_is_an_error(run, pytester):
     """Neither `pytest.raises` nor `xfail` accepts a flip that never came, and a forgotten `with` is not green."""
+    pytester.makeconftest(THREE_NODES)
     result = run(
         """
         import pytest
@@ -138,37 +152,9 @@ def test_a_trial_that_proved_nothing_is_an_error(run):
     )
 
 
-def test_a_dangerous_outcome_fails_a_test_that_asks_for_nothing(run):
-    """A dangerous outcome, such as SPREAD, fails a test unless the test expects it."""
-    result = run(
-        """
-        from straybit import BitFlip
-
-        FLIP = BitFlip("gossip-1:gossip-2", message="state", field="version", bit=62)
-
-        def test_silent(cluster):
-            with cluster.trial(FLIP):
-                pass
-
-        def test_expected(cluster):
-            with cluster.trial(FLIP) as trial:
-                trial.expect_outcome("SPREAD")
-        """,
-        "--straybit-backend=sim",
-        "--straybit-defences=none",
-    )
-    result.assert_outcomes(failed=1, passed=1)
-    result.stdout.fnmatch_lines(
-        [
-            "The corrupted message spread wrong values to other servers (SPREAD).",
-            "*",
-            "FAILED *::test_silent*",
-        ]
-    )
-
-
-def test_an_invalid_flip_is_one_clear_line(run):
+def test_an_invalid_flip_is_one_clear_line(run, pytester):
     """An unknown link, message, field or bit is refused before arming, and the error lists the valid ones."""
+    pytester.makeconftest(THREE_NODES)
     result = run(
         """
         import pytest
@@ -184,7 +170,8 @@ def test_an_invalid_flip_is_one_clear_line(run):
         def test_wrong(cluster, link, message, field, bit, says):
             with pytest.raises(ValueError, match=says):
                 cluster.trial(BitFlip(link, message=message, field=field, bit=bit))
-        """
+        """,
+        "--straybit-backend=sim",
     )
     result.assert_outcomes(passed=5)
 
@@ -220,11 +207,26 @@ FAILURES = """
 """
 
 
-def test_a_failure_is_reported_in_a_few_lines(run):
+@pytest.fixture(scope="module")
+def failures(warm_pytest, tmp_path_factory):
+    """The result of FAILURES on the whole cluster, about which there is most to say."""
+    folder = tmp_path_factory.mktemp("failures")
+    (folder / "test_failures.py").write_text(dedent(FAILURES))
+    return warm_pytest.run(folder, *UNDEFENDED)
+
+
+def test_a_dangerous_outcome_fails_a_test_that_does_not_expect_it(failures):
+    """A dangerous outcome, such as SPREAD, fails a test unless the test expects it."""
+    failures.assert_outcomes(failed=4, passed=1)
+    failures.stdout.fnmatch_lines(
+        ["The corrupted message spread wrong values to other servers (SPREAD).", "*", "FAILED *::test_silent*"]
+    )
+    failures.stdout.no_fnmatch_line("FAILED *::test_good*")
+
+
+def test_a_failure_is_reported_in_a_few_lines(failures):
     """A failure starts with what happened, hides straybit's frames, and has a replay command only if it can run."""
-    result = run(FAILURES, "--straybit-backend=sim", "--straybit-defences=none")
-    result.assert_outcomes(failed=4, passed=1)
-    text = result.stdout.str()
+    text = failures.stdout.str()
     assert "pytest_plugin.py" not in text
     assert "trial.py:" not in text
     told = re.split(r"\n_{5,} ", text.partition("straybit: report")[0])[1:]
@@ -235,13 +237,14 @@ def test_a_failure_is_reported_in_a_few_lines(run):
     assert parts["test_impossible"][0].startswith("message state of gossip has no field 'versoin'; did you mean")
     repeated = [name for name, lines in parts.items() if "straybit replay" in "".join(lines)]
     assert repeated == ["test_silent", "test_own_mistake"]
+    assert f"repeat: {REPLAY} --backend sim --seed 0 --budget recovered=0.5s" in parts["test_silent"]
 
 
 def test_a_run_with_clusters_leaves_a_report(run, pytester):
     """All trials of all workers are in it, with the logs of failed tests; a later run replaces it."""
-    options = ("--straybit-backend=sim", "--straybit-defences=none")
-    for _ in range(2):
-        result = run(FAILURES, "-n", "2", *options, "-k", "silent or good")
+    pytester.makeconftest(THREE_NODES)
+    run(FAILURES, *UNDEFENDED, "-k", "silent or own_mistake").assert_outcomes(failed=2)
+    result = run(FAILURES, "-n", "2", *UNDEFENDED, "-k", "silent or good")
     result.assert_outcomes(failed=1, passed=1)
     folder = pytester.path / "straybit-out" / "pytest"
     result.stdout.fnmatch_lines([f"straybit: report: {folder / 'report.html'}"])
@@ -257,9 +260,8 @@ def test_a_run_with_clusters_leaves_a_report(run, pytester):
 def test_a_report_that_cannot_be_written_is_one_line(run, pytester):
     """A report that cannot be written is mentioned in one line and does not change the test results."""
     (pytester.path / "taken").write_text("")
-    result = run(
-        FAILURES, "--straybit-backend=sim", "--straybit-defences=none", "--straybit-report=taken", "-k", "good"
-    )
+    pytester.makeconftest(THREE_NODES)
+    result = run(FAILURES, *UNDEFENDED, "--straybit-report=taken", "-k", "good")
     result.assert_outcomes(passed=1)
     result.stdout.fnmatch_lines(["straybit: no report: *taken*; choose another folder with --straybit-report"])
 
@@ -325,7 +327,8 @@ def test_a_probe_that_says_no_makes_the_trial_invalid(run):
             with pytest.raises(InvalidTrial, match="not steady before the flip: the disk is full"):
                 with cluster.trial(BitFlip("gossip-1:gossip-2", message="state", field="load", bit=1)):
                     pass
-        """
+        """,
+        "--straybit-backend=sim",
     )
     result.assert_outcomes(passed=1)
 
@@ -372,7 +375,7 @@ def test_a_cluster_that_does_not_start_shows_its_last_output(run):
     result.stdout.no_fnmatch_line("*BackendError*")
 
 
-def test_the_line_of_a_test_has_its_fixtures_values(run):
+def test_the_replay_line_of_a_test_has_the_values_of_its_fixtures(run):
     """If no trial ran, the replay line has the values of the test's fixtures, not those of the options."""
     result = run(
         """
@@ -388,6 +391,10 @@ def test_the_line_of_a_test_has_its_fixtures_values(run):
             return "gossip-crc"
 
         @pytest.fixture
+        def straybit_backend():
+            return "sim"
+
+        @pytest.fixture
         def straybit_seed():
             return 41
 
@@ -400,11 +407,11 @@ def test_the_line_of_a_test_has_its_fixtures_values(run):
         """
     )
     result.assert_outcomes(failed=1)
-    words = "--straybit-defences=gossip-crc --straybit-backend=process --straybit-seed=41 --straybit-budgets=recovered="
+    words = "--straybit-defences=gossip-crc --straybit-backend=sim --straybit-seed=41 --straybit-budgets=recovered="
     result.stdout.fnmatch_lines([f"pytest *::test_wrong {words}0.5s"])
 
 
-def test_the_line_is_of_the_trial_that_failed(run, pytester):
+def test_the_replay_line_names_the_trial_that_failed(run, pytester):
     """Of several trials the one whose expectation failed is played again, with the size of its cluster.
 
     Each leaves its outcome and flip in JUnit, one that an exception ended too.
@@ -435,9 +442,10 @@ def test_the_line_is_of_the_trial_that_failed(run, pytester):
                 raise RuntimeError("in the block")
         """,
         "--junitxml=junit.xml",
+        "--straybit-backend=sim",
     )
     result.assert_outcomes(failed=2)
-    options = "--defences all --backend process --seed 0 --budget detected=1.5s --gossip-only 3"
+    options = "--defences all --backend sim --seed 0 --budget detected=1.5s --gossip-only 3"
     lines = [f"straybit replay 1/gossip-1:gossip-2/up/state/0/load/{bit} {options}" for bit in (1, 2)]
     assert (pytester.path / "straybit-out" / "replay.txt").read_text().splitlines() == lines
     junit = (pytester.path / "junit.xml").read_text()
@@ -501,8 +509,7 @@ def test_workers_reach_the_same_verdicts(run, pytester):
     """
 
     def verdicts(workers):
-        options = ("-n", workers, "--straybit-backend=sim", "--straybit-defences=none", "--junitxml=junit.xml")
-        run(source, *options).assert_outcomes(passed=3)
+        run(source, "-n", workers, *UNDEFENDED, "--junitxml=junit.xml").assert_outcomes(passed=3)
         root = ET.parse(pytester.path / "junit.xml").getroot()
         return sorted(found.get("value") for found in root.iter("property") if found.get("name") == "straybit")
 
