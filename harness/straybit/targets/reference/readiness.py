@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from itertools import dropwhile
+
 from straybit.backends import BackendError
 from straybit.backends.readiness import POLL_S, Watched, await_call
 from straybit.targets.reference.cluster import Cluster
-from straybit.targets.reference.control import Control, NodeSilentError
+from straybit.targets.reference.control import Control, ControlError, NodeSilentError
 from straybit.targets.reference.stepped.script import introductions
 from straybit.trial.steady import await_nothing_wrong
 
@@ -29,8 +32,18 @@ def resume_restarted(control: Control, watched: Watched, *, budget_s: float) -> 
 
 def await_agreement(cluster: Cluster, *, budget_s: float) -> None:
     """Return when every view lists every member as that member describes itself. Raises BackendError."""
-    lines = await_nothing_wrong(cluster.disagreements, cluster.clock, budget_s, give_up=cluster.exits, every_s=POLL_S)
-    if lines:
+    behind = [service.name for service in cluster.topology.services()]
+
+    def lists_all(name: str) -> bool:
+        view = cluster.views([name])[name]
+        return not isinstance(view, ControlError) and len(view.entries) >= len(cluster.topology.members())
+
+    def probe() -> Sequence[str]:
+        behind[:] = dropwhile(lists_all, behind)  # comparing all views at every look would take most of the start
+        return behind or cluster.disagreements()
+
+    is_late = await_nothing_wrong(probe, cluster.clock, budget_s, give_up=cluster.exits, every_s=POLL_S)
+    if is_late and (lines := cluster.disagreements()):
         crashed = [f"{exit.service} ended with {exit.status}" for exit in cluster.exits()]
         lines = (*crashed, *lines)
         more = f" and {len(lines) - 3} more" if len(lines) > 3 else ""
