@@ -5,7 +5,7 @@ import multiprocessing
 import socket
 import subprocess
 import sys
-from contextlib import closing, suppress
+from contextlib import closing, contextmanager, suppress
 
 import pytest
 from lanes_samples import Deadly
@@ -85,28 +85,31 @@ def test_what_a_trial_raises_reaches_the_caller():
         next(played)
 
 
-# A real Dask cluster on loopback: a scheduler and two workers, each a process of its own.
+# A real Dask cluster on loopback: a scheduler and its workers, each a process of its own.
 
 
-def _dask(*words):
-    command = [sys.executable, "-m", "distributed.cli.dask_" + words[0], *words[1:]]
-    return subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-
-
-@pytest.fixture
-def cluster(tmp_path):
-    """Yield (address, workers), and stop them when the test is over."""
-    place = tmp_path / "scheduler.json"
-    plain = ["--host", "127.0.0.1", "--no-dashboard"]
-    processes = [_dask("scheduler", *plain, "--port", "0", "--scheduler-file", str(place))]
-    try:
-        worker = [*plain, "--no-nanny", "--nthreads", "1", "--scheduler-file", str(place)]
-        processes += [_dask("worker", *worker, "--local-directory", str(tmp_path)) for _ in range(2)]
-        yield _address(place), processes[1:]
-    finally:
-        for process in processes:
+@contextmanager
+def _dask(program, place, *words):
+    """Run a scheduler or a worker; `place` is the file with the scheduler's address."""
+    command = [sys.executable, "-m", f"distributed.cli.dask_{program}", "--host", "127.0.0.1", "--no-dashboard"]
+    command += ["--scheduler-file", str(place), *words]
+    with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
+        try:
+            yield process
+        finally:
             process.kill()
-            process.wait()
+
+
+def _worker(place):
+    return _dask("worker", place, "--no-nanny", "--nthreads", "1", "--local-directory", str(place.parent))
+
+
+@pytest.fixture(scope="module")
+def place(tmp_path_factory):
+    """The file with the address of a scheduler that has one worker."""
+    place = tmp_path_factory.mktemp("dask") / "scheduler.json"
+    with _dask("scheduler", place, "--port", "0"), _worker(place):
+        yield place
 
 
 def _address(place):
@@ -122,14 +125,14 @@ def _address(place):
     return found[0]
 
 
-def _with_two_workers(address):
-    """Lanes on that cluster, once both workers are there."""
+def _with_workers(address, count):
+    """Lanes on that cluster, once so many workers are there."""
     found = []
 
     def there():
         with suppress(ExecutorError):
             found.append(Dask(Player, address))
-            return found[-1].lanes == 2
+            return found[-1].lanes >= count
         return False
 
     assert LIVE.wait_until(there, STARTED_S, every_s=0.2), "the workers did not come"
@@ -140,32 +143,31 @@ def _with_two_workers(address):
 
 @pytest.mark.slow
 @pytest.mark.filterwarnings("ignore")  # from Dask's dependencies
-def test_a_dask_cluster_that_loses_a_worker_plays_every_trial_once(cluster, alone):
+def test_a_dask_cluster_that_loses_a_worker_plays_every_trial_once(place, alone):
     """If one of two workers is killed, every trial ends as in one process, and none counts twice."""
-    address, workers = cluster
-    lanes = _with_two_workers(address)
     played = []
-    try:
-        with closing(lanes.run("sim", SPECS)) as ended:
-            for done in ended:
-                played.append(done)
-                if len(played) == 4:
-                    workers[0].kill()
-    finally:
-        lanes.close()
+    with (
+        _worker(place) as second,
+        closing(_with_workers(_address(place), 2)) as lanes,
+        closing(lanes.run("sim", SPECS)) as ended,
+    ):
+        for done in ended:
+            played.append(done)
+            if len(played) == 4:
+                second.kill()
     assert sorted(trial.id for *_, trial in played) == sorted(alone)
     assert outcomes(played) == alone
 
 
 @pytest.mark.slow
 @pytest.mark.filterwarnings("ignore")
-def test_a_worker_with_another_straybit_is_refused(cluster, monkeypatch):
+def test_a_worker_with_another_straybit_is_refused(place, monkeypatch):
     """The line names the worker and both versions."""
-    lanes = _with_two_workers(cluster[0])
-    lanes.close()
+    address = _address(place)
+    _with_workers(address, 1).close()
     monkeypatch.setattr(executors, "version", lambda _: "0.0.1")
     with pytest.raises(ExecutorError, match=r"Dask worker tcp://127\.0\.0\.1:\d+ has (no )?straybit"):
-        Dask(Player, cluster[0])
+        Dask(Player, address)
 
 
 @pytest.mark.slow

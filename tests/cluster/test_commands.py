@@ -7,18 +7,21 @@ import signal
 import subprocess
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import psutil
 import pytest
 from ports import listening, open_ports
 
 from straybit.backends.folders import DATA_VARIABLE
+from straybit.cli import main
 
 pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parents[2]
 COMMAND = [sys.executable, "-c", "from straybit.cli import main; main()"]
 FLIP = "1/gossip-1:gossip-2/up/state/0/version/62"
+THREE = ("--gossip-only", "3")
 
 
 @pytest.fixture
@@ -27,6 +30,21 @@ def straybit(tmp_path):
 
     def run(*args):
         return subprocess.run([*COMMAND, *args], capture_output=True, text=True, timeout=120, check=False, cwd=tmp_path)
+
+    return run
+
+
+@pytest.fixture
+def in_process(tmp_path, monkeypatch, capsys):
+    """Run a command in the same folder, without the cost of a new interpreter."""
+    monkeypatch.chdir(tmp_path)
+
+    def run(*args):
+        monkeypatch.setattr(sys, "argv", ["straybit", *args])
+        with pytest.raises(SystemExit) as ended:
+            main()
+        stdout, stderr = capsys.readouterr()
+        return SimpleNamespace(returncode=ended.value.code, stdout=stdout, stderr=stderr)
 
     return run
 
@@ -43,35 +61,39 @@ def straybit(tmp_path):
         ("sim", "1/gossip-1:gossip-2/up/failed/0/owner/1", "all", "INVALID", 2),
     ],
 )
-def test_a_flip_is_replayed_by_its_id(straybit, backend, flip, defences, outcome, code):
+def test_a_flip_is_replayed_by_its_id(straybit, in_process, backend, flip, defences, outcome, code):
     """The flip id and the defences determine the outcome, and the exit code reports it."""
-    done = straybit("replay", flip, "--backend", backend, "--defences", defences, "--json")
+    run = straybit if backend == "process" else in_process
+    budget = ("--budget", "recovered=1s") if outcome == "SPREAD" else ()  # it never recovers
+    done = run("replay", flip, "--backend", backend, "--defences", defences, *THREE, *budget, "--json")
     assert done.returncode == code, done.stderr
     result = json.loads(done.stdout)
     assert [t["outcome"] for t in result["trials"]] == [outcome], done.stderr
     assert result["trials"][0]["flips"] == [flip]
 
 
-def test_a_trial_is_replayed_by_its_id(straybit):
+def test_a_trial_is_replayed_by_its_id(in_process):
     """A trial id is looked up in the newest run that has it; that run is repeated with the same outcome."""
-    first = straybit("replay", FLIP, "--backend", "sim", "--defences", "gossip-crc", "--out", "straybit-out/first")
+    first = in_process("replay", FLIP, "--backend", "sim", "--defences", "gossip-crc", "--out", "straybit-out/first")
     assert first.returncode == 0, first.stderr
-    again = straybit("replay", "t1")
+    again = in_process("replay", "t1")
     assert again.returncode == 0, again.stderr
     assert "trial t1: the same: DETECTED then, DETECTED now" in again.stdout
 
 
-def test_a_printed_line_plays_the_same_again(straybit):
+def test_a_printed_line_plays_the_same_again(in_process):
     """The replay lines of a result, and the trial's id, play the same flip on a cluster of the same size."""
-    first = straybit("replay", FLIP, "--defences", "value-bounds", "--gossip-only", "3", "--seed", "5", "--json")
+    first = in_process(
+        "replay", FLIP, "--backend", "sim", "--defences", "value-bounds", *THREE, "--seed", "5", "--json"
+    )
     assert first.returncode == 0, first.stderr
     result = json.loads(first.stdout)
     (trial,) = result["trials"]
     assert trial["replay"] == result["replay"]
     program, *words = shlex.split(result["replay"])
     assert program == "straybit"
-    again = json.loads(straybit(*words, "--json").stdout)
-    by_id = json.loads(straybit("replay", "t1", "--json").stdout)
+    again = json.loads(in_process(*words, "--json").stdout)
+    by_id = json.loads(in_process("replay", "t1", "--json").stdout)
     for other in (again, by_id):
         assert other["servers"] == result["servers"] == {"eu": [3, 0]}
         assert (other["defences"], other["seed"], other["replay"]) == (["value-bounds"], 5, result["replay"])
@@ -100,10 +122,11 @@ def test_a_scenario_of_ones_own(straybit):
     assert defended.returncode == 0, defended.stdout
 
 
-def test_a_damaged_journal_is_no_verdict(straybit, tmp_path):
+def test_a_damaged_journal_is_no_verdict(straybit, in_process, tmp_path):
     """One bit flipped in a run's journal is noticed, named, and ends in exit 2."""
-    assert straybit("replay", FLIP, "--backend", "sim", "--defences", "gossip-crc", "--out", "run").returncode == 0
-    assert straybit("report", "run").returncode == 0
+    played = in_process("replay", FLIP, "--backend", "sim", "--defences", "gossip-crc", *THREE, "--out", "run")
+    assert played.returncode == 0
+    assert in_process("report", "run").returncode == 0
     journal = tmp_path / "run" / "journal.ndjson"
     data = bytearray(journal.read_bytes())
     data[len(data) // 2] ^= 1

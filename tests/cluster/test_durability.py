@@ -70,7 +70,7 @@ class Writers:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("victim", ["storage-1", pytest.param("storage-6", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("victim", ["storage-1", "storage-6"])
 def test_killing_a_storage_node_loses_no_acknowledged_object(cluster, victim):
     """With a storage node killed in the middle of writes, every acknowledged object is read back whole."""
     writers = Writers(cluster, Ledger(seed=3))

@@ -73,8 +73,9 @@ def test_a_frame_that_is_refused_in_part_is_detected(defended):
 @ON_PROCESSES
 def test_a_message_that_was_never_read_proves_nothing(defended):
     """The receiver's kernel acknowledges the message, but the process dies before reading it."""
+    flip = BitFlip("gossip-1:gossip-2", message="digest", field="since", bit=3)
     with pytest.raises(InvalidTrial, match="gossip-2 acknowledged the flipped message and never read it"):  # noqa: PT012 - it raises when the block is left
-        with Trial(defended.system, BitFlip("gossip-1:gossip-2", message="digest", field="since", bit=3)) as trial:
+        with Trial(defended.system, flip, budgets={"detected": 0.2}) as trial:
             defended.pause("gossip-2")
             assert trial.wait_delivered(5)
             defended.kill("gossip-2")
@@ -87,7 +88,7 @@ def test_a_process_that_somebody_else_kills_proves_nothing(gossip):
     """The exit is not attributed to the flip, whether or not the flip reached the process."""
     with (
         pytest.raises(InvalidTrial, match="gossip-3: somebody else ended it with SIGKILL"),
-        Trial(gossip.system, STATE),
+        Trial(gossip.system, STATE, budgets={"recovered": 0.5}),
     ):
         os.kill(gossip.pid("gossip-3"), signal.SIGKILL)
 

@@ -35,7 +35,7 @@ class Late(System):
 
     def start(self, backend):
         self.server = ("127.0.0.1", backend.port())
-        backend.run("till", [sys.executable, "-c", TILL, str(self.server[1]), str(backend.folder / "price")])
+        backend.run("till", [sys.executable, "-ISc", TILL, str(self.server[1]), str(backend.folder / "price")])
         self.till = backend.link("client:till", self.server, "turns")
         return self
 

@@ -13,21 +13,11 @@ import pytest
 from straybit import BitFlip
 from straybit.campaign.spec import Aimed, Setup, TrialSpec
 from straybit.cli import main
-from straybit.target import System
 from straybit.targets.campaigns import TargetPlayer, record_message
 from straybit.targets.reference.campaigns import Player
 from straybit.targets.start import find_target, reusable, start_target
-from straybit.trial.budgets import BUDGETS
 
-
-@pytest.fixture(autouse=True)
-def short_waits(monkeypatch):
-    """These servers do nothing between requests, so waiting longer would show nothing more."""
-    monkeypatch.setattr("straybit.target.QUIET_S", 0.1)
-    monkeypatch.setattr("straybit.target.LOOKS", 1)
-    monkeypatch.setattr(System, "steady_s", 0.0)
-    for budget in ("detected", "recovered"):
-        monkeypatch.setitem(BUDGETS, budget, 0.5)
+pytestmark = pytest.mark.usefixtures("short_waits")
 
 
 @pytest.fixture

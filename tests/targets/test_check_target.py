@@ -9,6 +9,8 @@ from price import CLIENT, PRICE
 
 from straybit.testing import check_target
 
+pytestmark = pytest.mark.usefixtures("short_waits")
+
 DEAF = r"""
 import socket, sys
 with socket.create_connection(("127.0.0.1", int(sys.argv[1]))) as server:
@@ -22,6 +24,7 @@ with socket.create_connection(("127.0.0.1", int(sys.argv[1]))) as server:
 
 @pytest.mark.slow
 def test_a_sound_target_passes(recwarn):
+    """It causes no error and no warning."""
     check_target(PRICE)
     assert [str(warning.message) for warning in recwarn] == []
 
@@ -37,6 +40,7 @@ def test_a_sound_target_passes(recwarn):
     ids=["silent", "restless", "unsteady"],
 )
 def test_a_defect_is_named(changes, why):
+    """The error says what is wrong with a target that sends nothing, or that changes by itself."""
     with pytest.raises(AssertionError, match=why):
         check_target(msgspec.structs.replace(PRICE, **changes))
 
@@ -50,7 +54,7 @@ def test_a_defect_is_named(changes, why):
             r"SET price was changed from '19.99' to '\S+', and the target reported nothing: return what is",
         ),
         (
-            {"client": f"{shlex.join([sys.executable, '-c', DEAF])} {{port}}"},
+            {"client": f"{shlex.join([sys.executable, '-ISc', DEAF])} {{port}}"},
             r"the reply to GET price was changed from '19.99' to '\S+', and the target reported nothing: let drive",
         ),
     ],
@@ -73,5 +77,6 @@ class TwoLinks:
 
 @pytest.mark.slow
 def test_every_link_has_to_be_driven():
+    """The error names the link that carries no traffic."""
     with pytest.raises(AssertionError, match=r"drive\('client:spare'\) sends nothing over that link"):
         check_target(TwoLinks())

@@ -19,9 +19,11 @@ from straybit.targets.start import find_target, reusable, start_target
 from straybit.trial import guard
 from straybit.trial.errors import TargetError
 
+pytestmark = pytest.mark.usefixtures("short_waits")
+
 SERVER = [
-    "python3",
-    "-c",
+    sys.executable,
+    "-ISc",
     "import signal, socket, sys; socket.create_server(('127.0.0.1', int(sys.argv[1]))); signal.pause()",
 ]
 
@@ -70,15 +72,28 @@ def late(*_):
     [
         (shop(start=lambda *_: 1 / 0), "Shop.start raised ZeroDivisionError: division by zero"),
         (shop(start=lambda *_: None), "Shop.start returned None; return a straybit.target.System"),
-        (shop(start=late), "Shop.start did not return within 3 s; put a timeout on what it waits for"),
         (shop(wire="rawe"), "there is no wire 'rawe'; did you mean 'raw'"),
         (shop(steady=lambda _: "no"), r"Shop.steady returned 'no'; return a list of str"),
-        (shop(steady=lambda _: ["the till is open"]), "Shop is not steady: the till is open"),
     ],
 )
-def test_a_target_that_does_not_start(monkeypatch, target, says):
-    """A target that fails, has the wrong type, hangs, is misconfigured or is never steady raises TargetError."""
-    monkeypatch.setattr("straybit.targets.start.START_S", 3.0)
+def test_a_target_that_does_not_start(target, says):
+    """A target that fails, has the wrong type or is misconfigured raises TargetError."""
+    with pytest.raises(TargetError, match=says), start_target(target):
+        pass
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("target", "limit_s", "says"),
+    [
+        (shop(start=late), 0.1, "Shop.start did not return within 0.1 s; put a timeout on what it waits for"),
+        (shop(start=lambda self, _: self, steady=lambda _: ["it is shut"]), 1.0, "Shop is not steady: it is shut"),
+    ],
+    ids=["hangs", "never steady"],
+)
+def test_a_target_that_does_not_start_in_time(monkeypatch, target, limit_s, says):
+    """A target that hangs or is never steady raises TargetError."""
+    monkeypatch.setattr("straybit.targets.start.START_S", limit_s)
     with pytest.raises(TargetError, match=says), start_target(target):
         pass
 
@@ -96,7 +111,8 @@ def test_a_target_that_does_not_start(monkeypatch, target, says):
 def test_a_system_that_answers_wrongly_in_a_trial(monkeypatch, method, answer, says):
     """A trial is invalid if a method of the system misbehaves, whatever the test expects."""
     with start_target(shop(**{method: answer})) as system:
-        monkeypatch.setattr(guard, "LIMIT_S", 0.5)
+        if answer is late:
+            monkeypatch.setattr(guard, "LIMIT_S", 0.5)
         with pytest.raises(InvalidTrial, match=says), Trial(system, FLIP):
             pass
 
@@ -126,7 +142,7 @@ def test_a_service_that_dies_at_the_start_shows_its_last_output():
     """The error for a service that dies at the start quotes its last output."""
 
     def start(self, backend):
-        backend.run("till", ["python3", "-c", "raise SystemExit('no paper')"])
+        backend.run("till", [sys.executable, "-ISc", "raise SystemExit('no paper')"])
         return self
 
     dead = shop(start=start, steady=lambda _: ["no till answers"])
@@ -154,8 +170,9 @@ def crash(self, backend):
 
 
 @pytest.mark.slow
-def test_a_service_that_has_died_makes_the_next_trial_invalid():
+def test_a_service_that_has_died_makes_the_next_trial_invalid(monkeypatch):
     """A dead service makes the next trial invalid, even if `steady` only asks another service."""
+    monkeypatch.setattr("straybit.trial.phases.SENT_BUDGET_S", 0.1)  # no message ever comes
     with start_target(shop(start=crash)) as system:
         assert LIVE.wait_until(system.backend.exits, 5)
         with pytest.raises(InvalidTrial, match="not steady before the flip: till ended with status 1"):
@@ -180,7 +197,7 @@ def test_processes_that_a_service_started_end_with_it(tmp_path):
     code = "import signal, subprocess; print(subprocess.Popen(['sleep', '99']).pid, flush=True); signal.pause()"
 
     def start(self, backend):
-        backend.run("shop", [sys.executable, "-c", code])
+        backend.run("shop", [sys.executable, "-ISc", code])
         return self
 
     with start_target(shop(start=start), folder=tmp_path) as system:
@@ -221,9 +238,10 @@ def test_a_system_is_used_again_unless_something_is_wrong_with_it():
 )
 def test_a_client_that_cannot_tell_right_from_wrong(monkeypatch, client, says):
     """A client whose output varies, or that hangs, is reported before the trial."""
-    monkeypatch.setattr("straybit.targets.command.CLIENT_S", 0.5)
     command = Command(server=shlex.join([*SERVER, "{port}"]), client="true", wire="raw")
     with start_target(command) as system:
+        if client.startswith("sleep"):
+            monkeypatch.setattr("straybit.targets.command.CLIENT_S", 0.1)
         system._command = msgspec.structs.replace(command, client=client)
         assert re.search(says, "; ".join(system.prepare(())))
 

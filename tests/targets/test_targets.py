@@ -38,6 +38,7 @@ class TestValkeyCluster:
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("short_waits")
 class TestS3Server:
     """rclone, which serves a folder: what boto3 sends decides what can be noticed."""
 
@@ -63,6 +64,7 @@ def set_flip(field):
     return BitFlip("client:server", message="command", identity="SET price", field=field, bit=9)
 
 
+@pytest.mark.usefixtures("short_waits")
 class TestCommand:
     """A server and its client, both started by command."""
 
@@ -98,14 +100,16 @@ class TestCommand:
         assert trial.record.why == "a client waited for an answer until it was killed"
 
     @pytest.mark.slow
-    def test_a_bit_that_the_value_does_not_have(self, cluster):
+    def test_a_bit_that_the_value_does_not_have(self, cluster, monkeypatch):
         """A bit beyond the value makes the trial invalid, since only the message shows the value's length."""
+        monkeypatch.setattr("straybit.trial.phases.SENT_BUDGET_S", 0.1)  # the client runs at least once
         flip = BitFlip("client:server", message="command", identity="SET price", field="arg2", bit=999)
         with pytest.raises(InvalidTrial, match=r"arg2 has bits 0\.\.39, not 999"), cluster.trial(flip):
             pass
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("short_waits")
 def test_the_protocol_of_a_command_is_recognised():
     """With `wire="auto"`, the protocol is recognised from what the client sends."""
     with start_target(msgspec.structs.replace(PRICE, wire="auto")) as system:

@@ -12,6 +12,8 @@ from straybit_nodes.topology import Topology
 
 SEEDS = (1, pytest.param(2, marks=pytest.mark.proof), pytest.param(3, marks=pytest.mark.proof))
 """Of scenarios that take seconds each."""
+SMALL = Topology.sized(eu=(3, 1), us=(3, 1))
+"""The smallest cluster with storage."""
 
 
 @pytest.fixture
@@ -23,10 +25,13 @@ def backend():
 
 @pytest.fixture
 def cluster(backend):
-    """Starts simulated clusters of the default size, or of gossip nodes alone."""
+    """Starts simulated clusters. A trial whose damage stays waits `recovered_s` for it to go away."""
 
-    def start(topology=Topology(), **how):  # noqa: B008 - frozen
-        return backend.start(topology, **how)
+    def start(topology=SMALL, *, recovered_s=None, **how):
+        started = backend.start(topology, **how)
+        if recovered_s is not None:
+            started.system.trials.budgets = {"recovered": recovered_s}
+        return started
 
     return start
 
@@ -35,12 +40,12 @@ def cluster(backend):
 def play(tmp_path):
     """Play a scenario on virtual time and return its result; its folder is `tmp_path / name`."""
 
-    def run(scenario, *, defences="none", seed=1, folder="run", **how):
+    def run(scenario, *, defences="none", seed=1, folder="run", budgets=(), **how):
         settings = Settings(
             defences=parse_defences(defences),
             backend="sim",
             seed=seed,
-            budgets=budgets_with(),
+            budgets=budgets_with(budgets),
             **how,
         )
         found = find_scenario(scenario) if isinstance(scenario, str) else scenario

@@ -26,8 +26,9 @@ from straybit.trial.steady import await_steady
 from straybit_nodes.defences import GROUPS
 from straybit_nodes.topology import Topology
 
-from .conftest import SEEDS
+from .conftest import SEEDS, SMALL
 
+TWO = Topology.gossip_only(2)
 SIX = Topology.gossip_only(6)
 
 
@@ -66,7 +67,7 @@ def test_july_is_met_with_the_defences_of_2008(play, seed):
 @pytest.mark.parametrize("name", ["flip-under-latency", "flip-during-reset"])
 def test_scenarios_on_bad_links_are_met_here_too(play, name):
     """Toxics of the network act beside a flip, which is noticed all the same."""
-    result = play(name, defences="2008")
+    result = play(name, defences="2008", topology=SMALL)
     assert result.verdict is Verdict.MET
     assert [len(table.rows) for table in result.tables] == [1]
 
@@ -130,7 +131,7 @@ def test_waiting_takes_virtual_time_only(play):
         seen.append(run.now())
 
     began = time.monotonic()
-    assert play(scenario(wait), topology=Topology.gossip_only(2)).reasons == ()
+    assert play(scenario(wait), topology=TWO).reasons == ()
     assert 120 <= seen[1] - seen[0] <= 180
     assert time.monotonic() - began < 120
 
@@ -141,7 +142,7 @@ def test_a_scenario_that_raises_in_one_of_several_tasks_is_on_record(play):
     def explode(run):
         run.together(lambda: run.wait_until(lambda: False, 1), lambda: 1 / 0)
 
-    result = play(scenario(explode))
+    result = play(scenario(explode), topology=TWO)
     assert result.verdict is Verdict.NO_VERDICT
     assert any("ZeroDivisionError" in reason for reason in result.reasons)
 
@@ -153,7 +154,7 @@ def test_threads_are_refused_in_one_line(play):
         with ThreadPoolExecutor(1) as pool:
             pool.submit(run.wait_until, lambda: False, 1.0).result()
 
-    result = play(scenario(thread))
+    result = play(scenario(thread), topology=TWO)
     assert any("run.together" in reason for reason in result.reasons)
 
 
@@ -168,7 +169,7 @@ def test_calls_together_overlap_in_virtual_time(play):
             assert run.together(*calls, at_once=at_once) == (False, False, False)
             took.append(run.now() - began)
 
-    play(scenario(wait))
+    play(scenario(wait), topology=TWO)
     assert took == pytest.approx([1.0, 3.0])
 
 
@@ -230,16 +231,6 @@ def test_a_clean_fault_recovers_and_the_server_comes_back(cluster, how):
         here.restart(name) if how == "kill" else here.unpause(name)
     wait_steady(here, budget_s=5)
     assert here.clock.wait_until(here.prove_clean, 5)
-
-
-@pytest.mark.slow
-def test_a_staged_restore_goes_through_every_gate(cluster):
-    """Stop, silence, clear, batches, regions: each stage holds on a sound cluster."""
-    here = cluster()
-    restored = restore(here, "staged", budget_s=15)
-    assert all(stage.ok for stage in restored.stages)
-    assert [stage.name for stage in restored.stages][:4] == ["stop all", "drain", "clear all", "cleared"]
-    assert here.prove_clean()
 
 
 def test_one_that_keeps_its_state_is_caught_at_the_gate(cluster):

@@ -10,9 +10,9 @@ from straybit.journal.records import Verdict
 from straybit.scenarios import bad_links, find_scenario
 from straybit.scenarios.run import Run
 from straybit.trial.steady import NotSteadyError
-from straybit_nodes.topology import Topology
 
-SMALL = Topology.sized(eu=(3, 1), us=(3, 1))
+from .conftest import SMALL
+
 LISTED = "straybit's own proxy itself lists a toxic on each bad link"
 
 
@@ -85,7 +85,7 @@ def test_defended_they_hold(play, toxics, name, flip, toxic):
 )
 def test_undefended_nobody_notices(play, toxics, name, missed):
     """The wrong version spreads, and the wrong request is answered like any other."""
-    assert unmet(play(name, topology=SMALL)) == missed
+    assert unmet(play(name, topology=SMALL, budgets={"recovered": 0.5})) == missed
 
 
 @pytest.mark.slow

@@ -9,9 +9,7 @@ import pytest
 from straybit.backends import BackendError
 from straybit.targets.reference.control import ControlError
 from straybit.targets.reference.restore import RestoreError, restore
-from straybit_nodes.topology import Topology
 
-SMALL = Topology.sized(eu=(3, 1), us=(3, 1))
 NAMED = "gossip-2"
 BUDGET_S = 15.0
 SOON_S = 3.0
@@ -21,7 +19,7 @@ SOON_S = 3.0
 @pytest.fixture
 def here(cluster):
     """A small cluster."""
-    return cluster(SMALL)
+    return cluster()
 
 
 def amiss(here, method, change, of=NAMED):
@@ -53,6 +51,7 @@ def test_a_restore_goes_through_every_gate(here):
     notes = {stage.name: stage.note for stage in found.stages}
     assert all(stage.ok for stage in found.stages)
     assert all(a.ended <= b.began for a, b in itertools.pairwise(found.stages))
+    assert [*notes][:4] == ["stop all", "drain", "clear all", "cleared"]
     assert notes["stop all"] == ""
     assert notes["drain"].startswith("no new messages after ")
     assert notes["clear all"] == "14 services"
@@ -75,14 +74,14 @@ def test_a_restore_goes_through_every_gate(here):
     ids=["runs", "serves", "is mute"],
 )
 @pytest.mark.slow
-def test_no_silence_while_one_is_not_silent(here, change, says):
+def test_the_drain_waits_for_a_node_that_is_not_idle(here, change, says):
     """A node that runs, still serves or does not answer keeps the first gate shut, and is named."""
     amiss(here, "view", change)
     assert shut(here, budget_s=SOON_S) == ("drain", f"traffic did not stop: {says}", (NAMED,))
 
 
 @pytest.mark.slow
-def test_no_silence_while_one_still_gossips(here):
+def test_the_drain_waits_for_a_node_that_still_gossips(here):
     """The node reports that it is stopped and idle, but its count of frames keeps rising."""
     frames = itertools.count()
     amiss(here, "metric", lambda _: float(next(frames)))
@@ -90,7 +89,7 @@ def test_no_silence_while_one_still_gossips(here):
 
 
 @pytest.mark.parametrize(("method", "stage"), [("stop", "stop all"), ("clear", "clear all")])
-def test_nobody_may_disobey(here, method, stage):
+def test_a_node_that_refuses_a_command_ends_the_restore(here, method, stage):
     """A node that fails to stop or to clear its state ends the restore at once."""
     amiss(here, method, refuses)
     assert shut(here) == (stage, "gossip-2: no", (NAMED,))

@@ -13,7 +13,7 @@ CONTROL = BitFlip("gossip-1:gossip-2", message="state", field="version", bit=62,
 @pytest.mark.slow
 def test_a_client_that_reads_rotten_data_is_an_effect(cluster):
     """Every replica has the same wrong bit, and no defence is on."""
-    running = cluster(Topology.sized(eu=(3, 1)))
+    running = cluster()
     s3 = running.s3("lb-1")
     s3.create_bucket("box")
     s3.put("box", "price", b"19.99")
@@ -30,7 +30,7 @@ def test_a_client_that_reads_rotten_data_is_an_effect(cluster):
 @pytest.mark.slow
 def test_damage_that_spread_proves_that_its_receiver_read_the_message(cluster):
     """Although the receiver was killed afterwards, and its list of messages is lost."""
-    running = cluster(seed=1)
+    running = cluster(Topology(), seed=1, recovered_s=0.5)
     with running.trial(FLIP) as trial:
         trial.expect_outcome("SPREAD")
         assert trial.wait_delivered(5)
@@ -40,7 +40,7 @@ def test_damage_that_spread_proves_that_its_receiver_read_the_message(cluster):
 
 def test_only_storage_nodes_have_a_clock(cluster):
     """The error lists them."""
-    running = cluster(Topology.sized(eu=(3, 1)))
+    running = cluster()
     with pytest.raises(FlipIdError, match="WrongClock needs a storage node; there are storage-1, storage-2, storage-3"):
         with running.fault(WrongClock("gossip-2", 3600)):
             pass

@@ -1,5 +1,8 @@
 """Why July collapses: the mechanisms that cause the storm, that each is needed, and what ends it."""
 
+from contextlib import ExitStack, closing, contextmanager
+from types import SimpleNamespace
+
 import pytest
 
 from straybit import BitFlip
@@ -7,6 +10,7 @@ from straybit.journal.file import Journal
 from straybit.scenarios.july_2008.plan import owner_of
 from straybit.scenarios.july_2008.play import PER_STORAGE, July
 from straybit.scenarios.run import Run
+from straybit.targets.reference.virtual.backend import SimBackend
 from straybit.trial.budgets import budgets_with
 from straybit_nodes.defences import DEFENCES
 from straybit_nodes.gossip.rules import Rules
@@ -29,30 +33,31 @@ REMOVED = {
 }
 
 
-@pytest.fixture
-def july(backend, tmp_path):
-    """Plays July's flips under load, and returns the July, its load, and the values that are wrong afterwards."""
-    opened = []
-
-    def play(seed=1, topology=Topology(), **how):  # noqa: B008 - frozen
-        journal = Journal(tmp_path / "journal.ndjson", clock=backend.clock.now)
-        cluster = backend.start(topology, seed=seed, **how)
-        run = Run(cluster, journal, seed=seed, budgets=budgets_with())
-        opened.extend([run, cluster, journal])
+@contextmanager
+def flipped(folder, topology=Topology(), **how):  # noqa: B008 - frozen
+    """Play July's flips under load, and yield the July, its load, and the values that are wrong afterwards."""
+    with (
+        SimBackend() as backend,
+        closing(Journal(folder / "journal.ndjson", clock=backend.clock.now)) as journal,
+        backend.start(topology, seed=1, **how) as cluster,
+        closing(Run(cluster, journal, seed=1, budgets=budgets_with())) as run,
+    ):
         run.create_buckets()
         one = July(run)
-        load = run.load(one.request, per_storage=PER_STORAGE)
-        with load:
+        with run.load(one.request, per_storage=PER_STORAGE) as load:
             trial = run.trial("july", *one.flips)
             trial.begin()
             assert one.bring_about(trial)
             trial.revert()
             run.wait_until(lambda: False, SETTLED_S + WINDOW_S, every_s=1.0)
-        return one, load, trial.look()
+        yield one, load, trial.look()
 
-    yield play
-    for thing in opened:
-        thing.close()
+
+@pytest.fixture
+def july(tmp_path):
+    """Returns what `flipped` yields; its cluster runs until the end of the test."""
+    with ExitStack() as stack:
+        yield lambda **how: stack.enter_context(flipped(tmp_path, **how))
 
 
 def shares(load):
@@ -79,47 +84,62 @@ def test_rumours_or_retries_alone_do_not_save_it(july, rules):
     assert max(shares(july(rules=rules)[1])) < 0.5
 
 
+@pytest.fixture(scope="module")
+def storm(tmp_path_factory):
+    """What was measured in one July, with the two defences that do not prevent it."""
+    with flipped(tmp_path_factory.mktemp("storm"), defences=["value-bounds", "gossip-alarm"]) as (one, load, wrong):
+        cluster = one.run.cluster
+        nodes = [cluster.control(m.name) for m in cluster.topology.members() if m.name.startswith("gossip")]
+        found = SimpleNamespace(
+            shares=shares(load),
+            wrong=wrong,
+            poisoned=set(map(owner_of, one.flips)),
+            first_flip=min(receipt.sent for receipt in cluster.proxy.receipts()),
+            alarms=cluster.observers.seen("alarm"),
+            spent={
+                work: sum(node.metric("straybit_slot_seconds_total", work=work) for node in nodes)
+                for work in ("gossip", "tell", "verify", "request")
+            },
+        )
+        with one.run.load(one.request, per_storage=PER_STORAGE / 10) as shed:
+            one.run.wait_until(lambda: False, 8.0, every_s=1.0)
+        found.share_at_a_tenth = shed.best(shed.started_s, shed.settled_s())
+    return found
+
+
 @pytest.mark.slow
-def test_the_storm_feeds_on_gossip_and_not_on_load(july):
+def test_the_storm_feeds_on_gossip_and_not_on_load(storm):
     """Messages about failed members occupy the slots nearly all the time, even at a tenth of the load."""
-    one, load, _ = july()
-    assert max(shares(load)) < DOWN
-    spent = {"gossip": 0.0, "tell": 0.0, "verify": 0.0, "request": 0.0}
-    for member in one.run.topology.members():
-        if member.name.startswith("gossip"):
-            for work in spent:
-                spent[work] += one.run.cluster.control(member.name).metric("straybit_slot_seconds_total", work=work)
-    assert spent["verify"] + spent["tell"] + spent["gossip"] > 3 * spent["request"]
-    with one.run.load(one.request, per_storage=PER_STORAGE / 10) as shed:
-        one.run.wait_until(lambda: False, 8.0, every_s=1.0)
-    assert shed.best(shed.started_s, shed.settled_s()) < DOWN
+    assert storm.spent["verify"] + storm.spent["tell"] + storm.spent["gossip"] > 3 * storm.spent["request"]
+    assert storm.share_at_a_tenth < DOWN
+
+
+@pytest.mark.slow
+def test_bounds_stop_neither_the_flips_nor_the_storm(storm):
+    """Every address is possible."""
+    assert storm.wrong
+    assert max(storm.shares) < DOWN
+
+
+@pytest.mark.slow
+def test_gossip_alarm_fires_in_the_storm_and_names_a_poisoned_server(storm):
+    """Nearly all gossip nodes raise the alarm, the first within three seconds, and none names a healthy server."""
+    assert {alarm.fields["culprit"] for alarm in storm.alarms} <= storm.poisoned
+    assert len({alarm.source for alarm in storm.alarms if alarm.source.startswith("gossip")}) >= 6
+    assert min(alarm.t for alarm in storm.alarms) - storm.first_flip < 3.0
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("defence", "alive", "poisoned"),
-    [("entry-digest", 1.0, False), ("failed-peer-damping", ALIVE, True), ("value-bounds", 0.0, True)],
+    ("defence", "alive", "poisoned"), [("entry-digest", 1.0, False), ("failed-peer-damping", ALIVE, True)]
 )
 def test_what_each_defence_prevents(july, defence, alive, poisoned):
-    """A digest stops the flips, damping stops the storm, and bounds stop neither: every address is possible."""
+    """A digest stops the flips, and damping stops the storm."""
     one, load, wrong = july(defences=[defence])
     assert min(shares(load)) >= alive
     assert bool(wrong) is poisoned
     if defence == "entry-digest":
         assert len(one.run.cluster.observers.seen("refused")) == 6
-    if not alive:
-        assert max(shares(load)) < DOWN
-
-
-@pytest.mark.slow
-def test_gossip_alarm_fires_in_the_storm_and_names_a_poisoned_server(july):
-    """Nearly all gossip nodes raise the alarm, the first within three seconds, and none names a healthy server."""
-    one, _, _ = july(defences=["gossip-alarm"])
-    alarms = one.run.cluster.observers.seen("alarm")
-    assert {alarm.fields["culprit"] for alarm in alarms} <= set(map(owner_of, one.flips))
-    assert len({alarm.source for alarm in alarms if alarm.source.startswith("gossip")}) >= 6
-    first_flip = min(receipt.sent for receipt in one.run.cluster.proxy.receipts())
-    assert min(alarm.t for alarm in alarms) - first_flip < 3.0
 
 
 @pytest.mark.proof
@@ -147,7 +167,7 @@ REPAIRED = [
 @pytest.mark.parametrize("flip", REPAIRED, ids=str)
 def test_entry_digest_refuses_what_was_damaged_before_the_checksum(cluster, flip):
     """A repaired flip passes `gossip-crc` and is believed; with `entry-digest` it is refused by that name."""
-    here = cluster(Topology.gossip_only(4), defences=["gossip-crc"])
+    here = cluster(Topology.gossip_only(4), defences=["gossip-crc"], recovered_s=0.5)
     with here.trial(flip) as trial:
         trial.expect_outcome("SPREAD")
     assert trial.record.detected_by == ()

@@ -17,7 +17,8 @@ from straybit.trial.flips import toxic_of
 from straybit.workload.checked_client import BUCKET
 from straybit.workload.s3_clients import MODES
 from straybit_nodes.defences import GROUPS
-from straybit_nodes.topology import Topology
+
+from .conftest import SMALL
 
 SEED = 2
 BODY = b"four score and seven"
@@ -75,20 +76,20 @@ def counted(here, name, *wanted):
 
 def test_june_fails_undefended_as_published(play):
     """Every damaged object is stored and acknowledged, nothing is detected, and every row of the story matches."""
-    result = play("june-2008", seed=1)
+    result = play("june-2008", seed=1, topology=SMALL)
     assert result.verdict is Verdict.NOT_MET
     (story,) = [table for table in result.tables if table.name == COMPARISON]
     assert [row for row in story.rows if row[1] != "yes"] == []
     faults = [trial for trial in result.trials if trial.kind == "fault"]
     assert {trial.outcome for trial in faults} == {Outcome.SILENT}
-    assert len(faults) == len(june_plan(Topology(), 1).damaged)
+    assert len(faults) == len(june_plan(SMALL, 1).damaged)
 
 
 @pytest.fixture(scope="module")
 def defended(tmp_path_factory):
     """June 2008 with the defences of its time, played once."""
     names = GROUPS["2008"]
-    settings = Settings(defences=names, backend="sim", seed=SEED, budgets=budgets_with())
+    settings = Settings(defences=names, backend="sim", seed=SEED, topology=SMALL, budgets=budgets_with())
     with SimBackend() as backend:
         folder = tmp_path_factory.mktemp("june") / "run"
         return perform(find_scenario("june-2008"), settings, backend, folder, command="straybit run")
@@ -100,7 +101,7 @@ def test_june_is_met_with_the_defences_of_2008(defended):
     faults = [trial for trial in defended.trials if trial.kind == "fault"]
     ends = {(t.outcome, t.detected_by, MODES[t.id.split("/")[0]].checksum != "") for t in faults}
     assert ends == {(Outcome.DETECTED, ("content-checksum",), True), (Outcome.SILENT, (), False)}
-    assert [alarm.culprit for alarm in defended.alarms] == [june_plan(Topology(), SEED).balancer]
+    assert [alarm.culprit for alarm in defended.alarms] == [june_plan(SMALL, SEED).balancer]
     assert defended.false_alarms == ()
     assert {trial.phases.recovered_s for trial in defended.trials} == {0.0}
     assert all(trial.replay.startswith("straybit run june-2008 ") for trial in defended.trials)
@@ -109,7 +110,7 @@ def test_june_is_met_with_the_defences_of_2008(defended):
 
 def check_receipts(defended):
     """Check that each damaged request has its three times in order, and the byte that the plan drew for it."""
-    plan = june_plan(Topology(), SEED)
+    plan = june_plan(SMALL, SEED)
     drawn = {write.key: 8 * plan.drawn(write).byte(write.size) for write in plan.damaged}
     trials = {t.id: t for t in defended.trials if t.kind == "fault"}
     assert trials.keys() == drawn.keys()
@@ -119,14 +120,14 @@ def check_receipts(defended):
         assert receipt.field_bit // 8 * 8 == drawn[key]
 
 
-@pytest.mark.parametrize("mode", MODES)
-def test_each_mode_sends_its_own_digest(s3, mode):
+def test_each_mode_sends_its_own_digest(s3):
     """A balancer logs the checksum header that the client's mode is known to send, or none."""
     here, clients = s3()
-    clients[mode].put(BUCKET, mode, BODY)
-    (line,) = [fields for _, fields in events(here, "request") if fields["target"] == f"/{BUCKET}/{mode}"]
-    assert line["checksum"] == MODES[mode].checksum.split(", ")[0].lower()
-    assert (line["method"], line["status"], line["tries"], line["code"]) == ("PUT", 200, 1, "")
+    for mode in MODES:
+        clients[mode].put(BUCKET, mode, BODY)
+        (line,) = [fields for _, fields in events(here, "request") if fields["target"] == f"/{BUCKET}/{mode}"]
+        assert line["checksum"] == MODES[mode].checksum.split(", ")[0].lower(), mode
+        assert (line["method"], line["status"], line["tries"], line["code"]) == ("PUT", 200, 1, ""), mode
 
 
 @pytest.mark.parametrize("mode", COVERED)
@@ -159,26 +160,26 @@ def test_a_damaged_body_without_a_digest_is_stored_under_a_matching_etag(s3, mod
     assert counted(here, "lb-1", *COUNTS) == (0, 0)
 
 
-@pytest.mark.parametrize("mode", MODES)
-def test_without_the_defence_digests_are_not_even_read(s3, mode):
+def test_without_the_defence_digests_are_not_even_read(s3):
     """Whatever a client announced, its damaged body is stored, no checksum is kept, and nobody notices."""
     here, clients = s3()
     damage(here)
-    assert clients[mode].put(BUCKET, "k", BODY).ok
-    got = clients["today-default"].get(BUCKET, "k")
-    assert (got.ok, got.noticed_by) == (True, "")
-    assert got.body != BODY
+    for mode in MODES:
+        assert clients[mode].put(BUCKET, mode, BODY).ok, mode
+        got = clients["today-default"].get(BUCKET, mode)
+        assert (got.ok, got.noticed_by) == (True, ""), mode
+        assert got.body != BODY, mode
 
 
-@pytest.mark.parametrize("mode", ["today-crc32", "today-sha256", "today-default"])
-def test_stored_checksums_come_back_and_clients_check_them(s3, mode):
+def test_stored_checksums_come_back_and_clients_check_them(s3):
     """An object that changed at rest is noticed by the client that asked for its checksum, and read by the others."""
     here, clients = s3(GROUPS["2008"])
-    assert clients[mode].put(BUCKET, "k", BODY).ok
-    for number in (1, 2, 3):
-        here.control(f"storage-{number}").rot(BUCKET, "k", 0, 0)
-    assert clients[mode].get(BUCKET, "k").noticed_by == "client:checksum"
-    assert clients["2008-md5"].get(BUCKET, "k").body == b"g" + BODY[1:]
+    for mode in ("today-crc32", "today-sha256", "today-default"):
+        assert clients[mode].put(BUCKET, mode, BODY).ok, mode
+        for number in (1, 2, 3):
+            here.control(f"storage-{number}").rot(BUCKET, mode, 0, 0)
+        assert clients[mode].get(BUCKET, mode).noticed_by == "client:checksum", mode
+        assert clients["2008-md5"].get(BUCKET, mode).body == b"g" + BODY[1:], mode
 
 
 def test_clients_send_the_same_bytes_on_every_run(s3):
@@ -207,13 +208,13 @@ def test_a_balancer_that_does_not_answer_is_a_read_that_timed_out(s3):
 
 
 @pytest.mark.parametrize(("key", "code"), [("k" * 1025, "KeyTooLongError"), ("none", "NoSuchKey")])
-def test_what_cannot_be_had_is_told_in_the_words_of_s3(s3, key, code):
+def test_a_key_that_cannot_be_read_gives_the_error_code_of_s3(s3, key, code):
     """A missing key gives a reply with an error code, not an exception."""
     _, clients = s3()
     assert clients["today-default"].get(BUCKET, key).code == code
 
 
-def test_the_rest_of_s3_is_there_as_well(s3):
+def test_copies_ranges_lists_parts_and_deletions_work(s3):
     """Copies, ranges, lists, uploads in parts and deletions are those of the real nodes."""
     _, clients = s3(GROUPS["2008"])
     boto3 = clients["today-default"]._client
@@ -285,10 +286,10 @@ def test_links_without_a_toxic_hand_requests_over_as_they_are(s3):
     }
 
 
-def test_without_a_golden_stretch_there_is_no_fault(monkeypatch, tmp_path):
+def test_no_fault_is_armed_if_requests_fail_before_it(monkeypatch, tmp_path):
     """What fails before the fault would be blamed on it."""
     monkeypatch.setattr("straybit.scenarios.june_2008.play.June.golden", lambda _: False)
     monkeypatch.setattr("straybit.scenarios.june_2008.play.June.arm", lambda _: pytest.fail("armed all the same"))
     with SimBackend() as backend:
-        result = perform(find_scenario("june-2008"), Settings(backend="sim"), backend, tmp_path)
+        result = perform(find_scenario("june-2008"), Settings(backend="sim", topology=SMALL), backend, tmp_path)
     assert result.reasons == ("nothing was tested: there is no trial and no expectation",)

@@ -10,7 +10,7 @@ from straybit.target import QUIET_S
 from straybit.targets.reference.virtual.clock import SimClock
 from straybit_nodes.topology import Topology
 
-SMALL = Topology.sized(eu=(3, 1), us=(3, 1))
+THREE = Topology.gossip_only(3)
 ALARM = Alarm(name="gossip-alarm", culprit="gossip-3", at_s=1.0)
 FLIP = BitFlip("gossip-1:gossip-2", message="state", field="version", bit=62)
 
@@ -20,7 +20,7 @@ def verdict(play):
     """Plays a function as a scenario, undefended, and returns verdict and reasons."""
 
     def judge(function):
-        result = play(scenario("mine")(function), topology=SMALL, folder=function.__name__)
+        result = play(scenario("mine")(function), topology=THREE, folder=function.__name__, budgets={"recovered": 0.5})
         return result.verdict, result.reasons, [e.detail for e in result.expectations if not e.met]
 
     return judge
