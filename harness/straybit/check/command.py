@@ -120,11 +120,11 @@ class CommandRunner:
         self.model: UsualOutput | None = None
 
     def prepare(self, subject: str) -> Failure | None:
-        """Empty the folder, and wait for the next second of the clock.
+        """Empty the folder. Before the third unharmed run, wait for the next second of the clock.
 
         Otherwise all unharmed runs might print the same time, which would then look like a constant result.
         """
-        if 0 < self.runs < UNHARMED_RUNS:
+        if self.runs == UNHARMED_RUNS - 1:
             time.sleep(1 - time.time() % 1)
         self.runs += 1
         if self.folder is not None:
