@@ -10,7 +10,7 @@ import subprocess
 import threading
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
-from functools import partial
+from functools import cache, partial
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -88,11 +88,22 @@ class _Quiet(SimpleHTTPRequestHandler):
 def http(files: Path) -> Iterator[Address]:
     """An HTTP server for the files of a folder."""
     with ThreadingHTTPServer(("127.0.0.1", 0), partial(_Quiet, directory=str(files))) as server:
-        thread = threading.Thread(target=server.serve_forever)
+        thread = threading.Thread(target=server.serve_forever, args=(0.01,))
         thread.start()
         yield ("127.0.0.1", server.server_port)
         server.shutdown()
         thread.join()
+
+
+@cache
+def _new_database(user: str | None) -> bytes:
+    """An archive of the folder `data` as initdb leaves it; unpacking that takes a fraction of initdb's time."""
+    with TemporaryDirectory(prefix="straybit-") as folder:
+        if user is not None:
+            shutil.chown(folder, user)
+        initdb = [program("initdb", "postgresql"), "-A", "trust", "-U", "tester", "--no-sync", "--wal-segsize=1"]
+        subprocess.run([*initdb, "data"], check=True, cwd=folder, stdout=subprocess.DEVNULL, user=user)
+        return subprocess.check_output(["tar", "-cf", "-", "data"], cwd=folder)
 
 
 @contextmanager
@@ -104,7 +115,7 @@ def postgres(*, tls: bool = False) -> Iterator[Address]:
             shutil.chown(folder, user)
         run = partial(subprocess.run, check=True, cwd=folder, stdout=subprocess.DEVNULL, user=user)
         control = [program("pg_ctl", "postgresql"), "-D", f"{folder}/data", "-w"]
-        run([program("initdb", "postgresql"), "-D", f"{folder}/data", "-A", "trust", "-U", "tester", "--no-sync"])
+        run(["tar", "-xpf", "-"], input=_new_database(user))
         if tls:
             names = [
                 "-keyout",

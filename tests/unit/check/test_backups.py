@@ -27,6 +27,8 @@ from straybit.check.session import CheckSession
 pytestmark = [pytest.mark.fetched, pytest.mark.timeout(1800)]
 
 FLIPS = int(os.environ.get("STRAYBIT_FLIPS", "10"))
+STOPS_EARLY = "STRAYBIT_FLIPS" not in os.environ
+"""Whether flipping ends as soon as a test has its answer. The table in docs/backups.md needs all flips."""
 WRONG = (Ending.RETURNED, Ending.STORED)
 TEXT = "".join(f"{number} bottles of beer on the wall\n" for number in range(99, 0, -1))
 ROWS = [(number, f"owner {number}", f"{number * 19.99:.2f}") for number in range(1, 21)]
@@ -49,10 +51,15 @@ Measure = Callable[..., Counter[Ending]]
 
 @pytest.fixture
 def measure(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Iterator[Measure]:
-    """Flips bits of the data that a command passes on, and counts how it ended."""
+    """Flips bits of the data that a command passes on, and counts how it ended.
+
+    One wrong result is an answer, and so are `noticed` flips that the command noticed.
+    """
     with closing(ProxyProcess()) as proxy:
 
-        def _measure(server: servers.Address, *command: str, state: str | None = None) -> Counter[Ending]:
+        def _measure(
+            server: servers.Address, *command: str, state: str | None = None, noticed: int = FLIPS
+        ) -> Counter[Ending]:
             links = ProxyLinks(proxy.address, brief=True)
             folder = tmp_path / "out"
             runner = CommandRunner(
@@ -60,6 +67,7 @@ def measure(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Iterator[Meas
                 environment=KEYS,
                 folder=folder,
                 stored_in=state,
+                patience_s=0,
             )
             session = Once(links, runner, seed=1)
             name = Path(command[0]).name
@@ -70,10 +78,14 @@ def measure(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Iterator[Meas
                 recording = as_a_whole(recording)
             found = passed_on(recording, (runner.printed, session.states[name]))
             session.recordings[name] = found if any(target.values for target in found.targets) else recording
+            counts = Counter[Ending]()
             for shot in islice(draw(session.targets(), 1), FLIPS):
-                if name in session.recordings:
-                    session.repetitions.append(session.repeat(shot))
-            counts = Counter(one.ending for one in session.repetitions)
+                if name not in session.recordings or (
+                    STOPS_EARLY and (wrong(counts) or counts[Ending.NOTICED] >= noticed)
+                ):
+                    break
+                session.repetitions.append(session.repeat(shot))
+                counts[session.repetitions[-1].ending] += 1
             with capsys.disabled():
                 print(f"\n{' '.join(command)[:60]}: {', '.join(f'{count} {end}' for end, count in counts.items())}")
                 print(*(f"  {sentence(one)}" for one in worst(session.repetitions)), sep="\n")
@@ -185,7 +197,7 @@ def test_downloads_from_s3_are_right(measure, tmp_path):
     aws = [program, "--endpoint-url", "http://{host}:{port}", "s3", "cp", "--no-progress"]
     with servers.s3() as server:
         run([*aws, str(tmp_path / "song.txt"), "s3://backup/song.txt"], server, env={**os.environ, **KEYS})
-        counts = measure(server, *aws, "s3://backup/song.txt", "{dir}/song.txt")
+        counts = measure(server, *aws, "s3://backup/song.txt", "{dir}/song.txt", noticed=2)
         assert counts[Ending.NOTICED] > 0
         assert wrong(counts) == 0
 
@@ -199,7 +211,7 @@ def test_restic_restores_what_was_saved(measure, tmp_path):
         patch.setenv("RESTIC_PASSWORD", "x")
         run([*restic, "init"], server, env={**os.environ, **password})
         run([*restic, "backup", str(tmp_path / "song.txt")], server, env={**os.environ, **password})
-        counts = measure(server, *restic, "restore", "latest", "--target", "{dir}")
+        counts = measure(server, *restic, "restore", "latest", "--target", "{dir}", noticed=3)
         assert counts[Ending.NOTICED] > 0
         assert wrong(counts) == 0
 
@@ -212,6 +224,6 @@ def test_scp_copies_what_is_there(measure, tmp_path):
     scp += [word for option in options for word in ("-o", option)]
     user = pwd.getpwuid(os.getuid()).pw_name
     with servers.ssh(tmp_path) as server:
-        counts = measure(server, *scp, "-P", "{port}", f"{user}@{{host}}:{tmp_path}/song.txt", "{dir}/")
+        counts = measure(server, *scp, "-P", "{port}", f"{user}@{{host}}:{tmp_path}/song.txt", "{dir}/", noticed=3)
         assert counts[Ending.NOTICED] > 0
         assert wrong(counts) == 0

@@ -14,7 +14,7 @@ import msgspec
 import pytest
 import servers
 
-from straybit.check.command import CommandRunner
+from straybit.check.command import PATIENCE_S, CommandRunner
 from straybit.check.judge import Ending
 from straybit.check.links import ProxyLinks, ProxyProcess
 from straybit.check.notes import notes
@@ -25,6 +25,9 @@ from straybit_faults.wire import Direction
 pytestmark = [pytest.mark.fetched, pytest.mark.timeout(900)]
 
 FLIPS = int(os.environ.get("STRAYBIT_FLIPS", "10"))
+STOPS_EARLY = "STRAYBIT_FLIPS" not in os.environ
+"""Whether flipping ends as soon as a test has its answer. The table in docs/backups.md needs all flips."""
+WRONG = (Ending.RETURNED, Ending.STORED)
 TEXT = "".join(f"{number} bottles of beer on the wall\n" for number in range(99, 0, -1))
 
 
@@ -35,10 +38,13 @@ SELECT id, 'owner ' || id AS owner, id * 19.99 AS balance FROM generate_series(1
 
 
 class Answers(CheckSession):
-    """Flips only what the server sends."""
+    """Flips only what the server sends, and accepts each effect without confirming it."""
 
     def targets(self) -> tuple[Candidate, ...]:
         return tuple(target for target in super().targets() if target.sent.direction is Direction.DOWN)
+
+    def _happens_again(self, *_: object) -> bool:
+        return True
 
 
 @pytest.fixture
@@ -50,7 +56,10 @@ def start(tmp_path: Path) -> Iterator[Callable[..., Answers]]:
             links = ProxyLinks(proxy.address)
             folder = tmp_path / "out"
             filled = servers.named(command, links.through(*server), folder)
-            session = Answers(links, CommandRunner(filled, folder=folder), seed=1, control=control)
+            runner = CommandRunner(
+                filled, folder=folder, patience_s=PATIENCE_S if control else 0
+            )  # rsync hangs for ever
+            session = Answers(links, runner, seed=1, control=control)
             session.record([Path(command[0]).name])
             assert not session.skipped
             return session
@@ -59,17 +68,19 @@ def start(tmp_path: Path) -> Iterator[Callable[..., Answers]]:
 
 
 @pytest.fixture
-def wrong(capsys: pytest.CaptureFixture[str]) -> Callable[[Answers], list[str]]:
+def wrong(capsys: pytest.CaptureFixture[str]) -> Callable[..., list[str]]:
     """Flips bits, prints how often the command ended in which way, and returns what was wrong with exit code 0."""
 
-    def _wrong(session: Answers) -> list[str]:
+    def _wrong(session: Answers, *, one_is_enough: bool = False) -> list[str]:
         for shot in islice(draw(session.targets(), 1), FLIPS):
             session.repetitions.append(session.repeat(shot))
+            if one_is_enough and STOPS_EARLY and session.repetitions[-1].ending in WRONG:
+                break
         assert not session.skipped
         counts = Counter(one.ending for one in session.repetitions)
         assert counts.total() > counts[Ending.INVALID]
         (name,) = session.recordings
-        silent = [one for one in session.repetitions if one.ending in (Ending.RETURNED, Ending.STORED)]
+        silent = [one for one in session.repetitions if one.ending in WRONG]
         found = [one.differences[0] if one.differences else one.evidence.failure.what for one in silent]
         with capsys.disabled():
             print(f"\n{name}: {', '.join(f'{count} {ending}' for ending, count in counts.most_common())}")
@@ -99,7 +110,7 @@ def test_psql_prints_a_wrong_table(start, wrong):
         subprocess.run([*servers.named(psql, server), TABLE], check=True, capture_output=True)
         session = start(server, [*psql, "TABLE account"])
         assert "column.balance" in {field.name for target in session.targets() for field in target.sent.fields}
-        assert any("printed" in words for words in wrong(session))
+        assert any("printed" in words for words in wrong(session, one_is_enough=True))
 
 
 def test_tls_notices_flips_also_when_psql_then_goes_on_without_it(start, wrong):
@@ -129,7 +140,8 @@ def test_curl_saves_a_wrong_file(start, wrong, files):
     """curl saves a wrong file, since neither it nor HTTP checks the content."""
     url = "http://{host}:{port}/song.txt"
     with servers.http(files) as server:
-        found = wrong(start(server, [servers.program("curl", "curl"), "-sSf", "-o", "{dir}/song.txt", url]))
+        session = start(server, [servers.program("curl", "curl"), "-sSf", "-o", "{dir}/song.txt", url])
+        found = wrong(session, one_is_enough=True)
     assert any("song.txt:" in words for words in found)
 
 

@@ -31,6 +31,18 @@ test("TestPrice", async () => {
     assert.equal(await answer.text(), "19.99");
 });
 """
+NODE_WITHOUT_FETCH = """
+const test = require("node:test");
+const assert = require("node:assert");
+const { get } = require("node:http");
+const { text } = require("node:stream/consumers");
+
+test("TestPrice", async () => {
+    const answer = await new Promise((resolve) => get(process.env.SHOP_URL, { agent: false }, resolve));
+    assert.equal(await text(answer), "19.99");
+});
+"""
+"""Loading `fetch` takes longer than all the rest."""
 RUST = r"""
 #[test]
 #[allow(non_snake_case)]
@@ -60,13 +72,16 @@ class ShopTest {
     }
 }
 """
-POM = """
+SHORT_LIVED = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC"
+"""Options for a Java program that ends before optimising it would pay."""
+POM = f"""
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>shop</groupId><artifactId>shop</artifactId><version>1</version>
   <properties>
     <maven.compiler.release>17</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
+    <argLine>{SHORT_LIVED}</argLine>
   </properties>
   <dependencies><dependency>
     <groupId>org.junit.jupiter</groupId><artifactId>junit-jupiter</artifactId><version>5.10.2</version>
@@ -80,10 +95,11 @@ POM = """
 PROJECTS = {
     "go test -count=1 ./...": {"go.mod": "module shop\n\ngo 1.21\n", "shop_test.go": GO},
     "node --test": {"shop.test.js": NODE},
-    "npm test": {"shop.test.js": NODE, "package.json": '{"scripts": {"test": "node --test"}}'},
+    "npm test": {"shop.test.js": NODE_WITHOUT_FETCH, "package.json": '{"scripts": {"test": "node --test"}}'},
     "cargo test": {"Cargo.toml": '[package]\nname = "shop"\nversion = "1.0.0"\nedition = "2021"\n', "src/lib.rs": RUST},
     "mvn test": {"pom.xml": POM, "src/test/java/ShopTest.java": JAVA},
 }
+QUICK_START = {"MAVEN_OPTS": f"{os.environ.get('MAVEN_OPTS', '')} {SHORT_LIVED}", "NPM_CONFIG_UPDATE_NOTIFIER": "false"}
 PACKAGES = {"go": "golang", "node": "nodejs", "mvn": "maven"}
 
 
@@ -102,7 +118,7 @@ def test_a_failed_test_is_named(command, tmp_path):
         checked = subprocess.run(
             [*straybit, "--through=SHOP_URL", "--tests", "--flips=1", "--", *command.split()],
             cwd=tmp_path,
-            env={**os.environ, "SHOP_URL": f"http://{host}:{port}/price"},
+            env={**os.environ, **QUICK_START, "SHOP_URL": f"http://{host}:{port}/price"},
             capture_output=True,
             text=True,
             check=False,
