@@ -3,6 +3,7 @@
 import re
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -10,8 +11,10 @@ import pytest
 pytestmark = pytest.mark.fetched
 
 ROOT = Path(__file__).parents[2]
-ROWS = re.findall(r"^\| (.*) \| `(bash .*)` \| `(.*)` \|$", (ROOT / "docs/by-hand.md").read_text(), re.MULTILINE)
+ROWS = re.findall(r"^\| .* \| `(bash .*)` \| `(.*)` \|$", (ROOT / "docs/by-hand.md").read_text(), re.MULTILINE)
 ISOLATED = "import os, sys, straybit.systems.isolation as it; it.isolate(); os.execvp('unshare', sys.argv[1:])"
+AT_A_TIME = {"postgres.sh": 1, "etcd.sh": 4, "nats.sh": 4, "valkey.sh": 4, "s3.sh": 1}
+"""Scripts that mostly wait, for an election or for heartbeats, run side by side."""
 
 
 def run(command):
@@ -22,13 +25,18 @@ def run(command):
     return ended.stdout
 
 
-@pytest.mark.parametrize(("command", "printed"), [pytest.param(*row[1:], id=row[0]) for row in ROWS])
-def test_a_finding_needs_no_straybit(command, printed):
-    assert printed in run(command)
+@pytest.mark.parametrize("script", AT_A_TIME)
+def test_each_finding_appears_with_its_flip_and_not_without(script):
+    """Each of a script's three rows prints what the page says, and a run without a flip prints none of that."""
+    rows = {command: printed for command, printed in ROWS if script in command}
+    with ThreadPoolExecutor(AT_A_TIME[script]) as pool:
+        unharmed, *outputs = pool.map(run, [f"bash {script} no-such-text 0", *rows])
+    for (command, printed), output in zip(rows.items(), outputs, strict=True):
+        assert printed in output, command
+    assert "19.99" in unharmed
+    assert [printed in unharmed for printed in rows.values()] == [False] * 3
 
 
-@pytest.mark.parametrize("script", ["postgres.sh", "etcd.sh", "nats.sh", "valkey.sh", "s3.sh"])
-def test_without_a_flip_there_is_none(script):
-    output = run(f"bash {script} no-such-text 0")
-    assert "19.99" in output
-    assert [printed in output for _, command, printed in ROWS if script in command] == [False] * 3
+def test_every_row_is_run():
+    """The page uses no other scripts than those above."""
+    assert {command.split()[1] for command, _ in ROWS} == {*AT_A_TIME}

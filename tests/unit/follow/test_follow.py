@@ -8,7 +8,7 @@ import threading
 import zlib
 from contextlib import contextmanager, nullcontext
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from unittest.mock import Mock
+from unittest.mock import Mock, patch
 
 import pytest
 from click.testing import CliRunner
@@ -30,6 +30,7 @@ urllib.request.urlopen(request, timeout=5).close()
 sys.exit(os.environ.get("EXACT") and price != 19.99 and "a wrong price")
 """
 """Reads a price, and orders for it."""
+PYTHON = (sys.executable, "-SIc")
 
 
 class Shop(BaseHTTPRequestHandler):
@@ -68,11 +69,18 @@ def served(**settings):
             thread.join()
 
 
-def follow(*options, command=(sys.executable, "-c", TEST), **environment):
+def in_a_new_process(arguments, environment):
     """Run the command line."""
-    words = [sys.executable, "-c", "from straybit.cli import main; main()", "follow", *options, "--", *command]
+    words = [sys.executable, "-c", "from straybit.cli import main; main()", "follow", *arguments]
     env = {**os.environ, **environment}
     return subprocess.run(words, env=env, capture_output=True, text=True, timeout=120, check=False)
+
+
+def in_this_process(arguments, environment):
+    """Run the command, without watching for messages that the servers here never send on their own."""
+    with patch("straybit.follow.search.IDLE_S", 0.0):
+        done = CliRunner().invoke(follow_command, arguments, env=environment, catch_exceptions=False)
+    return subprocess.CompletedProcess(arguments, done.exit_code, done.stdout, done.stderr)
 
 
 def refusal(*arguments, **environment):
@@ -90,7 +98,12 @@ def shop(tmp_path):
     def opened(**settings):
         with served() as catalogue, served(**settings) as ledger:
             options = ["--through", "CATALOGUE_URL", "--through", "LEDGER_URL", "--out", str(tmp_path / "out")]
-            yield lambda *more, **env: follow(*options, *more, CATALOGUE_URL=catalogue, LEDGER_URL=ledger, **env)
+
+            def run(*more, script=TEST, how=in_this_process, **environment):
+                urls = {"CATALOGUE_URL": catalogue, "LEDGER_URL": ledger}
+                return how([*options, *more, "--", *PYTHON, script], urls | environment)
+
+            yield run
 
     return opened
 
@@ -105,7 +118,7 @@ def verdicts(done):
 def test_a_value_is_followed_to_where_nobody_notices_a_change(shop):
     """`straybit follow` chooses a value, finds its hops, and reports those where a change goes unnoticed."""
     with shop() as run:
-        done = run()
+        done = run(how=in_a_new_process)
     assert done.returncode == 0, done.stderr
     assert done.stdout.startswith("19.99 could change on all 2 hops without anybody noticing.")
     assert "1  catalogue -> test    GET /apples   nobody noticed 99.99" in done.stdout
@@ -139,17 +152,17 @@ def test_wrong_arguments_are_reported_in_one_line(tmp_path, arguments, message):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("options", "command", "message"),
+    ("options", "script", "message"),
     [
-        ([], [sys.executable, "-c", "raise SystemExit('broken')"], "the test does not pass without a flip"),
-        ([], [sys.executable, "-c", ""], "no message of the test or of a service passed a proxy"),
-        (["--follow", "20.01"], [sys.executable, "-c", TEST], "20.01 was not found in any message"),
+        ([], "raise SystemExit('broken')", "the test does not pass without a flip"),
+        ([], "", "no message of the test or of a service passed a proxy"),
+        (["--follow", "20.01"], TEST, "20.01 was not found in any message"),
     ],
 )
-def test_what_cannot_be_followed_is_reported_in_one_line(shop, options, command, message):
+def test_what_cannot_be_followed_is_reported_in_one_line(shop, options, script, message):
     """A value that cannot be followed gives one error line and exit code 2."""
     with shop() as run:
-        done = run(*options, command=command)
+        done = run(*options, script=script)
     assert (done.returncode, done.stdout) == (2, "")
     assert message in done.stderr.splitlines()[-1]
 
@@ -174,7 +187,7 @@ def test_a_check_of_the_range_protects_nothing_and_secrets_stay_out(shop, tmp_pa
         self.answer(200 if abs(price - 19.99) < 0.5 else 422, b"{}")
 
     with shop(do_POST=post) as run:
-        done = run("--json", command=(sys.executable, "-c", test), EXACT="yes", API_TOKEN="opensesame")
+        done = run("--json", script=test, EXACT="yes", API_TOKEN="opensesame")
     assert verdicts(done) == [("catalogue", "test", "test"), ("test", "ledger", "unnoticed")]
     assert ["opensesame" in path.read_text() for path in (tmp_path / "out").iterdir()] == [False] * 3
 

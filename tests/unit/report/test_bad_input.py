@@ -8,7 +8,10 @@ from pathlib import Path
 
 import google_crc32c
 import pytest
+from click.testing import CliRunner
 from report_samples import write_sample
+
+from straybit.cli.report import command
 
 REPORT = [str(Path(sys.executable).with_name("straybit")), "report"]
 
@@ -29,8 +32,8 @@ def report(journal, **options):
 def test_a_truncated_journal_gives_no_verdict(journal):
     """The report shows the intact records and names the damaged line."""
     journal.write_bytes(journal.read_bytes()[:-100])
-    done = report(journal)
-    assert done.returncode == 2
+    done = CliRunner().invoke(command, [str(journal.parent)])
+    assert done.exit_code == 2
     assert "NO VERDICT  july-2008, the defences of 2008\n  No verdict: journal.ndjson is damaged, line 5" in done.stdout
 
 
@@ -41,8 +44,8 @@ def test_a_journal_of_another_schema_is_not_guessed_at(journal):
     old = json.dumps({**json.loads(first), "schema": 0}, separators=(",", ":")).encode()
     body = old[: old.rindex(b',"crc"')]
     journal.write_bytes(body + b',"crc":"%08x"}\n' % google_crc32c.value(body + b"}") + b"".join(rest))
-    done = report(journal)
-    assert done.returncode == 2
+    done = CliRunner().invoke(command, [str(journal.parent)])
+    assert done.exit_code == 2
     assert "schema 0, and this straybit reads 1; read it with the straybit that wrote it" in done.stdout
 
 

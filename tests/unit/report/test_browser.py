@@ -116,27 +116,28 @@ def show(browser, reports):
 
 
 @pytest.mark.parametrize(
-    ("name", "size", "scheme"),
+    ("name", "wide", "phone"),
     [
-        ("report.html", WIDE, "light"),  # four runs, with all that a page can have
-        ("report.html", PHONE, "dark"),
-        ("july-2008-none/report.html", WIDE, "dark"),
-        ("july-2008-none/report.html", PHONE, "light"),
-        ("map.html", WIDE, "light"),
-        ("map.html", PHONE, "dark"),
-        ("check/report.html", WIDE, "dark"),
-        ("check/report.html", PHONE, "light"),
+        ("report.html", "light", "dark"),  # four runs, with all that a page can have
+        ("july-2008-none/report.html", "dark", "light"),
+        ("map.html", "light", "dark"),
+        ("check/report.html", "dark", "light"),
     ],
 )
-def test_a_report_is_accessible_and_fits(show, name, size, scheme):
-    """WCAG AA with everything unfolded, as far as axe can tell, and no sideways scrolling."""
+def test_a_report_is_accessible_and_fits(show, name, wide, phone):
+    """On a wide screen and on a phone, axe finds WCAG AA met with everything unfolded, and nothing scrolls sideways."""
+    from axe_playwright_python.base import AXE_SCRIPT
     from axe_playwright_python.sync_playwright import Axe
 
-    page = show(name, size, color_scheme=scheme)
+    page = show(name, WIDE, color_scheme=wide)
     page.evaluate("document.querySelectorAll('details').forEach(each => each.open = true)")
-    found = Axe().run(page)
-    assert found.violations_count == 0, found.generate_report()
-    assert page.evaluate("document.documentElement.scrollWidth") == size[0]
+    page.evaluate(AXE_SCRIPT)
+    for (width, height), scheme in ((WIDE, wide), (PHONE, phone)):
+        page.set_viewport_size({"width": width, "height": height})
+        page.emulate_media(color_scheme=scheme)
+        found = Axe(axe_script="null").run(page)  # the page has the script already
+        assert found.violations_count == 0, f"{width} pixels, {scheme}: {found.generate_report()}"
+        assert page.evaluate("document.documentElement.scrollWidth") == width
 
 
 @pytest.mark.parametrize("size", [WIDE, PHONE])

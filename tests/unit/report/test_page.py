@@ -2,6 +2,7 @@
 
 import random
 import re
+from functools import cache
 from html.parser import HTMLParser
 from pathlib import Path
 
@@ -332,10 +333,11 @@ def test_a_folder_without_a_journal_is_refused(tmp_path):
 @pytest.mark.slow
 def test_ten_thousand_trials_make_a_small_page():
     """One trial of each kind is shown in full, every trial has a line, and the replay command appears once."""
+    kinds = cache(july_trial)
     trials = [
         msgspec.structs.replace(trial, id=f"t{n}", replay=f"straybit replay {trial.flips[0]} --seed 7")
         for n in range(10_000)
-        for trial in [july_trial(n % len(JULY), defended=bool(n % 3))]
+        for trial in [kinds(n % len(JULY), defended=bool(n % 3))]
     ]
     html = report_html(fold([started("s"), *trials, Expectation(text="x", met=True)]))
     page = Page(html)
