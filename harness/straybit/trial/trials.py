@@ -49,7 +49,8 @@ def replay_command(
 ) -> str:
     """Return the command that replays these flips, or an empty string if there is none."""
     if not system.found_as:
-        return "" if aftershock else system.replay_command(flips, budgets)
+        line = system.replay_command(flips, budgets)
+        return f"{line} --aftershock" if line and aftershock else line
     return target_command(system.found_as, flips, getattr(system.backend, "seed", 0), budgets, aftershock=aftershock)
 
 

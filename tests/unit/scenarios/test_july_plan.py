@@ -78,3 +78,9 @@ def test_a_flip_by_offset_has_no_owner():
     """Only a flip that names a field has an owner."""
     with pytest.raises(TypeError, match="names no field"):
         owner_of(Flip.parse("1/gossip-1:gossip-2/up/at/0/60/6"))
+
+
+def test_a_cluster_that_is_too_small_is_named():
+    """Two of three servers are damaged, so the third one and one balancer have only one link."""
+    with pytest.raises(ValueError, match="us has too few links for two flips; add a server or a balancer"):
+        july_plan(Topology.sized(eu=(3, 1), us=(3, 1)), 0)

@@ -30,8 +30,10 @@ def test_each_trial_of_a_test_is_kept(cluster, monkeypatch):
 
 
 def test_without_a_name_the_system_says_how_a_trial_is_replayed(cluster):
-    """No command of the reference cluster ends with an aftershock."""
+    """An aftershock is added to the system's command, if it has one."""
     system = ClusterSystem(cluster)
     system.replay_command = lambda flips, budgets: f"replay {len(flips)} {budgets}"
     assert replay_command(system, [FLIP], {}) == "replay 1 {}"
+    assert replay_command(system, [FLIP], {}, aftershock=True) == "replay 1 {} --aftershock"
+    system.replay_command = lambda flips, budgets: ""
     assert replay_command(system, [FLIP], {}, aftershock=True) == ""

@@ -33,6 +33,7 @@ def july_plan(topology: Topology, seed: int) -> tuple[Flip, ...]:
     The senders are other servers or balancers in the owner's region, and the receivers are other servers there,
     because requests, and so state, travel on these links.
     No owner is a sender or receiver, because nobody can reach an owner whose address is damaged.
+    Raises ValueError if a region is too small.
     """
     rng = random.Random(f"july-2008/{seed}")
     owners = [
@@ -49,6 +50,8 @@ def _servers(topology: Topology, region: str) -> list[Service]:
 def _flips(topology: Topology, owner: Service, poisoned: tuple[str, ...], rng: random.Random) -> list[Flip]:
     others = [m.name for m in topology.members() if m.region == owner.region and m.name not in poisoned]
     links = [Link(a, b) for a in others for b in others if a != b and b.startswith("gossip-")]
+    if len(links) < MESSAGES_PER_OWNER:
+        raise ValueError(f"{owner.region} has too few links for two flips; add a server or a balancer there")
     bits = rng.choice(_stray_pairs(topology, owner.address))
     return [
         Flip(link, Direction.UP, FieldAim("state", 0, f"{owner.name}.address", (bit,)))
