@@ -48,7 +48,7 @@ class ProxyProcess:
         self._process = subprocess.Popen(
             [sys.executable, "-P", "-m", "straybit_faults.proxy", *options],
             pass_fds=[owner],
-            env={**os.environ, **path},
+            env={**os.environ, **path, "SSL_CERT_FILE": os.devnull},  # or aiohttp would load every certificate
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
