@@ -114,11 +114,17 @@ def perform_attempts(
 ) -> RunResult:
     """Play as `perform` does. A run on a stalled host proves nothing: say so and repeat it slower, at most twice.
 
+    Full speed is left out if it would overload the machine anyway.
     The last attempt's files are in `folder`, those of earlier attempts in `folder/try-N`. The last log names them.
     Raises what `perform` raises.
     """
     earlier: list[records.LogLine] = []
     paces = [*PACES]
+    if scenario.is_heavy and backend.is_cramped:
+        del paces[0]
+        what = f"played {PACES[paces[0]]}, because this machine has few processors for so many containers"
+        earlier.append(records.LogLine(at_s=0.0, service="host", what=what))
+        say(f"{scenario.name}: {what}")
     for number, pace in enumerate(paces, 1):
         existing = set(folder.iterdir()) if folder.is_dir() else set()
         slowed = msgspec.structs.replace(settings, pace=settings.pace * pace)

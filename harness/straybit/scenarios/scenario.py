@@ -24,6 +24,7 @@ class Scenario(msgspec.Struct, frozen=True):
     An undefended run must end with `yes` in every row of its table `COMPARISON`;
     this tells `demo` and the verdicts that a cluster failed as published, and not in some other way.
     `patience` is a factor for timeouts, for scenarios that do not depend on them.
+    A scenario `is_heavy` if its load keeps two processors busy when it runs in containers.
     `not_tested` has lines for the report's last section. `source` is the path of a user's own file.
     """
 
@@ -35,6 +36,7 @@ class Scenario(msgspec.Struct, frozen=True):
     patience: float = 1.0
     not_tested: tuple[str, ...] = ()
     source: str = ""
+    is_heavy: bool = False
 
 
 def comparison_table(incident: str, rows: Iterable[tuple[str, bool]]) -> Table:

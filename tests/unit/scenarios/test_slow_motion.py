@@ -1,6 +1,9 @@
 """A run whose host stalled is repeated at most twice, and every attempt is kept."""
 
+from types import SimpleNamespace
+
 import pytest
+from msgspec.structs import replace
 
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
@@ -22,7 +25,7 @@ STALL = Trial(id="t1", outcome=Outcome.INVALID, why="the machine stalled for 0.4
 def play(tmp_path, monkeypatch):
     """Play attempts that end with these trials, in order; return the result and the printed lines."""
 
-    def run(*ends):
+    def run(*ends, is_heavy=False, is_cramped=False):
         run.paces = []
         left = iter(ends)
 
@@ -38,7 +41,8 @@ def play(tmp_path, monkeypatch):
 
         monkeypatch.setattr("straybit.scenarios.perform.perform", perform)
         said = []
-        return perform_attempts(SCENARIO, Settings(), None, tmp_path / "run", say=said.append), said
+        scenario, backend = replace(SCENARIO, is_heavy=is_heavy), SimpleNamespace(is_cramped=is_cramped)
+        return perform_attempts(scenario, Settings(), backend, tmp_path / "run", say=said.append), said
 
     return run
 
@@ -84,6 +88,18 @@ def test_there_is_an_end_to_it(play, tmp_path):
     assert len(said) == len(result.log) == len(PACES) - 1 == 2
     assert play.paces == [1.0, 2.0, 4.0]
     assert sorted(path.name for path in (tmp_path / "run").glob("try-*")) == ["try-1", "try-2"]
+
+
+@pytest.mark.parametrize(
+    ("is_heavy", "is_cramped", "paces"),
+    [(True, True, [2.0, 4.0]), (True, False, [1.0, 2.0]), (False, True, [1.0, 2.0])],
+)
+def test_a_heavy_scenario_begins_at_half_speed_on_a_small_machine(play, is_heavy, is_cramped, paces):
+    """The terminal and the run's log say so."""
+    result, said = play(STALL, SOUND, is_heavy=is_heavy, is_cramped=is_cramped)
+    assert play.paces == paces
+    notes = [line for line in (*said, *(line.what for line in result.log)) if "has few processors" in line]
+    assert len(notes) == (2 if paces[0] == 2 else 0)
 
 
 def test_what_is_invalid_for_another_reason_is_not_played_again(play):

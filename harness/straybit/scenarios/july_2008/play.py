@@ -268,6 +268,7 @@ JULY_2008 = Scenario(
     incident="Amazon S3 Availability Event, July 20, 2008",
     plan=lambda topology, seed: tuple(map(str, july_plan(topology, seed))),
     play=_play,
+    is_heavy=True,
     not_tested=(
         "bits of version, generation, status and load, and the bits that decide whether a check runs",
         "damage that happened before a message's checksum was computed",

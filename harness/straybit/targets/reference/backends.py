@@ -34,6 +34,8 @@ class ClusterBackend(ABC):
     """The source of time, clients and concurrency for its clusters."""
     start_s = 30.0
     """Time limit for a whole cluster to start; a busy machine needs many times as long as an idle one."""
+    is_cramped = False
+    """Whether this machine is too small to play a heavy scenario at full speed."""
 
     def __init__(self) -> None:
         self._clusters: list[Cluster] = []

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import secrets
 import threading
 from functools import partial
@@ -40,6 +41,7 @@ class DockerBackend(ClusterBackend):
 
     name = "docker"
     start_s = 60.0
+    is_cramped = (os.cpu_count() or 1) <= 2
 
     def __init__(self) -> None:
         super().__init__()
