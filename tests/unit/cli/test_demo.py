@@ -3,6 +3,7 @@
 import json
 import sys
 from contextlib import nullcontext
+from types import SimpleNamespace
 
 import pytest
 
@@ -59,7 +60,7 @@ def play(tmp_path, monkeypatch, capsys):
             return told(folder, settings, *as_published(settings), *more, name=scenario.name)
 
         monkeypatch.setattr("straybit.scenarios.perform.perform", perform)
-        monkeypatch.setattr(demo, "open_backend", lambda _: nullcontext())
+        monkeypatch.setattr(demo, "open_backend", lambda _: nullcontext(SimpleNamespace(is_cramped=False)))
         monkeypatch.setattr(sys, "argv", ["straybit", "demo", "--out", str(tmp_path / "out")])
         with pytest.raises(SystemExit) as ended:
             main()
