@@ -39,9 +39,9 @@ class HttpReply(msgspec.Struct, frozen=True):
     headers: tuple[tuple[str, str], ...]
     body: bytes
 
-    def header(self, name: str, default: str = "") -> str:
-        """Return the first header called `name`, ignoring case."""
-        return next((value for key, value in self.headers if key.lower() == name), default)
+    def header(self, name: str) -> str:
+        """Return the first header called `name`, ignoring case, or "" if there is none."""
+        return next((value for key, value in self.headers if key.lower() == name), "")
 
 
 class Request(msgspec.Struct, frozen=True):

@@ -63,9 +63,8 @@ def run_node(config: NodeConfig) -> None:
 
 async def _run(config: NodeConfig) -> None:
     done = asyncio.Event()
-    loop = asyncio.get_running_loop()
     for number in (signal.SIGTERM, signal.SIGINT):
-        loop.add_signal_handler(number, done.set)
+        asyncio.get_running_loop().add_signal_handler(number, done.set)
     running = await start_node(config)
     try:
         await done.wait()

@@ -62,11 +62,10 @@ def allowance_s(request: Request) -> float:
     """Return how much later all deadlines of a request are because of its data, in seconds."""
     if request.method == "POST" or _copies(request):
         return _EXTRA_S
-    asked = next(
-        (match for name, value in request.headers if name.lower() == "range" and (match := _SPAN(value))), None
-    )
-    size = min(max(int(asked[2]) - int(asked[1]), 0), MAX_BODY) if asked else len(request.body)
-    return size / RATE
+    for name, value in request.headers:
+        if name.lower() == "range" and (span := _SPAN(value)):
+            return min(max(int(span[2]) - int(span[1]), 0), MAX_BODY) / RATE
+    return len(request.body) / RATE
 
 
 class RetryBudget:

@@ -79,7 +79,7 @@ class BalancerNode:
     async def stop(self) -> None:
         """See Node. Requests in progress are completed first; each has a deadline."""
         self._serving = False
-        await self.listener.quiet()
+        await self.listener.wait_idle()
         await self._member.stop()
 
     async def clear(self) -> None:

@@ -21,7 +21,7 @@ class Checks:
 
     def seal(self, entry: GossipEntry) -> GossipEntry:
         """Return this member's own entry with its digest, if `entry-digest` is enabled."""
-        return entry if self._seals is None else self._seals.sealed(entry)
+        return entry if self._seals is None else self._seals.seal(entry)
 
     def filter_state(self, entries: Sequence[GossipEntry], sender: str, now: float, crc: int) -> Sequence[GossipEntry]:
         """Return the entries of a message that pass all checks; `crc` is the checksum of its frame, for the log."""

@@ -29,20 +29,18 @@ class ConnectionOwner(Protocol):
 class GossipConnection(asyncio.Protocol):
     """`id` is the owner's number for the connection; `checked` requires checksums on received frames."""
 
-    __slots__ = ("_framer", "_owner", "id", "open", "transport")
+    __slots__ = ("_framer", "_owner", "id", "transport")
 
     def __init__(self, owner: ConnectionOwner, *, checked: bool, number: int = 0) -> None:
         self._owner = owner
         self._framer = Framer(checked=checked)
         self.id = number
-        self.open = False
         self.transport: asyncio.Transport
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """See asyncio.Protocol."""
         assert isinstance(transport, asyncio.Transport)
         self.transport = transport
-        self.open = True
         self._owner.on_open(self)
 
     def data_received(self, data: bytes) -> None:
@@ -59,7 +57,6 @@ class GossipConnection(asyncio.Protocol):
 
     def connection_lost(self, exc: Exception | None) -> None:
         """See asyncio.Protocol."""
-        self.open = False
         self._owner.on_close(self)
 
     def send(self, frame: bytes) -> None:
@@ -80,9 +77,8 @@ class FrameRing:
 
     def add(self, frame: ValidFrame | Bad, now: float) -> None:
         """Add a frame; `now` is on the monotonic clock."""
-        seen = {"seq": self._next, "t": now, "from": frame.sender, "kind": frame.kind, "crc": frame.crc}
+        self._frames.append({"seq": self._next, "t": now, "from": frame.sender, "kind": frame.kind, "crc": frame.crc})
         self._next += 1
-        self._frames.append(seen)
 
     def since(self, number: int) -> dict[str, Any]:
         """Return `{"next", "frames"}`: the frames from sequence number `number` on."""

@@ -136,7 +136,7 @@ class Core:
             each.clear()
         self._sync = Sync(self.name, self.view)
         self._silence, self._tombstones = Silence(), Silence()
-        self.peers.changed()
+        self.peers.refresh()
         self._adopt_own(self.own.first())
         self._push(replace=True)
 
@@ -229,7 +229,7 @@ class Core:
     def _update_membership(self, entry: m.GossipEntry) -> None:
         """Handle the new entry of a member that joined, left or returned."""
         owner = entry.owner
-        self.peers.changed()
+        self.peers.refresh()
         if entry.status == m.LEFT:
             self._tombstones.heard(owner)
             self._silence.forget(owner)
@@ -285,7 +285,7 @@ class Core:
         if job is None:
             self.out.add(fx.Close(conn))
             return
-        self.jobs.connected(job, now)
+        self.jobs.await_answer(job, now)
         if job.about is not None:
             self.out.add(fx.Send(conn, m.Failed(*job.about)))
         else:
@@ -298,7 +298,7 @@ class Core:
         job = self.jobs.places.busy.get(conn)
         if job is not None:
             if not job.granted:
-                self.jobs.failed(job, now, why)
+                self.jobs.fail(job, now, why)
             return
         self._inbound.pop(conn, None)
         if conn in self.subscribers:
@@ -335,7 +335,7 @@ class Core:
                 last = self._sync.reply(job.peer, job.mark, message, quiet=quiet, whole=whole)
                 self.out.add(fx.Send(job.id, last))
                 self.out.add(fx.Close(job.id))
-                self.jobs.succeeded(job, now)
+                self.jobs.succeed(job, now)
             case m.Ok() if job.about is not None:
                 self.out.add(fx.Close(job.id))
                 self.jobs.leave(job, now)

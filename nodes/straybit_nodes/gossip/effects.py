@@ -73,12 +73,11 @@ class Outbox:
     def __init__(self) -> None:
         self.detections: Counter[str] = Counter()
         self._effects: list[Effect] = []
-        self._numbers = 0
+        self._numbers = count(1)
 
     def number(self) -> int:
         """Return a new number for a connection or a job."""
-        self._numbers += 1
-        return self._numbers
+        return next(self._numbers)
 
     def add(self, effect: Effect) -> None:
         """Add an effect, to be carried out after all earlier ones."""

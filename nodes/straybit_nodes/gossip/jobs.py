@@ -22,7 +22,7 @@ class Jobs:
     """The jobs of one member, and the peers that it has marked as failed.
 
     When a job gets a slot, its connection has the same number as the job.
-    `succeeded` or `failed` ends the job; a job that holds a place for a request is ended by `release`.
+    `succeed` or `fail` ends the job; a job that holds a place for a request is ended by `release`.
     """
 
     def __init__(
@@ -101,7 +101,7 @@ class Jobs:
 
     # Failures, marks, and verifications
 
-    def connected(self, job: Job, now: float) -> None:
+    def await_answer(self, job: Job, now: float) -> None:
         """Handle an established connection: the peer now has a limited time to answer."""
         job.connected = True
         self._timers.add(
@@ -113,9 +113,9 @@ class Jobs:
     def abort(self, job: Job, now: float, why: str) -> None:
         """Close the connection of a job, and handle its exchange as failed."""
         self._out.add(fx.Close(job.id))
-        self.failed(job, now, why)
+        self.fail(job, now, why)
 
-    def succeeded(self, job: Job, now: float) -> None:
+    def succeed(self, job: Job, now: float) -> None:
         """Handle a successful exchange."""
         self._record(job.peer, ok=True)
         self.settle(job.peer)
@@ -125,7 +125,7 @@ class Jobs:
             self._report_done(job.done, None)
             self.leave(job, now)
 
-    def failed(self, job: Job, now: float, why: str) -> None:
+    def fail(self, job: Job, now: float, why: str) -> None:
         """Handle a failed exchange: mark the peer, tell other members, and verify the peer again later."""
         self.leave(job, now)
         if job.work is Work.TELL:

@@ -295,12 +295,14 @@ class GossipMember:
             case fx.Send(fx.HERE, message):
                 self._places.take_answer(message)
             case fx.Send(number, message):
-                connection = self._connections.get(number)
-                if connection is not None:
+                if connection := self._connections.get(number):
                     connection.send(encode(message, self.core.name, sealed=self._sealed))
                     self._metrics.count("frames", "out", KIND_OF[type(message)])
             case fx.Close(number):
-                self._drop(number)
+                if connection := self._connections.pop(number, None):
+                    connection.transport.close()
+                if task := self._dialling.pop(number, None):
+                    task.cancel()
             case fx.Connect(number, address):
                 self._dialling[number] = asyncio.get_running_loop().create_task(self._dial(number, address))
             case fx.Done(number, error):
@@ -311,12 +313,6 @@ class GossipMember:
                 self._kept.keep(effect)
             case fx.WriteLog(event, fields):
                 self._log.write(event, **fields)
-
-    def _drop(self, number: int) -> None:
-        if connection := self._connections.pop(number, None):
-            connection.transport.close()
-        if task := self._dialling.pop(number, None):
-            task.cancel()
 
     def _update_metrics(self) -> None:
         """Copy the totals of the core to the metrics."""

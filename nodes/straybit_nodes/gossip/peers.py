@@ -30,7 +30,7 @@ class Peers:
         self._contacts = None if contacts is None else frozenset(contacts)
         self._known = None
 
-    def changed(self) -> None:
+    def refresh(self) -> None:
         """Update the list of peers after members joined, left or returned."""
         self._known = None
 

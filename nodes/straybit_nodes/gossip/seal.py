@@ -32,7 +32,7 @@ class Seals:
     def __init__(self, key: bytes) -> None:
         self._key = key
 
-    def sealed(self, entry: GossipEntry) -> GossipEntry:
+    def seal(self, entry: GossipEntry) -> GossipEntry:
         """Return the entry with its owner's digest; only the owner may call this."""
         return msgspec.structs.replace(entry, digest=self._right(entry))
 

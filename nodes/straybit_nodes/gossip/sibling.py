@@ -25,8 +25,7 @@ class Sibling:
     """One persistent connection, which is reopened whenever it breaks; known entries are kept in the meantime."""
 
     def __init__(self, config: NodeConfig, edges: Edges) -> None:
-        self._name = config.service.name
-        self._address = config.service.address
+        self._service = config.service
         self._sealed = "gossip-crc" in config.defences
         self._seals = Seals(key_of(config.seed)) if "entry-digest" in config.defences else None
         self._edges = edges
@@ -44,7 +43,7 @@ class Sibling:
     @property
     def connected(self) -> bool:
         """Return whether the connection is open."""
-        return self._connection is not None and self._connection.open
+        return self._connection is not None
 
     async def start(self) -> None:
         """Start connecting in the background."""
@@ -53,7 +52,7 @@ class Sibling:
     async def stop(self) -> None:
         """Close the connection and deny pending requests for places."""
         await self._background.stop()
-        if self._connection is not None and self._connection.open:
+        if self._connection is not None:
             self._gone.clear()
             self._connection.transport.abort()
             await self._gone.wait()
@@ -95,6 +94,7 @@ class Sibling:
     def on_close(self, connection: GossipConnection) -> None:
         """See ConnectionOwner."""
         if connection is self._connection:
+            self._connection = None
             self._places.deny_all("the line to the gossip node broke")
             self._gone.set()
 
@@ -103,7 +103,7 @@ class Sibling:
         while True:
             with contextlib.suppress(OSError):
                 self._gone.clear()
-                place = await self._edges.dials.find(self._address, ServiceKind.GOSSIP)
+                place = await self._edges.dials.find(self._service.address, ServiceKind.GOSSIP)
                 await loop.create_connection(lambda: GossipConnection(self, checked=self._sealed), *place)
                 await self._gone.wait()
             await asyncio.sleep(_RECONNECT_AFTER_S)
@@ -129,4 +129,4 @@ class Sibling:
 
     def _send(self, message: Message) -> None:
         if self._connection is not None:
-            self._connection.send(encode(message, self._name, sealed=self._sealed))
+            self._connection.send(encode(message, self._service.name, sealed=self._sealed))

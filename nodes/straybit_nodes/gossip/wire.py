@@ -71,10 +71,9 @@ def _layout(frame: bytes, body: Body) -> Iterator[Field]:
     fixed = dict(zip((i.name for i in body.fixed.items), body.fixed.packed.unpack_from(frame, at), strict=True))
     at += body.fixed.packed.size
     for count, table in body.lists:
-        size = table.packed.size
         for _ in range(fixed[count]):
             yield from table.fields(at, _name(frame[at : at + NAME_SIZE]) + ".")
-            at += size
+            at += table.packed.size
 
 
 def _name(packed: bytes) -> str:

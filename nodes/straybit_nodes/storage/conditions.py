@@ -36,14 +36,12 @@ def check_write(record: Record | None, headers: Mapping[str, str]) -> None:
     for name in WRITE_CONDITIONS[2:]:
         if name in headers:
             raise S3Error("NotImplemented", f"This server does not offer {name}.")
-    none_match, match = headers.get("if-none-match"), headers.get("if-match")
+    none_match = headers.get("if-none-match")
     if none_match is not None and none_match.strip() != "*":
         raise S3Error("NotImplemented", "This server offers If-None-Match on a write only with *.")
-    if none_match is not None and record is not None:
-        raise _precondition_error()
-    if match is not None and record is None:
+    if record is None and "if-match" in headers:
         raise S3Error("NoSuchKey", "The specified key does not exist.")
-    if match is not None and record is not None and not _matches(record, match):
+    if record is not None and (none_match is not None or not _matches(record, headers.get("if-match", "*"))):
         raise _precondition_error()
 
 

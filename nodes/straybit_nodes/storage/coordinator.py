@@ -282,7 +282,7 @@ class Coordinator:
         for name in names:
             call = self.replicas[name].fetch(newest.bucket, newest.key, wanted)
             try:
-                got = await self.legs.bounded(call, len(span))
+                got = await self.legs.await_in_time(call, len(span))
             except OSError:
                 continue
             if got is not None and got[0].stamp >= newest.stamp:
@@ -292,7 +292,7 @@ class Coordinator:
     async def _local_stamp(self, bucket: str, key: str) -> str:
         """Return the stamp of the newest version on this node, or "" if there is none."""
         with suppress(OSError):
-            record = await self.legs.bounded(self._own.find(bucket, key), 0)
+            record = await self.legs.await_in_time(self._own.find(bucket, key), 0)
             return record.stamp if record else ""
         return ""
 

@@ -79,12 +79,8 @@ def _named_part(item: ElementTree.Element) -> NamedPart:
     number, etag = _text(item, "PartNumber"), _text(item, "ETag").strip().strip('"')
     if not _PART_NUMBER.fullmatch(number) or not 1 <= int(number) <= MAX_PARTS or not etag:
         raise _malformed("a part lacks its PartNumber or its ETag")
-    prefix = "Checksum"
-    checksums = {
-        _name(child).removeprefix(prefix).lower(): (child.text or "").strip()
-        for child in item
-        if _name(child).startswith(prefix)
-    }
+    sent = [child for child in item if _name(child).startswith("Checksum")]
+    checksums = {_name(child).removeprefix("Checksum").lower(): (child.text or "").strip() for child in sent}
     return NamedPart(int(number), etag, checksums)
 
 
@@ -99,7 +95,7 @@ def _root(body: bytes, name: str) -> ElementTree.Element:
         for at in range(0, len(text), _SLICE):
             parser.feed(text[at : at + _SLICE])
         root = parser.close()
-    except (ElementTree.ParseError, UnicodeDecodeError, ValueError) as error:
+    except (ElementTree.ParseError, ValueError) as error:  # includes UnicodeDecodeError
         raise _malformed(str(error)) from None
     if _name(root) != name:
         raise _malformed(f"it is not a {name}")

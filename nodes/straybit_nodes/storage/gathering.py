@@ -27,7 +27,7 @@ class Gathering:
         self.tasks: set[asyncio.Task[object]] = set()
         """The calls in progress."""
 
-    async def idle(self) -> None:
+    async def wait_idle(self) -> None:
         """Wait until no call is in progress."""
         while self.tasks:
             await asyncio.wait(set(self.tasks))
@@ -53,7 +53,7 @@ class Gathering:
                     done, pending = await asyncio.wait(
                         pending, timeout=self._hedge_s if waiting else None, return_when=asyncio.FIRST_COMPLETED
                     )
-                    answers += [task.result() for task in done if not _failed(task)]
+                    answers += [task.result() for task in done if not _has_failed(task)]
                     wanted += 0 if done else 1
         except TimeoutError:
             raise S3Error("ServiceUnavailable", "Too few replicas answered in time; please try again.") from None
@@ -63,10 +63,10 @@ class Gathering:
         """Return all answers that arrive before the deadline."""
         tasks = [self._begin(call, size) for call in calls]
         await asyncio.wait(tasks)
-        return [task.result() for task in tasks if not _failed(task)]
+        return [task.result() for task in tasks if not _has_failed(task)]
 
     def _begin(self, call: Callable[[], Awaitable[T]], size: int) -> asyncio.Task[T]:
-        task = asyncio.ensure_future(self.bounded(call(), size))
+        task = asyncio.ensure_future(self.await_in_time(call(), size))
         self.tasks.add(task)
         task.add_done_callback(self._on_done)
         return task
@@ -76,13 +76,13 @@ class Gathering:
         if not task.cancelled():
             task.exception()  # retrieved so that asyncio does not report the exception of an abandoned request
 
-    async def bounded(self, call: Awaitable[T], size: int) -> T:
+    async def await_in_time(self, call: Awaitable[T], size: int) -> T:
         """Return the answer to one call that transfers about `size` bytes. Raises TimeoutError."""
         async with asyncio.timeout(self._legs_s + size / RATE):
             return await call
 
 
-def _failed(task: asyncio.Task[T]) -> bool:
+def _has_failed(task: asyncio.Task[T]) -> bool:
     """Return whether a replica failed. Raises any other exception."""
     error = task.exception()
     if error is not None and not isinstance(error, OSError):

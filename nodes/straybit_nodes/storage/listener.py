@@ -63,7 +63,7 @@ class S3Listener(HttpListener):
         body = b"" if request.method == "HEAD" else error_xml(error, request.raw_path, headers["x-amz-request-id"])
         return web.Response(status=error.status, body=body, headers=headers)
 
-    async def quiet(self, *others: Callable[[], Awaitable[None]]) -> None:
+    async def wait_idle(self, *others: Callable[[], Awaitable[None]]) -> None:
         """Wait until no request is in progress and for `others`, up to a time limit."""
         try:
             async with asyncio.timeout(self._limits.end_s):

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import base64
 from collections.abc import Iterable, Mapping, Sequence
+from itertools import groupby
 
 import msgspec
 
@@ -82,13 +83,9 @@ def parse_limit(query: Mapping[str, str], name: str) -> int:
 def merge(batches: Sequence[Batch]) -> list[Summary]:
     """Return the newest version of each key in any batch, in order, up to the horizon, including delete markers."""
     horizon = min((batch.items[-1].key for batch in batches if batch.more and batch.items), default=None)
-    newest: dict[str, Summary] = {}
-    for batch in batches:
-        for item in batch.items:
-            known = newest.get(item.key)
-            if (horizon is None or item.key <= horizon) and (known is None or item.stamp > known.stamp):
-                newest[item.key] = item
-    return [newest[key] for key in sorted(newest)]
+    items = [item for batch in batches for item in batch.items if horizon is None or item.key <= horizon]
+    items.sort(key=lambda item: item.key)
+    return [max(versions, key=lambda item: item.stamp) for _, versions in groupby(items, key=lambda item: item.key)]
 
 
 def cut(items: Iterable[Summary], query: ListQuery, *, more: bool) -> Page:
@@ -120,10 +117,8 @@ def cut(items: Iterable[Summary], query: ListQuery, *, more: bool) -> Page:
 
 def _common_prefix(key: str, query: ListQuery) -> str:
     """Return the common prefix of `key`, or "" if the key itself is listed."""
-    if not query.delimiter:
-        return ""
     at = key.find(query.delimiter, len(query.prefix))
-    return key[: at + len(query.delimiter)] if at >= 0 else ""
+    return key[: at + len(query.delimiter)] if query.delimiter and at >= 0 else ""
 
 
 _TOKEN = msgspec.json.Decoder(tuple[str, str])

@@ -147,15 +147,15 @@ class Mender:
 
     async def _compare_with(self, other: str) -> bool | None:
         """Compare with another node; return whether it could read all its records, or None if it did not answer."""
-        bounded, replica = self._coordinator.legs.bounded, self._replicas[other]
+        in_time, replica = self._coordinator.legs.await_in_time, self._replicas[other]
         try:
-            theirs = {(record.bucket, ""): record.stamp for record in await bounded(replica.buckets(), _ANSWER)}
+            theirs = {(record.bucket, ""): record.stamp for record in await in_time(replica.buckets(), _ANSWER)}
             buckets = {bucket for bucket, _ in theirs} | {record.bucket for record in self._store.buckets()}
             whole = True
             for bucket in sorted(buckets | set(map(parts_bucket, buckets))):
                 after: str | None = ""
                 while after is not None:
-                    batch = await bounded(replica.scan(bucket, "", after, MAX_KEYS, partial=True), _ANSWER)
+                    batch = await in_time(replica.scan(bucket, "", after, MAX_KEYS, partial=True), _ANSWER)
                     theirs |= {(bucket, item.key): item.stamp for item in batch.items}
                     whole &= not batch.partial
                     after = batch.items[-1].key if batch.more and batch.items else None

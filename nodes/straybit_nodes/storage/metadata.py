@@ -45,8 +45,10 @@ def object_headers(record: Record, query: Mapping[str, str]) -> dict[str, str]:
     """Return the headers to send with an object; `response-*` parameters of a query override stored ones."""
     kept = {name: value for name, value in record.headers.items() if _is_stored(name)}
     for name in _STORED:
-        if f"response-{name}" in query:
-            kept[name] = _one_line(query[f"response-{name}"])
+        if (value := query.get(f"response-{name}")) is not None:
+            if not value.isprintable():
+                raise S3Error("InvalidArgument", "A response-* parameter is not one line of text.")
+            kept[name] = value
     return {
         "Content-Type": kept.pop("content-type", "binary/octet-stream"),
         **kept,
@@ -70,9 +72,3 @@ def checksum_headers(record: Record) -> dict[str, str]:
 
 def _is_stored(name: str) -> bool:
     return name in _STORED or name.startswith(_META)
-
-
-def _one_line(value: str) -> str:
-    if not value.isprintable():
-        raise S3Error("InvalidArgument", "A response-* parameter is not one line of text.")
-    return value

@@ -33,7 +33,7 @@ from straybit_nodes.storage.documents import NamedPart, parse_complete
 from straybit_nodes.storage.errors import S3Error
 from straybit_nodes.storage.listing import ListQuery, Summary, parse_limit
 from straybit_nodes.storage.metadata import checksum_headers, stored_headers
-from straybit_nodes.storage.objects import ObjectService, asked_algorithm
+from straybit_nodes.storage.objects import ObjectService, parse_algorithm
 from straybit_nodes.storage.parts import (
     MAX_PARTS,
     parse_part_number,
@@ -277,7 +277,7 @@ def _uploads_reply(call: S3Call, uploads: Sequence[tuple[str, str, str]], limit:
 
 def _checksum_kind(headers: Mapping[str, str]) -> dict[str, str]:
     """Return the headers that specify an upload's checksum. Raises S3Error InvalidRequest."""
-    algorithm = asked_algorithm(headers)
+    algorithm = parse_algorithm(headers)
     kind = headers.get(_TYPE, "").upper()
     if not algorithm:
         if kind:

@@ -105,7 +105,7 @@ class ObjectService:
             )
         await self._check_existing(call)
         kept = stored_headers(call.headers)
-        asked = asked_algorithm(call.headers)
+        asked = parse_algorithm(call.headers)
         algorithms = [asked] if asked else list(source.checksums)
         checksums = {name: await asyncio.to_thread(compute, name, data) for name in algorithms}
         headers = source.headers if directive == "COPY" else kept
@@ -209,7 +209,7 @@ def _part_range(record: Record, number: int) -> range:
     return range(first, first + sizes[number - 1])
 
 
-def asked_algorithm(headers: Mapping[str, str]) -> str:
+def parse_algorithm(headers: Mapping[str, str]) -> str:
     """Return the algorithm in `x-amz-checksum-algorithm`, or "" if there is none. Raises S3Error InvalidRequest."""
     name = headers.get("x-amz-checksum-algorithm", "").lower()
     if name and name not in ALGORITHMS:

@@ -19,8 +19,7 @@ REPLICAS = 3
 def holders(nodes: Iterable[str], bucket: str, key: str) -> tuple[str, ...]:
     """Return the names of the holders of `key`, best first; fewer than three if there are fewer nodes."""
     what = f"{bucket}/{key}".encode()
-    scored = sorted(((_score(node, what), node) for node in nodes), reverse=True)
-    return tuple(node for _, node in scored[:REPLICAS])
+    return tuple(sorted(nodes, key=lambda node: (_score(node, what), node), reverse=True)[:REPLICAS])
 
 
 def quorum(holding: Sized) -> int:

@@ -109,7 +109,7 @@ class LocalReplica:
             known = self.store.find(record.bucket, record.key)
             if known is None or known.stamp <= record.stamp:
                 return
-            replaced = self.store.replaced(record.bucket, record.key)
+            replaced = self.store.replaced_stamp(record.bucket, record.key)
             if replaced < record.stamp:
                 raise StaleVersionError(known.stamp)
             if replaced > record.stamp:

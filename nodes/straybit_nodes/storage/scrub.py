@@ -21,7 +21,7 @@ FILE_COST = 16 * 1024
 """Bytes added to the size of each file, since opening a file costs as much as reading this many."""
 
 
-def pause_s(size: int, rate: float = RATE) -> float:
+def pause_s(size: int, rate: float) -> float:
     """Return how long to wait after a file of `size` bytes to read `rate` bytes per second on average."""
     return (size + FILE_COST) / rate
 

@@ -111,7 +111,7 @@ class StorageNode:
             self._edges.log.write("state", state="stopped")
         await self._mender.background.stop()
         await self._scrubber.background.stop()
-        await self.listener.quiet(self._coordinator.legs.idle)
+        await self.listener.wait_idle(self._coordinator.legs.wait_idle)
         await self._sibling.stop()
 
     async def clear(self) -> None:

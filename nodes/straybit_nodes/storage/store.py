@@ -78,7 +78,7 @@ class ObjectStore:
             raise Damaged("the record could not be read when the store was opened")
         return record
 
-    def replaced(self, bucket: str, key: str) -> str:
+    def replaced_stamp(self, bucket: str, key: str) -> str:
         """Return the stamp of the version that the newest one replaced on this node, or "" if there was none.
 
         After a restart, it is unknown, and the result is larger than any stamp.

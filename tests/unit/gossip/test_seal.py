@@ -7,15 +7,15 @@ from straybit_nodes.gossip.messages import GossipEntry
 from straybit_nodes.gossip.seal import Seals, key_of
 
 SEALS = Seals(key_of(7))
-ENTRY = SEALS.sealed(GossipEntry("gossip-2", 0x0A010002, 1, 7, 1_216_540_800, 41))
+ENTRY = SEALS.seal(GossipEntry("gossip-2", 0x0A010002, 1, 7, 1_216_540_800, 41))
 BITS = {"address": 32, "status": 8, "load": 16, "generation": 64, "version": 64, "digest": 64}
 
 
 def test_what_its_owner_made_is_good():
     """A sealed entry passes, sealing it again changes nothing, and another entry has another digest."""
     assert SEALS.check(ENTRY) is None
-    assert SEALS.sealed(ENTRY) == ENTRY
-    assert SEALS.sealed(msgspec.structs.replace(ENTRY, version=42)).digest != ENTRY.digest
+    assert SEALS.seal(ENTRY) == ENTRY
+    assert SEALS.seal(msgspec.structs.replace(ENTRY, version=42)).digest != ENTRY.digest
 
 
 @pytest.mark.parametrize("field", BITS)

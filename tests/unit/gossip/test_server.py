@@ -229,7 +229,7 @@ def test_gossip_crc_refuses_a_flipped_version(tmp_path, on):
 
 
 def sealed_entry(owner, **values):
-    return Seals(key_of(0)).sealed(poisoned(owner, **values))
+    return Seals(key_of(0)).seal(poisoned(owner, **values))
 
 
 @pytest.mark.parametrize("on", [True, False])
@@ -586,7 +586,7 @@ def test_a_peer_that_does_not_read_is_cut_off(monkeypatch):
         line = connection.GossipConnection(Owner(), checked=False)
         await loop.create_connection(lambda: line, *server.sockets[0].getsockname())
         sent = 0
-        while line.open:
+        while not line.transport.is_closing():
             line.send(bytes(1 << 16))
             sent += 1 << 16
             assert sent < 64 << 20

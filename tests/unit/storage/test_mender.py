@@ -91,7 +91,7 @@ class Region:
         async def all_of():
             results = [await one for one in work]
             for node in self.nodes:
-                await node.coordinator.legs.idle()
+                await node.coordinator.legs.wait_idle()
             return results
 
         return asyncio.run(all_of())
