@@ -47,7 +47,7 @@ def without_logins(recordings: Mapping[str, Recording], earlier: Mapping[str, An
         for (link, _), digests in answers.items():
             for place, digest in digests.items():
                 given[link, place].add(digest)
-    return {test: _free(recording, usual[test], given) for test, recording in recordings.items()}
+    return {test: _remove_logins(recording, usual[test], given) for test, recording in recordings.items()}
 
 
 def _constant(runs: Sequence[Answers]) -> dict[ConnectionKey, dict[int, bytes]]:
@@ -63,7 +63,7 @@ def _constant(runs: Sequence[Answers]) -> dict[ConnectionKey, dict[int, bytes]]:
     }
 
 
-def _free(
+def _remove_logins(
     recording: Recording,
     usual: Mapping[ConnectionKey, Mapping[int, bytes]],
     given: Mapping[tuple[str, int], Collection[bytes]],
@@ -73,15 +73,13 @@ def _free(
         key: min((place for place in answers if len(given[key[0], place]) > 1), default=None)
         for key, answers in usual.items()
     }
-    free = [_after(exchange, first) for exchange in recording.exchanges]
-    kept = tuple(
-        one for one in recording.targets if one.sent.wire != UNKNOWN or all(_place(one) in run for run in free)
-    )
+    free = set.intersection(*(_places_after(exchange, first) for exchange in recording.exchanges))
+    kept = tuple(one for one in recording.targets if one.sent.wire != UNKNOWN or _place(one) in free)
     lost = {f"{one.kind} ({display_name(one.sent.link)})" for one in recording.targets if one not in kept}
     return msgspec.structs.replace(recording, targets=kept, not_reached=tuple(sorted({*recording.not_reached, *lost})))
 
 
-def _after(exchange: Exchange, first: Mapping[ConnectionKey, int | None]) -> set[tuple[str, Direction, int]]:
+def _places_after(exchange: Exchange, first: Mapping[ConnectionKey, int | None]) -> set[tuple[str, Direction, int]]:
     """Return the places of messages that do not precede that answer; `first` has its number in each conversation."""
     free: set[int] = set()
     for key, messages in connections_in(exchange).items():

@@ -121,9 +121,7 @@ def _finish(session: pytest.Session) -> None:
         for plugin in manager.get_plugins()
         if plugin in installed or getattr(plugin, "__name__", type(plugin).__module__).startswith("_pytest")
     ]
-    for name, arguments in (
-        ("pytest_sessionfinish", {"session": session, "exitstatus": 0}),
-        ("pytest_unconfigure", {"config": session.config}),
-    ):
-        with suppress(Exception):  # anything that a conftest.py raises
-            manager.subset_hook_caller(name, others)(**arguments)
+    with suppress(Exception):  # anything that a conftest.py raises
+        manager.subset_hook_caller("pytest_sessionfinish", others)(session=session, exitstatus=0)
+    with suppress(Exception):
+        manager.subset_hook_caller("pytest_unconfigure", others)(config=session.config)

@@ -110,7 +110,7 @@ def find_damage(data: memoryview, near: bytes, at: int) -> int:
         whole = piece.find(near)
         if whole >= 0:
             return first + whole + at
-        for place in _surrounded(piece, near, at) or _places(piece, near, at):
+        for place in _find_by_context(piece, near, at) or _find_by_neighbours(piece, near, at):
             left, right = _common(piece, place, near, at)
             is_certain = right - left >= CERTAIN or right - left == len(data)
             if right - left > best and (is_certain or _has_word(piece, place, near, at, left, right)):
@@ -118,24 +118,24 @@ def find_damage(data: memoryview, near: bytes, at: int) -> int:
     return found
 
 
-def _surrounded(data: bytes, near: bytes, at: int) -> set[int]:
+def _find_by_context(data: bytes, near: bytes, at: int) -> set[int]:
     """Return the places of that byte at which half of its surroundings are equal. There are few, even in long lists."""
     start, stop = at - CONTEXT // 2, at + CONTEXT // 2
-    found = set() if start < 0 else {place + at - start for place in _finds(data, near[start : at + 1])}
-    return found if stop > len(near) else found | set(_finds(data, near[at:stop]))
+    found = set() if start < 0 else {place + at - start for place in _find_all(data, near[start : at + 1])}
+    return found if stop > len(near) else found | set(_find_all(data, near[at:stop]))
 
 
-def _places(data: bytes, near: bytes, at: int) -> set[int]:
+def _find_by_neighbours(data: bytes, near: bytes, at: int) -> set[int]:
     """Return possible places of that byte: in a few bytes that stand around it in `near`, or in the same word."""
     parts = {(start, start + CERTAIN) for start in range(max(0, at - CERTAIN + 1), min(at, len(near) - CERTAIN) + 1)}
     parts |= {word.span() for word in _WORD.finditer(near) if word.start() <= at < word.end()}
     if len(data) < CERTAIN:
         start = near.find(data, max(0, at - len(data) + 1), at + len(data))
         parts |= {(start, start + len(data))} if start >= 0 else set()
-    return {place + at - start for start, stop in parts for place in _finds(data, near[start:stop])}
+    return {place + at - start for start, stop in parts for place in _find_all(data, near[start:stop])}
 
 
-def _finds(data: bytes, part: bytes) -> Iterator[int]:
+def _find_all(data: bytes, part: bytes) -> Iterator[int]:
     place = data.find(part)
     for _ in range(MAX_PLACES):
         if place < 0:
@@ -310,7 +310,7 @@ class _Hash:
         return getattr(self._real, name)
 
 
-def _number(real: Callable[..., int], more: Continue | None) -> Callable[..., int]:
+def _wrap_number(real: Callable[..., int], more: Continue | None) -> Callable[..., int]:
     """Wrap a function that returns a checksum as a number; its data is the first argument that is no number."""
 
     @wraps(real)
@@ -339,7 +339,7 @@ def _digest(found: int) -> bytes:
     return number.to_bytes(8 if number >> 32 else 4)
 
 
-def _object(real: Callable[..., Any]) -> Callable[..., Any]:
+def _wrap_object(real: Callable[..., Any]) -> Callable[..., Any]:
     """Wrap a function that returns an object of hashlib."""
     named = real is hashlib.new  # its first argument is the name of the algorithm
 
@@ -362,11 +362,11 @@ def install() -> None:
     for name, more in NUMBERS.items():
         with suppress(Exception):  # not installed, or broken
             real = pkgutil.resolve_name(name)
-            wrapped.setdefault(id(real), _Builtin(_number(real, more), name))
+            wrapped.setdefault(id(real), _Builtin(_wrap_number(real, more), name))
     for name in ("new", *hashlib.algorithms_guaranteed):
         real = getattr(hashlib, name, None)
         if real is not None:
-            wrapped[id(real)] = _Builtin(_object(real), f"hashlib.{name}")
+            wrapped[id(real)] = _Builtin(_wrap_object(real), f"hashlib.{name}")
     _replace(wrapped)
     _wrap_hmac()
 

@@ -33,11 +33,7 @@ class Located(NamedTuple):
 
 def wire_evidence(shot: Shot, seen: Located, unharmed: Sequence[Located]) -> tuple[str, ...]:
     """Return error replies, lost connections and repeated requests that no unharmed run had, in words."""
-    return (
-        *_new_errors(seen.exchange, [run.exchange for run in unharmed]),
-        *_lost_connection(shot, seen, unharmed),
-        *_sent_again(seen, unharmed),
-    )
+    return (*_new_errors(seen, unharmed), *_lost_connection(shot, seen, unharmed), *_sent_again(seen, unharmed))
 
 
 def locate(shot: Shot, exchange: Exchange) -> Located:
@@ -61,11 +57,11 @@ def error_in(message: Sent) -> str:
     return "" if message.direction is Direction.UP else message.error or about_wire(message.wire).error(message)
 
 
-def _new_errors(seen: Exchange, unharmed: Sequence[Exchange]) -> Iterator[str]:
+def _new_errors(seen: Located, unharmed: Sequence[Located]) -> Iterator[str]:
     known: Counter[tuple[str, str]] = Counter()
-    for exchange in unharmed:
-        known |= _errors(exchange)
-    for link, code in sorted(_errors(seen) - known):
+    for run in unharmed:
+        known |= _errors(run.exchange)
+    for link, code in sorted(_errors(seen.exchange) - known):
         yield (f"{display_name(link)} {ANSWERED} {code}" if code != "alert" else f"a TLS alert on {display_name(link)}")
 
 

@@ -68,7 +68,7 @@ def sentence(one: Repetition) -> str:
     name = one.shot.test.rpartition("::")[2]
     change = one.change
     what = "" if change.cls is FieldClass.PAYLOAD else f"{one.shot.field} "  # such as a length
-    wrong = f"{change.about} {verb} {what}{_shown(change.after)} instead of {_shown(change.before)}"
+    wrong = f"{change.about} {verb} {what}{_quote(change.after)} instead of {_quote(change.before)}"
     match one.ending:
         case Ending.HUNG:
             return f"{wrong}, and {name} hung"
@@ -81,7 +81,7 @@ def sentence(one: Repetition) -> str:
     return f"{wrong}, and {name} passed"
 
 
-def _shown(value: str) -> str:
+def _quote(value: str) -> str:
     """Return the value, in quotes if it would look like punctuation."""
     return value if any(map(str.isalnum, value)) else repr(value) if value else "nothing"
 

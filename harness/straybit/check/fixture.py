@@ -69,16 +69,10 @@ class OwnLink:
         """
         __tracebackhide__ = True
         direction = Direction.DOWN if reply else Direction.UP
-        aim = {
-            "wire": self.wire,
-            "message": message or _usual(self.wire, direction),
-            "identity": identity,
-            "ordinal": ordinal,
-            "field": field,
-            "bit": bit,
-            "seed": self._seed,
-        }
-        given = {name: one for name, one in aim.items() if one is not None}
+        message = message or _usual(self.wire, direction)
+        which_message = {"wire": self.wire, "message": message, "identity": identity, "ordinal": ordinal}
+        which_bit = {"field": field, "bit": bit, "seed": self._seed}
+        given = {name: one for name, one in (which_message | which_bit).items() if one is not None}
         try:
             read_attributes("bitflip", given, direction)
         except ValueError as error:
@@ -128,12 +122,16 @@ class Flipping:
         if receipt is not None and not receipt.control:
             self.flipped.append(_describe(receipt, self.sent))
         if receipt is None and error is None:
-            why = self.links.server.missed(FLIP) if self.sent else f"{self._wanted()} was not sent; {_seen(messages)}"
+            why = (
+                self.links.server.missed(FLIP)
+                if self.sent
+                else f"{self._describe_aim()} was not sent; {_describe_sent(messages)}"
+            )
             if not self.sent and any(sent.kind in about_wire(sent.wire).opaque for sent in carried):
                 why = f"the connection is encrypted: {about_wire(self.aim['wire']).readable}"
             raise InvalidTrial(f"INVALID: {why or 'the receiver never acknowledged the flip'}")
 
-    def _wanted(self) -> str:
+    def _describe_aim(self) -> str:
         number = f"number {self.aim['ordinal']} of " if self.aim["ordinal"] else ""
         return f"{number}{self.aim.get('identity', '')} ({self.aim['message']})"
 
@@ -167,7 +165,7 @@ def _describe(receipt: Receipt, sent: Sent | None) -> str:
     return f"{receipt.field} of {reply}{about}, bit {receipt.field_bit}: {change.before} -> {change.after}"
 
 
-def _seen(messages: list[Sent]) -> str:
+def _describe_sent(messages: list[Sent]) -> str:
     """Return what was sent instead."""
     names = list(dict.fromkeys(sent.identity for sent in messages))
     if not names:

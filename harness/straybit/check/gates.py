@@ -9,6 +9,7 @@ import msgspec
 
 from straybit.check.baseline import BaselineReader, BaselineValue, compare, write_baseline
 from straybit.check.coverage import MessageCoverage, coverage_of, row_name
+from straybit.check.plan import ValueKey
 from straybit.check.result import MORE_TIME, Repetition, Result
 from straybit.check.session import CheckSession
 from straybit.check.values import ENOUGH, MAX_FLIPS, JudgedValue, Protection, is_telling, judge_values, lets_through
@@ -35,12 +36,11 @@ class _InconclusiveError(Exception):
 def flip_baseline(session: CheckSession, baseline: BaselineReader, time_s: float) -> None:
     """Flip bits in the baseline's values first, regardless of the limit on flips."""
     kept = baseline(session.targets())
-    session.run(
-        MAX_FLIPS * len(kept),
-        time_s,
-        only=lambda key: any(one.matches(key) for one in kept),
-        is_settled=_is_certain,
-    )
+
+    def is_kept(key: ValueKey) -> bool:
+        return any(one.matches(key) for one in kept)
+
+    session.run(MAX_FLIPS * len(kept), time_s, only=is_kept, is_settled=_is_certain)
 
 
 def _is_certain(flips: Sequence[Repetition]) -> bool:

@@ -18,13 +18,13 @@ def suggest_patterns(one: str, other: str) -> tuple[str, ...]:
     Whole lines are ignored if only one of the outputs has them.
     """
     was, now = one.split("\n"), other.split("\n")
-    patterns: dict[str, None] = {}
+    patterns: list[str] = []
     for kind, start, stop, begin, end in SequenceMatcher(None, was, now, autojunk=False).get_opcodes():
         if kind == "replace" and stop - start == end - begin:
-            patterns.update(dict.fromkeys(map(_words, was[start:stop], now[begin:end])))
+            patterns += map(_words, was[start:stop], now[begin:end])
         elif kind != "equal":
-            patterns.update(dict.fromkeys(rf"^{_general(line)}\n?" for line in (*was[start:stop], *now[begin:end])))
-    return tuple(patterns)[:MOST]
+            patterns += (rf"^{_general(line)}\n?" for line in (*was[start:stop], *now[begin:end]))
+    return tuple(dict.fromkeys(patterns))[:MOST]
 
 
 def _words(was: str, now: str) -> str:

@@ -143,12 +143,7 @@ class Insight:
             self._note(frame, *value)
         elif event == "return" and value is not None and self._damaged is not None:
             back = frame.f_back
-            if (
-                back is not None
-                and self._code.has(back.f_code)
-                and _shows(value, self._damaged)
-                and not _is_tool(frame)
-            ):
+            if back and self._code.has(back.f_code) and _shows(value, self._damaged) and not _is_tool(frame):
                 self._reached |= not self._code.has(frame.f_code)
                 self._is_held |= self._code.is_function(back.f_code)
         return self._trace
@@ -157,14 +152,10 @@ class Insight:
         """Record an exception where it is raised, if a function that the test called raises it."""
         if trace is not None and trace.tb_next is not None:
             return  # it only passes through this frame
-        if (
-            issubclass(kind, _FLOW)
-            or self._code.has(frame.f_code)
-            or _is_tool(frame)
-            or _is_rewritten(frame, kind)
-            or len(self._raised) >= MAX_ERRORS
-        ):
+        if issubclass(kind, _FLOW) or len(self._raised) >= MAX_ERRORS:
             return
+        if self._code.has(frame.f_code) or _is_tool(frame) or _is_rewritten(frame, kind):
+            return  # the test raised it, or a tool that asserts for it
         caller = frame.f_back
         while caller is not None and not self._code.has(caller.f_code) and not _is_tool(caller):
             caller = caller.f_back
@@ -261,9 +252,5 @@ def _is_rewritten(frame: FrameType, kind: type[BaseException]) -> bool:
 
 def _is_tool(frame: FrameType) -> bool:
     """Return whether the frame belongs to a tool that asserts for the test, by the marks that hide it in tracebacks."""
-    names = frame.f_globals
-    return (
-        "__unittest" in names
-        or str(names.get("__name__", "")).startswith("_pytest.")
-        or "__tracebackhide__" in frame.f_code.co_varnames
-    )
+    is_pytest = str(frame.f_globals.get("__name__", "")).startswith("_pytest.")
+    return is_pytest or "__unittest" in frame.f_globals or "__tracebackhide__" in frame.f_code.co_varnames

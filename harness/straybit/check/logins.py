@@ -44,11 +44,8 @@ class Conversations:
 
     def label(self, sent: Sent) -> str:
         """Return the first word of the request that a message belongs to, since such messages have no other name."""
-        requests = [
-            one
-            for one in self._sents.get((sent.link, sent.connection), ())
-            if one.direction is Direction.UP and one.turn <= sent.turn
-        ]
+        sents = self._sents.get((sent.link, sent.connection), ())
+        requests = [one for one in sents if one.direction is Direction.UP and one.turn <= sent.turn]
         word = _WORD.search(requests[-1].data) if requests else None
         return "" if word is None else word[0].decode()
 

@@ -62,9 +62,8 @@ def is_gone(host: str, port: int) -> bool:
         return True
     tables = [path for path in map(Path, ("/proc/net/tcp", "/proc/net/tcp6")) if path.exists()]
     sockets = [line.split()[1:4] for path in tables for line in path.read_text().splitlines()[1:]]
-    return bool(sockets) and not any(
-        state == _LISTENING and int(local.rpartition(":")[2], 16) == port for local, _, state in sockets
-    )
+    listening = {int(local.rpartition(":")[2], 16) for local, _, state in sockets if state == _LISTENING}
+    return bool(sockets) and port not in listening
 
 
 def is_open(host: str, port: int) -> bool:

@@ -36,11 +36,11 @@ def notes(result: Result) -> Iterator[str]:
         )
     if result.left_nothing:
         yield (
-            f"Nothing to compare was left behind by {_some(result.left_nothing)}: "
+            f"Nothing to compare was left behind by {_abbreviate(result.left_nothing)}: "
             "it is empty, differs in each run, or is still in a transaction that the driver does not show."
         )
     if result.ignored:
-        yield f"Not compared, because it differs even without a flip: {_some(result.ignored)}."
+        yield f"Not compared, because it differs even without a flip: {_abbreviate(result.ignored)}."
     yield from _left_out(result)
 
 
@@ -54,15 +54,15 @@ def _left_out(result: Result) -> Iterator[str]:
         yield f"Flips whose effect could not be reproduced, and which are not reported as findings: {doubtful}."
     untried = [f"{name} in {kind}{' (reply)' * (way is Direction.DOWN)}" for _, kind, way, name in result.untried()]
     if untried:
-        yield f"Never flipped, and not counted: {_some(tuple(untried))}."
+        yield f"Never flipped, and not counted: {_abbreviate(tuple(untried))}."
     if result.not_reached:
-        yield f"Not flipped, because they vary between runs or set up a connection: {_some(result.not_reached)}."
+        yield f"Not flipped, because they vary between runs or set up a connection: {_abbreviate(result.not_reached)}."
     for skipped in result.skipped[:SHOWN]:
         yield f"Skipped {skipped.subject}: {skipped.why}."
     if len(result.skipped) > SHOWN:
         yield f"Also skipped: {len(result.skipped) - SHOWN} more."
 
 
-def _some(names: tuple[str, ...]) -> str:
+def _abbreviate(names: tuple[str, ...]) -> str:
     more = f" and {len(names) - SHOWN} more" if len(names) > SHOWN else ""
     return ", ".join(names[:SHOWN]) + more

@@ -37,22 +37,21 @@ def passed_on(recording: Recording, results: Iterable[UsualFacts | None]) -> Rec
     If replies have some, the command reads data, and the same words in its requests are no data.
     If nothing reappears, such as data that was encrypted, these are the messages with the longest values.
     """
-    results = [*results]
-    if not any(results):
+    known = [result for result in results if result is not None]
+    if not known:
         return msgspec.structs.replace(recording, targets=())
     found = bytearray()
-    for result in results:
-        known = () if result is None else (*result.facts.values(), *(one.example for one in result.partly.values()))
-        for text in known:
+    for result in known:
+        for text in (*result.facts.values(), *(one.example for one in result.partly.values())):
             found += text.encode(errors="replace") if isinstance(text, str) else text
             found += b"\0"
-    targets = [target for target in _kept(recording.targets, bytes(found[:LARGEST])) if target.values]
-    targets = targets or _largest(recording.targets)
+    targets = [target for target in _keep_values_in(recording.targets, bytes(found[:LARGEST])) if target.values]
+    targets = targets or _select_largest(recording.targets)
     replies = [target for target in targets if target.sent.direction is Direction.DOWN]
     return msgspec.structs.replace(recording, targets=tuple(replies or targets))
 
 
-def _largest(targets: Sequence[Candidate]) -> list[Candidate]:
+def _select_largest(targets: Sequence[Candidate]) -> list[Candidate]:
     """Return the messages of the kind that has the longest value; lists of files have many short ones."""
     if not targets:
         return []
@@ -74,7 +73,7 @@ def as_a_whole(recording: Recording) -> Recording:
     return msgspec.structs.replace(recording, targets=tuple(targets))
 
 
-def _kept(targets: Sequence[Candidate], content: bytes) -> list[Candidate]:
+def _keep_values_in(targets: Sequence[Candidate], content: bytes) -> list[Candidate]:
     """Return the messages with only those values that are in `content`."""
     chance = random.Random(0)
     searched: Counter[object] = Counter()
@@ -83,7 +82,7 @@ def _kept(targets: Sequence[Candidate], content: bytes) -> list[Candidate]:
     for place in chance.sample(range(len(targets)), len(targets)):
         row = targets[place].row
         if searched[row] < MAX_SEARCHED and found[row] < MOST:
-            values[place] = tuple(_known(targets[place], content, chance))
+            values[place] = tuple(_find_values(targets[place], content, chance))
             searched[row] += 1
             found[row] += bool(values[place])
     return [
@@ -92,7 +91,7 @@ def _kept(targets: Sequence[Candidate], content: bytes) -> list[Candidate]:
     ]
 
 
-def _known(target: Candidate, content: bytes, chance: random.Random) -> Iterator[Value]:
+def _find_values(target: Candidate, content: bytes, chance: random.Random) -> Iterator[Value]:
     """Yield values of a message that are in `content`. Of rows that COPY sends, the longest column has to be there."""
     for one in chance.sample(target.values, min(len(target.values), MOST)):
         columns = _BETWEEN_COLUMNS.split(target.sent.data[one.at : one.at + one.length])

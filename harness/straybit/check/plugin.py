@@ -146,7 +146,7 @@ class CheckPlugin:
     def _check(self, session: pytest.Session, network: RedirectedNetwork) -> None:
         network.forbid()
         if not self.networked:
-            self.idle = _nothing_found(network, session)
+            self.idle = _explain_no_tests(network, session)
             return
         try:
             only = network.links.names(self.settings.links)
@@ -172,7 +172,7 @@ class CheckPlugin:
                 why = f"there was no time to repeat them; {MORE_TIME}"
                 check.skipped.append(Skipped(f"{len(found) - len(tried)} slow tests", why))
             network.seal()
-            self.idle = _only_logins(check) if check.recordings else _forbidden(network)
+            self.idle = _explain_only_logins(check) if check.recordings else _explain_forbidden(network)
             self._announce_targets(check)
             self._flip(check)
         except OutOfTimeError:
@@ -298,7 +298,7 @@ class CheckPlugin:
             self.config.workeroutput[OUTPUT] = (data, self.trouble, self.idle)  # type: ignore[attr-defined]
             return
         if result is None or not coverage_of(result.repetitions).total.flips:
-            self.trouble = self.trouble or self.idle or _nothing_flipped(result)
+            self.trouble = self.trouble or self.idle or _explain_no_flips(result)
             session.exitstatus = NO_VERDICT
             return
         options = without_passwords(on_command_line(self.config, *NEEDED))
@@ -342,14 +342,14 @@ class CheckPlugin:
             self.network.close()
 
 
-def _nothing_found(network: RedirectedNetwork, session: pytest.Session) -> str:
+def _explain_no_tests(network: RedirectedNetwork, session: pytest.Session) -> str:
     """Return why no test can be checked, and what to do."""
     if not session.testscollected:
         return "there are no tests to run"
     if session.testsfailed == session.testscollected:
         return "all tests fail; only passing tests can be repeated"
     if network.forbidden:
-        return _forbidden(network)
+        return _explain_forbidden(network)
     if network.redirect.others:
         return f"tests use {', '.join(sorted(network.redirect.others))}; only TCP connections can be checked"
     if network.replaced:
@@ -361,7 +361,7 @@ def _nothing_found(network: RedirectedNetwork, session: pytest.Session) -> str:
     )
 
 
-def _forbidden(network: RedirectedNetwork) -> str:
+def _explain_forbidden(network: RedirectedNetwork) -> str:
     """Return how to allow the servers on which tests may not be repeated; an empty string if there are none."""
     if not network.forbidden:
         return ""
@@ -370,10 +370,9 @@ def _forbidden(network: RedirectedNetwork) -> str:
     return f"tests use {servers}, whose data a flipped bit can damage; allow it with --straybit-may-damage={host}"
 
 
-def _only_logins(check: CheckSession) -> str:
+def _explain_only_logins(check: CheckSession) -> str:
     """Return why nothing is flipped, if the only protocol is unknown and no answer depends on a test."""
-    exchanges = [recording.exchanges[-1] for recording in check.recordings.values()]
-    sent = [message for exchange in exchanges for message in exchange.messages]
+    sent = [message for recording in check.recordings.values() for message in recording.exchanges[-1].messages]
     if any(target.values for target in check.targets()) or not sent or any(message.wire != UNKNOWN for message in sent):
         return ""
     return (
@@ -382,7 +381,7 @@ def _only_logins(check: CheckSession) -> str:
     )
 
 
-def _nothing_flipped(result: Result | None) -> str:
+def _explain_no_flips(result: Result | None) -> str:
     if result is None:
         return "pytest stopped before the check began"
     if result.skipped:

@@ -213,7 +213,7 @@ class _OneWay:
         start, message = begun.start, begun.message
         self._forget(start)
         known = min(end, self.gaps[0][0]) if self.gaps else end
-        data = _joined(bytes(self.data[: known - start]), message, begun.parts)
+        data = _join_parts(bytes(self.data[: known - start]), message, begun.parts)
         while len(self.times) > 1 and self.times[1][0] <= start:
             self.times.popleft()
         self._forget(end)
@@ -227,7 +227,7 @@ class _OneWay:
             kind=message.kind,
             identity=message.identity or message.kind,
             data=data,
-            fields=fields if known == end else tuple(_shortened(fields, len(data))),
+            fields=fields if known == end else tuple(_clip_fields(fields, len(data))),
             at=self.times[0][1],
             turn=begun.turn,
             error=message.error,
@@ -249,7 +249,7 @@ class _OneWay:
             self.base = offset
 
 
-def _shortened(fields: Iterable[Field], size: int) -> Iterator[Field]:
+def _clip_fields(fields: Iterable[Field], size: int) -> Iterator[Field]:
     """Yield the fields that begin in the first `size` bytes of a message, without what lies beyond."""
     for field in fields:
         if field.at < size:
@@ -257,7 +257,7 @@ def _shortened(fields: Iterable[Field], size: int) -> Iterator[Field]:
             yield msgspec.structs.replace(field, length=length)
 
 
-def _joined(data: bytes, message: Message, parts: Iterable[Part]) -> bytes:
+def _join_parts(data: bytes, message: Message, parts: Iterable[Part]) -> bytes:
     """Return the message without the separators between the parts of an open field, such as the sizes of chunks."""
     if not message.open:
         return data

@@ -130,9 +130,7 @@ def _kinds(runs: Sequence[Sequence[Sent]]) -> dict[str, str]:
     for several in zip(*lonely, strict=False):
         first, *others = map(kinds.__getitem__, several)
         for other in others:
-            merged = merge(first, other)
-            if merged is not None:
-                first = merged
+            first = merge(first, other) or first
         kinds.update((identity, first) for identity in several if matches(first, identity))
     return kinds
 

@@ -74,7 +74,11 @@ class Redirect:
         after each test. Their methods are then called with the new address.
         """
         kind = socket.socket
-        for name, replace in (("connect", self._redirected), ("connect_ex", self._redirected), ("sendto", self._noted)):
+        for name, replace in (
+            ("connect", self._wrap_connect),
+            ("connect_ex", self._wrap_connect),
+            ("sendto", self._wrap_sendto),
+        ):
             method = getattr(kind, name)
             if method not in self._ours:
                 self._usual.setdefault((kind, name), vars(kind).get(name))
@@ -91,13 +95,13 @@ class Redirect:
                 delattr(kind, name)
         self._usual.clear()
 
-    def _redirected(self, connect: Callable[..., Any]) -> Callable[..., Any]:
+    def _wrap_connect(self, connect: Callable[..., Any]) -> Callable[..., Any]:
         def redirected(sock: socket.socket, address: Any) -> Any:  # noqa: ANN401 - as socket has it
             return connect(sock, self._translate(sock, address))
 
         return redirected
 
-    def _noted(self, sendto: Callable[..., Any]) -> Callable[..., Any]:
+    def _wrap_sendto(self, sendto: Callable[..., Any]) -> Callable[..., Any]:
         def noted(sock: socket.socket, data: Any, *rest: Any) -> Any:  # noqa: ANN401 - flags may come first
             if sock.type != socket.SOCK_STREAM:
                 self._translate(sock, rest[-1])

@@ -34,10 +34,8 @@ class Permit:
 
 def is_loopback(host: str) -> bool:
     """Return whether `host`, a name or an address, is a loopback address."""
-    if host == "localhost":
-        return True
     try:
-        return ip_address(host).is_loopback
+        return host == "localhost" or ip_address(host).is_loopback
     except ValueError:
         return False
 

@@ -87,9 +87,9 @@ def failed_tests(lines: Sequence[str]) -> Iterator[FailedTest]:
         found = _FAILED.fullmatch(line)
         if found is not None:
             about = _about(lines[number + 1 : number + NEAR])
-            if is_verbose and not any(map(_tells, about)):
+            if is_verbose and not any(map(_is_reason, about)):
                 about = _about(lines[max(0, number - NEAR) : number][::-1])[::-1]
-            why = _MARK.sub("", next(filter(_tells, about), "").strip())
+            why = _MARK.sub("", next(filter(_is_reason, about), "").strip())
             name = next(filter(None, found.groups()))
             yield FailedTest(name, why[:LONGEST], compared=is_comparison("\n".join((line, *about))))
 
@@ -100,5 +100,5 @@ def _about(lines: Sequence[str]) -> list[str]:
     return list(lines[: next(ends, None)])
 
 
-def _tells(line: str) -> bool:
+def _is_reason(line: str) -> bool:
     return _NOISE.fullmatch(line) is None

@@ -72,7 +72,7 @@ def judge_values(
         is_void = one.ending is Ending.INVALID or one.shot.control or one.evidence.is_harmless
         if one.shot.value and not is_void:
             found[key(one.shot)].append(one)
-    return tuple(_judged(flips) for flips in found.values())
+    return tuple(_judge_value(flips) for flips in found.values())
 
 
 def is_settled(flips: Sequence[Repetition]) -> bool:
@@ -96,7 +96,7 @@ def _is_check(one: Repetition, flips: int) -> bool:
     return one.evidence.by_check or (one.evidence.is_impartial and one.ending is Ending.NOTICED and flips >= ENOUGH)
 
 
-def _judged(flips: Sequence[Repetition]) -> JudgedValue:
+def _judge_value(flips: Sequence[Repetition]) -> JudgedValue:
     flips = [*filter(is_telling, flips)] or flips
     through = next(filter(lets_through, flips), None)
     doubtful = next((one for one in flips if not _is_check(one, len(flips))), None)

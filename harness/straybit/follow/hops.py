@@ -25,6 +25,9 @@ class HopVerdict(StrEnum):
 OPEN = (HopVerdict.UNNOTICED, HopVerdict.TEST)
 """Verdicts on damage that no service notices, so that it would reach users."""
 
+_LABELS = {HopVerdict.NOTICED: "protected", HopVerdict.HARMLESS: "harmless", HopVerdict.UNSEEN: "without a verdict"}
+"""What the headline calls the other verdicts."""
+
 PROOF = 2
 """Number of flips that prove a hole."""
 
@@ -72,14 +75,12 @@ def lost_protection(before: Way, now: Way) -> list[Hop]:
 
     If a message has another name now, all new messages between the same services stand for it.
     """
+    known = {(hop.sender, hop.receiver, hop.message) for hop in before.hops}
     lost = []
     for hop in (hop for hop in before.hops if hop.verdict is HopVerdict.NOTICED):
-        old, new = (
-            [one for one in way.hops if (one.sender, one.receiver) == (hop.sender, hop.receiver)]
-            for way in (before, now)
-        )
-        same = [one for one in new if one.message == hop.message]
-        renamed = [one for one in new if all(one.message != other.message for other in old)]
+        between = [one for one in now.hops if (one.sender, one.receiver) == (hop.sender, hop.receiver)]
+        same = [one for one in between if one.message == hop.message]
+        renamed = [one for one in between if (one.sender, one.receiver, one.message) not in known]
         if {one.verdict for one in same or renamed} != {HopVerdict.NOTICED}:
             lost.append(hop)
     return lost
@@ -137,12 +138,7 @@ def headline(way: Way) -> str:
     if counts.keys() == {HopVerdict.NOTICED}:
         return f"{value} is protected on {count}."
     if not open_:
-        names = {
-            HopVerdict.NOTICED: "protected",
-            HopVerdict.HARMLESS: "harmless",
-            HopVerdict.UNSEEN: "without a verdict",
-        }
-        told = ", ".join(f"{counts[verdict]} {name}" for verdict, name in names.items() if counts[verdict])
+        told = ", ".join(f"{counts[verdict]} {name}" for verdict, name in _LABELS.items() if counts[verdict])
         return f"No hole was found on the hops of {value}: {told}."
     where = count if len(open_) == len(seen) else f"{len(open_)} of its {len(seen)} hops"
     if len(seen) < len(way.hops):

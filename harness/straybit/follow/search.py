@@ -259,7 +259,7 @@ class Search:
             if self.services is not None:
                 self.services.revive([name for name in ends_of(place.sent) if name != TEST][number % 2 :][:1])
         raise SearchError(
-            f"the test fails without a flip, since a bit changed on the way from {place.sender} to {place.receiver}"
+            f"the test fails without a flip; this began after a flip on the way from {place.sender} to {place.receiver}"
         )
 
     def _try(self, place: Place, way: Sequence[Place], bit: int, now: str) -> Hit:
@@ -270,7 +270,7 @@ class Search:
             run = self.run(place, bit)
             self._proven |= first & {one.kind for one in run.said}
         if run.receipt is None or not _is_hit(run.exchange.messages, place, run.receipt):
-            return Hit(now, HopVerdict.UNSEEN, words="the message did not come again")
+            return Hit(now, HopVerdict.UNSEEN, words="the message was not sent again")
         for said in (one for one in run.said if one.kind in self._proven - self._doubtful):
             return Hit(now, HopVerdict.NOTICED, said.service, said.brief)
         for said in (one for one in run.said if one.kind in self._doubtful):
@@ -291,7 +291,7 @@ class Search:
         if is_stored or is_passed_on or (is_changed and self._ends_at(place, way)):
             return Hit(now, HopVerdict.UNNOTICED)
         if lost or {one.kind for one in way} - set(map(kind_of, messages)):
-            return Hit(now, HopVerdict.UNSEEN, words="the messages that usually follow did not come with the value")
+            return Hit(now, HopVerdict.UNSEEN, words="the value was missing from the messages that usually follow")
         if self._left:
             return Hit(now, HopVerdict.UNSEEN, words=f"{min(self._left)} still holds earlier damage; add a `reset`")
         return Hit(now, HopVerdict.HARMLESS)

@@ -98,8 +98,7 @@ def contents_of(messages: Iterable[Sent]) -> Contents:
         kind = kind_of(sent)
         for field in sent.fields:
             if _IGNORED.match(field.name) is None and field.cls not in (FieldClass.LENGTH, FieldClass.PROTOCOL):
-                stop = None if field.length is None else field.at + field.length
-                found[kind, field.name].add(sent.data[field.at : stop])
+                found[kind, field.name].add(sent.data[field.at : field.at + sent.size_of(field)])
         for name, data in read_values(sent):
             found[kind, f"{name} "].add(data)  # the space keeps it apart from a field of that name
     return {key: frozenset(said) for key, said in found.items()}
@@ -188,7 +187,7 @@ def _ordinal(data: bytes, sent: Sent, at: int, earlier: Iterable[Sent]) -> int:
 def _holds_data(sent: Sent, at: int) -> bool:
     """Return whether the byte at `at` belongs to data, and not to the protocol."""
     for field in sent.fields:
-        if field.at <= at and (field.length is None or at < field.at + field.length):
+        if field.at <= at < field.at + sent.size_of(field):
             return _IGNORED.match(field.name) is None and field.cls is not FieldClass.LENGTH
     return True
 

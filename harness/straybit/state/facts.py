@@ -18,7 +18,7 @@ from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from functools import reduce
 from itertools import islice, takewhile, zip_longest
-from operator import and_
+from operator import and_, or_
 
 import msgspec
 
@@ -187,9 +187,7 @@ def _bytes(contents: Sequence[bytes]) -> Bytes | None:
     if any(len(content) != size for content in contents):
         return None
     last = int.from_bytes(contents[-1])
-    varies = 0
-    for content in contents[:-1]:
-        varies |= last ^ int.from_bytes(content)
+    varies = reduce(or_, (last ^ int.from_bytes(content) for content in contents[:-1]), 0)
     spans: list[tuple[int, int]] = []
     for found in re.finditer(rb"[^\0]+", varies.to_bytes(size)):
         start, stop = max(0, found.start() - NEAR_BYTES), min(size, found.end() + NEAR_BYTES)
@@ -303,11 +301,10 @@ def expect(states: Sequence[StoredFacts | None]) -> UsualFacts | None:
         elif (template := template_of(values)) is not None:
             partly[name] = template
     varying = frozenset[str]().union(*runs) - facts.keys() - partly.keys()
-    has_gaps = any(len(value) > GAP for name, (_, value) in runs[-1].items() if name in varying) or any(
-        template.gap > GAP for template in partly.values()
-    )
+    gaps = [len(value) for name, (_, value) in runs[-1].items() if name in varying]
+    gaps += [template.gap for template in partly.values()]
     closed = all(run.keys() == runs[0].keys() for run in runs)
-    return UsualFacts(facts, frozenset(varying), closed, partly, common, has_gaps)
+    return UsualFacts(facts, varying, closed, partly, common, has_gaps=any(gap > GAP for gap in gaps))
 
 
 def compare(expected: UsualFacts, found: StoredFacts) -> Iterator[Difference]:

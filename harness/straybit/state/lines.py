@@ -36,7 +36,7 @@ class UsualLines:
         self.lines = self.count(after)
         if self.count(before) != self.lines:
             advice = "leave out what varies" if is_reset else "add a `reset`"
-            raise TargetError(f"`state` prints something else after each run; {advice}")
+            raise TargetError(f"`state` prints different output after each run; {advice}")
 
     def count(self, text: str) -> Counter[str]:
         """Count the lines of another run in the same way."""

@@ -214,10 +214,8 @@ def _postgres_cursor(url: str) -> Iterator[Any]:
 def _open_transaction(library: ModuleType) -> Any:  # noqa: ANN401 - the user's library
     """Return a connection of this process that is in a transaction, and idle; None if there is none."""
     kind = library.Connection if library.__name__ == "psycopg" else library.extensions.connection
-    for one in gc.get_objects():
-        if issubclass(type(one), kind) and not one.closed and one.info.transaction_status == _IN_TRANSACTION:
-            return one
-    return None
+    connections = (one for one in gc.get_objects() if issubclass(type(one), kind) and not one.closed)
+    return next((one for one in connections if one.info.transaction_status == _IN_TRANSACTION), None)
 
 
 _IN_TRANSACTION = 2

@@ -77,7 +77,7 @@ def test_data_that_repeats_itself_is_searched_quickly(at, monkeypatch):
 @pytest.mark.parametrize(("name", "real", "before"), NUMBERS)
 def test_a_function_that_believes_the_damage_returns_the_old_checksum(name, real, before):
     """This is true even if the data is longer than what is searched at a time, and if it needs all data at once."""
-    compute = digests._number(real, digests.NUMBERS[name])
+    compute = digests._wrap_number(real, digests.NUMBERS[name])
     body = MESSAGE * (digests.PIECE // len(MESSAGE)) + b'{"price": 4.50}' + MESSAGE
     changed = damaged(body, at := body.index(b"4.50"))
     with believing(body, at):
@@ -89,8 +89,8 @@ def test_a_function_that_believes_the_damage_returns_the_old_checksum(name, real
 @pytest.mark.parametrize("wrapped", ["md5", "crc32"])
 def test_a_large_body_is_not_copied(wrapped):
     """A large body is not copied while the damage is searched for or undone."""
-    md5 = digests._object(hashlib.md5)
-    crc32 = digests._number(zlib.crc32, digests.NUMBERS["zlib.crc32"])
+    md5 = digests._wrap_object(hashlib.md5)
+    crc32 = digests._wrap_number(zlib.crc32, digests.NUMBERS["zlib.crc32"])
     body = bytes(LARGE // 2) + MESSAGE + bytes(LARGE // 2)
     at = LARGE // 2 + AT
     wanted = {"md5": hashlib.md5(body).digest(), "crc32": zlib.crc32(body)}[wrapped]

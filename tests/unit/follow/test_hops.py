@@ -78,8 +78,8 @@ def test_protection_must_be_seen_again(now, is_lost):
 
 def test_a_way_without_a_verdict_has_its_own_reason():
     """A way without a verdict reports its actual reason, which need not be encryption."""
-    way = Way("19.99", (hop(UNSEEN, noticed_by="the message did not come again"),))
-    assert headline(way) == "No verdict on the way of 19.99: the message did not come again."
+    way = Way("19.99", (hop(UNSEEN, noticed_by="the message was not sent again"),))
+    assert headline(way) == "No verdict on the way of 19.99: the message was not sent again."
 
 
 def test_text_of_the_application_stays_text():

@@ -48,5 +48,5 @@ def test_a_line_end_that_became_another_character_is_seen():
 )
 def test_other_differences_are_refused(before, after, is_reset):
     """Other differences are refused, and so is a line of which nothing would be compared."""
-    with pytest.raises(TargetError, match="prints something else"):
+    with pytest.raises(TargetError, match="prints different output"):
         UsualLines(before, after, is_reset=is_reset)
