@@ -82,8 +82,7 @@ def pytest_configure(config: pytest.Config) -> None:
     """Choose the seed once; xdist's workers get it from the controller."""
     config.pluginmanager.register(pytest_reports, "straybit-reports")
     worker = getattr(config, "workerinput", {})
-    inherited = worker.get("straybit_seed")
-    text = setting(config, "seed") if inherited is None else str(inherited)
+    text = str(worker.get("straybit_seed", setting(config, "seed")))
     if text != "random" and not (text.isascii() and text.isdigit()):
         raise pytest.UsageError(f"--straybit-seed {text!r} is neither a number nor random")
     given = {str(argument).partition("=")[0] for argument in config.invocation_params.args}

@@ -74,8 +74,7 @@ def pytest_runtest_makereport(
     """Report a trial that proved nothing as an error, and add the command to repeat it to all failures and errors."""
     report = yield
     if report.skipped and not hasattr(report, "wasxfail") and _must_run(item):
-        report.outcome = "failed"
-        report.longrepr = f"--straybit-forbid-skip: {item.name} was skipped: {_skip_reason(report)}"
+        _fail_skipped(report, item.name)
     if why := _why_unproven(item, call):
         report.outcome = "failed"
         report.longrepr = report.longrepr or why
@@ -122,8 +121,7 @@ def pytest_make_collect_report(
     """Report a module that was skipped as a whole as an error if one of its tests must not be skipped."""
     report = yield
     if report.skipped and _forbids_skips(collector.config) and _uses_straybit(collector):
-        report.outcome = "failed"
-        report.longrepr = f"--straybit-forbid-skip: {collector.name} was skipped: {_skip_reason(report)}"
+        _fail_skipped(report, collector.name)
     return report
 
 
@@ -146,10 +144,11 @@ def _uses_straybit(module: pytest.Collector) -> bool:
     return any(name == "cluster" or name.startswith("straybit_") for name in asked)
 
 
-def _skip_reason(report: pytest.TestReport | pytest.CollectReport) -> str:
-    """Return the reason why a test was skipped."""
+def _fail_skipped(report: pytest.TestReport | pytest.CollectReport, name: str) -> None:
+    """Turn a skip into a failure that says why the test or module was skipped."""
     text = report.longrepr[2] if isinstance(report.longrepr, tuple) else str(report.longrepr)
-    return text.removeprefix("Skipped: ")
+    report.outcome = "failed"
+    report.longrepr = f"--straybit-forbid-skip: {name} was skipped: {text.removeprefix('Skipped: ')}"
 
 
 def _why_unproven(item: pytest.Item, call: pytest.CallInfo[None]) -> str:

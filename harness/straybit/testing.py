@@ -97,7 +97,7 @@ def check_wire(wire: Wire, up: bytes, down: bytes = b"") -> None:
     draw = random.Random(0)
     for ups, downs in _cuts(up, down, draw):
         assert _events(wire, ups, downs) == expected, f"{wire.name} finds other messages in the pieces {ups} {downs}"
-    for damaged in _damaged(up, down, draw):
+    for damaged in _damage(up, down, draw):
         failures = [event for event in _events(wire, *damaged) if isinstance(event, str) and "wire failed" in event]
         assert not failures, f"{failures[0]}, reading {damaged}"
 
@@ -176,9 +176,8 @@ def _add(events: list[object], start: int, found: Message | Part) -> None:
         return
     before = events[-1] if events else None
     if isinstance(before, Part) and before.field == found.field and before.at + before.length == before.size:
-        events[-1] = Part(
-            before.size + found.size, found.field, before.at, before.length + found.length, last=found.last
-        )
+        size, length = before.size + found.size, before.length + found.length
+        events[-1] = Part(size, found.field, before.at, length, last=found.last)
     else:
         events.append(found)
 
@@ -189,31 +188,31 @@ def _cuts(up: bytes, down: bytes, draw: random.Random) -> Iterator[tuple[list[by
     for place in range(min(MAX_PLACES, max(len(up), len(down)))):
         yield [up[:place], up[place:]], [down[:place], down[place:]]
     for _ in range(RANDOM_CUTS):
-        yield _pieces(up, draw), _pieces(down, draw)
+        yield _cut_randomly(up, draw), _cut_randomly(down, draw)
 
 
-def _pieces(data: bytes, draw: random.Random) -> list[bytes]:
+def _cut_randomly(data: bytes, draw: random.Random) -> list[bytes]:
     places = sorted(draw.choices(range(len(data) + 1), k=draw.randrange(10)))
     return [data[a:b] for a, b in zip([0, *places], [*places, len(data)], strict=True)]
 
 
-def _damaged(up: bytes, down: bytes, draw: random.Random) -> Iterator[tuple[list[bytes], list[bytes]]]:
+def _damage(up: bytes, down: bytes, draw: random.Random) -> Iterator[tuple[list[bytes], list[bytes]]]:
     """Yield the sample with one flipped bit in each byte in turn, its pieces in another order, and noise."""
     for place in range(min(MAX_PLACES, len(up))):
-        yield [_flipped(up, place, draw)], [down]
+        yield [_flip_bit(up, place, draw)], [down]
     for place in range(min(MAX_PLACES, len(down))):
-        yield [up], [_flipped(down, place, draw)]
+        yield [up], [_flip_bit(down, place, draw)]
     for _ in range(RANDOM_CUTS):
-        yield _mixed(up, draw), _mixed(down, draw)
+        yield _shuffle_pieces(up, draw), _shuffle_pieces(down, draw)
         yield [draw.randbytes(draw.randrange(100))], [draw.randbytes(draw.randrange(100))]
 
 
-def _mixed(data: bytes, draw: random.Random) -> list[bytes]:
-    pieces = _pieces(data, draw)
+def _shuffle_pieces(data: bytes, draw: random.Random) -> list[bytes]:
+    pieces = _cut_randomly(data, draw)
     return draw.sample(pieces, len(pieces))
 
 
-def _flipped(data: bytes, place: int, draw: random.Random) -> bytes:
+def _flip_bit(data: bytes, place: int, draw: random.Random) -> bytes:
     return data[:place] + bytes([data[place] ^ 1 << draw.randrange(8)]) + data[place + 1 :]
 
 

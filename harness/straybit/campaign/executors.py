@@ -124,8 +124,7 @@ def _give_up(spec: TrialSpec) -> Attempts:
 
 
 def _result(future: Future[Attempts], spec: TrialSpec) -> Attempts:
-    error = future.exception()
-    if error is not None and type(error).__name__ == "KilledWorker":  # Dask's exception; Dask may not be installed
+    if type(future.exception()).__name__ == "KilledWorker":  # Dask's exception; Dask may not be installed
         return _give_up(spec)
     return future.result()
 

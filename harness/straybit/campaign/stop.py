@@ -34,9 +34,8 @@ def read_stop(texts: Iterable[str], within: str | None) -> Stop:
     limits: dict[Outcome, int] = {}
     for text in texts:
         name, _, number = text.partition("=")
-        known = ", ".join(Outcome)
         if name not in set(Outcome):
-            raise ValueError(f"{name!r} is not an outcome; choose from {known}")
+            raise ValueError(f"{name!r} is not an outcome; choose from {', '.join(Outcome)}")
         if number and not (number.isascii() and number.isdigit() and int(number) > 0):
             raise ValueError(f"{text!r} is not OUTCOME or OUTCOME=N, N being 1 or more")
         limits[Outcome(name)] = int(number or 1)

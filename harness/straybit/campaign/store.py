@@ -70,17 +70,15 @@ class Store:
         new.unlink(missing_ok=True)
         with closing(sqlite3.connect(new)) as database, database:
             database.execute(_TABLE)
-            database.executemany(
-                "INSERT INTO trials VALUES (?, ?, ?, ?, ?, ?, ?)", map(_row, sorted(self._trials.items()))
-            )
+            rows = (_row(number, trial) for number, trial in sorted(self._trials.items()))
+            database.executemany("INSERT INTO trials VALUES (?, ?, ?, ?, ?, ?, ?)", rows)
         for suffix in ("-wal", "-shm"):  # of a database that an older straybit wrote
             (folder / f"{DATABASE}{suffix}").unlink(missing_ok=True)
         new.replace(folder / DATABASE)
 
 
-def _row(item: tuple[int, Trial]) -> tuple[object, ...]:
+def _row(number: int, trial: Trial) -> tuple[object, ...]:
     """Return the row of a trial. Its last column is the CRC32C of the others, joined by NUL characters."""
-    number, trial = item
     record = msgspec.json.encode(trial).decode()
     columns = (number, trial.id, str(trial.kind), " ".join(trial.flips), str(trial.outcome), record)
     return (*columns, google_crc32c.value("\0".join(map(str, columns)).encode()))

@@ -48,8 +48,7 @@ def stepped_options(command: Callable[..., None]) -> Callable[..., None]:
     def call(
         *, nodes: int, rounds: int, aftershock: bool, defences: frozenset[str], seed: int, **others: object
     ) -> None:
-        names = tuple(sorted(defences))
-        setup = Setup(nodes=nodes, defences=names, seed=seed, rounds=rounds, aftershock=aftershock)
+        setup = Setup(nodes=nodes, defences=tuple(sorted(defences)), seed=seed, rounds=rounds, aftershock=aftershock)
         command(setup=setup, **others)
 
     return call

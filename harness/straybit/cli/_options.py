@@ -25,7 +25,7 @@ def bad_parameter(hint: str | None = None) -> Iterator[None]:
         raise click.BadParameter(str(error), param_hint=hint) from None
 
 
-def checked(parse: Callable[[str], Any]) -> Callable[[click.Context, click.Parameter, Any], Any]:
+def convert(parse: Callable[[str], Any]) -> Callable[[click.Context, click.Parameter, Any], Any]:
     """Return a callback that parses each given value, and reports a ValueError as a usage error."""
 
     def callback(_: click.Context, __: click.Parameter, value: Any) -> Any:  # noqa: ANN401 - click passes anything
@@ -42,9 +42,8 @@ def checked(parse: Callable[[str], Any]) -> Callable[[click.Context, click.Param
 
 def read_share(text: str) -> float:
     """Parse a share, such as `5%` or `0.05`. Raises ValueError."""
-    number = text.removesuffix("%")
     try:
-        share = float(number) / (100 if text.endswith("%") else 1)
+        share = float(text.removesuffix("%")) / (100 if text.endswith("%") else 1)
     except ValueError:
         share = 0.0
     if not 0 < share < 1:

@@ -8,7 +8,7 @@ from typing import Any
 
 import click
 
-from straybit.cli._options import bad_parameter, checked, json_option, option, out_option, seed_option, together
+from straybit.cli._options import bad_parameter, convert, json_option, option, out_option, seed_option, together
 from straybit.targets.reference.backends import BACKENDS
 from straybit.targets.reference.settings import Settings
 from straybit.trial.budgets import budgets_with
@@ -25,7 +25,7 @@ def _read_budgets(_: click.Context, __: click.Parameter, texts: tuple[str, ...])
 defences_option = option(
     "--defences",
     default="all",
-    callback=checked(parse_defences),
+    callback=convert(parse_defences),
     metavar="none|2008|all|NAME,...",
     help="Which defences of the reference cluster are on.",
 )

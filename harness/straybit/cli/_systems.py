@@ -9,7 +9,7 @@ from typing import Any
 
 import click
 
-from straybit.cli._options import checked, option, refuse_options, together
+from straybit.cli._options import convert, option, refuse_options, together
 
 _OF_SYSTEMS = ("settings", "bits", "only", "lanes")
 
@@ -29,7 +29,7 @@ def or_system(check_command: Callable[..., None]) -> Callable[..., None]:
             "--set",
             "settings",
             multiple=True,
-            callback=checked(_parse_setting),
+            callback=convert(_parse_setting),
             metavar="NAME=VALUE",
             help="With SYSTEM: a setting of its servers; can be repeated.",
         ),

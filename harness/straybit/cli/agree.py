@@ -14,7 +14,7 @@ from straybit.campaign.executors import Lanes
 from straybit.campaign.spec import TrialSpec
 from straybit.cli._campaigns import INVALID_SHARE, lanes_option, open_executor
 from straybit.cli._errors import one_line
-from straybit.cli._options import checked, emit, fresh_folder, json_option, option, out_option, read_share, seed_option
+from straybit.cli._options import convert, emit, fresh_folder, json_option, option, out_option, read_share, seed_option
 from straybit.cli._screen import busy
 from straybit.journal.file import JOURNAL, Journal
 from straybit.journal.head import command_line, describe_run, run_id
@@ -35,7 +35,7 @@ def read_backends(text: str) -> tuple[str, ...]:
 
 
 @click.command("agree")
-@option("--backends", default="sim,process", callback=checked(read_backends))
+@option("--backends", default="sim,process", callback=convert(read_backends))
 @option("--sample", "size", type=click.IntRange(1), default=200, help="Number of flips.")
 @option(
     "--times", type=click.IntRange(1, 1000), default=1, help="Number of times to repeat each flip on the last backend."
@@ -44,7 +44,7 @@ def read_backends(text: str) -> tuple[str, ...]:
 @seed_option
 @lanes_option
 @option(
-    "--at-least", default="99%", callback=checked(read_share), help="Share of flips that must have the same outcome."
+    "--at-least", default="99%", callback=convert(read_share), help="Share of flips that must have the same outcome."
 )
 @out_option
 @json_option

@@ -20,7 +20,7 @@ from straybit.campaign.stop import Stop, read_stop
 from straybit.campaign.store import Store, StoreError, journal_paths, read_campaign
 from straybit.cli._campaigns import INVALID_SHARE, backend_option, lanes_option, open_executor, stepped_options
 from straybit.cli._errors import one_line
-from straybit.cli._options import checked, emit, json_option, option, out_option, read_share
+from straybit.cli._options import convert, emit, json_option, option, out_option, read_share
 from straybit.journal.head import command_line, run_id
 from straybit.released.commands import rebuild_option
 from straybit.report.map_page import write_map
@@ -35,12 +35,12 @@ from straybit.targets.start import find_target
 
 @click.command("campaign")
 @click.argument("target", default="reference")
-@option("--census", "every", metavar="LINK/KIND", callback=checked(Aimed.parse), help="Flip every bit of this message.")
+@option("--census", "every", metavar="LINK/KIND", callback=convert(Aimed.parse), help="Flip every bit of this message.")
 @option(
-    "--sample", "some", metavar="LINK/KIND", callback=checked(Aimed.parse), help="Flip a random selection of its bits."
+    "--sample", "some", metavar="LINK/KIND", callback=convert(Aimed.parse), help="Flip a random selection of its bits."
 )
-@option("--margin", default="5%", callback=checked(read_share), help="Margin of error of a sample.")
-@option("--confidence", default="95%", callback=checked(read_share), help="Confidence level of a sample.")
+@option("--margin", default="5%", callback=convert(read_share), help="Margin of error of a sample.")
+@option("--confidence", default="95%", callback=convert(read_share), help="Confidence level of a sample.")
 @option("--field", "fields", multiple=True, metavar="NAME", help="Flip only this field; can be repeated.")
 @option("--repair", is_flag=True, help="Correct the message's checksum after each flip.")
 @backend_option
@@ -171,7 +171,7 @@ def _summarise(found: Map, ended: Tally, page: Path) -> str:
     if ended.played:
         lines.append(f"{ended.played} trials in {ended.elapsed_s:.1f} s: {ended.per_second:.1f}/s")
     if ended.stopped and (left := ended.planned - ended.done):
-        lines.append(f"stopped: {ended.stopped}; {left} trials left, --resume {page.parent} goes on")
+        lines.append(f"stopped: {ended.stopped}; {left} trials left, continue with --resume {page.parent}")
     return "\n".join([*lines, f"map: {page}"])
 
 

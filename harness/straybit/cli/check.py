@@ -34,7 +34,7 @@ from straybit.check.safety import Permit
 from straybit.check.session import CheckSession
 from straybit.check.terminal import result_lines
 from straybit.cli._errors import one_line
-from straybit.cli._options import checked
+from straybit.cli._options import convert
 from straybit.cli._systems import or_system
 from straybit.journal.head import describe_run
 from straybit.passwords import without_passwords
@@ -43,8 +43,6 @@ from straybit.target import Address
 from straybit.targets.command import filled
 from straybit_faults.client import ProxyError
 from straybit_faults.flip import Flip
-
-_ERRORS = (ProxyError, StateError)
 
 
 def _pattern(text: str) -> re.Pattern[str]:
@@ -71,7 +69,7 @@ def _pattern(text: str) -> re.Pattern[str]:
     "--ignore",
     multiple=True,
     metavar="REGEX",
-    callback=checked(_pattern),
+    callback=convert(_pattern),
     help="Ignore this part of the output; can be repeated.",
 )
 @click.option("--tests", "is_test", is_flag=True, help="COMMAND runs tests, so its failure does not count as noticing.")
@@ -146,7 +144,7 @@ def command(
         out = out if flip is None else out / "repeat"
         remove_files(out)
     with (
-        one_line(*_ERRORS),
+        one_line(ProxyError, StateError),
         closing(ProxyProcess()) as proxy,
         TemporaryDirectory(prefix="straybit-") as top,
     ):
@@ -236,7 +234,7 @@ def _advise_on_lines(compared: Iterable[UsualFacts]) -> Iterator[str]:
             if isinstance(template, Template) and template.has_other_lines:
                 patterns = suggest_patterns(template.example, template.other)
                 advice = " ".join(f"--ignore {shlex.quote(pattern)}" for pattern in patterns)
-                yield f"{name} has other lines in each run; to compare the order of the rest too, add {advice}"
+                yield f"{name} has different lines in each run; to compare the order of the rest too, add {advice}"
 
 
 def _flip(session: CheckSession, runner: CommandRunner, flips: int, time_s: float | None) -> None:

@@ -6,8 +6,8 @@ import sys
 
 import click
 
-from straybit.backends.doctor import examine
-from straybit.cli._options import emit, json_option
+from straybit.backends.doctor import Finding, examine
+from straybit.cli._options import emit_or_print, json_option
 from straybit.targets.reference.backends import BACKENDS
 
 
@@ -20,10 +20,11 @@ def command(backend: str | None, as_json: bool) -> None:
     The exit code is 2 if the chosen backend cannot run.
     """
     found = [finding for finding in examine() if backend in (None, finding.backend)]
-    if as_json:
-        emit(found)
-    for finding in [] if as_json else found:
-        line = f"{'ok' if finding.ok else 'missing':8}{finding.backend}: {finding.what}: {finding.seen}"
-        click.echo(f"{line}; {finding.help}" if finding.help else line)
+    emit_or_print(found, map(_describe, found), as_json=as_json)
     ready = {name for name in BACKENDS if all(finding.ok for finding in found if finding.backend == name)}
     sys.exit(0 if (backend or "process") in ready else 2)
+
+
+def _describe(finding: Finding) -> str:
+    line = f"{'ok' if finding.ok else 'missing':8}{finding.backend}: {finding.what}: {finding.seen}"
+    return f"{line}; {finding.help}" if finding.help else line

@@ -17,7 +17,7 @@ from rich.text import Text
 from straybit.check.command import require_program
 from straybit.check.safety import Permit
 from straybit.cli._errors import one_line
-from straybit.cli._options import F, checked, emit_or_print
+from straybit.cli._options import F, convert, emit_or_print
 from straybit.follow.hops import HopVerdict, Way, format_way, headline, lost_protection, words_for
 from straybit.follow.page import way_html, way_svg
 from straybit.follow.search import MOST, SearchError
@@ -37,7 +37,7 @@ def _pair(text: str) -> tuple[str, str]:
 
 def _by_service(name: str, meaning: str, text: str) -> Callable[[F], F]:
     """Return an option with a text for each service."""
-    return click.option(name, multiple=True, callback=checked(_pair), metavar=f"SERVICE={meaning}", help=text)
+    return click.option(name, multiple=True, callback=convert(_pair), metavar=f"SERVICE={meaning}", help=text)
 
 
 @click.command("follow", short_help="find out where a value could change without anybody noticing")
@@ -94,11 +94,10 @@ def command(
         if through and (files or reset or state or notices):
             raise ValueError("--file, --reset, --state and --notices are for containers; leave them out with --through")
         before = None if baseline is None else _read(baseline)
-        subject = (
-            through_servers(words, through, Permit(may_damage), _say)
-            if through
-            else through_containers(words, files, Hints(dict(reset), dict(state), dict(notices), may_damage), _say)
-        )
+        if through:
+            subject = through_servers(words, through, Permit(may_damage), _say)
+        else:
+            subject = through_containers(words, files, Hints(dict(reset), dict(state), dict(notices), may_damage), _say)
         with subject as search, Console(stderr=True).status("") as status:
             values = search.values(value)
             if not values:

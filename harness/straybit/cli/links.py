@@ -20,9 +20,8 @@ def command(files: tuple[str, ...], watch: bool) -> None:
         application = Application(engine, files)
         links = application.links()
         if watch:
-            links = {
-                link: f"{count} connection{'s' * (count > 1)}" for link, count in application.connections().items()
-            }
+            counts = application.connections()
+            links = {link: f"{count} connection{'s' * (count > 1)}" for link, count in counts.items()}
     if not links:
         click.echo("no service calls another one" + (" now" if watch else "; try --watch while the application runs"))
     width = max((len(str(link)) for link in links), default=0)

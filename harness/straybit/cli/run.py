@@ -7,7 +7,7 @@ from pathlib import Path
 
 import click
 
-from straybit.cli._options import checked, emit_or_print, fresh_folder, option
+from straybit.cli._options import convert, emit_or_print, fresh_folder, option
 from straybit.cli._screen import Screen
 from straybit.cli._settings import as_settings, defences_option, run_options, size_options
 from straybit.journal.head import command_line, run_id
@@ -20,7 +20,7 @@ from straybit_nodes.topology import Topology
 
 
 @click.command("run")
-@click.argument("scenario", callback=checked(load_scenario), metavar="SCENARIO|FILE.py")
+@click.argument("scenario", callback=convert(load_scenario), metavar="SCENARIO|FILE.py")
 @defences_option
 @option("--recovery", type=click.Choice(["none", "rolling", "staged"]), default="staged")
 @size_options

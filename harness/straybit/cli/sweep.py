@@ -48,4 +48,4 @@ def command(runs: tuple[str, ...], dry_run: bool, as_json: bool) -> None:
 def _why_left(alive: bool | None) -> str:
     if alive:
         return "in use, left alone"
-    return "whether its process lives cannot be known from here, left alone; name it with --run"
+    return "left alone, since its process may still be running; to remove it, name it with --run"

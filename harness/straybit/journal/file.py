@@ -163,7 +163,7 @@ def _records(lines: Iterable[bytes]) -> Iterator[JournalRecord]:
             raise JournalDamaged(f"line {number}: {what}")
         record = _decode(line, number)
         if ended:
-            raise JournalDamaged(f"line {number}: it stands behind the run's end")
+            raise JournalDamaged(f"line {number}: it comes after the run's end")
         ended = isinstance(record, RunEnded)
         yield record
     if not ended:

@@ -26,8 +26,7 @@ def machine() -> dict[str, str]:
 def run_id(name: str, seed: int, *more: str) -> str:
     """Return the id of a new run, by default also its folder's name: what was run, how, and when."""
     when = f"{datetime.now(UTC):%Y%m%dT%H%M%S%f}"[:-3]
-    words = (name, *(word.replace(",", "+") for word in more), str(seed), when)
-    return "-".join(words)
+    return "-".join((name, *(word.replace(",", "+") for word in more), str(seed), when))
 
 
 def command_line() -> str:

@@ -65,7 +65,7 @@ def sentence(result: RunResult) -> str:
     """Return a summary of what happened, in a few plain sentences."""
     if result.verdict is Verdict.NO_VERDICT:
         return f"No verdict: {_first_of(result.reasons) if result.reasons else 'nothing is known'}."
-    told = [_passed(result.runs)] if result.runs else [*_describe_flips(result)]
+    told = [_describe_runs(result.runs)] if result.runs else [*_describe_flips(result)]
     missed = [expectation.text for expectation in result.expectations if not expectation.met]
     if missed and not any(trial.is_surprise for trial in counted(result)):
         told.append(f"Expected, but not met: {_first_of(missed)}")
@@ -78,10 +78,10 @@ def _first_of(texts: Sequence[str]) -> str:
     return " ".join(texts[0].split()).rstrip(".") + more
 
 
-def _passed(runs: Sequence[RunResult]) -> str:
+def _describe_runs(runs: Sequence[RunResult]) -> str:
     """Return how many runs passed, with and without defences."""
-    without, beside = [run for run in runs if not run.defences], [run for run in runs if run.defences]
-    parts = [("Without defences", without), ("With defences", beside)]
+    undefended, defended = [run for run in runs if not run.defences], [run for run in runs if run.defences]
+    parts = [("Without defences", undefended), ("With defences", defended)]
     return ". ".join(f"{words}, {_how_many(some)}" for words, some in parts if some)
 
 
@@ -97,24 +97,21 @@ def _describe_flips(result: RunResult) -> Iterator[str]:
     """Yield what the corrupted messages did; a trial may corrupt several."""
     trials = counted(result)
     total = sum(len(trial.flips) for trial in trials)
-    where = _down(result) if any(trial.is_surprise for trial in trials) else None
+    where = _describe_outage(result) if any(trial.is_surprise for trial in trials) else None
     if where is not None:
         number = _NUMBERS[total] if total < len(_NUMBERS) else str(total)
         yield f"{number} flipped bit{'s' * (total != 1)} took the cluster down{where}"
     else:
-        yield from _outcomes(result, trials, total)
-    if trials and not any(trial.detected_by for trial in trials) and _worst(trials) in (Outcome.SPREAD, Outcome.SILENT):
+        yield from _describe_outcomes(result, trials, total)
+    is_undetected = trials and not any(trial.detected_by for trial in trials)
+    if is_undetected and worst_first(trials)[0].outcome in (Outcome.SPREAD, Outcome.SILENT):
         restarts = [phase for phase in result.timeline if phase.name == "rolling restart"]
         in_vain = bool(restarts) and all(down_after(s, restarts[0]) for s in result.measurements.requests.values())
         helped = ", and restarting servers one by one did not help" if in_vain else ""
         yield f"No check detected {'it' if total == 1 else 'them'}{helped}"
 
 
-def _worst(trials: Sequence[Trial]) -> Outcome:
-    return min((trial.outcome for trial in trials), key=lambda outcome: outcome.rank)
-
-
-def _down(result: RunResult) -> str | None:
+def _describe_outage(result: RunResult) -> str | None:
     """Return where almost no request succeeded, in words; None where the system stayed up."""
     requests, bin_s = result.measurements.requests, result.measurements.bin_s
     down = [region for region, series in requests.items() if outage(series, bin_s) >= DOWN_S]
@@ -125,7 +122,7 @@ def _down(result: RunResult) -> str | None:
     return {1: "", 2: " in both regions"}.get(len(down), f" in all {len(down)} regions")
 
 
-def _outcomes(result: RunResult, trials: Sequence[Trial], total: int) -> Iterator[str]:
+def _describe_outcomes(result: RunResult, trials: Sequence[Trial], total: int) -> Iterator[str]:
     """Yield a sentence for each outcome: the worst first, or last where it was expected."""
     asked = [receipt.identity or "" for trial in trials for receipt in trial.receipts]
     are_uploads = asked and all(identity.startswith("PUT ") for identity in asked)
@@ -138,11 +135,11 @@ def _outcomes(result: RunResult, trials: Sequence[Trial], total: int) -> Iterato
         some = [trial for trial in trials if trial.outcome is outcome]
         count = sum(len(trial.flips) for trial in some)
         if count:
-            yield f"{_who(count, left, total, noun)} {_did(result, outcome, some, count)}"
+            yield f"{_name_subject(count, left, total, noun)} {_describe_effect(result, outcome, some, count)}"
             left -= count
 
 
-def _who(count: int, left: int, total: int, noun: str) -> str:
+def _name_subject(count: int, left: int, total: int, noun: str) -> str:
     """Return the subject of a sentence about `count` of `total` messages, `left` of which were not mentioned yet."""
     if count == total:
         return {1: f"The {noun}", 2: f"Both {noun}s"}.get(total, f"All {total} {noun}s")
@@ -151,7 +148,7 @@ def _who(count: int, left: int, total: int, noun: str) -> str:
     return f"The other {count}" if count == left else f"Another {count}"
 
 
-def _did(result: RunResult, outcome: Outcome, trials: Sequence[Trial], count: int) -> str:
+def _describe_effect(result: RunResult, outcome: Outcome, trials: Sequence[Trial], count: int) -> str:
     were = "was" if count == 1 else "were"
     expected = ", as expected" if all(trial.expected is outcome for trial in trials) else ""
     if outcome is Outcome.SPREAD:

@@ -30,7 +30,7 @@ HISTORY = msgspec.toml.decode(Path(__file__).with_suffix(".toml").read_bytes(), 
 HISTORY["june-2008-bits"] = HISTORY["june-2008"]
 
 
-def happened_here(result: RunResult) -> tuple[Moment, ...]:
+def list_moments(result: RunResult) -> tuple[Moment, ...]:
     """Return what happened in a run, timed from its first flip, or from its start if there was none."""
     sent = figures.flips_sent(result)
     zero = min(sent, default=0.0)

@@ -30,7 +30,7 @@ def headline(found: Map) -> str:
         count = f"{danger.count:g} of {found.bits} bits are dangerous"
     else:
         count = f"about {danger.count:g} of {found.bits} bits are dangerous ({danger.low:g} to {danger.high:g})"
-    rest = "" if found.complete else f"; {_tried(found)} so far"
+    rest = "" if found.complete else f"; {_describe_tried(found)} so far"
     return f"{found.message}: {count}, {setting(found)}{rest}"
 
 
@@ -99,10 +99,10 @@ def _facts(found: Map) -> Iterator[str]:
     if found.invalid:
         yield f"  {found.invalid} INVALID, not counted"
     nodes = f", {found.nodes} nodes" if found.nodes else ""
-    yield f"  {_tried(found)}; {found.length} bytes, {found.backend}{nodes}, seed {found.seed}"
+    yield f"  {_describe_tried(found)}; {found.length} bytes, {found.backend}{nodes}, seed {found.seed}"
 
 
-def _tried(found: Map) -> str:
+def _describe_tried(found: Map) -> str:
     how = "census" if found.whole else "sample"
     return f"{how}: {found.tried} of {found.bits} bits tried"
 

@@ -12,7 +12,7 @@ import msgspec
 from straybit.journal.records import Trial
 from straybit.journal.result import RunResult, Series
 from straybit.report import facts, figures, values
-from straybit.report.history import HISTORY, happened_here
+from straybit.report.history import HISTORY, list_moments
 from straybit.report.picture import picture_of
 from straybit.report.template import template
 from straybit_faults.receipt import Receipt
@@ -62,7 +62,7 @@ def _run_context(run: RunResult) -> dict[str, Any]:
         "result": run,
         "picture": picture_of(run, worst),
         "worst": worst,
-        "moments": happened_here(run) if run.timeline else (),
+        "moments": list_moments(run) if run.timeline else (),
         "clients": clients,
         "tables": [table for table in run.tables if table is not clients],
         "trials": len(trials),

@@ -58,13 +58,9 @@ def shorten_failure(excinfo: pytest.ExceptionInfo[BaseException], item: pytest.I
         shown.reprcrash.message = message[0]
         if frames:
             shown.reprcrash.path, shown.reprcrash.lineno = str(frames[-1].path), frames[-1].lineno + 1
-    lines = [
-        *message,
-        "",
-        *(_where(frame, item) for frame in frames[-FRAMES:]),
-        *([f"repeat: {replay}"] if replay else []),
-    ]
-    shown.reprtraceback.reprentries[-1].lines = lines
+    places = [_where(frame, item) for frame in frames[-FRAMES:]]
+    repeat = [f"repeat: {replay}"] if replay else []
+    shown.reprtraceback.reprentries[-1].lines = [*message, "", *places, *repeat]
     return shown
 
 

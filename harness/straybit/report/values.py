@@ -53,7 +53,7 @@ class DumpRow(msgspec.Struct, frozen=True):
 
 def change_of(receipt: Receipt) -> ChangedValue | None:
     """Return what the flip changed; None if it changed nothing, or the receipt does not say."""
-    changed = _changed(receipt)
+    changed = _find_changes(receipt)
     if not changed:
         return None
     offset, was, now = changed[0]
@@ -121,7 +121,7 @@ def _text(value: bytes) -> str:
 def rows_of(receipt: Receipt) -> tuple[DumpRow, ...]:
     """Return the bytes around the change, in rows; none if the receipt has no readable bytes."""
     data, at = _context(receipt)
-    changed = {offset for offset, _, _ in _changed(receipt)}
+    changed = {offset for offset, _, _ in _find_changes(receipt)}
     cells = [
         Cell(f"{byte:02x}", chr(byte) if 0x20 <= byte < 0x7F else "·", at + place in changed)
         for place, byte in enumerate(data)
@@ -136,6 +136,6 @@ def _context(receipt: Receipt) -> tuple[bytes, int]:
         return b"", 0
 
 
-def _changed(receipt: Receipt) -> tuple[tuple[int, int, int], ...]:
+def _find_changes(receipt: Receipt) -> tuple[tuple[int, int, int], ...]:
     """Return offset, old and new value of every byte that was changed."""
     return tuple((at, was, now) for at, was, now in receipt.bytes if was != now)

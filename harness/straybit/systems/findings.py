@@ -49,18 +49,12 @@ def tabulate_fields(trials: Sequence[Trial]) -> Table:
         flip = Flip.parse(trial.flips[0])
         if trial.kind is TrialKind.FAULT:
             fields.setdefault((str(flip.link), name_message(flip), aim_of(flip).field), []).append(trial)
-    rows = tuple(
-        (
-            message,
-            field,
-            str(worst.outcome),
-            f"{1 + sum(one.outcome is worst.outcome for one in rest)} of {1 + len(rest)}",
-            _explain(worst),
-            worst.replay,
-        )
-        for (_, message, field), (worst, *rest) in fields.items()
-    )
-    return Table(name="fields", columns=("message", "field", "outcome", "flips", "what happened", "repeat"), rows=rows)
+    rows = []
+    for (_, message, field), (worst, *rest) in fields.items():
+        flips = f"{1 + sum(one.outcome is worst.outcome for one in rest)} of {1 + len(rest)}"
+        rows.append((message, field, str(worst.outcome), flips, _explain(worst), worst.replay))
+    columns = ("message", "field", "outcome", "flips", "what happened", "repeat")
+    return Table(name="fields", columns=columns, rows=tuple(rows))
 
 
 def _severity(trial: Trial) -> tuple[bool, int, bool, str]:

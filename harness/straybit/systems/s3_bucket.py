@@ -73,12 +73,11 @@ class BucketClient(S3):
         name, keys = name or f"straybit-{secrets.token_hex(6)}", list[str]()
         if (found := self.look_for(name)).code != "NoSuchBucket":
             raise BackendError(self._explain(name, found))
-        place: Any = (
-            {} if self._region == "us-east-1" else {"CreateBucketConfiguration": {"LocationConstraint": self._region}}
-        )
+        location = {"LocationConstraint": self._region}
+        place: Any = {} if self._region == "us-east-1" else {"CreateBucketConfiguration": location}
         if not (made := self._call(lambda: self._client.create_bucket(Bucket=name, **place))).ok:
             raise BackendError(
-                f"{self.url} creates no bucket {name} ({made.code}); use keys that may, and a valid name"
+                f"{self.url} did not create the bucket {name} ({made.code}); use a valid name and keys that allow it"
             )
         try:
             yield name, keys
@@ -93,7 +92,7 @@ class BucketClient(S3):
         if found.ok:
             return f"the bucket {name} exists already; name a new one, or none"
         if found.code in ("ParamValidationError", "InvalidBucketName"):
-            return f"{name!r} is no valid name for a bucket; name another one, or none"
+            return f"{name!r} is not a valid name for a bucket; name another one, or none"
         if found.is_lost:
             return f"nothing answers at {self.url} ({found.code}); start the server, or correct the address"
         if found.status in (400, 401, 403) and not found.code.isdigit():

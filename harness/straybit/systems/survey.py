@@ -115,4 +115,4 @@ def find_system(name: str) -> type[Replicated]:
     found = type(find_target(SYSTEMS.get(name, name)))
     if issubclass(found, Replicated):
         return found
-    raise ValueError(f"{name} is no subclass of Replicated; for other targets, use straybit campaign")
+    raise ValueError(f"{name} is not a subclass of Replicated; for other targets, use straybit campaign")

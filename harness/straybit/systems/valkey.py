@@ -23,6 +23,7 @@ KEY = "b"
 EPOCHS = 10
 """No trial has enough elections to reach this epoch."""
 OPTIONS = {"bind": HOST, "appendonly": "yes", "cluster-enabled": "yes", "repl-diskless-sync-delay": 0}
+ERRORS = r" # (?!Config|Fail|Manual|Start|All|Received r|Setting|Conn)"
 COPYING = ("up/command=PSYNC@", "down/reply=PSYNC@", "down/reply=REPLCONF@", "down/snapshot", "down/replicated=SELECT@")
 
 
@@ -56,9 +57,7 @@ class ValkeyCluster(Replicated):
             options |= {"cluster-announce-port": told[me], "cluster-announce-bus-port": proxies[me]}
             options |= {"cluster-announce-ip": HOST, "cluster-node-timeout": 4000, **self.settings}
             words = [word for key, value in options.items() for word in (f"--{key}", str(value))]
-            host.run(
-                me, [self.program.path, *words], errors=r" # (?!Config|Fail|Manual|Start|All|Received r|Setting|Conn)"
-            )
+            host.run(me, [self.program.path, *words], errors=ERRORS)
 
     def problems(self) -> Iterator[str]:
         """See Replicated."""

@@ -172,7 +172,7 @@ def test_a_journal_begins_with_its_run(path):
 def test_nothing_follows_the_runs_end(path):
     """A record after run-ended means that the run did not wait for one of its writers."""
     message = damaged(path, write(path, [STARTED, RunEnded(), BODY[0], RunEnded()]))
-    assert "line 3: it stands behind the run's end" in message
+    assert "line 3: it comes after the run's end" in message
 
 
 def test_a_journal_is_never_written_over(path):

@@ -40,7 +40,7 @@ from straybit.journal.records import (
 from straybit.journal.result import fold
 from straybit.outcome import Outcome
 from straybit.report import facts
-from straybit.report.history import HISTORY, happened_here
+from straybit.report.history import HISTORY, list_moments
 from straybit.report.page import FULL_LIMIT, report_html
 from straybit.report.picture import picture_of
 from straybit.report.values import change_of
@@ -152,7 +152,7 @@ def test_a_run_tells_its_own_moments():
     result = fold(
         [started("july-2008"), july_trial(0, defended=True), *samples, Alarm(name="a", culprit="lb-1", at_s=7)]
     )
-    told = [(round(m.at_s, 2), m.what) for m in happened_here(result)]
+    told = [(round(m.at_s, 2), m.what) for m in list_moments(result)]
     assert [what for _, what in told] == [
         "the flip",
         "first detection by gossip-crc",
@@ -175,7 +175,7 @@ def test_every_flip_of_a_trial_is_a_mark():
 def test_a_run_tells_who_believed_the_damage():
     """The timeline names the first server, then gives the number of servers."""
     trial = msgspec.structs.replace(july_trial(0, defended=False), believed_s={"gossip-3": 4.1, "lb-1": 4.6})
-    told = [(round(m.at_s, 2), m.what) for m in happened_here(fold([started("july-2008"), trial]))]
+    told = [(round(m.at_s, 2), m.what) for m in list_moments(fold([started("july-2008"), trial]))]
     assert told[1:] == [(0.1, "gossip-3 accepts a wrong value"), (0.6, "2 servers have accepted wrong values")]
 
 
