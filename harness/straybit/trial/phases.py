@@ -162,9 +162,8 @@ class Phases:
         """Return why the proxy could not read the messages on a link, or an empty string; it forgets removed toxics."""
         with suppress(ProxyError):  # not every proxy knows why
             proxy = self._backend.proxy.proxies().get(link)
-            for toxic in proxy.toxics if proxy is not None else ():
-                if toxic.name == name:
-                    return "; ".join(toxic.unread)
+            if proxy is not None:
+                return "; ".join(why for toxic in proxy.toxics if toxic.name == name for why in toxic.unread)
         return ""
 
     def recover(self, *, since_s: float | None = None, budget: str = "recovered") -> None:

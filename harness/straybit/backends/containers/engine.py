@@ -273,6 +273,5 @@ def _last(text: str) -> str:
 
 
 def _said(error: Exception) -> str:
-    if isinstance(error, docker.errors.APIError):
-        return " ".join(str(error.explanation or error).split())
-    return " ".join(str(error).split())
+    explanation = error.explanation if isinstance(error, docker.errors.APIError) else None
+    return " ".join(str(explanation or error).split())

@@ -63,9 +63,5 @@ class LogFollower:
                 skip = max(0, skip - len(chunk))
                 self._taken += len(fresh)
                 *lines, self._left = (self._left + fresh).split(b"\n")
-                structured = b"".join(line + b"\n" for line in lines if line.startswith(b"{"))
-                other = b"".join(line + b"\n" for line in lines if not line.startswith(b"{"))
-                if structured:
-                    log.write(structured)
-                if other:
-                    errors.write(other)
+                log.write(b"".join(line + b"\n" for line in lines if line.startswith(b"{")))
+                errors.write(b"".join(line + b"\n" for line in lines if not line.startswith(b"{")))

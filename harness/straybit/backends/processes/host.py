@@ -58,6 +58,7 @@ class ProcessHost(Processes):
         super().__init__(fork_server, folder, ports=ports, keep=keep)
         self.seed = seed
         self.folder = self.data
+        self.links = self
         self.serials = itertools.count()
         self.error_log = ErrorLog()
         self._wires: dict[str, str] = {}
@@ -140,11 +141,6 @@ class ProcessHost(Processes):
         self.start(service)
 
     # -- for trials ----------------------------------------------------------------------------------------
-
-    @property
-    def links(self) -> ProcessHost:
-        """See Backend."""
-        return self
 
     def wires(self, caller: str | None = None) -> Mapping[str, str]:
         """See Links."""

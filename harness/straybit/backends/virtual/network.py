@@ -94,9 +94,7 @@ class VirtualNetwork:
 
     def cut_off(self, process: Process) -> None:
         """Close the listeners of a killed process, and reset its connections."""
-        for port, listener in [*self.listeners.items()]:
-            if listener.context.get(PROCESS) is process:
-                del self.listeners[port]
+        self.listeners = {port: one for port, one in self.listeners.items() if one.context.get(PROCESS) is not process}
         for connection in [*self.connections]:
             if any(end.context.get(PROCESS) is process for end in (connection.near, connection.far)):
                 connection.reset()

@@ -28,8 +28,6 @@ RESTART_S = 20.0
 ENDING = 2
 """Containers to stop at a time. Engine 20.10 may deadlock if many leave a network at once (moby 46661)."""
 _PROXIES = (FRONT, BACK)
-_ENDINGS = {True: ("log", "log"), False: ("ndjson", "err")}
-"""File extensions for JSON lines and for other output, of proxies (True) and of nodes (False)."""
 
 
 class ClusterContainers(Containers):
@@ -70,7 +68,8 @@ class ClusterContainers(Containers):
         self.on_exit = on_exit
         self.watch()
         for name, id in self._containers.items():
-            log, errors = (self.home / "logs" / f"{name}.{end}" for end in _ENDINGS[name in _PROXIES])
+            extensions = ("log", "log") if name in _PROXIES else ("ndjson", "err")
+            log, errors = (self.home / "logs" / f"{name}.{extension}" for extension in extensions)
             self._followers[name] = LogFollower(self._engine, id, log, errors)
             self._follow_log(name)
 

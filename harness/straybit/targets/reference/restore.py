@@ -79,11 +79,10 @@ def restore(
         raise ValueError(f"unknown recovery {recovery!r}; choose from {', '.join(get_args(Recovery))}")
     log = _Stages(cluster.clock, budget_s, on_stage)
     try:
-        match recovery:
-            case "rolling":
-                _rolling(cluster, log)
-            case "staged":
-                _staged(cluster, log, batch, keep_state)
+        if recovery == "rolling":
+            _restart_in_turn(cluster, log)
+        elif recovery == "staged":
+            _restore_in_stages(cluster, log, batch, keep_state)
     except RestoreError as error:
         error.stages = tuple(log.stages)
         raise
@@ -129,7 +128,7 @@ class _Stages:
             raise RestoreError(f"{what}: {'; '.join(list(found.values())[:3])}", tuple(found))
 
 
-def _rolling(cluster: Cluster, log: _Stages) -> None:
+def _restart_in_turn(cluster: Cluster, log: _Stages) -> None:
     """Restart one server after another, until the budget runs out.
 
     A server's storage node and gossip node restart together, as on a real server.
@@ -156,7 +155,7 @@ def _restart(cluster: Cluster, names: list[str]) -> str:
     return ""
 
 
-def _staged(cluster: Cluster, log: _Stages, batch: int, keep_state: Collection[str]) -> None:
+def _restore_in_stages(cluster: Cluster, log: _Stages, batch: int, keep_state: Collection[str]) -> None:
     resumed: list[str] = []
 
     def perform(step: RestoreStep) -> str:

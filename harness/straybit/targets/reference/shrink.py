@@ -50,10 +50,7 @@ def shrink(spec: TrialSpec, play: Callable[[TrialSpec], Trial]) -> Shrunk:
 def _candidates(spec: TrialSpec) -> Iterator[TrialSpec]:
     """Yield smaller trials, the largest reduction first."""
     setup = spec.setup
-    for nodes in range(2, setup.nodes):
-        renamed = _rename_members(spec, nodes)
-        if renamed is not None:
-            yield renamed
+    yield from _smaller_clusters(spec)
     single = [(flip,) for flip in spec.flips] if len(spec.flips) > 1 else []
     for flips in (*single, *_smaller_aims(spec)):
         yield msgspec.structs.replace(spec, flips=flips)
@@ -67,8 +64,8 @@ def _replace_setup(spec: TrialSpec, **changes: object) -> TrialSpec:
     return msgspec.structs.replace(spec, setup=msgspec.structs.replace(spec.setup, **changes))
 
 
-def _rename_members(spec: TrialSpec, nodes: int) -> TrialSpec | None:
-    """Return the same flips on `nodes` members, with the members renamed; None if the flips name more members."""
+def _smaller_clusters(spec: TrialSpec) -> Iterator[TrialSpec]:
+    """Yield the same flips on fewer members, the fewest first. The members that they name are numbered from 1."""
     flips = spec.parsed()
     names: dict[str, str] = {}
     for flip in flips:
@@ -76,10 +73,9 @@ def _rename_members(spec: TrialSpec, nodes: int) -> TrialSpec | None:
         for name in (flip.link.caller, flip.link.callee, owner):
             if name.startswith(_MEMBER) and name not in names:
                 names[name] = f"{_MEMBER}{len(names) + 1}"
-    if len(names) > nodes:
-        return None
-    renamed = tuple(str(_rename_flip(flip, names)) for flip in flips)
-    return _replace_setup(msgspec.structs.replace(spec, flips=renamed), nodes=nodes)
+    for nodes in range(max(2, len(names)), spec.setup.nodes):
+        renamed = tuple(str(_rename_flip(flip, names)) for flip in flips)
+        yield _replace_setup(msgspec.structs.replace(spec, flips=renamed), nodes=nodes)
 
 
 def _rename_flip(flip: Flip, names: dict[str, str]) -> Flip:
