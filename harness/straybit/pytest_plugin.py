@@ -311,14 +311,14 @@ def _get_system(systems: Clusters, target: Target | Compose | str | Path, name: 
     """Return the running system of a target. If it cannot start, fail the test with a one-line message."""
     from straybit.backends import BackendError  # noqa: PLC0415 - as above
     from straybit.targets.compose.target import Compose  # noqa: PLC0415 - as above
-    from straybit.targets.start import reusable  # noqa: PLC0415 - as above
+    from straybit.targets.start import start_reusable  # noqa: PLC0415 - as above
     from straybit.trial.errors import TargetError  # noqa: PLC0415 - as above
 
     found = Compose(target) if isinstance(target, str | Path) else target
     # a target exists for as long as its system runs, so no other one can have its id
     key = found if isinstance(found, Compose) else id(found)
     try:
-        return systems.get((key, seed), lambda: reusable(found, name=name, seed=seed)).system
+        return systems.get((key, seed), lambda: start_reusable(found, name=name, seed=seed)).system
     except (BackendError, TargetError) as error:
         why = f"straybit_target: {error}"
     pytest.fail(why, pytrace=False)

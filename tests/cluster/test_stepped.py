@@ -3,7 +3,7 @@
 import pytest
 
 from straybit.campaign.spec import Aimed, Setup, TrialSpec
-from straybit.targets.reference.agreement import agreement, chosen
+from straybit.targets.reference.agreement import agreement, choose_trials
 from straybit.targets.reference.campaigns import ATTEMPTS, Player
 from straybit.targets.reference.stepped.on_cluster import ClusterMembers
 from straybit.targets.reference.stepped.record import record_message
@@ -39,7 +39,7 @@ def test_the_message_is_the_one_that_was_recorded(player):
 @pytest.mark.timeout(600)  # in containers, on a busy machine
 def test_flips_end_as_in_the_simulator(player):
     """OneWay undefended, stratified by field: every one of them."""
-    specs = chosen(AGREED, nodes=3, seed=5)
+    specs = choose_trials(AGREED, nodes=3, seed=5)
     played = {"sim": {}, "process": {}}
     for spec in specs:
         for backend, trials in played.items():

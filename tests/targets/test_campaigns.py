@@ -15,7 +15,7 @@ from straybit.campaign.spec import Aimed, Setup, TrialSpec
 from straybit.cli import main
 from straybit.targets.campaigns import TargetPlayer, record_message
 from straybit.targets.reference.campaigns import Player
-from straybit.targets.start import find_target, reusable, start_target
+from straybit.targets.start import find_target, start_reusable, start_target
 
 pytestmark = pytest.mark.usefixtures("short_waits")
 
@@ -112,7 +112,8 @@ def test_late_damage_is_blamed_on_the_flip_that_did_it(monkeypatch):
     """
     started = []
     monkeypatch.setattr(
-        "straybit.targets.campaigns.reusable", lambda *target, **how: started.append(how) or reusable(*target, **how)
+        "straybit.targets.campaigns.start_reusable",
+        lambda *target, **how: started.append(how) or start_reusable(*target, **how),
     )
 
     def spec(number, bit):

@@ -15,7 +15,7 @@ from straybit.backends.clock import LIVE
 from straybit.target import Answer, System
 from straybit.targets.command import Command
 from straybit.targets.pool import Pool
-from straybit.targets.start import find_target, reusable, start_target
+from straybit.targets.start import find_target, start_reusable, start_target
 from straybit.trial import guard
 from straybit.trial.errors import TargetError
 
@@ -215,7 +215,7 @@ def test_a_system_is_used_again_unless_something_is_wrong_with_it():
     with closing(Pool()) as pool:
 
         def system():
-            return pool.get("shop", lambda: reusable(target)).system
+            return pool.get("shop", lambda: start_reusable(target)).system
 
         first = system().backend
         assert system().backend is first

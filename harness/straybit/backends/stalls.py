@@ -22,7 +22,7 @@ SPARE = 0.05
 FULL_S = 3.0
 
 
-def stalled_for(seconds: float) -> str:
+def describe_stall(seconds: float) -> str:
     """Return the reason for a stall of this length, in words."""
     return f"the machine stalled for {seconds:.2f} s, as long as a timeout"
 
@@ -67,7 +67,7 @@ class HostWatch(WatchAttributes):
     def excuse(self) -> str:
         """Why the machine may have caused a delay, in words; empty if it cannot have."""
         if self.late_s > self.stall_s:
-            return stalled_for(self.late_s)
+            return describe_stall(self.late_s)
         return f"other programs took {self.taken:.0%} of the processors" if self.taken > TAKEN else ""
 
     @property

@@ -10,7 +10,7 @@ from typing import Any
 
 from straybit.journal.file import JOURNAL, Journal
 from straybit.journal.head import command_line, describe_run
-from straybit.scenarios.perform import on_record
+from straybit.scenarios.perform import record_errors
 
 
 @contextmanager
@@ -18,5 +18,5 @@ def record_run(folder: Path, what: str, *, now: Callable[[], float] = time.monot
     """Begin the journal in `folder`, and end it after the block. An error in the block is recorded under `what`."""
     with Journal(folder / JOURNAL, clock=now) as journal:
         journal.write(describe_run(command=command_line(), id=folder.name, **head))
-        with on_record(journal, what):
+        with record_errors(journal, what):
             yield journal

@@ -19,7 +19,7 @@ from straybit.cli._screen import busy
 from straybit.journal.file import JOURNAL, Journal
 from straybit.journal.head import command_line, describe_run, run_id
 from straybit.journal.records import RunEnded, Trial
-from straybit.targets.reference.agreement import Agreement, agreement, chosen
+from straybit.targets.reference.agreement import Agreement, agreement, choose_trials
 from straybit.targets.reference.backends import BACKENDS
 from straybit.targets.reference.settings import defences_word, describe_cluster
 from straybit_nodes.topology import Topology
@@ -69,7 +69,7 @@ def command(
     """
     folder = fresh_folder(out, run_id("agree", seed, *backends))
     with one_line(), busy(f"trying {size} flips on {', '.join(backends)}"):
-        specs = chosen(size, nodes=nodes, seed=seed, served="sim" not in backends)
+        specs = choose_trials(size, nodes=nodes, seed=seed, served="sim" not in backends)
         played: dict[str, dict[str, Trial]] = {}
         for name, backend in _name_passes((*backends, *backends[-1:] * (times - 1))):
             with closing(open_executor(lanes)) as executor:

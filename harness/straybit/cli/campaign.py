@@ -28,7 +28,7 @@ from straybit.report.map_words import map_text
 from straybit.targets.campaigns import TargetPlayer
 from straybit.targets.campaigns import record_message as record_on_target
 from straybit.targets.compose.target import Compose
-from straybit.targets.reference.settings import defences_word, defended
+from straybit.targets.reference.settings import defences_word, describe_defences
 from straybit.targets.reference.stepped.record import record_message
 from straybit.targets.start import find_target
 
@@ -122,7 +122,7 @@ def command(
             if store.done < len(store.plan.flips) and not rebuild:
                 play_golden_runs(store.plan, executor, store.backend)
             ended = conduct(store, folder, executor, stop=stop, command=command_line(), progress=progress)
-        words = defended(store.plan.setup.defences)
+        words = describe_defences(store.plan.setup.defences)
         found = draw_map(store.plan, store.trials(), backend=store.backend, defended=words)
         page = write_map(found, folder)
     if as_json:

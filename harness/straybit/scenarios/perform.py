@@ -77,7 +77,7 @@ def perform(
         with journal:
             for record in (head, *before):
                 journal.write(record)
-            with on_record(journal, scenario.name), ExitStack() as stack:
+            with record_errors(journal, scenario.name), ExitStack() as stack:
                 with journal.phase("start"):
                     progress("starting the cluster")
                     cluster = backend.start(
@@ -149,7 +149,7 @@ def _set_aside(folder: Path, existing: set[Path], name: str) -> None:
 
 
 @contextmanager
-def on_record(journal: Journal, what: str) -> Iterator[None]:
+def record_errors(journal: Journal, what: str) -> Iterator[None]:
     """Record errors of the block in the journal, and suppress them.
 
     Interruptions are raised again, and so are errors from stopping the cluster after one.

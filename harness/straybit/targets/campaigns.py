@@ -16,7 +16,7 @@ from straybit.journal.records import TrialKind
 from straybit.outcome import DANGEROUS, Outcome
 from straybit.target import System
 from straybit.targets.pool import Pool
-from straybit.targets.start import CLEAN, find_target, reusable
+from straybit.targets.start import CLEAN, find_target, start_reusable
 from straybit.trial.errors import TargetError
 from straybit.trial.flips import check_link
 from straybit.trial.trial import Trial
@@ -54,7 +54,7 @@ class TargetPlayer:
         key = (name, seed)
         if len(self._played) >= USES_MAX:
             self._pool.forget(key)
-        system = self._pool.get(key, lambda: reusable(find_target(name), name=name, seed=seed)).system
+        system = self._pool.get(key, lambda: start_reusable(find_target(name), name=name, seed=seed)).system
         if system is not self._system:
             self._system, self._played = system, []
         return system

@@ -19,7 +19,7 @@ from straybit.targets.compose.system import ComposeSystem
 from straybit.targets.compose.target import Compose, start_compose
 from straybit.trial.errors import TargetError
 from straybit.trial.evidence import damage_in
-from straybit.trial.guard import Guard, guarded
+from straybit.trial.guard import Guard, call_guarded
 from straybit.trial.spread import Spread
 from straybit.trial.steady import await_nothing_wrong
 from straybit.trial.trials import Trials
@@ -77,7 +77,7 @@ def start_target(
         closing(ForkServer(["straybit.backends.processes.programs"])) as fork_server,
         closing(ProcessHost(fork_server, folder, seed=seed, wires=wires)) as host,
     ):
-        system = guarded(owner, "start", lambda: target.start(host), START_S)
+        system = call_guarded(owner, "start", lambda: target.start(host), START_S)
         if not isinstance(system, System):
             raise TargetError(f"{owner}.start returned {system!r}; return a straybit.target.System")
         system.backend, system.found_as, system.trials = host, name, Trials(system)
@@ -86,9 +86,9 @@ def start_target(
             yield system
         except BaseException:
             with suppress(TargetError):  # the first error is more useful
-                guarded(owner, "close", system.close)
+                call_guarded(owner, "close", system.close)
             raise
-        guarded(owner, "close", system.close)
+        call_guarded(owner, "close", system.close)
 
 
 def _await_steady(owner: str, asked: Guard, host: ProcessHost) -> None:
@@ -140,7 +140,7 @@ def _went_through(record: Trial) -> bool:
 
 
 @contextmanager
-def reusable(target: Target | Compose, *, name: str = "", seed: int = 0) -> Iterator[ReusableSystem]:
+def start_reusable(target: Target | Compose, *, name: str = "", seed: int = 0) -> Iterator[ReusableSystem]:
     """Start `target` as `start_target` does, for a `Pool`. Raises TargetError and BackendError."""
     with start_target(target, name=name, seed=seed) as system:
         yield ReusableSystem(system)

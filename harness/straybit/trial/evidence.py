@@ -101,7 +101,7 @@ class Collector:
 
     def drive(self, link: str) -> None:
         """Send a little traffic over `link` and keep what its clients got."""
-        self.answers += (self._stamped(answer, link) for answer in self._system.drive(link))
+        self.answers += (self._stamp(answer, link) for answer in self._system.drive(link))
 
     def read_again(self) -> tuple[Answer, ...]:
         """Read again what was written, and return the answers that show damage.
@@ -109,7 +109,7 @@ class Collector:
         Damage that was already found after an earlier trial is ignored, unless this trial used the same resource.
         """
         written = {answer.about for answer in self.answers}.union(*map(names_of, self.receipts))
-        found = [self._stamped(answer, "") for answer in self._system.reread()]
+        found = [self._stamp(answer, "") for answer in self._system.reread()]
         self._old = tuple(a for a in found if (a.request, damage_in(a)) in self._before and a.about not in written)
         self.is_doubtful = not all(self._before[answer.request, damage_in(answer)] for answer in self._old)
         new = tuple(answer for answer in found if answer not in self._old)
@@ -133,7 +133,7 @@ class Collector:
         sent = min((r.sent for r in self.receipts if r.sent is not None), default=math.inf)
         return [answer for answer in (*self.answers, *self.reread) if (answer.at or 0.0) >= sent]
 
-    def _stamped(self, answer: Answer, link: str) -> Answer:
+    def _stamp(self, answer: Answer, link: str) -> Answer:
         at = self._backend.clock.now() if answer.at is None else answer.at
         return msgspec.structs.replace(answer, at=at, link=answer.link or link)
 
@@ -143,7 +143,7 @@ class Collector:
         """Fetch the receipts of this trial from the proxy. Raises ProxyError."""
         found = [r for link in self.links for r in self._backend.proxy.receipts(link)]
         mine = sorted((r for r in found if r.toxic in self._toxics), key=lambda r: r.seq)
-        self.receipts = tuple(map(self._acknowledged, mine))
+        self.receipts = tuple(map(self._drop_front_ack, mine))
         self.spread.add_receivers(map(receiver_of, mine))
         if not self.delivered:
             self.all_felt()
@@ -151,7 +151,7 @@ class Collector:
                 msgspec.structs.replace(r, delivered=r.delivered or self.felt.get(r.seq)) for r in self.receipts
             )
 
-    def _acknowledged(self, receipt: Receipt) -> Receipt:
+    def _drop_front_ack(self, receipt: Receipt) -> Receipt:
         """Drop an acknowledgement by another proxy in front of the caller: it does not prove delivery to the caller.
 
         A receiver that closes the connection at once may not acknowledge a message that it did read.
@@ -175,7 +175,7 @@ class Collector:
     def all_felt(self) -> bool:
         """Ask the receivers whether they read the changed message, and return whether all of them did."""
         deaf = {receiver_of(r) for r in self.receipts if r.seq not in self._whole and not self._feel(r)}
-        notices = self._attributed()
+        notices = self._match_notices()
         for receipt in self.receipts:
             named = [n.at for n in notices[receipt.seq] if n.service == receiver_of(receipt)]
             if named and receipt.seq not in self.felt:
@@ -206,7 +206,7 @@ class Collector:
 
     def detections(self) -> tuple[Detection, ...]:
         """Return everyone who noticed a flipped message, in order of time; `at_s` is monotonic."""
-        found = {notice for notices in self._attributed().values() for notice in notices}
+        found = {notice for notices in self._match_notices().values() for notice in notices}
         return tuple(
             Detection(by=n.by, service=n.service, at_s=n.at, detail=n.about)
             for n in sorted(found, key=lambda n: (n.at, n.service, n.by))
@@ -214,20 +214,20 @@ class Collector:
 
     def noticed_after(self, by: str | None = None) -> tuple[float | None, ...]:
         """Return, for each receipt, the seconds until `by` (default: any defence) noticed it; None if it did not."""
-        notices = self._attributed()
+        notices = self._match_notices()
         times = [[n.at for n in notices[r.seq] if by in (None, n.by)] for r in self.receipts]
         return tuple(min(at) - (r.sent or 0.0) if at else None for r, at in zip(self.receipts, times, strict=True))
 
     def unattributed(self) -> tuple[str, ...]:
         """Return a line for everything that was reported during the trial and that no flip of it explains."""
         notices, known = self._all_notices()
-        counted = {notice for found in self._attributed().values() for notice in found}
+        counted = {notice for found in self._match_notices().values() for notice in found}
         others = known.difference(*map(names_of, self.receipts))
         left = (notice for notice in notices if notice not in counted and notice.about not in others)
         noticed = (f"{n.by} at {n.service} noticed something{f' about {n.about}' if n.about else ''}" for n in left)
         return (*noticed, *(f"{a.request} {damage_in(a)}, as after an earlier trial" for a in self._old))
 
-    def _attributed(self) -> dict[int, list[Notice]]:
+    def _match_notices(self) -> dict[int, list[Notice]]:
         names = {receipt.seq: names_of(receipt) for receipt in self.receipts}
         notices, known = self._all_notices()
         return attribute(names, self.receipts, notices, known=known, whole=self._whole)

@@ -25,7 +25,7 @@ ENDED_S = 1.0
 _BUSY: WeakSet[System] = WeakSet()
 
 
-def guarded(owner: str, method: str, call: Callable[[], T], limit_s: float = 0.0) -> T:
+def call_guarded(owner: str, method: str, call: Callable[[], T], limit_s: float = 0.0) -> T:
     """Return the result of `call`. Raises TargetError if it raises or takes over `limit_s` (default `LIMIT_S`)."""
     limit_s = limit_s or LIMIT_S
     answers: list[T] = []
@@ -109,11 +109,11 @@ class Guard(System):
 
     def felt(self, receipt: Receipt) -> float | None:
         """See System."""
-        return guarded(self._name, "felt", lambda: self._system.felt(receipt))
+        return call_guarded(self._name, "felt", lambda: self._system.felt(receipt))
 
     def came(self, link: str) -> str:
         """See System."""
-        return guarded(self._name, "came", lambda: self._system.came(link))
+        return call_guarded(self._name, "came", lambda: self._system.came(link))
 
     def lost(self) -> Iterable[str]:
         """See System."""
@@ -144,9 +144,9 @@ class Guard(System):
             return otherwise
 
     def _steps(self, method: str, call: Callable[[], Iterator[Step]]) -> Iterator[Step]:
-        steps = iter(guarded(self._name, method, call))
+        steps = iter(call_guarded(self._name, method, call))
         end = object()
-        while (step := guarded(self._name, method, lambda: next(steps, end))) is not end:
+        while (step := call_guarded(self._name, method, lambda: next(steps, end))) is not end:
             yield step  # type: ignore[misc]  # `end` is never yielded
 
     def _all(self, method: str, kind: type[T], call: Callable[[], Iterable[T]]) -> list[T]:
@@ -154,13 +154,13 @@ class Guard(System):
             found = call()
             return found if isinstance(found, str) or not isinstance(found, Iterable) else [*found]
 
-        found = guarded(self._name, method, ask)
+        found = call_guarded(self._name, method, ask)
         if isinstance(found, list) and all(isinstance(one, kind) for one in found):
             return found
         raise TargetError(f"{self._name}.{method} returned {found!r}; return a list of {kind.__name__}")
 
     def _state(self, call: Callable[[], State]) -> State:
-        state = guarded(self._name, "state", call)
+        state = call_guarded(self._name, "state", call)
         if not isinstance(state, Mapping) or any(not isinstance(one, Mapping | None) for one in state.values()):
             raise TargetError(f"{self._name}.state returned {state!r}; return {{service: {{fact: value}}}}")
         return deepcopy(state)  # a system may reuse the same dictionary and change its values

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 
-from straybit.backends.stalls import stalled_for
+from straybit.backends.stalls import describe_stall
 from straybit.journal import records
 from straybit.released.clusters import accepts_cluster
 from straybit.target import QUIET_S, Answer, System
@@ -256,7 +256,7 @@ class Phases:
         if sticky is not None:
             self._course.sticky = sticky
         self._seen.end()
-        if why := self._invalid():
+        if why := self._why_invalid():
             self.doubt(why, host=bool(self._blame_host()))
         self.record = make_record(self.id, self.flips, self._course, self._seen)
         self._watching.close()
@@ -300,7 +300,7 @@ class Phases:
 
     # -- what makes it INVALID -----------------------------------------------------------------------------
 
-    def _invalid(self) -> str:
+    def _why_invalid(self) -> str:
         """Return why this trial proves nothing, or an empty string if it is valid."""
         return next(self._flaws(), "")
 
@@ -344,7 +344,7 @@ class Phases:
         if self._host.late_s > QUIET_S:
             unseen = "in which a wrong value could come and go unseen"
             doubt = "which may have caused the damage" if self._is_damaged else unseen
-            return f"{stalled_for(self._host.late_s)}, {doubt}"
+            return f"{describe_stall(self._host.late_s)}, {doubt}"
         is_late = (course.recovered_s or 0.0) > self.budgets[course.recovery]
         is_slow = is_late or (bool(course.hung or (course.missing and not course.away)) and not course.sticky)
         excuse = self._excuse(came=is_late) if is_slow else ""

@@ -63,7 +63,7 @@ class Trial(Phases):
 
     def finish(self, *, sticky: bool | None = None) -> records.Trial:
         """See Phases; the record also has the expected outcome."""
-        self.record = self._expecting(super().finish(sticky=sticky))
+        self.record = self._add_expected(super().finish(sticky=sticky))
         return self.record
 
     # -- expectations, for tests ---------------------------------------------------------------------------
@@ -83,10 +83,10 @@ class Trial(Phases):
         if None in took:
             others = ", ".join(sorted({d.by for d in self._seen.detections()})) or "nobody"
             named = f"{by} did not notice within {within_s:g} s; {others} did"
-            self._late(named if by else f"nobody noticed a flipped message within {within_s:g} s", came=False)
+            self._fail_late(named if by else f"nobody noticed a flipped message within {within_s:g} s", came=False)
         worst_s = max(seconds for seconds in took if seconds is not None)
         if worst_s > within_s:
-            self._late(f"{by or 'it was'} noticed after {worst_s:.2f} s, later than {within_s:g} s", came=True)
+            self._fail_late(f"{by or 'it was'} noticed after {worst_s:.2f} s, later than {within_s:g} s", came=True)
 
     def expect_contained(self) -> None:
         """Check that only the receiver ever held a wrong value, and that no client received one.
@@ -94,7 +94,7 @@ class Trial(Phases):
         Raises TrialFailed if others did, and names them; also if there was damage while a service was down or silent.
         Raises InvalidTrial if the system has no `state` to compare.
         """
-        record = self._ended()
+        record = self._require_ended()
         if record.reached:
             self._fail(f"the damage spread to {', '.join(record.reached)}: {record.why}")
         if not self._seen.spread.golden:
@@ -106,14 +106,14 @@ class Trial(Phases):
 
     def expect_recovered(self, *, within_s: float) -> None:
         """Check that the system was steady within `within_s` seconds of removing the fault. Raises TrialFailed."""
-        self._ended()
+        self._require_ended()
         took_s = self._course.recovered_s
         if took_s is None or took_s > within_s:
             missing = "; ".join(self._course.missing[:3])
             while_s = f" for {self._system.steady_s:g} s" if self._system.steady_s else ""
             seen = f"never steady again{while_s} ({missing})"
             seen = seen if took_s is None else f"steady again after {took_s:.2f} s"
-            self._late(f"{seen}, expected within {within_s:g} s", came=took_s is not None)
+            self._fail_late(f"{seen}, expected within {within_s:g} s", came=took_s is not None)
 
     def expect_outcome(self, *outcomes: Outcome | str) -> None:
         """Check that the trial has one of these outcomes.
@@ -129,10 +129,10 @@ class Trial(Phases):
         self._expected = frozenset(map(Outcome, outcomes))
         if self.record is not None:
             (self._unnamed() or {}).pop(self, None)
-            self.record = self._expecting(self.record)
+            self.record = self._add_expected(self.record)
             self._check_outcome(self.record)
 
-    def _expecting(self, record: records.Trial) -> records.Trial:
+    def _add_expected(self, record: records.Trial) -> records.Trial:
         """Return the record with `expected` set: to its own outcome if the test named that, else to a named one."""
         if not self._expected:
             return record
@@ -165,17 +165,17 @@ class Trial(Phases):
             hint += f"\nAn earlier flip in the same system may be the cause: nobody noticed {self._seen.suspects[-1]}."
         self._fail(f"{subject} {did(record.outcome, len(self.flips))} ({record.outcome}).\n{record.why}\n{hint}")
 
-    def _ended(self) -> records.Trial:
+    def _require_ended(self) -> records.Trial:
         if self.record is None:
             self._fail("this is only known after the trial: call it after the `with` block")
         self._require_valid()
         return self.record
 
     def _require_valid(self) -> None:
-        if why := self._invalid():
+        if why := self._why_invalid():
             raise InvalidTrial(self._say(f"INVALID: {why}"), self._course.replay)
 
-    def _late(self, text: str, *, came: bool) -> None:
+    def _fail_late(self, text: str, *, came: bool) -> None:
         """Raise TrialFailed, or InvalidTrial if the host may have caused the delay; see `_excuse` for `came`."""
         if excuse := self._excuse(came=came):
             raise InvalidTrial(self._say(f"INVALID: {excuse}; {text}"), self._course.replay)

@@ -152,7 +152,7 @@ class Load:
         for number in itertools.count():
             if self._stop.wait(max(0.0, due - self._clock.now())):
                 return
-            if self._began(region, number):
+            if self._begin(region, number):
                 self._clients.submit(partial(self._perform, region, number))
             due += 1 / self._rates[region]
 
@@ -160,9 +160,9 @@ class Load:
         ok = False
         with suppress(Exception):  # a request that raises has failed, and the others continue
             ok = self._request(region, number)
-        self._ended(region, number, ok)
+        self._end(region, number, ok)
 
-    def _began(self, region: str, number: int) -> bool:
+    def _begin(self, region: str, number: int) -> bool:
         """Count a request, and return whether there is a client for it."""
         at_s = self._now()
         with self._lock:
@@ -173,7 +173,7 @@ class Load:
                 self._samples.append(RequestResult(region, at_s, ok=False))
         return begins
 
-    def _ended(self, region: str, number: int, ok: bool) -> None:
+    def _end(self, region: str, number: int, ok: bool) -> None:
         with self._lock:
             self._samples.append(RequestResult(region, self._under_way.pop((region, number)), ok))
 

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from straybit.backends.stalls import stalled_for
+from straybit.backends.stalls import describe_stall
 from straybit.cli import demo, main
 from straybit.journal.file import Journal, read_journal
 from straybit.journal.head import describe_run
@@ -81,12 +81,12 @@ def test_four_good_runs_are_green(play, tmp_path):
 
 def test_a_run_in_which_the_host_stood_still_is_played_again(play, tmp_path):
     """The repeated attempt is kept in its own folder and reported in one line; the last attempt decides."""
-    tries = iter([(Trial(id="t9", outcome=Outcome.INVALID, why=stalled_for(0.41), host=True),)])
+    tries = iter([(Trial(id="t9", outcome=Outcome.INVALID, why=describe_stall(0.41), host=True),)])
     code, result, said = play({"july-2008-none": lambda: next(tries, ())})
     assert (code, result["verdict"]) == (0, "met"), result
     kept = tmp_path / "out" / "july-2008-none" / "try-1"
     assert (
-        f"july-2008: no verdict, {stalled_for(0.41)}; repeated at half speed; that attempt is kept in {kept}"
+        f"july-2008: no verdict, {describe_stall(0.41)}; repeated at half speed; that attempt is kept in {kept}"
         in said.out
     )
     assert [trial.id for trial in load_result(kept).trials] == ["t9"]

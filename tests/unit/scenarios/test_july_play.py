@@ -26,8 +26,8 @@ class Told(Load):
         for region, (share, rate) in regions.items():
             for number in range(int(rate * now_s)):
                 self._now = lambda at_s=number / rate: at_s
-                self._began(region, number)
-                self._ended(region, number, number % 100 >= 100 * (1 - share))
+                self._begin(region, number)
+                self._end(region, number, number % 100 >= 100 * (1 - share))
         self._now = lambda: now_s
 
     def __enter__(self):

@@ -7,7 +7,7 @@ import pytest
 from straybit.campaign.spec import Setup, TrialSpec
 from straybit.journal.records import Trial
 from straybit.outcome import Outcome
-from straybit.targets.reference.agreement import MIX, SERVED_MIX, agreement, chosen
+from straybit.targets.reference.agreement import MIX, SERVED_MIX, agreement, choose_trials
 from straybit.targets.reference.campaigns import SERVED, is_served
 from straybit.trial.flips import check_flip
 from straybit_nodes.defences import GROUPS
@@ -15,7 +15,7 @@ from straybit_nodes.defences import GROUPS
 
 def test_half_are_in_requests_and_half_undefended():
     """With storage, half of the flips are in requests, half are undefended, and all are valid and evenly spread."""
-    specs = chosen(200, nodes=4, seed=1, served=True)
+    specs = choose_trials(200, nodes=4, seed=1, served=True)
     assert {spec.setup.nodes for spec in specs} == {4}
     assert len({spec.id for spec in specs}) == len(specs) == 200
     served = [spec for spec in specs if is_served(spec)]
@@ -31,7 +31,7 @@ def test_half_are_in_requests_and_half_undefended():
 
 def test_without_storage_all_are_gossip():
     """Without storage all flips are in gossip, and none is a control, which would always agree."""
-    specs = chosen(50, nodes=3, seed=1)
+    specs = choose_trials(50, nodes=3, seed=1)
     assert not any(map(is_served, specs))
     assert not any(flip.control for spec in specs for flip in spec.parsed())
 
@@ -39,7 +39,7 @@ def test_without_storage_all_are_gossip():
 def test_flips_that_face_checksums_are_mostly_repaired():
     """Most defended flips are repaired, since checksums would detect all of them; undefended flips never are."""
     repaired = {name: [] for name in ("none", "2008", "all")}
-    for spec in chosen(20, nodes=3, seed=1):
+    for spec in choose_trials(20, nodes=3, seed=1):
         name = next(name for name in repaired if GROUPS[name] == set(spec.setup.defences))
         repaired[name].append(spec.flips[0].endswith("/repair"))
     assert [set(found) for found in repaired.values()] == [{False}, {False, True}, {True}]
@@ -48,23 +48,23 @@ def test_flips_that_face_checksums_are_mostly_repaired():
 
 def test_an_unknown_link_is_not_served():
     """A flip on an unknown link does not count as served; the stage reports it when it is played."""
-    (spec, *_) = chosen(50, nodes=3, seed=1)
+    (spec, *_) = choose_trials(50, nodes=3, seed=1)
     assert not is_served(type(spec)(id="x", flips=("1/lb-9:storage-1/up/request/0/body/1",)))
 
 
 def test_seeds_draw_other_bits():
     """The same seed draws the same bits, and another seed draws different ones."""
-    assert chosen(40, nodes=3, seed=1, served=True) == chosen(40, nodes=3, seed=1, served=True)
-    other = chosen(40, nodes=3, seed=2, served=True)
-    assert chosen(40, nodes=3, seed=1, served=True) != other
+    assert choose_trials(40, nodes=3, seed=1, served=True) == choose_trials(40, nodes=3, seed=1, served=True)
+    other = choose_trials(40, nodes=3, seed=2, served=True)
+    assert choose_trials(40, nodes=3, seed=1, served=True) != other
     assert {spec.setup.seed for spec in other} == {2}
 
 
 def test_too_few_are_refused():
     """A sample that leaves a group out says so; one flip for each group is enough."""
-    assert len(chosen(len(MIX), nodes=3, seed=1)) >= len(MIX)
+    assert len(choose_trials(len(MIX), nodes=3, seed=1)) >= len(MIX)
     with pytest.raises(ValueError, match="cannot cover"):
-        chosen(10, nodes=3, seed=1, served=True)
+        choose_trials(10, nodes=3, seed=1, served=True)
 
 
 def test_the_groups_are_all_there_is():

@@ -152,9 +152,9 @@ def shops(monkeypatch):
         shop.is_running = False
 
     monkeypatch.setattr("straybit.targets.campaigns.find_target", lambda _: Shop)
-    monkeypatch.setattr("straybit.targets.campaigns.reusable", start)
+    monkeypatch.setattr("straybit.targets.campaigns.start_reusable", start)
     monkeypatch.setattr("straybit.trial.phases.PROBES", 1)
-    monkeypatch.setattr("straybit.trial.guard.guarded", lambda owner, method, call: call())  # threads are slow
+    monkeypatch.setattr("straybit.trial.guard.call_guarded", lambda owner, method, call: call())  # threads are slow
     return shops
 
 

@@ -12,8 +12,8 @@ from straybit.campaign.spec import Aimed, NeverCameError, Setup, TrialSpec
 from straybit.journal.records import Detection, Local, Trial, TrialPhases
 from straybit.outcome import Outcome
 from straybit.target import Exit
-from straybit.targets.reference.agreement import MIX, agreement, chosen
-from straybit.targets.reference.campaigns import ATTEMPTS, Player, play_steps, retried
+from straybit.targets.reference.agreement import MIX, agreement, choose_trials
+from straybit.targets.reference.campaigns import ATTEMPTS, Player, play_steps, play_until_valid
 from straybit.targets.reference.cluster import Spec
 from straybit.targets.reference.clusters import wanted_cluster
 from straybit.targets.reference.shrink import paste, shrink
@@ -167,7 +167,7 @@ def test_flips_that_undo_each_other_prove_nothing():
 def test_a_message_that_never_came_is_invalid_and_says_what_did():
     """A flip whose message never comes is INVALID on every attempt, and the reason says what came."""
     spec = TrialSpec(id="t1", flips=("1/gossip-1:gossip-2/up/state/3/gossip-3.version/62",))
-    attempts = retried(spec, lambda _: play_steps(CoreMembers(), spec))
+    attempts = play_until_valid(spec, lambda _: play_steps(CoreMembers(), spec))
     assert [trial.outcome for trial in attempts] == [Outcome.INVALID] * ATTEMPTS
     assert not any(trial.sticky or trial.survives_restart for trial in attempts)
     assert "no message came that matches 1/gossip-1:gossip-2/up/state/3" in attempts[0].why
@@ -247,10 +247,11 @@ def test_the_replay_line_of_a_trial_without_aftershock_says_so():
 def test_a_trial_that_the_host_failed_is_played_again_at_most_twice():
     """A trial that the host failed is retried at most twice; all attempts are returned, and the last counts."""
     spec = TrialSpec(id="t1", flips=(STATE + "gossip-3.version/62",))
-    attempts = retried(spec, lambda number: play_steps(Failing() if number < 2 else CoreMembers(), spec))
+    attempts = play_until_valid(spec, lambda number: play_steps(Failing() if number < 2 else CoreMembers(), spec))
     assert [str(trial.outcome) for trial in attempts] == ["INVALID", "INVALID", "SPREAD"]
     assert (attempts[0].why, attempts[0].flips) == ("the host failed: out of memory", spec.flips)
-    assert [str(trial.outcome) for trial in retried(spec, lambda _: play_steps(Failing(), spec))] == ["INVALID"] * 3
+    attempts = play_until_valid(spec, lambda _: play_steps(Failing(), spec))
+    assert [str(trial.outcome) for trial in attempts] == ["INVALID"] * 3
 
 
 @pytest.mark.parametrize(
@@ -295,7 +296,7 @@ class Deaf(CoreMembers):
 def test_an_exchange_that_carried_nothing_is_the_hosts_failure():
     """An exchange that carried no message cannot have been stopped by the flip, so the trial is retried."""
     spec = TrialSpec(id="t1", flips=(STATE + "gossip-3.version/62",))
-    attempts = retried(spec, lambda number: play_steps(CoreMembers() if number else Deaf(), spec))
+    attempts = play_until_valid(spec, lambda number: play_steps(CoreMembers() if number else Deaf(), spec))
     assert [str(trial.outcome) for trial in attempts] == ["INVALID", "SPREAD"]
     assert attempts[0].why.endswith("what came: nothing")
 
@@ -439,12 +440,12 @@ def test_the_test_it_prints_runs_as_it_is(flip, defences, fails, pytester):
 
 def test_the_flips_of_an_agreement_are_spread_as_the_rules_ask():
     """The sample has the requested size, is half undefended, has no outcome above 60%, and is reproducible."""
-    specs = chosen(60, nodes=3, seed=0)
+    specs = choose_trials(60, nodes=3, seed=0)
     assert len(specs) == len({(spec.flips, spec.setup) for spec in specs}) == 60
     assert sum(not spec.setup.defences for spec in specs) == 30
-    assert specs == chosen(60, nodes=3, seed=0)
+    assert specs == choose_trials(60, nodes=3, seed=0)
     with pytest.raises(ValueError, match=f"cannot cover {len(MIX)} groups"):
-        chosen(3, nodes=3, seed=0)
+        choose_trials(3, nodes=3, seed=0)
     found = agreement(specs, {name: _played(specs) for name in ("sim", "again")})
     assert (found.overall.flips, found.overall.same, found.invalid) == (60, 60, 0)
     assert not found.lopsided

@@ -6,7 +6,7 @@ import pytest
 
 from straybit.target import Answer, System
 from straybit.trial.errors import TargetError
-from straybit.trial.guard import Guard, guarded
+from straybit.trial.guard import Guard, call_guarded
 
 
 class Shop(System):
@@ -41,6 +41,6 @@ def test_a_method_that_does_not_return():
     release = threading.Event()
     try:
         with pytest.raises(TargetError, match="^Shop.drive did not return within 0.001 s; put a timeout on"):
-            guarded("Shop", "drive", release.wait, limit_s=0.001)
+            call_guarded("Shop", "drive", release.wait, limit_s=0.001)
     finally:
         release.set()

@@ -83,7 +83,7 @@ class Counted(Load):
 
     def begin(self, region, number, at_s):
         self.now_s = at_s
-        return self._began(region, number)
+        return self._begin(region, number)
 
 
 def test_requests_count_by_when_they_began():
@@ -91,7 +91,7 @@ def test_requests_count_by_when_they_began():
     load = Counted()
     for number, (region, at_s, ok) in enumerate([("eu", 1.0, True), ("eu", 2.0, False), ("us", 1.5, True)]):
         load.begin(region, number, at_s)
-        load._ended(region, number, ok)
+        load._end(region, number, ok)
     assert load.success("eu", 1.0, 2.0) == Success(1, 1)
     assert load.success("eu", 1.0, 2.1) == Success(1, 2)
     assert (load.worst(1.0, 3.0), load.best(1.0, 3.0)) == (0.5, 1.0)
@@ -105,9 +105,9 @@ def test_what_is_under_way_is_not_settled():
     load.begin("us", 0, 2.0)
     load.now_s = 3.0
     assert load.settled_s() == 1.0
-    load._ended("eu", 0, ok=True)
+    load._end("eu", 0, ok=True)
     assert load.settled_s() == 2.0
-    load._ended("us", 0, ok=True)
+    load._end("us", 0, ok=True)
     assert load.settled_s() == 3.0
 
 
@@ -116,7 +116,7 @@ def test_a_request_without_a_client_is_not_sent():
     load = Counted()
     assert [load.begin("eu", number, 1.0) for number in range(5)] == [True] * 4 + [False]
     assert load.success("eu", 1.0, 2.0) == Success(0, 1)
-    load._ended("eu", 0, ok=True)
+    load._end("eu", 0, ok=True)
     assert load.begin("eu", 5, 1.5)
 
 

@@ -55,7 +55,7 @@ The messages are a write on its way to the coordinator, and the coordinator's re
 """
 
 
-def chosen(size: int, *, nodes: int, seed: int, served: bool = False) -> tuple[TrialSpec, ...]:
+def choose_trials(size: int, *, nodes: int, seed: int, served: bool = False) -> tuple[TrialSpec, ...]:
     """Return `size` flips from `MIX`, stratified by field; small samples get a few more. Ids are `a-0`, ...
 
     With `served`, half of them come from `SERVED_MIX` instead.

@@ -58,12 +58,12 @@ class Player:
         Raises FlipIdError, and BackendError for a backend that does not exist or cannot start.
         """
         if spec.setup.target:
-            tries = retried(spec, lambda _: self._on_targets.play(spec))
+            tries = play_until_valid(spec, lambda _: self._on_targets.play(spec))
             return (*tries, *self._on_targets.attribute(spec))
         if backend not in BACKENDS:
             raise BackendError(f"there is no backend {backend!r}; choose from {', '.join(BACKENDS)}")
         play = self._play_served if is_served(spec) else self._play_stepped
-        return retried(spec, lambda number: play(backend, spec, number))
+        return play_until_valid(spec, lambda number: play(backend, spec, number))
 
     def _play_stepped(self, backend: str, spec: TrialSpec, _: int) -> Record:
         setup = spec.setup
@@ -102,7 +102,7 @@ class Player:
             self.clusters.close()
 
 
-def retried(spec: TrialSpec, play: Callable[[int], Record]) -> tuple[Record, ...]:
+def play_until_valid(spec: TrialSpec, play: Callable[[int], Record]) -> tuple[Record, ...]:
     """Play a trial, and repeat it while it is INVALID, up to `ATTEMPTS` times in total.
 
     `play` gets the number of the try, counted from 0. If the host fails, the try is INVALID.

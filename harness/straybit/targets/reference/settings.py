@@ -23,7 +23,7 @@ def defences_word(names: Iterable[str]) -> str:
     return next((word for word, group in GROUPS.items() if group == wanted), ",".join(sorted(wanted)))
 
 
-def defended(names: Iterable[str]) -> str:
+def describe_defences(names: Iterable[str]) -> str:
     """Return these defences in words."""
     word = defences_word(names)
     known = {"none": "no defences", "2008": "the defences of 2008", "all": "all defences"}
@@ -42,7 +42,7 @@ def describe_cluster(topology: Topology, defences: Iterable[str]) -> dict[str, A
     )
     return {
         "defences": tuple(sorted(on)),
-        "defended": defended(on),
+        "defended": describe_defences(on),
         "off": tuple(name for name in DEFENCES if name not in on),
         "servers": sizes_of(topology),
         "services": tuple(tuple(service.name for service in services if service.kind in kinds) for kinds in together),
