@@ -98,7 +98,7 @@ def _version(engine: Engine, info: Mapping[str, Any]) -> Finding:
     speaks = engine.version().get("ApiVersion") or ""
     if not is_older(speaks, OLDEST_API):
         return Finding("docker", "engine", True, seen)
-    help_ = f"API {OLDEST_API} is the oldest that will do: install engine 20.10 or newer"
+    help_ = f"API {OLDEST_API} is the oldest that is supported: install engine 20.10 or newer"
     return Finding("docker", "engine", False, f"{seen} speaks API {speaks}", help_)
 
 

@@ -163,7 +163,7 @@ class Lives:
 
     def cause(self, name: str, status: int) -> str:
         """Return why an unexpected exit proves nothing about a flip; empty if the service has crashed."""
-        return "the harness's own, and it ended by itself" if name in self._harness else ended_from_outside(status)
+        return "it is part of straybit, and ended unexpectedly" if name in self._harness else ended_from_outside(status)
 
     def lose(self, name: str, why: str) -> None:
         """Record the loss of evidence that verdicts need, although `name` has not ended."""

@@ -190,7 +190,7 @@ def _play(scenario: Scenario, run: Run) -> None:
     finally:
         run.close()
         for exit_ in run.cluster.exits():
-            what = f"exited unasked with status {exit_.status}"
+            what = f"exited unexpectedly with status {exit_.status}"
             run.record(records.LogLine(at_s=exit_.t - run.started, service=exit_.service, what=what))
             if exit_.host:
                 run.record(records.Error(what=f"{exit_.service}: {exit_.host}", host=True))

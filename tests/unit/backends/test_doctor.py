@@ -129,7 +129,7 @@ def test_an_old_compose_plugin_is_reported_with_the_minimum_version(engine):
     """The doctor reports an old compose plugin with the same message that refuses a cluster."""
     engine(compose="2.21.0")
     told = missing()["compose plugin"]
-    assert told.startswith("the compose plugin is version 2.21.0, and 2.24 is the oldest that will do; ")
+    assert told.startswith("the compose plugin is version 2.21.0, and 2.24 is the oldest that is supported; ")
     assert told.endswith("; install the compose plugin, version 2.24 or newer")
 
 
@@ -137,7 +137,7 @@ def test_an_old_compose_plugin_is_reported_with_the_minimum_version(engine):
 def test_an_old_engine_is_reported_with_the_minimum_version(engine, api, old):
     """An engine whose API version is too old is reported with the minimum version."""
     engine(api=api)
-    help_ = "API 1.41 is the oldest that will do: install engine 20.10 or newer"
+    help_ = "API 1.41 is the oldest that is supported: install engine 20.10 or newer"
     told = {"engine": f"20.10.24 at unix:///somewhere.sock speaks API {api}; {help_}"}
     assert missing() == (told if old else {})
 

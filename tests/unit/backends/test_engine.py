@@ -116,7 +116,9 @@ def test_a_recent_compose_plugin_is_accepted(client, version):
 def test_an_old_compose_plugin_is_refused_with_both_versions(client, version):
     """An old compose plugin, which would reject our file, is refused with its version and the minimum."""
     client(does=f"echo {version}")
-    with pytest.raises(EngineError, match=f"plugin is version {version}, and 2.24 is the oldest that will do; install"):
+    with pytest.raises(
+        EngineError, match=f"plugin is version {version}, and 2.24 is the oldest that is supported; install"
+    ):
         compose_version()
 
 
@@ -304,7 +306,7 @@ def test_certificates_that_are_missing_are_one_line(config, monkeypatch):
 def test_a_context_that_is_not_there_is_one_line(config, monkeypatch):
     """An unknown context is a one-line error; there is no fallback to another engine."""
     monkeypatch.setenv("DOCKER_CONTEXT", "gone")
-    with pytest.raises(EngineError, match="^the docker context gone is not there; `docker context ls` shows"):
+    with pytest.raises(EngineError, match="^the docker context gone is not there; `docker context ls` lists"):
         find_engine()
 
 

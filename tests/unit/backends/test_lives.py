@@ -87,7 +87,7 @@ def test_whose_doing_an_end_was(ends, told, status, event, looked, host):
 def test_the_harness_own_containers_are_not_under_test(ends, told):
     """A proxy that ends by itself proves nothing of a flip."""
     ends.died(PROXY, 2, now())
-    assert [exit.host for exit in told] == ["the harness's own, and it ended by itself"]
+    assert [exit.host for exit in told] == ["it is part of straybit, and ended unexpectedly"]
 
 
 def test_a_pause_ends_with_the_start_it_was_in(ends):

@@ -124,7 +124,7 @@ def test_a_run_is_closed_and_says_which_services_ended(tmp_path):
     said = []
     result = perform(scenario(play), settings, backend, tmp_path / "run", progress=said.append)
     assert (len(closed), said) == (1, ["starting the cluster"])
-    assert [(line.service, line.what) for line in result.log] == [("gossip-3", "exited unasked with status -9")]
+    assert [(line.service, line.what) for line in result.log] == [("gossip-3", "exited unexpectedly with status -9")]
     assert 55 < result.log[0].at_s < 60
     assert (asked["defences"], asked["seed"], asked["folder"]) == (settings.defences, 4, tmp_path / "run")
     assert asked["rules"] == Rules().slowed(2.0).patient(1.0)

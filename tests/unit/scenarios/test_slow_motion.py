@@ -117,11 +117,11 @@ def test_a_cluster_that_is_too_slow_to_agree_is_started_again(tmp_path, slow, tr
         clock = LIVE
 
         def start(self, *_, **__):
-            error = BackendError("the cluster did not come to agree within 30 s: lb-1 lacks gossip-3")
+            error = BackendError("the cluster did not reach agreement within 30 s: lb-1 lacks gossip-3")
             error.slow = slow
             raise error
 
     result = perform_attempts(SCENARIO, Settings(), Slow(), tmp_path)
     assert len([*tmp_path.glob("try-*")]) == tries - 1
-    assert result.reasons[0].startswith("BackendError: the cluster did not come to agree")
+    assert result.reasons[0].startswith("BackendError: the cluster did not reach agreement")
     assert [line.what.split()[0] for line in result.log] == [f"try-{number}" for number in range(1, tries)]

@@ -85,5 +85,5 @@ def test_weather_that_cannot_be_is_refused(wrong):
 def test_everything_lost_means_nobody_knows_anybody(monkeypatch):
     """With every message lost no exchange succeeds: the loss is real."""
     monkeypatch.setattr("straybit.targets.reference.virtual.backend.AGREE_S", 3.0)
-    with SimBackend(Noise(loss=1.0)) as backend, pytest.raises(BackendError, match="did not come to agree within"):
+    with SimBackend(Noise(loss=1.0)) as backend, pytest.raises(BackendError, match="did not reach agreement within"):
         backend.start(Topology.gossip_only(3))

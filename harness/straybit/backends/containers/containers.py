@@ -198,7 +198,7 @@ class Containers(Lives):
     def start(self, name: str) -> None:
         """See Services.start."""
         if self.ended(name) is None:
-            raise BackendError(f"{name} is still there; end it first")
+            raise BackendError(f"{name} is still running; stop it first")
         self.starting(name)
         try:
             self._engine.ask(lambda api: api.start(self._containers[name]), f"{name} cannot be started")

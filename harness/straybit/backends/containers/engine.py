@@ -96,7 +96,7 @@ class Engine:
 
     def info(self) -> dict[str, Any]:
         """Return the engine's description of itself."""
-        return self.ask(lambda api: api.info(), "the engine says nothing of itself")
+        return self.ask(lambda api: api.info(), "the engine's description cannot be read")
 
     def version(self) -> dict[str, Any]:
         """Return the versions of the engine, its components and its API."""
@@ -167,7 +167,7 @@ def locate_engine() -> EngineAddress:
         return EngineAddress(host, _tls(), {"DOCKER_CONTEXT": None})
     name = os.environ.get("DOCKER_CONTEXT")
     what = f"the docker context {name}" if name else "the current docker context"
-    help_ = "`docker context ls` shows those there are; or name an engine in DOCKER_HOST"
+    help_ = "`docker context ls` lists the contexts; or name an engine in DOCKER_HOST"
     try:
         context = docker.ContextAPI.get_context(name)
     except Exception as error:  # the SDK raises the bare class for a file that it cannot read
@@ -205,7 +205,7 @@ def compose_version() -> str:
         raise EngineError(why, error.said) from None  # without the plugin, the client only prints its own help
     if is_older(found, OLDEST_COMPOSE):
         raise EngineError(
-            f"the compose plugin is version {found}, and {OLDEST_COMPOSE} is the oldest that will do; "
+            f"the compose plugin is version {found}, and {OLDEST_COMPOSE} is the oldest that is supported; "
             "install that or a newer one"
         )
     return found
@@ -257,7 +257,7 @@ def _absent(host: str, said: str) -> str:
         why = f"there is a Docker engine at {host}, and this user may not talk to it: "
         return why + "add yourself to the group that owns the socket (usually `docker`) and log in again"
     return (
-        f"no Docker engine answers at {host}; start it, or name another in DOCKER_HOST (`straybit doctor` looks closer)"
+        f"no Docker engine answers at {host}; start it, or name another in DOCKER_HOST (`straybit doctor` tells more)"
     )
 
 

@@ -85,7 +85,7 @@ class Processes(Lives):
     def start(self, name: str) -> None:
         """See Services.start."""
         if self.ended(name) is None:
-            raise BackendError(f"{name} is still there; end it first")
+            raise BackendError(f"{name} is still running; stop it first")
         self._fork(name)
         self._programs[name][-1]()
 

@@ -47,7 +47,7 @@ def await_agreement(cluster: Cluster, *, budget_s: float) -> None:
         crashed = [f"{exit.service} ended with {exit.status}" for exit in cluster.exits()]
         lines = (*crashed, *lines)
         more = f" and {len(lines) - 3} more" if len(lines) > 3 else ""
-        what = "could not come to agree" if crashed else f"did not come to agree within {budget_s:g} s"
+        what = "could not reach agreement" if crashed else f"did not reach agreement within {budget_s:g} s"
         error = BackendError(f"the cluster {what}: {'; '.join(lines[:3])}{more}")
         error.slow = not crashed
         raise error

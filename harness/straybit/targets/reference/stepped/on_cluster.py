@@ -71,7 +71,7 @@ class ClusterMembers:
             alone = own is not None and len(view.entries) == 1
             said = own and (own.address, own.status, own.generation, own.version)
             if not alone or said != (member.address, UP, GENERATION, 0) or view.marked or view.state != "running":
-                yield f"{member.name} still knows {', '.join(view.entries)}, marks {len(view.marked)}"
+                yield f"{member.name} still knows {', '.join(view.entries)}; it marked {len(view.marked)} as failed"
 
     def watch(self, link: Link, direction: Direction) -> None:
         """See Members."""
@@ -122,7 +122,7 @@ class ClusterMembers:
             return needed == 0
 
         if not self.backend.clock.wait_until(quiet, SETTLE_S, every_s=LOOK_EVERY_S):
-            raise BackendError(f"the cluster did not come to rest within {SETTLE_S:g} s")
+            raise BackendError(f"the cluster did not become idle within {SETTLE_S:g} s")
 
     # -- what is seen --------------------------------------------------------------------------------------
 

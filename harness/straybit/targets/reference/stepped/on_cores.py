@@ -84,7 +84,7 @@ class CoreMembers:
 
     def _settle(self) -> None:
         if not self.cores.loop.run_until(self.now() + SETTLE_S):
-            raise RuntimeError(f"the cores did not come to rest within {SETTLE_S:g} virtual seconds")
+            raise RuntimeError(f"the cores did not become idle within {SETTLE_S:g} virtual seconds")
 
     # What is seen
 

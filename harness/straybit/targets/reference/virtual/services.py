@@ -98,7 +98,7 @@ class SimServices:
     def start(self, name: str) -> None:
         """See Services."""
         if not self._services[name].process.ended:
-            raise BackendError(f"{name} is still there; end it first")
+            raise BackendError(f"{name} is still running; stop it first")
         self._tasks.pause(START_S)
         self.boot(name, held=False)
 
