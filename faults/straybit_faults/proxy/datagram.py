@@ -74,9 +74,8 @@ class UdpProxy(Proxy):
     def stop(self) -> None:
         """Close the listener and every flow."""
         self.close_listener()
-        for flow in tuple(self.flows.values()):
-            flow.close()
-        self.flows.clear()
+        while self.flows:
+            self._forget_oldest()
 
     def check(self, kind: str, toxic: Toxic) -> None:
         """Raise ApiError also for toxics that only apply to streams."""
@@ -147,10 +146,9 @@ class Flow:
         self.number = number
         self.source = str(address[0])
         self.used = 0.0
-        host, port = proxy.target
-        self.upstream = socket.socket(family_of(host), socket.SOCK_DGRAM)
+        self.upstream = socket.socket(family_of(proxy.target[0]), socket.SOCK_DGRAM)
         self.upstream.setblocking(False)
-        self.upstream.connect((host, port))
+        self.upstream.connect(proxy.target)
         self.closed = False
         self.refusals = 0
         self.behind: deque[Callable[[], None]] = deque()

@@ -119,10 +119,9 @@ class Editor:
 
     def _disarm(self) -> None:
         """Drop the pending changes of removed toxics."""
-        edits = tuple(dict.fromkeys((*self.open.values(), *self.held)))
         gone = [step for step in self._steps() if step.matcher not in self.matchers]
         self._finish(gone, "the toxic was removed first")
-        for edit in edits:
+        for edit in dict.fromkeys((*self.open.values(), *self.held)):
             if edit.copies is not None and edit.steps and edit.steps[0] in gone:
                 edit.cancel()
             edit.steps = [step for step in edit.steps if step not in gone]
@@ -416,9 +415,8 @@ class Editor:
     def _aim_at_offset(self, matcher: Matcher) -> None:
         toxic: Content = matcher.attributes
         connection = self.stream.number - matcher.since
-        if toxic.offset is None or toxic.offset < self.base or toxic.connection not in (None, connection):
-            return
-        self._aim_at_bytes(matcher, toxic.offset, 1, f"{connection}/{toxic.offset}")
+        if toxic.offset is not None and toxic.offset >= self.base and toxic.connection in (None, connection):
+            self._aim_at_bytes(matcher, toxic.offset, 1, f"{connection}/{toxic.offset}")
 
     def _aim_at_content(self, matcher: Matcher, data: bytes) -> None:
         """Search the next bytes. No byte is held back for that, so a flip may be too late if two reads split it."""

@@ -52,9 +52,8 @@ class Reader:
 
     def stop(self, reason: str) -> None:
         """Tell the parser that nothing more will be read, so that the other direction does not rely on it."""
-        stop = getattr(self.parser, "stop", None)
-        if stop is not None:
-            stop(reason)
+        if hasattr(self.parser, "stop"):
+            self.parser.stop(reason)
 
     @property
     def has_part(self) -> bool:

@@ -61,9 +61,8 @@ class Server(Shared):
         kind = PROTOCOLS.get(body.protocol or "tcp")
         if kind is None:
             raise ApiError.bad_body(f"protocol must be one of {', '.join(PROTOCOLS)}, not {body.protocol!r}")
-        wire = _wire(body.wire)
         proxy = kind(self, body.name, body.listen or "127.0.0.1:0", body.upstream)
-        proxy.wire, proxy.recognises = wire, body.wire == AUTO
+        proxy.wire, proxy.recognises = _wire(body.wire), body.wire == AUTO
         for armed in toxics:
             self._add(proxy, armed)
         if body.enabled is not False:

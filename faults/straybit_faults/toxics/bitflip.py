@@ -79,10 +79,9 @@ class BitFlip(Content, kw_only=True, omit_defaults=True):
 
     def changes(self, field: Field, draws: Sequence[Draw]) -> list[Change]:
         """Return one change per byte."""
-        places = [field.locate(bit) for bit in self.aimed]
-        if not places:
-            places = [(one.byte(field.length or 0), one.bit()) for one in draws]
-        return _changes(places)
+        if self.aimed:
+            return _changes(field.locate(bit) for bit in self.aimed)
+        return _changes((one.byte(field.length or 0), one.bit()) for one in draws)
 
     @property
     def aimed(self) -> list[int]:

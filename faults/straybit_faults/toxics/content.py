@@ -214,12 +214,11 @@ class Matcher(Armed[Any]):
         """
         toxic: Content = self.attributes
         for place in places_of(toxic.content, data):
-            if place + len(toxic.content) <= known:
-                continue
-            ordinal = self.seen
-            self.matched = ordinal + 1
-            if ordinal == (toxic.ordinal or 0):
-                return place
+            if place + len(toxic.content) > known:
+                ordinal = self.seen
+                self.matched = ordinal + 1
+                if ordinal == (toxic.ordinal or 0):
+                    return place
         return None
 
     def _decide(self, toxic: Content, message: Message, ordinal: int, connection: int) -> Decision | None:

@@ -137,9 +137,8 @@ def _reachable(up: Frames, down: Frames) -> list[tuple[Direction, Frames]]:
 def _leaves(kinds: Kind | Kinds | Expected) -> list[Kind]:
     if isinstance(kinds, Kind):
         return [kinds]
-    if isinstance(kinds, Expected):
-        return [leaf for one in kinds.kinds.values() for leaf in _leaves(one)]
-    return [leaf for one in (*kinds.values.values(), kinds.other) if one is not None for leaf in _leaves(one)]
+    branches = kinds.kinds.values() if isinstance(kinds, Expected) else (*kinds.values.values(), kinds.other)
+    return [leaf for branch in branches if branch is not None for leaf in _leaves(branch)]
 
 
 def _flat(parts: Sequence[Part | Repeat], known: set[str]) -> list[Part]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import suppress
 
 _HEADER = 9  # REDIS0011, or VALKEY080
 _AUX, _END = 0xFA, 0xFF
@@ -75,7 +76,7 @@ def values_at(snapshot: bytes, at: int) -> Iterator[tuple[str, int, int]]:
     This stops at the first type that it does not know, such as a stream.
     """
     place = data_at(snapshot, at)
-    try:
+    with suppress(LookupError):  # the end is missing, or the type is unknown
         while (kind := snapshot[place]) != _END:
             place += 1
             if kind in _FACTS:
@@ -93,5 +94,3 @@ def values_at(snapshot: bytes, at: int) -> Iterator[tuple[str, int, int]]:
                         start, place = read(snapshot, place)
                         if read is not _number:
                             yield "value", start, place
-    except LookupError:  # the end is missing, or the type is unknown
-        return

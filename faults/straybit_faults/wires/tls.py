@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from straybit_faults.about import About, WholeMessage
+from straybit_faults.about import About
 from straybit_faults.wire import FieldClass
 from straybit_faults.wires.framed import Framed, Frames, Kind, Kinds, Part, number
 
@@ -32,14 +32,10 @@ SETUP = frozenset({"handshake", "change_cipher_spec", "ssl_request"})
 """Kinds of messages that begin encryption, also within other protocols."""
 
 
-def _error(message: WholeMessage) -> str:
-    return "alert" if message.kind == "alert" else ""
-
-
 WIRE = Framed(
     "tls",
     RECORDS,
     opening=rb"\x16\x03[\x00-\x04]..\x01",
     setup=SETUP,
-    about=About(error=_error, opaque=OPAQUE),
+    about=About(error=lambda message: "alert" if message.kind == "alert" else "", opaque=OPAQUE),
 )
