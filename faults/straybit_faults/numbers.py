@@ -84,6 +84,6 @@ def plausible_bits_of(data: bytes, form: Form | None = None, *, little: bool = F
             yield bit + 8 * (form is Form.LENENC and len(data) > 1)
 
 
-def shown(number: float | None) -> str:
+def format_number(number: float | None) -> str:
     """Format a number for display."""
     return "NULL" if number is None else str(number)

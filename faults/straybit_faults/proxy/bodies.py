@@ -149,7 +149,7 @@ def describe_proxy(proxy: Proxy) -> Json:
         "upstream": proxy.upstream,
         "enabled": proxy.enabled,
         "toxics": describe_toxics(proxy),
-        **_given(
+        **_drop_unset(
             lease_s=proxy.lease_s,
             protocol=None if proxy.protocol == "tcp" else proxy.protocol,
             wire=proxy.wire.name if proxy.wire is not None else "auto" if proxy.recognises else None,
@@ -165,12 +165,12 @@ def describe_toxics(proxy: Proxy) -> list[Json]:
 def describe_toxic(proxy: Proxy, armed: Armed[Any]) -> Json:
     """Return a toxic as JSON; `unread` counts the connections on which it may not find its message, by reason."""
     return {
-        "attributes": armed.attributes.listed(),
+        "attributes": armed.attributes.to_dict(),
         "name": armed.name,
         "type": armed.kind,
         "stream": armed.stream,
         "toxicity": armed.toxicity,
-        **_given(
+        **_drop_unset(
             matched=armed.matched,
             unread=proxy.unread(armed) or None,
             source=armed.source and str(armed.source),
@@ -180,5 +180,5 @@ def describe_toxic(proxy: Proxy, armed: Armed[Any]) -> Json:
     }
 
 
-def _given(**values: object) -> Json:
+def _drop_unset(**values: object) -> Json:
     return {name: value for name, value in values.items() if value is not None}

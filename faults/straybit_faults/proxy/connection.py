@@ -81,7 +81,7 @@ class TcpConnection:
 
     # -- requests from streams -----------------------------------------------------------------------------------
 
-    def finished(self, stream: TcpStream) -> None:
+    def handle_end(self, stream: TcpStream) -> None:
         """Handle the end of `stream`: close the receiver's half, or the connection if both directions have ended."""
         self.finished_streams += 1
         if self.finished_streams == 2:
@@ -95,7 +95,7 @@ class TcpConnection:
         if stream.closing:
             stream.back.stop()
 
-    def broken(self, stream: TcpStream, error: OSError) -> None:
+    def handle_error(self, stream: TcpStream, error: OSError) -> None:
         """Handle a read error from the sender of `stream`: a refused connection, or a reset that is passed on."""
         if self.redial(error):
             return

@@ -57,7 +57,7 @@ class DeliveryWatch:
         self.is_there = bool(self.unsent) and is_there(self.sender.sink)
         return time.monotonic()
 
-    def moved(self, began: float) -> None:
+    def mark_sent(self, began: float) -> None:
         """Mark receipts as sent if their bytes were passed to the kernel, by a call that began at that time.
 
         The end of the call would be too late: the receiver can react before the call returns.
@@ -66,7 +66,7 @@ class DeliveryWatch:
             offset, receipt = self.unsent.popleft()
             receipt.sent = began
             self.flying.append((offset, receipt))
-            if self.is_there and not _asked(self.sender.sink, _SIOCOUTQNSD):
+            if self.is_there and not _read_queue_size(self.sender.sink, _SIOCOUTQNSD):
                 self.arrived = self.sender.sent
         if self.flying and self.timer is None:
             self.wait = FIRST_POLL_S
@@ -77,7 +77,7 @@ class DeliveryWatch:
         if self.timer is not None:
             self.timer.cancel()
             self.timer = None
-        acknowledged = self.sender.sent - unacknowledged(self.sender.sink)
+        acknowledged = self.sender.sent - count_unacknowledged(self.sender.sink)
         now = time.monotonic()
         while self.flying and self.flying[0][0] < acknowledged:
             self.flying.popleft()[1].delivered = now
@@ -99,10 +99,10 @@ class DeliveryWatch:
             self.timer = None
 
 
-def unacknowledged(sock: socket.SocketType) -> int:
+def count_unacknowledged(sock: socket.SocketType) -> int:
     """Return how many sent bytes the peer's kernel has not acknowledged (tcp(7), SIOCOUTQ)."""
     if sys.platform == "linux":
-        return _asked(sock, _SIOCOUTQ)
+        return _read_queue_size(sock, _SIOCOUTQ)
     return sock.getsockopt(socket.SOL_SOCKET, _SO_NWRITE)
 
 
@@ -120,6 +120,6 @@ def is_there(sock: socket.SocketType) -> bool:
         return False
 
 
-def _asked(sock: socket.SocketType, what: int) -> int:
+def _read_queue_size(sock: socket.SocketType, what: int) -> int:
     answer: int = struct.unpack("i", fcntl.ioctl(sock.fileno(), what, b"\0\0\0\0"))[0]
     return answer

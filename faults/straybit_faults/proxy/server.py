@@ -41,7 +41,7 @@ class Server(Shared):
     def __init__(self, loop: Loop, *, seed: int = 0) -> None:
         super().__init__(loop, seed=seed)
         self.proxies: dict[str, Proxy] = {}
-        loop.failed = self._failed
+        loop.failed = self._log_error
 
     # -- proxies -------------------------------------------------------------------------------------------------
 
@@ -62,7 +62,7 @@ class Server(Shared):
         if kind is None:
             raise ApiError.bad_body(f"protocol must be one of {', '.join(PROTOCOLS)}, not {body.protocol!r}")
         proxy = kind(self, body.name, body.listen or "127.0.0.1:0", body.upstream)
-        proxy.wire, proxy.recognises = _wire(body.wire), body.wire == AUTO
+        proxy.wire, proxy.recognises = _read_wire(body.wire), body.wire == AUTO
         for armed in toxics:
             self._add(proxy, armed)
         if body.enabled is not False:
@@ -89,7 +89,7 @@ class Server(Shared):
         old = self.proxies.get(body.name)
         if old is not None:
             same = old.protocol == (body.protocol or old.protocol) and old.upstream == body.upstream
-            if same and _wire(body.wire) in (None, old.wire) and _listens(old, body.listen):
+            if same and _read_wire(body.wire) in (None, old.wire) and _listens(old, body.listen):
                 return old
             self.delete(body.name)
         return self.create(body)
@@ -105,7 +105,7 @@ class Server(Shared):
         if body.upstream not in ("", proxy.upstream):
             proxy.stop()
             proxy.set_upstream(body.upstream)
-        wire = _wire(body.wire)
+        wire = _read_wire(body.wire)
         if wire is not None and wire is not proxy.wire:
             proxy.wire = wire
             proxy.rearm()
@@ -146,8 +146,8 @@ class Server(Shared):
     def update_toxic(self, name: str, toxic: str, body: ToxicPatch) -> tuple[Proxy, Armed[Any]]:
         """Change a toxic's toxicity and the given attributes; return its proxy, too. Raises ApiError."""
         proxy, armed = self.toxic(name, toxic)
-        values = {**armed.attributes.listed(), **body.attributes}
-        attributes = _checked(read_attributes, armed.kind, values, armed.direction)
+        values = {**armed.attributes.to_dict(), **body.attributes}
+        attributes = _read_or_refuse(read_attributes, armed.kind, values, armed.direction)
         if attributes != armed.attributes:
             armed = replace(armed, attributes=attributes)
             self._arm(proxy, armed)
@@ -201,7 +201,7 @@ class Server(Shared):
                 self.delete(proxy.name)
                 proxy.event("expired")
 
-    def _failed(self, error: Exception) -> None:
+    def _log_error(self, error: Exception) -> None:
         """Log an unexpected error with its location; the proxy keeps running."""
         last = traceback.extract_tb(error.__traceback__)[-1]
         where = f"{last.name}, line {last.lineno} of {Path(last.filename).name}"
@@ -221,13 +221,13 @@ def _read_toxic(body: ToxicBody, proxy: str, since: int) -> Armed[Any]:
         raise ApiError(400, "stream was invalid, can be either upstream or downstream")
     if body.type not in TOXICS:
         raise ApiError(400, "invalid toxic type")
-    attributes = _checked(read_attributes, body.type, body.attributes, direction)
+    attributes = _read_or_refuse(read_attributes, body.type, body.attributes, direction)
     make = Matcher if isinstance(attributes, Content) else Armed
     name = body.name or f"{body.type}_{body.stream}"  # as Toxiproxy names it
     armed = make(proxy, name, body.type, direction, attributes, body.toxicity, since)
     armed.stream, armed.lease_s, armed.flip = body.stream, body.lease_s, body.flip
     if body.source is not None:
-        armed.source = _checked(ip_network, body.source)
+        armed.source = _read_or_refuse(ip_network, body.source)
     if body.connections == []:
         raise ApiError.bad_body("connections names none: leave it out for all")
     if body.connections is not None:
@@ -246,7 +246,7 @@ def _join_group(new: Matcher, proxies: Iterable[Proxy]) -> None:
         one.fellows = fellows
 
 
-def _checked(read: Callable[..., T], *values: object) -> T:
+def _read_or_refuse(read: Callable[..., T], *values: object) -> T:
     """Return the result of `read(*values)`; if it raises ValueError, raise ApiError 400."""
     try:
         return read(*values)
@@ -268,8 +268,8 @@ def _listens(proxy: Proxy, listen: str) -> bool:
     return listen in ("", proxy.listen) or (proxy.enabled and format_address(*parse_address(listen)) == proxy.listen)
 
 
-def _wire(name: str | None) -> Wire | None:
-    return None if name in (None, AUTO) else _checked(find_wire, name)
+def _read_wire(name: str | None) -> Wire | None:
+    return None if name in (None, AUTO) else _read_or_refuse(find_wire, name)
 
 
 def _require(body: ProxyBody, where: str = "") -> None:

@@ -79,10 +79,10 @@ class Ends(Protocol):
     speaker: TcpStream | None
     """The direction that received data last."""
 
-    def finished(self, stream: TcpStream) -> None:
+    def handle_end(self, stream: TcpStream) -> None:
         """Handle the end of a stream after everything was sent."""
 
-    def broken(self, stream: TcpStream, error: OSError) -> None:
+    def handle_error(self, stream: TcpStream, error: OSError) -> None:
         """Handle an error while reading from the sender."""
 
     def redial(self, error: OSError) -> bool:
@@ -169,7 +169,7 @@ class TcpStream:
             except BlockingIOError:
                 return
             except OSError as error:
-                self.connection.broken(self, error)
+                self.connection.handle_error(self, error)
                 return
             if not count:
                 self.stop()
@@ -227,7 +227,7 @@ class TcpStream:
                     return
                 break
             except OSError as error:
-                self.connection.broken(self, error)
+                self.connection.handle_error(self, error)
                 return
             pipe.filled -= moved
             self.sent += moved
@@ -311,7 +311,7 @@ class TcpStream:
             return -1
         self.sent += sent
         if self.watch is not None:
-            self.watch.moved(began)
+            self.watch.mark_sent(began)
         return sent
 
     def end(self) -> None:
@@ -320,7 +320,7 @@ class TcpStream:
             return
         self.ending = True
         if not self.is_blocked:
-            self.connection.finished(self)
+            self.connection.handle_end(self)
 
     def flush(self) -> None:
         """Send the remaining bytes, because the receiver's socket accepts data again."""
@@ -333,7 +333,7 @@ class TcpStream:
                 return
             self.left = None
         if self.ending:
-            self.connection.finished(self)
+            self.connection.handle_end(self)
         else:
             self.resume()
 

@@ -95,21 +95,21 @@ class TcpProxy(Proxy):
                 return
             except OSError as error:
                 if error.errno in _FULL:
-                    self._full(os.strerror(error.errno))
+                    self._pause(os.strerror(error.errno))
                     return
                 continue  # the client closed the connection while it waited
             client = socket.SocketType(self._family, socket.SOCK_STREAM, 0, fd)
             client.setblocking(False)
             if fd >= most:
                 client.close()
-                self._full("no descriptors left but those the API needs")
+                self._pause("no descriptors left but those the API needs")
                 return
             self._dial(client, address[0].removeprefix("::ffff:"))  # an IPv4 address on a listener for both kinds
             if not self._arrivals.poll(0):
                 return
         self.server.loop.soon.append(self.ready)
 
-    def _full(self, reason: str) -> None:
+    def _pause(self, reason: str) -> None:
         self.event("full", reason=f"no connection accepted: {reason}")
         self.is_paused = True
         self.server.loop.at(time.monotonic() + _PAUSE_S, self._unpause)
@@ -124,9 +124,11 @@ class TcpProxy(Proxy):
         if self.addresses:
             self._connect(client, number, source, self.addresses)
         else:
-            self.server.resolve(self.target[0], lambda found: self._resolved(client, number, source, found))
+            self.server.resolve(self.target[0], lambda found: self._connect_if_found(client, number, source, found))
 
-    def _resolved(self, client: socket.SocketType, number: int, source: str, found: Future[tuple[str, ...]]) -> None:
+    def _connect_if_found(
+        self, client: socket.SocketType, number: int, source: str, found: Future[tuple[str, ...]]
+    ) -> None:
         if found.exception() is not None or self.listener is None:
             self.event("refused", connection=number, reason=f"{self.upstream}: {found.exception()}")
             client.close()

@@ -204,6 +204,6 @@ class Toxic(msgspec.Struct, kw_only=True):
     def check(self, direction: Direction) -> None:
         """Raise ValueError for attributes that contradict each other or can never apply in `direction`."""
 
-    def listed(self) -> dict[str, Any]:
+    def to_dict(self) -> dict[str, Any]:
         """Return the attributes that are set, as the API lists them."""
         return {key: value for key, value in msgspec.to_builtins(self).items() if value is not None}

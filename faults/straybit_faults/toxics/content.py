@@ -79,12 +79,12 @@ class Content(Toxic, kw_only=True, omit_defaults=True):
             raise ValueError("group and process need a wire and a message")
         if self.content:
             aim = "find" if self.find else "text"
-            _alone(self, aim, "connection", "wire", "identity", "field", "every", "until", "rate")
+            _forbid(self, aim, "connection", "wire", "identity", "field", "every", "until", "rate")
             return
         if self.offset is not None:
-            _alone(self, "offset", "wire", "identity", "ordinal", "field", "every", "until", "rate")
+            _forbid(self, "offset", "wire", "identity", "ordinal", "field", "every", "until", "rate")
             return
-        _alone(self, "message", "connection")
+        _forbid(self, "message", "connection")
         if self.wire is None:
             raise ValueError("aiming by message needs the name of its wire")
         check_aim(
@@ -97,7 +97,7 @@ class Content(Toxic, kw_only=True, omit_defaults=True):
             repair=self.repair,
         )
         if self.rate is not None:
-            _alone(self, "rate", "ordinal", "every")
+            _forbid(self, "rate", "ordinal", "every")
         elif self.control_rate:
             raise ValueError("control_rate needs a rate as well")
         if self.until is not None and self.until <= (self.ordinal or 0):
@@ -252,7 +252,7 @@ def _limit(toxic: Content) -> float:
     return 1 if toxic.rate is None and toxic.every is None else float("inf")
 
 
-def _alone(toxic: Content, aim: str, *names: str) -> None:
+def _forbid(toxic: Content, aim: str, *names: str) -> None:
     """Raise ValueError if any of the attributes `names` is set: `aim` would override it."""
     for name in names:
         if getattr(toxic, name) is not None:

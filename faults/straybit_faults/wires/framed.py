@@ -110,10 +110,10 @@ class Framed:
 
     def fields(self, kind: str) -> tuple[tuple[str, FieldClass, int | None], ...]:
         """Return the declared parts, under their own names and those that the session may give them."""
-        named = [(name, one) for one in self._parts[kind] for name in (one.name, *self._given(one.name))]
+        named = [(name, one) for one in self._parts[kind] for name in (one.name, *self._get_aliases(one.name))]
         return tuple((name.replace("{}", "N"), part.cls, part.bits) for name, part in named)
 
-    def _given(self, part: str) -> Sequence[str]:
+    def _get_aliases(self, part: str) -> Sequence[str]:
         """Return the names that the session gives a part."""
         given = self.renamed.get(part, ())
         return (given,) if isinstance(given, str) else given

@@ -233,7 +233,7 @@ class _Session:
             names = tuple(text(field) for field in message.fields if field.name.startswith("name"))
             statement.columns = name_columns(names)
         fields = _row(message, statement.columns) if kind == "data_row" else message.fields
-        self._answered(text(message.fields[0]) if kind == "copy_response" else b"", kind)
+        self._note_answer(text(message.fields[0]) if kind == "copy_response" else b"", kind)
         return msgspec.structs.replace(message, identity=statement.identity, layout=fields)
 
     def _ask(self, kind: str, words: dict[str, bytes]) -> _Statement:
@@ -265,7 +265,7 @@ class _Session:
     def _find(self, what: bytes, name: bytes) -> _Statement:
         return self.known.get((what, name)) or _Statement()
 
-    def _answered(self, type_: bytes, kind: str) -> None:
+    def _note_answer(self, type_: bytes, kind: str) -> None:
         """Remove the requests that this message completes."""
         if type_ == b"G":
             self._copy_in()

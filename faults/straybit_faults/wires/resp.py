@@ -132,7 +132,7 @@ class RespParser:
                 raise ValueError(f"a line of more than {MAX_LINE} bytes")
             return len(data) + 1
         if kind in _SIZED:
-            self._sized(kind, data, stop)
+            self._read_count(kind, data, stop)
             return 0
         start, length = (stop + 2, _number(data, pos, stop)) if kind in _BULKS else (pos + 1, stop - pos - 1)
         after = stop + 2 if kind in _SCALARS or length < 0 else start + length + 2
@@ -155,7 +155,7 @@ class RespParser:
         self._stack = [0]
         return 0
 
-    def _sized(self, kind: bytes, data: bytes, stop: int) -> None:
+    def _read_count(self, kind: bytes, data: bytes, stop: int) -> None:
         count = _number(data, self._pos, stop) * (2 if kind in b"%|" else 1)
         if len(self._stack) >= MAX_DEPTH:
             raise ValueError(f"nested deeper than {MAX_DEPTH}")

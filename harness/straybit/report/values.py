@@ -7,7 +7,7 @@ from ipaddress import IPv4Address
 
 import msgspec
 
-from straybit_faults.numbers import Form, read_number, shown
+from straybit_faults.numbers import Form, format_number, read_number
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import FieldClass
 
@@ -89,7 +89,9 @@ def _number(receipt: Receipt, before: bytes, after: bytes) -> tuple[str, str] | 
 def numbers_in(before: bytes, after: bytes, form: Form | None, *, little: bool) -> tuple[str, str] | None:
     """Return two numbers as people write them; None if one of them is no number in this form."""
     try:
-        return shown(read_number(before, form, little=little)), shown(read_number(after, form, little=little))
+        return format_number(read_number(before, form, little=little)), format_number(
+            read_number(after, form, little=little)
+        )
     except ValueError:
         return None
 
