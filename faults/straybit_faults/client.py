@@ -252,7 +252,7 @@ class ProxyServer:
         try:
             return answer(response.data) if answer is not None else None  # type: ignore[return-value]
         except msgspec.MsgspecError as error:
-            raise ProxyError(f"{where}: an answer that is not of Toxiproxy's API ({error})") from error
+            raise ProxyError(f"{where}: the answer does not match Toxiproxy's API ({error})") from error
 
 
 def _quote(name: str) -> str:

@@ -189,7 +189,7 @@ class Api:
             return web.Response(status=403, text="User agent not allowed\n")
         host = _host(request)
         if host not in self.names and not is_numeric(host) and not is_safe_name(host, self.address):
-            why = f"host {host!r} is not allowed: start the proxy with --allow-host {host} to call it so"
+            why = f"host {host!r} is not allowed: start the proxy with --allow-host {host} to allow it"
             return web.Response(status=403, text=f"{why}\n")
         try:
             response = await handler(request)
@@ -311,7 +311,7 @@ class Api:
         except web.HTTPRequestEntityTooLarge as error:
             raise ApiError(413, f"bad request body: more than {MAX_BODY} bytes") from error
         except TimeoutError as error:
-            raise ApiError(408, f"bad request body: not whole after {self.patience_s:g} s") from error
+            raise ApiError(408, f"bad request body: still incomplete after {self.patience_s:g} s") from error
         body = read_body(text, kind)
         proxies = [one for one in (body if isinstance(body, list) else [body]) if isinstance(one, ProxyBody)]
         if proxies:

@@ -160,7 +160,7 @@ class TcpConnection:
         for name in self.sought.keys() - wires:
             del self.sought[name]  # a later toxic may find the next request
             if self.has_missed:
-                why = f"{name}: no message certainly began while the toxic was there"
+                why = f"{name}: found no clear start of a message while the toxic was active"
                 self.proxy.event("lost", connection=self.number, reason=why)
         for name in wires - self.followed - self.sought.keys():
             wire = find_wire(name)
@@ -261,7 +261,7 @@ class TcpConnection:
             return False
         self.closed = True
         for name in tuple(self.sought) if self.has_missed else ():
-            self._lose(name, "the connection ended before a message certainly began")
+            self._lose(name, "the connection ended before a clear start of a message was found")
         self.up.drop()
         self.down.drop()
         self.loop.remove(self.client.fileno())

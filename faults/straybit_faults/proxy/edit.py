@@ -69,7 +69,7 @@ class Edit:
         while self.steps:
             step = self.steps[0]
             if not self.copies:
-                self.record.missed(step, "the message was not sent: another toxic kept it back")
+                self.record.missed(step, "the message was not sent: another toxic dropped or replaced it")
             elif not isinstance(step.toxic, Whole):
                 self._flip(step, self.copies[0])
             elif not self._replace(step, step.toxic, wake):
@@ -152,7 +152,7 @@ class Edit:
         after = [copy] if is_control else list(claim.answer)
         if copy not in after and not toxic.exchanges:
             for earlier in copy.carried:
-                self.record.missed(earlier, f"its message was not sent: {step.matcher.name} kept it back")
+                self.record.missed(earlier, f"its message was not sent: {step.matcher.name} dropped or replaced it")
         if claim.decision is not None or after != [copy]:
             if after:
                 after[0].start = after[0].start if toxic.exchanges else self.start

@@ -348,14 +348,14 @@ class Editor:
     def _obstacle(self, edit: Edit) -> str | None:
         """Return the reason why a message cannot be held, or None."""
         if edit.message.size is None:
-            return "its message has no end but the stream's"
+            return "its message only ends when the stream does"
         if edit.start < self.base:
             return _TOO_LATE
         if edit.end is not None and edit.end - edit.start > MAX_HELD:
             return _TOO_LARGE
         for other in self.held:
             if edit.start < (other.end or edit.start + 1) and other.start < (edit.end or other.start + 1):
-                return f"the wire {other.reader.wire.name} has the same bytes changed as a whole"
+                return f"the wire {other.reader.wire.name} already holds back the same bytes for another toxic"
         return None
 
     def _continue(self, reader: Reader, start: int, part: Part) -> None:

@@ -229,7 +229,7 @@ def _read_toxic(body: ToxicBody, proxy: str, since: int) -> Armed[Any]:
     if body.source is not None:
         armed.source = _read_or_refuse(ip_network, body.source)
     if body.connections == []:
-        raise ApiError.bad_body("connections names none: leave it out for all")
+        raise ApiError.bad_body("connections is empty: leave it out to select all connections")
     if body.connections is not None:
         armed.connections = frozenset(body.connections)
     return armed

@@ -102,7 +102,7 @@ class TcpProxy(Proxy):
             client.setblocking(False)
             if fd >= most:
                 client.close()
-                self._pause("no descriptors left but those the API needs")
+                self._pause("the remaining file descriptors are reserved for the API")
                 return
             self._dial(client, address[0].removeprefix("::ffff:"))  # an IPv4 address on a listener for both kinds
             if not self._arrivals.poll(0):

@@ -20,5 +20,5 @@ class Stale(Whole, kw_only=True, omit_defaults=True):
         if claim.decision is None:
             return (claim.copy,)
         if older is None:
-            raise ValueError("no older message has come by since arming")
+            raise ValueError("no earlier message has passed since the toxic was added")
         return (older,)

@@ -85,7 +85,7 @@ class Whole(Content, kw_only=True, omit_defaults=True):
         if self.is_about_bytes or self.repair:
             raise ValueError(f"{self.fault} is aimed by wire and message, without repair")
         if self.wire == "raw":
-            raise ValueError(f"{self.fault} needs whole messages, and the only one of raw never ends")
+            raise ValueError(f"{self.fault} needs whole messages, but raw treats a stream as one endless message")
 
     def replace(self, state: Memory, claim: Claim) -> Copies:
         """Return the messages to send instead, or None to decide later. Raises ValueError if the toxic cannot act."""

@@ -105,7 +105,7 @@ def test_what_can_match_is_let_through(upstream: Any, proxy: Any, stream: str, a
 
 def test_a_toxic_for_no_connection_is_refused(upstream: Any, proxy: Any) -> None:
     """An empty `connections` list is refused as a mistake of the calling program."""
-    with pytest.raises(ProxyError, match="connections names none: leave it out for all"):
+    with pytest.raises(ProxyError, match="connections is empty: leave it out to select all connections"):
         proxy.add_toxic(upstream.name, "bitflip", REQUEST, connections=[])
 
 

@@ -557,7 +557,7 @@ def test_only_known_names_reach_the_api(start_proxy: Any) -> None:
     refused = ("evil.example", "evil.example:8474", "127.0.0.1.evil.example", "[::", "x@y", "proxy.evil.example", "ai.")
     assert {host: status(host) for host in refused} == dict.fromkeys(refused, 403)
     answer = requests.get(url(proxy, "/version"), headers={"Host": "a.b"}, timeout=5).text
-    assert answer == "host 'a.b' is not allowed: start the proxy with --allow-host a.b to call it so\n"
+    assert answer == "host 'a.b' is not allowed: start the proxy with --allow-host a.b to allow it\n"
 
 
 def test_impossible_queries_are_the_clients_mistake(proxy: Any) -> None:
