@@ -124,11 +124,9 @@ class TcpProxy(Proxy):
         if self.addresses:
             self._connect(client, number, source, self.addresses)
         else:
-            self.server.resolve(self.target[0], lambda found: self._connect_if_found(client, number, source, found))
+            self.server.resolve(self.target[0], lambda found: self._on_lookup(client, number, source, found))
 
-    def _connect_if_found(
-        self, client: socket.SocketType, number: int, source: str, found: Future[tuple[str, ...]]
-    ) -> None:
+    def _on_lookup(self, client: socket.SocketType, number: int, source: str, found: Future[tuple[str, ...]]) -> None:
         if found.exception() is not None or self.listener is None:
             self.event("refused", connection=number, reason=f"{self.upstream}: {found.exception()}")
             client.close()
