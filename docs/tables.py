@@ -10,7 +10,7 @@ from pathlib import Path
 
 from straybit import pytest_plugin
 from straybit.check.options import CHECK_OPTIONS
-from straybit.outcome import outcomes_table
+from straybit.outcome import DANGEROUS, TABLE
 from straybit_faults.wires import find_wire, wire_names
 
 DOCS = Path(__file__).parent
@@ -46,6 +46,12 @@ def fixtures() -> str:
     )
 
 
+def outcomes() -> str:
+    """Every outcome, with the dangerous ones marked."""
+    rows = ((row.outcome, row.meaning, "yes" if row.outcome in DANGEROUS else "") for row in TABLE)
+    return table(("outcome", "meaning", "dangerous"), rows)
+
+
 def wires() -> str:
     """Every wire with its messages, or the first of them."""
     rows = []
@@ -59,7 +65,7 @@ TABLES: dict[str, Callable[[], str]] = {
     "options": lambda: options([*((name, "", text) for name, text in pytest_plugin.FLAGS), *pytest_plugin.OPTIONS]),
     "check-options": lambda: options(CHECK_OPTIONS),
     "fixtures": fixtures,
-    "outcomes": outcomes_table,
+    "outcomes": outcomes,
     "wires": wires,
 }
 

@@ -152,9 +152,3 @@ def judge(evidence: Evidence) -> Outcome:
 def by_luck(detected_by: Sequence[str]) -> bool:
     """Return whether the flip was detected, but only by luck (see `LUCK`)."""
     return bool(detected_by) and LUCK.issuperset(detected_by)
-
-
-def outcomes_table() -> str:
-    """Return the table as Markdown, for docs/outcomes.md."""
-    rows = [f"| {row.outcome} | {row.meaning} | {'yes' if row.outcome in DANGEROUS else ''} |" for row in TABLE]
-    return "\n".join(["| outcome | meaning | dangerous |", "| --- | --- | --- |", *rows]) + "\n"

@@ -124,7 +124,7 @@ class ControlServer:
     def _authorize(self, request: web.BaseRequest) -> None:
         given = request.headers.get("Authorization", "").encode(errors="surrogateescape")
         if not hmac.compare_digest(given, self._secret):
-            raise BadCommandError(401, "this port wants the run's token as Authorization: Bearer TOKEN")
+            raise BadCommandError(401, "this port needs the run's token as Authorization: Bearer TOKEN")
 
 
 _OBJECT = msgspec.json.Decoder(dict[str, Any])

@@ -144,7 +144,7 @@ def _length(headers: tuple[tuple[str, str], ...], limit: int, header: str = "con
     lengths = {value for name, value in headers if name.lower() == header}
     text = lengths.pop() if len(lengths) == 1 else ""
     if lengths or (text and not re.fullmatch("[0-9]{1,19}", text)):
-        raise HttpError("the reply has no sound Content-Length")
+        raise HttpError("the reply has no valid Content-Length")
     if any(name.lower() == "transfer-encoding" for name, _ in headers):
         raise HttpError("the reply is framed in a way that is not offered here")
     length = int(text or 0)

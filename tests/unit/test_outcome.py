@@ -5,7 +5,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from straybit.outcome import DANGEROUS, TABLE, Evidence, Outcome, by_luck, did, judge, outcomes_table
+from straybit.outcome import DANGEROUS, TABLE, Evidence, Outcome, by_luck, did, judge
 
 OK = Evidence(delivered=True)
 
@@ -121,10 +121,3 @@ def test_luck_is_no_catch():
 def test_one_message_and_several_have_words_of_their_own():
     assert did(Outcome.NOTICED) == "did damage before it was noticed"
     assert did(Outcome.NOTICED, 2) == "did damage before they were noticed"
-
-
-def test_the_table_has_a_row_for_each_outcome():
-    """The table is the one in docs/outcomes.md, with the dangerous outcomes marked."""
-    rows = [[cell.strip() for cell in line.split("|")[1:-1]] for line in outcomes_table().splitlines()[2:]]
-    assert [name for name, *_ in rows] == [str(row.outcome) for row in TABLE]
-    assert {name for name, _, dangerous in rows if dangerous == "yes"} == set(map(str, DANGEROUS))

@@ -1,4 +1,4 @@
-"""How a run waits, works concurrently and connects to its cluster: in real time here, in virtual time in `sim`.
+"""How a run waits and works concurrently: in real time here, in virtual time in `sim`.
 
 Scenarios do not depend on this, so one scenario file runs on every backend.
 """
@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, contextmanager
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, TypeVar
+from typing import TypeVar
 
 import tenacity
 
@@ -18,16 +18,13 @@ from straybit.backends.stalls import HostWatch
 from straybit.backends.threads import Workers
 from straybit.workload import load
 
-if TYPE_CHECKING:
-    from botocore.awsrequest import AWSPreparedRequest, AWSResponse
-
 T = TypeVar("T")
 
 
 class Clock:
     """Real time, with threads.
 
-    A clock on virtual time overrides the methods from `now` to `transport`; the others are built on these.
+    A clock on virtual time overrides the methods from `now` to `watch_host`; the others are built on these.
     """
 
     def now(self) -> float:
@@ -53,10 +50,6 @@ class Clock:
     def watch_host(self, stall_s: float) -> HostWatch:
         """Return a watch on the machine, not yet started. It reports stalls of more than `stall_s`."""
         return HostWatch(stall_s)
-
-    def transport(self, deadline_s: float) -> Callable[[AWSPreparedRequest], AWSResponse] | None:
-        """Return the network of S3 clients, or None for the machine's own."""
-        return None
 
     def wait_until(self, done: Callable[[], bool], within_s: float, *, every_s: float = 0.05) -> bool:
         """Return whether `done()` became true within `within_s`. It is called at least once, and `every_s` apart."""

@@ -95,7 +95,7 @@ class Sibling:
         """See ConnectionOwner."""
         if connection is self._connection:
             self._connection = None
-            self._places.deny_all("the line to the gossip node broke")
+            self._places.deny_all("the connection to the gossip node broke")
             self._gone.set()
 
     async def _keep_connected(self) -> None:

@@ -43,7 +43,7 @@ class Tickets:
                 self._waiting[number].set_result(address)
             case Denied(number, reason) if number in self._waiting:
                 words = Reason(reason).name.lower() if reason in list(Reason) else f"reason {reason}"
-                _fail(self._waiting[number], f"no place for talking: {words}")
+                _fail(self._waiting[number], f"the gossip node gave no slot: {words}")
 
     def deny_all(self, why: str) -> None:
         """Fail all requests."""

@@ -96,7 +96,7 @@ def parse_footer(tail: bytes, *, verify: bool = True) -> Record:
     length, checksum, magic = _TRAILER.unpack_from(tail, len(tail) - _TRAILER.size)
     end = len(tail) - _TRAILER.size
     if magic != _MAGIC or not 0 < length <= end:
-        raise Damaged("the file does not end like one")
+        raise Damaged("the file has no valid trailer")
     text = tail[end - length : end]
     if verify and crc(text) != checksum:
         raise Damaged("the record does not have its checksum")

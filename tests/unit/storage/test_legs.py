@@ -30,7 +30,7 @@ class Places:
     @asynccontextmanager
     async def place(self, peer):
         if self.denied:
-            raise ConnectionError("no place for talking: failed")
+            raise ConnectionError("the gossip node gave no slot: failed")
         self.held += 1
         self.most = max(self.most, self.held)
         try:
@@ -150,7 +150,7 @@ def test_a_denied_place_is_a_failed_leg():
     """Without a place nothing is dialled."""
     played = play(reply(), fetch, denied=True)
     assert (played.result, played.heard) == (ReplicaError, b"")
-    assert played.failures == [("storage-2", "no place for talking: failed")]
+    assert played.failures == [("storage-2", "the gossip node gave no slot: failed")]
 
 
 def test_a_leg_without_an_answer_is_reported_when_it_is_given_up():

@@ -7,7 +7,7 @@ import threading
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING, Protocol, Self, TypeVar
+from typing import TYPE_CHECKING, Any, Protocol, Self, TypeVar
 
 import msgspec
 
@@ -77,6 +77,8 @@ class Cluster(ClusterMethods):
 
     system: System
     """The system that trials run on; set by the code that started the cluster."""
+    s3_network: Callable[..., Any] | None = None
+    """What answers the requests of S3 clients instead of the machine's own network; see `S3`."""
     restart_s = 0.4
     """Expected time to restart one service, for the time limits of operations that restart many."""
 
@@ -192,7 +194,7 @@ class Cluster(ClusterMethods):
     def s3(self, balancer: str, mode: str = "today-default") -> S3:
         """Return a new S3 client for a balancer, with the timeout of the cluster's rules. Raises ValueError."""
         url, deadline_s = self.endpoint(balancer), self.spec.rules.deadline_s
-        return S3(url, MODES[mode], deadline_s=deadline_s, keys=self.spec.keys, answer=self.clock.transport(deadline_s))
+        return S3(url, MODES[mode], deadline_s=deadline_s, keys=self.spec.keys, answer=self.s3_network)
 
     def watch_host(self) -> HostWatch:
         """Return a watch on the machine, with a limit that depends on the cluster's timeouts."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gc
+from functools import partial
 from pathlib import Path
 
 import msgspec
@@ -66,6 +67,10 @@ class SimBackend(ClusterBackend):
             endpoints=wiring.endpoints(),
             clock=self.clock,
         )
+        if spec.topology.storage:
+            from straybit.targets.reference.virtual.s3_transport import send_request  # noqa: PLC0415 - botocore is slow
+
+            cluster.s3_network = partial(send_request, tasks, spec.rules.deadline_s)
         with clean_up_on_error(cluster.close):
             for service in spec.topology.services():
                 services.boot(service.name)

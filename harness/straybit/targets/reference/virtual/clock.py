@@ -1,20 +1,14 @@
-"""How a run waits, works concurrently and connects to its cluster on virtual time."""
+"""How a run waits and works concurrently on virtual time."""
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
-from functools import partial
-from typing import TYPE_CHECKING
 
 from straybit.backends.clock import Clock
 from straybit.backends.stalls import HostWatch
 from straybit.backends.virtual.loop import VirtualLoop
 from straybit.backends.virtual.tasks import Tasks, VirtualEvent, VirtualWorkers
 from straybit_nodes.topology import GENERATION
-
-if TYPE_CHECKING:
-    from botocore.awsrequest import AWSPreparedRequest, AWSResponse
 
 
 class SimClock(Clock):
@@ -46,9 +40,3 @@ class SimClock(Clock):
     def watch_host(self, stall_s: float) -> HostWatch:
         """Return an inactive watch: if the machine stalls, virtual time stops too."""
         return HostWatch(stall_s, sleep=lambda _: True)
-
-    def transport(self, deadline_s: float) -> Callable[[AWSPreparedRequest], AWSResponse]:
-        """Return the network in memory. No node verifies signatures there."""
-        from straybit.targets.reference.virtual.s3_transport import send_request  # noqa: PLC0415 - botocore is slow
-
-        return partial(send_request, self.tasks, deadline_s)
