@@ -180,9 +180,7 @@ class GossipMember:
         if self.state != "running":
             raise BadCommandError(409, f"this member is {self.state}; resume it first")
         if peer is not None and (peer == self.core.name or self.core.peers.address(peer) is None):
-            raise BadCommandError(
-                400, f"{peer!r} is not one of the other members; there are {', '.join(self.core.peers.known())}"
-            )
+            raise BadCommandError(400, f"{peer!r} is not a peer; there are {', '.join(self.core.peers.known())}")
         number = self.core.out.number()
         over: asyncio.Future[str | None] = asyncio.get_running_loop().create_future()
         self._exchanges[number] = over
