@@ -107,7 +107,7 @@ conformance: $(VENV)/.dev $(TOXIPROXY) ## compare the proxy with the real Toxipr
 	STRAYBIT_CLIENTS=$(CACHE)/clients STRAYBIT_TOXIPROXY=$(TOXIPROXY) $(PYTEST) tests/unit/faults/test_clients.py tests/unit/faults/test_conformance.py tests/unit/faults/test_toxics.py $(PYTEST_ARGS)
 
 commands: $(VENV)/.dev $(S3_READY) $(MONGOD) ## run commands, and clients of databases and brokers, with flipped bits; needs the programs in .ci/run
-	STRAYBIT_AWS=$(S3_CLIENTS)/bin/aws STRAYBIT_MONGOD=$(MONGOD) $(PYTEST) $(SPREAD_CLUSTERS) tests/unit/check -m fetched $(PYTEST_ARGS)
+	STRAYBIT_AWS=$(S3_CLIENTS)/bin/aws STRAYBIT_MONGOD=$(MONGOD) $(PYTEST) $(SPREAD_CLUSTERS) tests/unit/check tests/unit/state -m fetched $(PYTEST_ARGS)
 
 systems: $(VENV)/.dev ## repeat the main findings in etcd, NATS, PostgreSQL, Valkey and S3, with straybit and by hand; needs the programs in .ci/run
 	$(PYTEST) $(SPREAD_CLUSTERS) tests/systems $(PYTEST_ARGS)
