@@ -110,7 +110,7 @@ commands: $(VENV)/.dev $(S3_READY) $(MONGOD) ## run commands, and clients of dat
 	STRAYBIT_AWS=$(S3_CLIENTS)/bin/aws STRAYBIT_MONGOD=$(MONGOD) $(PYTEST) $(SPREAD_CLUSTERS) tests/unit/check tests/unit/state -m fetched $(PYTEST_ARGS)
 
 systems: $(VENV)/.dev ## repeat the main findings in etcd, NATS, PostgreSQL, Valkey and S3, with straybit and by hand; needs the programs in .ci/run
-	$(PYTEST) $(SPREAD_CLUSTERS) tests/systems $(PYTEST_ARGS)
+	$(PYTEST) $(SPREAD) tests/systems $(PYTEST_ARGS)
 
 browser: $(VENV)/.dev ## test reports in Chromium: on a phone, without scripts, and from a hostile journal; needs Chromium
 	$(PYTEST) tests/unit/report/test_browser.py -m fetched $(PYTEST_ARGS)
