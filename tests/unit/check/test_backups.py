@@ -51,15 +51,10 @@ Measure = Callable[..., Counter[Ending]]
 
 @pytest.fixture
 def measure(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Iterator[Measure]:
-    """Flips bits of the data that a command passes on, and counts how it ended.
-
-    One wrong result is an answer, and so are `noticed` flips that the command noticed.
-    """
+    """Flips bits of the data that a command passes on, and counts how it ended. One wrong result is enough."""
     with closing(ProxyProcess()) as proxy:
 
-        def _measure(
-            server: servers.Address, *command: str, state: str | None = None, noticed: int = FLIPS
-        ) -> Counter[Ending]:
+        def _measure(server: servers.Address, *command: str, state: str | None = None) -> Counter[Ending]:
             links = ProxyLinks(proxy.address, brief=True)
             folder = tmp_path / "out"
             runner = CommandRunner(
@@ -80,9 +75,7 @@ def measure(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Iterator[Meas
             session.recordings[name] = found if any(target.values for target in found.targets) else recording
             counts = Counter[Ending]()
             for shot in islice(draw(session.targets(), 1), FLIPS):
-                if name not in session.recordings or (
-                    STOPS_EARLY and (wrong(counts) or counts[Ending.NOTICED] >= noticed)
-                ):
+                if name not in session.recordings or (STOPS_EARLY and wrong(counts)):
                     break
                 session.repetitions.append(session.repeat(shot))
                 counts[session.repetitions[-1].ending] += 1
@@ -197,7 +190,7 @@ def test_downloads_from_s3_are_right(measure, tmp_path):
     aws = [program, "--endpoint-url", "http://{host}:{port}", "s3", "cp", "--no-progress"]
     with servers.s3() as server:
         run([*aws, str(tmp_path / "song.txt"), "s3://backup/song.txt"], server, env={**os.environ, **KEYS})
-        counts = measure(server, *aws, "s3://backup/song.txt", "{dir}/song.txt", noticed=2)
+        counts = measure(server, *aws, "s3://backup/song.txt", "{dir}/song.txt")
         assert counts[Ending.NOTICED] > 0
         assert wrong(counts) == 0
 
@@ -211,7 +204,7 @@ def test_restic_restores_what_was_saved(measure, tmp_path):
         patch.setenv("RESTIC_PASSWORD", "x")
         run([*restic, "init"], server, env={**os.environ, **password})
         run([*restic, "backup", str(tmp_path / "song.txt")], server, env={**os.environ, **password})
-        counts = measure(server, *restic, "restore", "latest", "--target", "{dir}", noticed=3)
+        counts = measure(server, *restic, "restore", "latest", "--target", "{dir}")
         assert counts[Ending.NOTICED] > 0
         assert wrong(counts) == 0
 
@@ -224,6 +217,6 @@ def test_scp_copies_what_is_there(measure, tmp_path):
     scp += [word for option in options for word in ("-o", option)]
     user = pwd.getpwuid(os.getuid()).pw_name
     with servers.ssh(tmp_path) as server:
-        counts = measure(server, *scp, "-P", "{port}", f"{user}@{{host}}:{tmp_path}/song.txt", "{dir}/", noticed=3)
+        counts = measure(server, *scp, "-P", "{port}", f"{user}@{{host}}:{tmp_path}/song.txt", "{dir}/")
         assert counts[Ending.NOTICED] > 0
         assert wrong(counts) == 0

@@ -56,9 +56,8 @@ def start(tmp_path: Path) -> Iterator[Callable[..., Answers]]:
             links = ProxyLinks(proxy.address)
             folder = tmp_path / "out"
             filled = servers.named(command, links.through(*server), folder)
-            runner = CommandRunner(
-                filled, folder=folder, patience_s=PATIENCE_S if control else 0
-            )  # rsync hangs for ever
+            patience_s = PATIENCE_S if control else 0  # after a flip, rsync may hang for ever
+            runner = CommandRunner(filled, folder=folder, patience_s=patience_s)
             session = Answers(links, runner, seed=1, control=control)
             session.record([Path(command[0]).name])
             assert not session.skipped
