@@ -237,10 +237,11 @@ def test_a_read_that_is_not_right_is_no_success(july):
         assert not july.request("eu", 1)
 
 
-@pytest.mark.parametrize(("restart_s", "budget_s"), [(0.1, ROLLING_S), (10.0, 110.0)])
-def test_a_rolling_restart_has_time_for_every_server(july, restart_s, budget_s):
-    """Containers take longer than processes."""
+@pytest.mark.parametrize(("restart_s", "pace", "budget_s"), [(0.1, 1, ROLLING_S), (10.0, 1, 110.0), (10.0, 2, 220.0)])
+def test_a_rolling_restart_has_time_for_every_server(july, restart_s, pace, budget_s):
+    """Containers take longer than processes, and get more time in slow motion too."""
     asked = []
+    july.run.slowed = lambda seconds: seconds * pace
     july.down, july.run.cluster = True, SimpleNamespace(restart_s=restart_s)
     july.run.now, july.run.phase = float, nullcontext
     july.run.restore = lambda _, budget_s: (asked.append(budget_s), 0.0)

@@ -178,7 +178,7 @@ class July:
         run = self.run
         if self.down:
             with run.phase("rolling restart"):
-                budget_s = max(run.slowed(ROLLING_S), run.cluster.restart_s * len([*servers(run.topology)]))
+                budget_s = run.slowed(max(ROLLING_S, run.cluster.restart_s * len([*servers(run.topology)])))
                 rolled, _ = run.restore("rolling", budget_s=budget_s)
                 after_s, again_s = run.now(), run.slowed(AGAIN_S)
                 self.down_again = rolled and run.wait_until(lambda: self.is_down(load, after_s), again_s, every_s=0.25)
