@@ -523,7 +523,7 @@ def test_one_that_leaves_says_so_and_comes_back_as_another(tmp_path):
             await until(lambda: one.view()["inflight"] == three.view()["inflight"] == 0)
             with pytest.raises(BadCommandError, match="stopped"):
                 await two.leave()
-            with pytest.raises(BadCommandError, match="no other member"):
+            with pytest.raises(BadCommandError, match="is not a peer"):
                 await one.exchange("gossip-2")
             again = made.member(SERVICES[1])
             assert again.entries()["gossip-2"]["generation"] == 1_216_540_801
