@@ -90,7 +90,7 @@ class Receipt(msgspec.Struct, kw_only=True):
         return msgspec.structs.replace(self, sent=sent, delivered=delivered, felt=felt)
 
 
-def cancel_out(receipts: Iterable[Receipt]) -> bool:
+def undone(receipts: Iterable[Receipt]) -> bool:
     """Return whether the changes cancel each other, so that every byte arrived as it was sent.
 
     `receipts` must be sorted by `seq`. Controls are ignored, since they change nothing.

@@ -40,7 +40,7 @@ from straybit.journal.head import describe_run
 from straybit.passwords import without_passwords
 from straybit.state.facts import StateError, Template, UsualFacts
 from straybit.target import Address
-from straybit.targets.command import fill_in
+from straybit.targets.command import filled
 from straybit_faults.client import ProxyError
 from straybit_faults.flip import Flip
 
@@ -155,7 +155,7 @@ def command(
             places["host"], places["port"] = links.through(*server)
         listens = {name: links.through(*address) for name, address in variables.items()}
         runner = CommandRunner(
-            fill_in(words, **places),
+            filled(words, **places),
             environment={name: with_address(os.environ[name], listen) for name, listen in listens.items()},
             ignore=ignore,
             stored_in=state,

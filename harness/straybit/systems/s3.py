@@ -20,7 +20,7 @@ from straybit.systems.clients import HOST
 from straybit.systems.programs import Program
 from straybit.systems.s3_bucket import VARIABLES, BucketClient, find_keys, parse_endpoint
 from straybit.target import Address, Answer, Host, Step, System
-from straybit.targets.command import fill_in
+from straybit.targets.command import filled
 from straybit.trial.flips import BitFlip
 from straybit.trial.trial import Trial
 from straybit.workload.ledger import payload
@@ -132,7 +132,7 @@ def open_endpoint(
         if not is_running:
             words = words or (RCLONE.path, "serve", "s3", "--addr", f"{HOST}:{{port}}", "{folder}")
             options = [f"--{key}={value}" for key, value in settings.items()]
-            command = [*fill_in(words, port=address[1], folder=host.folder), *options]
+            command = [*filled(words, port=address[1], folder=host.folder), *options]
             env = {**dict(zip(VARIABLES, find_keys(), strict=True)), "RCLONE_AUTH_KEY": '"{},{}"'.format(*find_keys())}
             host.run("s3", command, env=env, ready=lambda: 0 < direct.look_for("straybit").status < 500, errors="")
         yield name, Endpoint(host, address, direct, *stack.enter_context(direct.new_bucket(bucket)))

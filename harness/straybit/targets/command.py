@@ -131,9 +131,9 @@ def _kill(client: subprocess.Popen[str]) -> None:
 
 
 def _words(command: str, address: Address) -> list[str]:
-    return fill_in(shlex.split(command), host=address[0], port=address[1])
+    return filled(shlex.split(command), host=address[0], port=address[1])
 
 
-def fill_in(words: Iterable[str], **values: object) -> list[str]:
+def filled(words: Iterable[str], **values: object) -> list[str]:
     """Return `words` with each {name} of `values` replaced. Other braces, as in JSON, stay."""
     return [re.sub(r"\{(\w+)\}", lambda found: str(values.get(found[1], found[0])), word) for word in words]

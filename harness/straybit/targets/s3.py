@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator
 import msgspec
 
 from straybit.target import Answer, Host, System
-from straybit.targets.command import fill_in
+from straybit.targets.command import filled
 from straybit.workload.ledger import payload
 from straybit.workload.s3_clients import MODES, S3
 
@@ -33,7 +33,7 @@ class S3Server(msgspec.Struct, frozen=True, kw_only=True):
     def start(self, backend: Host) -> System:
         """Start the server and connect boto3 to it through the proxy."""
         port = backend.port()
-        backend.run("s3", fill_in(shlex.split(self.command), port=port, folder=backend.folder))
+        backend.run("s3", filled(shlex.split(self.command), port=port, folder=backend.folder))
         host, listen = backend.link("client:s3", ("127.0.0.1", port), "http1")
         s3 = S3(f"http://{host}:{listen}", MODES[self.mode], deadline_s=DEADLINE_S, keys=self.keys)
         return _Running(s3, backend.seed)

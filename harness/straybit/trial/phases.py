@@ -19,7 +19,7 @@ from straybit.trial.spread import Damage
 from straybit.trial.steady import EVERY_S, PROBES, NotSteadyError, await_nothing_wrong, await_steady
 from straybit_faults.client import ProxyError
 from straybit_faults.flip import Flip
-from straybit_faults.receipt import cancel_out
+from straybit_faults.receipt import undone
 
 LOOK_EVERY_S = 0.02
 SENT_BUDGET_S = 5.0
@@ -318,7 +318,7 @@ class Phases:
             yield f"{what}; what came: {came}" if came else what
         if not seen.delivered:
             yield "a flip was sent, and its receiver never acknowledged it"
-        if cancel_out(seen.receipts):
+        if undone(seen.receipts):
             yield "the flips cancel each other: every byte arrived as it was sent"
         if self._is_late:
             yield "a flip was delivered too late to observe its effect"
