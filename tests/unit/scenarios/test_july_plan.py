@@ -81,6 +81,7 @@ def test_a_flip_by_offset_has_no_owner():
 
 
 def test_a_cluster_that_is_too_small_is_named():
-    """Two of three servers are damaged, so the third one and one balancer have only one link."""
+    """Two of three servers are damaged, so the third one needs two balancers to have two links."""
     with pytest.raises(ValueError, match="us has too few links for two flips; add a server or a balancer"):
         july_plan(Topology.sized(eu=(3, 1), us=(3, 1)), 0)
+    assert len(july_plan(Topology.sized(eu=(3, 1), us=(3, 2)), 0)) == 6
