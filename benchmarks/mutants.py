@@ -38,12 +38,8 @@ STRAYBIT = Project(
     ),
     leaves_out=r"/(__init__|pytest_plugin|pytest_reports|testing|executors|worker)\.py$",
     tests=(
-        *(
-            "tests/unit/test_outcome.py",
-            "tests/unit/test_passwords.py",
-            "tests/unit/test_stats.py",
-            "tests/unit/journal",
-        ),
+        *(f"tests/unit/test_{name}.py" for name in ("outcome", "passwords", "stats")),
+        "tests/unit/journal",
         *(f"tests/unit/report/test_{name}.py" for name in ("result", "texts", "page")),
         *("tests/unit/scenarios", "tests/unit/trial", "tests/unit/campaign", "tests/unit/workload"),
         *("tests/unit/targets", "tests/unit/backends/test_stalls.py", "tests/unit/backends/test_observers.py"),
