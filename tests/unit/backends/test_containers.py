@@ -9,14 +9,13 @@ import pytest
 
 from straybit.backends import BackendError, clean_up_on_error
 from straybit.backends.containers import leftovers, subnets
-from straybit.backends.containers.containers import ONE_OFF, SERVICE, Containers
+from straybit.backends.containers.containers import GONE_S, ONE_OFF, SERVICE, Containers
 from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.followers import LogFollower
 from straybit.backends.containers.leftovers import IN_USE
 from straybit.backends.containers.owner import RUN
 from straybit.backends.folders import cluster_folder
 from straybit.backends.signals import interruption
-from straybit.targets.reference import containers as containers_module
 from straybit.targets.reference.containers import ClusterContainers
 from straybit.targets.reference.control import ControlError
 
@@ -136,14 +135,21 @@ def soon(check):
     return False
 
 
-def test_a_log_that_ends_before_its_container_makes_no_verdict(engine, containers, exits, monkeypatch):
+def test_a_log_that_ends_before_its_container_makes_no_verdict(engine, containers, exits):
     """A log that ends early is a host failure, since a flip would seem unnoticed without the log."""
-    monkeypatch.setattr(containers_module, "GONE_S", 0.05)
+    waits = []
+
+    def time_out_at_once(name, start, within_s):
+        waits.append(within_s)
+        return Containers.wait_past(containers, name, start, 0)
+
+    containers.wait_past = time_out_at_once
     engine.api.streams[-1].write(error=OSError("connection reset"))
     assert soon(lambda: exits)
     assert [(exit.service, exit.host) for exit in exits] == [
         (NAME, "its log cannot be followed any more: connection reset")
     ]
+    assert waits == [GONE_S]
     assert containers.running(NAME)
 
 
@@ -282,17 +288,17 @@ tun0\t0000DA0A\t00000000\t0001\t0\t0\t0\t0000FEFF\t0\t0\t0
 """
 
 
-def test_the_hosts_own_routes_are_left_alone(monkeypatch, tmp_path):
+def test_the_hosts_own_routes_are_left_alone(tmp_path):
     """Subnets that the host routes, as behind a VPN, are chosen last, and the engine's own are never chosen."""
     table = tmp_path / "route"
     table.write_text(ROUTES)
-    monkeypatch.setattr(subnets, "ROUTES", table)
     vpn, engines = ipaddress.ip_network("10.218.0.0/15"), ipaddress.ip_network("10.220.0.0/16")
     assert subnets._routes(ROUTES) == [vpn]
     engine = SimpleNamespace(ask=lambda *_: [{"IPAM": {"Config": [{"Subnet": "10.220.0.9/16"}]}}])
     for _ in range(20):
-        nets = [ipaddress.ip_network(f"{net}.0/24") for net in subnets.free_nets(engine)]
+        nets = [ipaddress.ip_network(f"{net}.0/24") for net in subnets.free_nets(engine, table=table)]
         assert len(nets) == subnets.ATTEMPTS
         assert not any(net.subnet_of(vpn) or net.subnet_of(engines) for net in nets)
-    monkeypatch.setattr(subnets, "_routes", lambda _: [ipaddress.ip_network("10.0.0.0/8")])
-    assert len(subnets.free_nets(engine)) == subnets.ATTEMPTS
+    table.write_text(ROUTES + "tun1\t0000000A\t00000000\t0001\t0\t0\t0\t000000FF\t0\t0\t0\n")
+    assert ipaddress.ip_network("10.0.0.0/8") in subnets._routes(table.read_text())
+    assert len(subnets.free_nets(engine, table=table)) == subnets.ATTEMPTS

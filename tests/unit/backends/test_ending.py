@@ -62,12 +62,10 @@ class FakeForkServer:
         self.closed = True
 
 
-def test_a_process_that_cannot_be_killed_does_not_stop_cleanup(tmp_path, monkeypatch):
+def test_a_process_that_cannot_be_killed_does_not_stop_cleanup(tmp_path):
     """Every process is tried, and the error names the one that is left."""
-    monkeypatch.setattr("straybit.backends.processes.processes.GRACE_S", 0.01)
-    monkeypatch.setattr("straybit.backends.processes.processes.GONE_S", 0.01)
     fork_server = FakeForkServer()
-    processes = Processes(fork_server, tmp_path)
+    processes = Processes(fork_server, tmp_path, grace_s=0.01, gone_s=0.01)
     for name in ("stubborn", "gossip-1", "also-gone"):
         processes.fork(name, name)
     with pytest.raises(BackendError, match=r"^stubborn did not end within 0.01 s of SIGKILL$"):

@@ -39,13 +39,13 @@ def test_no_engine_is_one_line(monkeypatch, tmp_path):
         find_engine()
 
 
-def test_no_permission_has_its_own_message(monkeypatch):
+def test_no_permission_has_its_own_message(monkeypatch, tmp_path):
     """An engine that this user may not access gets a different message than a missing engine."""
 
     def refuse(_):
         raise PermissionError(13, "Permission denied")
 
-    monkeypatch.setenv("DOCKER_HOST", "unix:///var/run/docker.sock")
+    monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/docker.sock")
     monkeypatch.setattr(engine_module, "_check_socket", refuse)
     with pytest.raises(EngineError, match="may not talk to it: add yourself to the group"):
         find_engine()

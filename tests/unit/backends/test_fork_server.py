@@ -21,8 +21,6 @@ SOON_S = 5.0
 
 LISTENER = """
 import signal, socket
-import __main__
-__main__.GRACE_S = 0.1  # of the fork server, which imports this
 def ignore():
     signal.signal(signal.SIGTERM, signal.SIG_IGN)
     print("ready", flush=True)
@@ -66,7 +64,7 @@ def listener(tmp_path, monkeypatch):
     """A fork server whose children can listen on a port it has reserved."""
     (tmp_path / "straybit_listener.py").write_text(LISTENER)
     monkeypatch.setenv("PYTHONPATH", str(tmp_path), prepend=os.pathsep)
-    fork_server = ForkServer(["straybit_listener"])
+    fork_server = ForkServer(["straybit_listener"], grace_s=0.1)
     yield fork_server
     fork_server.close()
 

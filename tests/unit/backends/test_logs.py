@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from straybit.backends.observers import Follower
+from straybit.backends.observers import READ_BYTES, Follower
 
 
 @pytest.fixture
@@ -96,9 +96,8 @@ def test_unreadable_line_is_said_and_the_next_one_read(follower, log, rubbish):
     assert [seen.kind for seen in follower.look()] == ["unreadable", "next"]
 
 
-def test_a_line_that_is_too_long_hides_no_later_one(follower, log, monkeypatch):
+def test_a_line_that_is_too_long_hides_no_later_one(follower, log):
     """It counts as unreadable, piece by piece."""
-    monkeypatch.setattr("straybit.backends.observers.READ_BYTES", 100)
-    append(log, line(event="x" * 150) + line(event="refused"))
+    append(log, line(event="x" * READ_BYTES) + line(event="refused"))
     seen = [one.kind for _ in range(5) for one in follower.look()]
     assert seen == ["unreadable", "unreadable", "refused"]

@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from straybit.backends.observers import Follower, Observation, Observers
+from straybit.backends.observers import LIMIT, READ_BYTES, Follower, Observation, Observers
 
 
 @pytest.fixture
@@ -57,20 +57,21 @@ def test_kind_and_source_select(observers):
     assert observers.seen("b", "y") == []
 
 
-def test_oldest_go_first_at_the_limit(observers, monkeypatch):
+def test_oldest_go_first_at_the_limit(observers):
     """Past the limit, the oldest tenth is dropped and counted, and marks stay valid."""
-    monkeypatch.setattr("straybit.backends.observers.LIMIT", 10)
-    for number in range(11):
-        observers.add([seen(str(number))])
-    assert observers.dropped == 1
-    assert observers.mark() == 11
-    assert [o.kind for o in observers.seen(since=9)] == ["9", "10"]
+    observers.add([seen("old")] * (LIMIT - 1))
+    observers.add([seen("at the limit")])
+    assert observers.dropped == 0
+    observers.add([seen("past it")])
+    assert observers.dropped == LIMIT // 10
+    assert observers.mark() == LIMIT + 1
+    assert [o.kind for o in observers.seen(since=LIMIT - 1)] == ["at the limit", "past it"]
 
 
-def test_a_long_log_is_read_completely(observers, log, monkeypatch):
+def test_a_long_log_is_read_completely(observers, log):
     """Everything that was written until now is seen, also if it takes several reads; it stays when the log is gone."""
-    monkeypatch.setattr("straybit.backends.observers.READ_BYTES", 100)
-    log.write_text('{"t": 1, "event": "request"}\n' * 50)
+    line = json.dumps({"t": 1, "event": "request", "path": "x" * (READ_BYTES // 20)})
+    log.write_text(f"{line}\n" * 50)
     assert observers.mark() == 50
     log.unlink()
     assert len(observers.seen("request")) == 50

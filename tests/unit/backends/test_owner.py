@@ -66,14 +66,12 @@ def test_the_owner_of_an_incomplete_label_is_unknown():
 def test_an_owner_whose_process_is_hidden_is_unknown(monkeypatch):
     """The owner is unknown if its process exists but /proc hides it from this user."""
     owner = this_owner()
-    monkeypatch.setattr(owner_module, "_state_and_start", lambda _: ("", ""))
+    monkeypatch.setattr(owner_module, "_state_and_start", lambda *_: ("", ""))
     assert is_alive(owner) is None
 
 
-def test_without_proc_the_host_and_pid_decide(monkeypatch, tmp_path):
+def test_without_proc_the_host_and_pid_decide(tmp_path):
     """Without /proc, as on systems other than Linux, the host and the pid identify the owner."""
-    monkeypatch.setattr(owner_module, "BOOT", tmp_path / "none")
-    monkeypatch.setattr(owner_module, "NUMBERS", tmp_path / "none")
-    monkeypatch.setattr(owner_module, "_state_and_start", lambda _: ("", ""))
-    assert this_owner().endswith("///")
-    assert is_alive(this_owner()) is True
+    owner = this_owner(proc=tmp_path)
+    assert owner.endswith("///")
+    assert is_alive(owner, proc=tmp_path) is True

@@ -10,17 +10,15 @@ from pathlib import Path
 RUN, OWNER = "straybit.run", "straybit.owner"
 """Labels of everything that a run creates: the name of the run, and its owner."""
 
-BOOT = Path("/proc/sys/kernel/random/boot_id")
-NUMBERS = Path("/proc/self/ns/pid")
-"""Our PID namespace. In another one, the same ids stand for other processes."""
+PROC = Path("/proc")
 
 
-def this_owner() -> str:
-    """Return `HOST/PID/START/BOOT/NAMESPACE` of this process. Without /proc, the last three are empty."""
-    return f"{socket.gethostname()}/{os.getpid()}/{_state_and_start(os.getpid())[1]}/{_where()}"
+def this_owner(*, proc: Path = PROC) -> str:
+    """Return `HOST/PID/START/BOOT/NAMESPACE` of this process. Without `proc`, the last three are empty."""
+    return f"{socket.gethostname()}/{os.getpid()}/{_state_and_start(os.getpid(), proc)[1]}/{_where(proc)}"
 
 
-def is_alive(owner: str) -> bool | None:
+def is_alive(owner: str, *, proc: Path = PROC) -> bool | None:
     """Return whether the process that a label names is still running.
 
     Return None if that cannot be known: for another machine, boot or PID namespace,
@@ -29,7 +27,7 @@ def is_alive(owner: str) -> bool | None:
     host, _, rest = owner.partition("/")
     pid, _, rest = rest.partition("/")
     started, _, where = rest.partition("/")
-    if host != socket.gethostname() or not pid.isdigit() or where != _where():
+    if host != socket.gethostname() or not pid.isdigit() or where != _where(proc):
         return None
     try:
         os.kill(int(pid), 0)
@@ -37,26 +35,26 @@ def is_alive(owner: str) -> bool | None:
         return False
     except PermissionError:
         pass  # it is alive, and belongs to another user
-    state, start = _state_and_start(int(pid))
+    state, start = _state_and_start(int(pid), proc)
     if started and not start:
         return None  # it has just gone, or is hidden
     return start == started and state not in {"Z", "X"}  # a zombie counts as dead
 
 
-def _where() -> str:
-    """Return `BOOT/NAMESPACE` of this process."""
+def _where(proc: Path) -> str:
+    """Return `BOOT/NAMESPACE` of this process. In another PID namespace, the same ids stand for other processes."""
     boot = namespace = ""
     with suppress(OSError):
-        boot = BOOT.read_text().strip()
+        boot = (proc / "sys/kernel/random/boot_id").read_text().strip()
     with suppress(OSError):
-        namespace = "".join(filter(str.isdigit, str(NUMBERS.readlink())))
+        namespace = "".join(filter(str.isdigit, str((proc / "self/ns/pid").readlink())))
     return f"{boot}/{namespace}"
 
 
-def _state_and_start(pid: int) -> tuple[str, str]:
-    """Return the state of a process, and its start in ticks since boot; empty strings if /proc does not have them."""
+def _state_and_start(pid: int, proc: Path) -> tuple[str, str]:
+    """Return the state of a process, and its start in ticks since boot; empty strings if `proc` does not have them."""
     try:
-        fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
+        fields = (proc / f"{pid}/stat").read_text().rpartition(")")[2].split()
         return fields[0], fields[19]
     except (OSError, IndexError):
         return "", ""

@@ -16,8 +16,8 @@ ROUTES = Path("/proc/net/route")
 """The host's routing table. Networks that the host already reaches, such as a VPN, must stay reachable."""
 
 
-def free_nets(engine: Engine) -> list[str]:
-    """Return free networks of 256 addresses; those that do not overlap the host's own routes come first."""
+def free_nets(engine: Engine, *, table: Path = ROUTES) -> list[str]:
+    """Return free networks of 256 addresses; those that do not overlap the host's routes in `table` come first."""
     networks = engine.ask(lambda api: api.networks(), "networks cannot be listed")
     taken = [
         ipaddress.IPv4Network(config["Subnet"], strict=False)
@@ -28,7 +28,7 @@ def free_nets(engine: Engine) -> list[str]:
     tried = random.SystemRandom().sample(range(1 << 12), ATTEMPTS * 4)
     nets = [f"10.{209 + number // 256 % 16}.{number % 256}" for number in tried]
     free = [net for net in nets if not _overlaps(net, taken)]
-    routes = _routes(ROUTES.read_text() if ROUTES.is_file() else "")
+    routes = _routes(table.read_text() if table.is_file() else "")
     return sorted(free, key=lambda net: _overlaps(net, routes))[:ATTEMPTS]
 
 

@@ -103,12 +103,12 @@ class ForkLoop:
             if self.control in ready and not self._read():
                 return
 
-    def end(self) -> None:
-        """Stop every child, with SIGTERM first, and remove the harness's temporary folders."""
+    def end(self, grace_s: float) -> None:
+        """Stop every child, with SIGKILL `grace_s` after SIGTERM, and remove the harness's temporary folders."""
         for number in (signal.SIGCONT, signal.SIGTERM):
             for pid in self.children:
                 os.kill(pid, number)
-        deadline = time.monotonic() + GRACE_S
+        deadline = time.monotonic() + grace_s
         while self.children and time.monotonic() < deadline:
             select.select([self.woken], [], [], max(0.0, deadline - time.monotonic()))
             self._reap()
@@ -242,7 +242,7 @@ def _close_all_but_standard() -> None:
                 os.close(int(name))
 
 
-def main(control: int, parent: int, programs: list[str]) -> None:
+def main(control: int, parent: int, grace_s: float, programs: list[str]) -> None:
     """Import `programs`, then serve the harness at the other end of `control`."""
     loop = ForkLoop(control, parent)
     try:
@@ -257,8 +257,8 @@ def main(control: int, parent: int, programs: list[str]) -> None:
     try:
         loop.run()
     finally:
-        loop.end()
+        loop.end(grace_s)
 
 
 if __name__ == "__main__":
-    main(int(sys.argv[1]), int(sys.argv[2]), sys.argv[3:])
+    main(int(sys.argv[1]), int(sys.argv[2]), float(sys.argv[3]), sys.argv[4:])

@@ -20,7 +20,7 @@ from typing import Any
 import msgspec
 
 from straybit.backends import BackendError, clean_up_on_error
-from straybit.backends.processes.fork_loop import Call, Exited, ForkReply
+from straybit.backends.processes.fork_loop import GRACE_S, Call, Exited, ForkReply
 
 START_BUDGET_S = 60.0
 """Time limit for a new interpreter to import everything from a cold disk."""
@@ -39,16 +39,19 @@ class ForkServerError(BackendError):
 
 
 class ForkServer:
-    """A process that imports the modules `programs` once and then forks others from them. Usable from any thread."""
+    """A process that imports the modules `programs` once and then forks others from them. Usable from any thread.
 
-    def __init__(self, programs: Sequence[str] = ()) -> None:
+    When it ends, its children get `grace_s` from SIGTERM to SIGKILL.
+    """
+
+    def __init__(self, programs: Sequence[str] = (), *, grace_s: float = GRACE_S) -> None:
         self._ids = itertools.count(1)
         self._calling = threading.Lock()
         self._replies: SimpleQueue[ForkReply] = SimpleQueue()
         self._listeners: dict[int, Callable[[Exited], None]] = {}
         self._socket, theirs = socket.socketpair()
         with theirs:
-            arguments = [str(theirs.fileno()), str(os.getpid()), *programs]
+            arguments = [str(theirs.fileno()), str(os.getpid()), str(grace_s), *programs]
             self._process = subprocess.Popen(
                 [sys.executable, "-P", "-m", "straybit.backends.processes.fork_loop", *arguments],
                 pass_fds=[theirs.fileno()],

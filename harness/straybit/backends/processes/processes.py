@@ -28,12 +28,24 @@ class Processes(Lives):
     `home` is the folder of the system, by default a temporary one, with its logs in `logs`.
     `data` is the folder for its data, and `ports` are reserved for it.
     With `keep`, no folder is removed if the harness dies. Raises BackendError.
+    A service gets `grace_s` from SIGTERM to SIGKILL, and then `gone_s` to exit.
     """
 
-    def __init__(self, fork_server: ForkServer, folder: Path | None, *, ports: int = 0, keep: bool = False) -> None:
+    def __init__(
+        self,
+        fork_server: ForkServer,
+        folder: Path | None,
+        *,
+        ports: int = 0,
+        keep: bool = False,
+        grace_s: float = GRACE_S,
+        gone_s: float = GONE_S,
+    ) -> None:
         super().__init__(harness=[PROXY])
         self._fork_server = fork_server
         self._keep = keep
+        self._grace_s = grace_s
+        self._gone_s = gone_s
         self._pids: dict[str, int] = {}
         self._services: dict[int, str] = {}  # by process id, also of earlier starts
         self._stops: dict[str, signal.Signals] = {}
@@ -63,8 +75,8 @@ class Processes(Lives):
         """See Services.kill."""
         self.ending(name)
         self._signal(name, signal.SIGKILL)
-        if not self.wait([name], GONE_S):
-            raise BackendError(f"{name} did not end within {GONE_S:g} s of SIGKILL")
+        if not self.wait([name], self._gone_s):
+            raise BackendError(f"{name} did not end within {self._gone_s:g} s of SIGKILL")
 
     def pause(self, name: str) -> None:
         """See Services.pause."""
@@ -79,7 +91,7 @@ class Processes(Lives):
     def terminate(self, name: str) -> None:
         """See Services.terminate."""
         self._ask_to_end(name)
-        if not self.wait([name], GRACE_S):
+        if not self.wait([name], self._grace_s):
             self.kill(name)
 
     def start(self, name: str) -> None:
@@ -99,7 +111,7 @@ class Processes(Lives):
         errors: list[BackendError] = []
         for name in names:
             self._ask_to_end(name)
-        self.wait(names, GRACE_S)
+        self.wait(names, self._grace_s)
         for name in names:
             try:
                 self.kill(name)
