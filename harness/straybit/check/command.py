@@ -99,6 +99,7 @@ class CommandRunner:
 
     A command with a flip may take `limit_s`, by default a few times as long as usual.
     The first one that takes longer gets `patience_s` more. If it ends by itself, others may take as long.
+    For `spare_s`, `grace_s` and `max_output`, see the constants that are their defaults.
     """
 
     command: Sequence[str]
@@ -110,6 +111,9 @@ class CommandRunner:
     is_test: bool = False
     limit_s: float | None = None
     patience_s: float = PATIENCE_S
+    spare_s: float = SPARE_S
+    grace_s: float = GRACE_S
+    max_output: int = MAX_OUTPUT
 
     def __post_init__(self) -> None:
         self.environment = {**os.environ, **self.environment}
@@ -140,7 +144,7 @@ class CommandRunner:
         """Run the command and compare it with its unharmed runs, which come first."""
         began = time.monotonic()
         is_unharmed = self.runs <= UNHARMED_RUNS + bool(self.sources)  # see `CheckSession.record`
-        output = self._run(limit_s if is_unharmed else self.limit_s or SLOW * self.usual_s + SPARE_S, cut)
+        output = self._run(limit_s if is_unharmed else self.limit_s or SLOW * self.usual_s + self.spare_s, cut)
         if output is None:
             return Failure(what="did not end", notices=True)
         if is_unharmed:
@@ -196,7 +200,7 @@ class CommandRunner:
                     process.wait(limit_s)
                 if process.returncode is None and not self._ends_by_itself(process, limit_s):
                     cut()
-                code = process.wait(GRACE_S)
+                code = process.wait(self.grace_s)
             except subprocess.TimeoutExpired:
                 return None
             finally:
@@ -217,8 +221,8 @@ class CommandRunner:
 
     def _text(self, file: BufferedRandom) -> str:
         file.seek(0)
-        text = file.read(MAX_OUTPUT).decode("utf-8", "backslashreplace")
-        if os.fstat(file.fileno()).st_size > MAX_OUTPUT:
+        text = file.read(self.max_output).decode("utf-8", "backslashreplace")
+        if os.fstat(file.fileno()).st_size > self.max_output:
             text += f"\nthe rest has SHA-256 {hashlib.file_digest(file, 'sha256').hexdigest()}"
         return self._strip(text)
 

@@ -6,7 +6,7 @@ import os
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import KW_ONLY, dataclass
 
 import msgspec
 
@@ -72,12 +72,16 @@ class Search:
     """Repeats a test with flips in the traffic of an application; `services` are its containers, if it has any.
 
     `control` does everything except change the bits. `on_hop` is called with the hop after each flip.
+    For `idle_s` and `enough`, see the constants that are their defaults.
     """
 
     runner: CommandRunner
     traffic: ComposeTraffic
     services: ComposeServices | None = None
     control: bool = False
+    _: KW_ONLY
+    idle_s: float = IDLE_S
+    enough: int = ENOUGH
 
     def __post_init__(self) -> None:
         self.secrets = Secrets(os.environ.items()) if self.services is None else self.services.application.secrets
@@ -123,7 +127,8 @@ class Search:
                 raise SearchError(f"the test does not pass without a flip: {run.failure}; make it pass every time")
             if not self.runs and (late := self._listen()):
                 values = values_of([Exchange(run.exchange.messages + late)])
-                self._linger_s = IDLE_S if any(find_places(value, late, self.idle) for value in values) else 0.0
+                is_late = any(find_places(value, late, self.idle) for value in values)
+                self._linger_s = self.idle_s if is_late else 0.0
             self.runs.append(run.exchange)
             states.append({} if self.services is None else self.services.print_state())
         if not any(run.messages for run in self.runs):
@@ -134,7 +139,7 @@ class Search:
 
     def _listen(self) -> tuple[Sent, ...]:
         """Return what is sent while no test runs."""
-        time.sleep(IDLE_S)  # no event signals that the services are idle
+        time.sleep(self.idle_s)  # no event signals that the services are idle
         return self.traffic.exchange().messages
 
     def run(self, place: Place | None = None, bit: int = 0) -> CommandRun:
@@ -221,9 +226,9 @@ class Search:
             hits.append(self._flip(place, way, *flip))
             kinds = Counter(hit.verdict for hit in hits)
             self.on_hop(hop_of(place.kind, place.value, place.spelling.name, hits=hits))
-            if kinds[HopVerdict.UNNOTICED] >= PROOF or kinds[HopVerdict.TEST] >= ENOUGH:
+            if kinds[HopVerdict.UNNOTICED] >= PROOF or kinds[HopVerdict.TEST] >= self.enough:
                 break
-            if len(kinds) == 1 and (kinds[HopVerdict.UNSEEN] >= PROOF or kinds[HopVerdict.HARMLESS] >= ENOUGH):
+            if len(kinds) == 1 and (kinds[HopVerdict.UNSEEN] >= PROOF or kinds[HopVerdict.HARMLESS] >= self.enough):
                 break
         missed = [flip for flip, hit in zip(flips, hits, strict=False) if hit.verdict in OPEN] or flips
         if len(missed) == 1:  # a single miss may be a coincidence

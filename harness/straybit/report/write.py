@@ -23,16 +23,17 @@ def load_result(folder: Path) -> RunResult:
     If a journal is damaged or refused, its result has no verdict and says why.
     Raises FileNotFoundError if there is no journal.
     """
-    return _load(folder)[folder]
+    return _load(folder, EVENTS_LIMIT)[folder]
 
 
-def write_reports(folder: Path) -> RunResult:
+def write_reports(folder: Path, *, events_limit: int = EVENTS_LIMIT) -> RunResult:
     """Write result.json, report.html, summary.md and junit.xml from the folder's journal, and return the result.
 
     A run that contains other runs gets one page for all of them, and each inner folder gets its own four files.
+    A journal with more than `events_limit` events has no verdict.
     Raises FileNotFoundError if there is no journal, and OSError if the folder cannot be written.
     """
-    runs = _load(folder)
+    runs = _load(folder, events_limit)
     for place, result in reversed(runs.items()):
         _write(place / "result.json", msgspec.json.format(msgspec.json.encode(result), indent=2))
         _write(place / "report.html", report_html(result).encode())
@@ -41,7 +42,7 @@ def write_reports(folder: Path) -> RunResult:
     return runs[folder]
 
 
-def _load(folder: Path) -> dict[Path, RunResult]:
+def _load(folder: Path, events_limit: int) -> dict[Path, RunResult]:
     """Return the results of a run and of its inner runs, by folder, in the order in which result.json has them."""
     records: list[JournalRecord] = []
     damage = ""
@@ -51,8 +52,8 @@ def _load(folder: Path) -> dict[Path, RunResult]:
             lines += isinstance(record, LogLine)
             if lines <= ROWS_LIMIT + 1 or not isinstance(record, LogLine):
                 records.append(record)
-            if len(records) > EVENTS_LIMIT:
-                damage = f"{JOURNAL} has more than {EVENTS_LIMIT:,} events; a report needs a run with fewer trials"
+            if len(records) > events_limit:
+                damage = f"{JOURNAL} has more than {events_limit:,} events; a report needs a run with fewer trials"
                 break
     except JournalDamaged as error:
         damage = str(error)
@@ -64,7 +65,7 @@ def _load(folder: Path) -> dict[Path, RunResult]:
         path = folder / sub.folder
         is_inside = sub.folder not in ("", "..") and Path(sub.folder).name == sub.folder
         if is_inside and (path / JOURNAL).is_file():
-            inner |= _load(path)
+            inner |= _load(path, events_limit)
             runs.append((sub, inner[path]))
         else:
             runs.append((sub, fold([], damage=f"there is no journal in the folder {sub.folder!r}")))

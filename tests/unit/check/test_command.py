@@ -137,10 +137,10 @@ def test_a_line_end_that_became_another_character_is_seen():
     assert compare(UsualOutput.of(outputs[:1]), outputs[1]) is not None
 
 
-def test_output_beyond_what_is_kept_is_compared_as_well(monkeypatch):
+def test_output_beyond_what_is_kept_is_compared_as_well():
     """Output beyond the limit is compared by its digest."""
-    monkeypatch.setattr("straybit.check.command.MAX_OUTPUT", 4)
-    one, other = (runner(f"print('aaaa{end}')")._run(10, pytest.fail) for end in "bc")
+    one, other = (runner(f"print('aaaa{end}')", max_output=4)._run(10, pytest.fail) for end in "bc")
+    assert one.text.startswith("aaaa\nthe rest has SHA-256 ")
     assert compare(UsualOutput.of([one]), one) is None
     assert compare(UsualOutput.of([one]), other) is not None
 
@@ -167,22 +167,20 @@ def test_what_a_link_in_the_folder_leads_to_is_left_alone(tmp_path):
     assert (tmp_path / "other").stat().st_mode & 0o777 == 0o755
 
 
-def test_a_command_that_goes_on_is_killed_with_all_it_started(monkeypatch):
+def test_a_command_that_goes_on_is_killed_with_all_it_started():
     """A command that does not end has its connections closed, and is then killed with its children."""
     cut = []
-    monkeypatch.setattr("straybit.check.command.GRACE_S", 0)
-    slow = runner("import signal, subprocess; subprocess.Popen(['sleep', '1000']); signal.pause()", patience_s=0.1)
+    code = "import signal, subprocess; subprocess.Popen(['sleep', '1000']); signal.pause()"
+    slow = runner(code, patience_s=0.1, grace_s=0)
     assert slow.call(0.5, lambda: cut.append("once")).what == "did not end"
     assert cut == ["once"]
 
 
-def test_a_command_may_take_as_long_as_its_own_timeout(monkeypatch, tmp_path):
+def test_a_command_may_take_as_long_as_its_own_timeout(tmp_path):
     """The first one that takes too long shows how long that is; if it does not end, the next ones get no time."""
-    monkeypatch.setattr("straybit.check.command.SPARE_S", 0)
-    monkeypatch.setattr("straybit.check.command.GRACE_S", 0)
     wait = tmp_path / "wait"
     code = f"import os, time; time.sleep(3600 if os.path.exists({str(wait)!r}) else 0)"
-    one = runner(code, patience_s=0.1)
+    one = runner(code, patience_s=0.1, spare_s=0, grace_s=0)
     for _ in range(3):
         one.prepare("it")
         assert one.call(60, pytest.fail) is None
@@ -190,7 +188,7 @@ def test_a_command_may_take_as_long_as_its_own_timeout(monkeypatch, tmp_path):
     for _ in range(2):
         one.prepare("it")
         assert one.call(60, lambda: None).what == "did not end"
-    slow = runner("import signal; signal.pause()", patience_s=60)
+    slow = runner("import signal; signal.pause()", patience_s=60, spare_s=0, grace_s=0)
     slow.usual_s, slow.runs = 0, 9
     slow.model, slow.command = UsualOutput.of([Output(0)]), [sys.executable, "-c", "import sys; sys.exit('timed out')"]
     assert slow.call(60, pytest.fail).what == "ended with exit code 1: timed out"

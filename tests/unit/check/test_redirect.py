@@ -26,10 +26,11 @@ def redirect(listening):
 
 
 def peer():
-    """Connect to a port without a server; return the port that was reached."""
-    with socket.socket() as client:
+    """Connect to a port that is bound but has no listener; return the port that was reached."""
+    with socket.socket() as refusing, socket.socket() as client:
+        refusing.bind(("127.0.0.1", 0))
         client.settimeout(5)
-        client.connect(("127.0.0.1", 1))
+        client.connect(refusing.getsockname())
         return client.getpeername()[1]
 
 

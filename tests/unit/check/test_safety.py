@@ -4,7 +4,7 @@ import errno
 import json
 import socket
 import threading
-from contextlib import closing
+from contextlib import closing, suppress
 from datetime import UTC, datetime, timedelta
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from types import SimpleNamespace
@@ -13,23 +13,35 @@ import pytest
 
 from straybit.check import names, safety
 from straybit.check.links import ProxyProcess
-from straybit.check.names import display_name, is_down, is_gone, is_open, link_names
+from straybit.check.names import EPHEMERAL, display_name, is_down, is_gone, is_open, link_names
 from straybit.check.network import RedirectedNetwork
 from straybit.check.safety import Permit
 
 
 @pytest.fixture
 def listening():
-    """Opens servers on random ports."""
+    """Opens a server on the first of `ports` that is free, by default on a random port."""
     servers = []
 
-    def _listening():
-        servers.append(socket.create_server(("127.0.0.1", 0)))
-        return servers[-1]
+    def _listening(ports=(0,)):
+        for port in ports:
+            with suppress(OSError):
+                servers.append(socket.create_server(("127.0.0.1", port)))
+                return servers[-1]
+        pytest.fail("no port is free")
 
     yield _listening
     for server in servers:
         server.close()
+
+
+@pytest.fixture
+def refusing():
+    """A socket that is bound and does not listen."""
+    with socket.socket() as refusing:
+        refusing.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)  # or it would count as a server
+        refusing.bind(("127.0.0.1", 0))
+        yield refusing
 
 
 @pytest.fixture(scope="module")
@@ -113,21 +125,18 @@ def test_tests_are_not_repeated_on_somebody_elses_server(network, listening):
     assert list(network.forbidden) == [f"127.0.0.1:{server.getsockname()[1]}"]
 
 
-def test_connections_lead_through_the_proxy(network, listening):
+def test_connections_lead_through_the_proxy(network, listening, refusing):
     """Connections use the proxy without client configuration, and a port without a server still refuses them."""
     server = listening()
     assert connect(server) != server.getsockname()[1]
-    gone = listening()
-    gone_to = gone.getsockname()
-    gone.close()
     with pytest.raises(ConnectionRefusedError):
-        socket.create_connection(gone_to)
+        socket.create_connection(refusing.getsockname())
 
 
-def test_a_repeated_test_reaches_only_servers_that_unharmed_runs_used(network, listening, monkeypatch):
+def test_a_repeated_test_reaches_only_servers_that_unharmed_runs_used(network, listening):
     """A repeated test can only reach known servers, so that a flipped address cannot lead to another."""
-    monkeypatch.setattr(names, "EPHEMERAL", 65_536)  # so that each port has a name of its own
-    known, other = listening(), listening()
+    ports = range(EPHEMERAL - 1, 1023, -1)  # each of these has a link name of its own
+    known, other = listening(ports), listening(ports)
     connect(known)
     network._in_child = True
     network.seal()
@@ -151,15 +160,13 @@ def test_links_to_random_ports_have_the_same_name_in_every_run(network, listenin
     assert is_open(*third.getsockname())
 
 
-def test_a_server_on_another_machine_keeps_its_link_while_it_runs(listening, monkeypatch):
+def test_a_server_on_another_machine_keeps_its_link_while_it_runs(refusing, monkeypatch):
     """Two containers on random ports of a remote engine do not share a link, which would lead to the wrong one."""
     monkeypatch.setattr(names, "is_loopback", lambda _: False)
-    monkeypatch.setattr(names, "_LISTENING", "not on this machine")
-    server = listening()
-    address = server.getsockname()
-    assert not is_gone(*address)
-    server.close()
-    assert is_gone(*address)
+    monkeypatch.setattr(names, "is_open", lambda *_: False)  # it only sees ports of this machine
+    assert is_gone(*refusing.getsockname())
+    refusing.listen()
+    assert not is_gone(*refusing.getsockname())
 
 
 def test_nothing_listens_on_an_address_that_this_machine_lacks(monkeypatch):

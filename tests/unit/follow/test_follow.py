@@ -7,6 +7,7 @@ import sys
 import threading
 import zlib
 from contextlib import contextmanager, nullcontext
+from functools import partial
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from unittest.mock import Mock, patch
 
@@ -16,6 +17,7 @@ from click.testing import CliRunner
 from straybit.check.safety import Permit
 from straybit.cli.follow import command as follow_command
 from straybit.follow.hops import Hop, HopVerdict
+from straybit.follow.search import Search
 from straybit.follow.subjects import through_servers
 from straybit.passwords import Secrets
 from straybit.targets.compose.traffic import link_ends
@@ -78,7 +80,7 @@ def in_a_new_process(arguments, environment):
 
 def in_this_process(arguments, environment):
     """Run the command, without watching for messages that the servers here never send on their own."""
-    with patch("straybit.follow.search.IDLE_S", 0.0):
+    with patch("straybit.follow.subjects.Search", partial(Search, idle_s=0.0)):
         done = CliRunner().invoke(follow_command, arguments, env=environment, catch_exceptions=False)
     return subprocess.CompletedProcess(arguments, done.exit_code, done.stdout, done.stderr)
 

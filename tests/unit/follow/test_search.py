@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from straybit.check.reading import TrafficReader
-from straybit.follow.search import Search, SearchError
+from straybit.follow.search import IDLE_S, Search, SearchError
 from straybit.passwords import Secrets
 from straybit.targets.compose.hints import Hints
 from straybit.targets.compose.links import ComposeLink
@@ -93,23 +93,18 @@ class Services(ComposeServices):
         return b"\n".join(self.rows).decode()
 
 
-@pytest.fixture(autouse=True)
-def no_idle_time(monkeypatch):
-    """A search does not wait for traffic before the test."""
-    monkeypatch.setattr("straybit.follow.search.IDLE_S", 0.0)
-
-
-def recorded(play, services=None):
-    """A search that has run its test without a flip."""
+def recorded(play, services=None, *, idle_s=0.0, **limits):
+    """A search that has run its test without a flip. By default it does not wait for traffic before the test."""
     network = Network(play)
-    search = Search(network, network, services)
+    search = Search(network, network, services, idle_s=idle_s, **limits)
     search.record()
     return search
 
 
-def verdicts(play, services=None):
+def verdicts(play, services=None, **limits):
     """The hops of 19.99, in words."""
-    return [f"{hop.sender} {hop.receiver} {hop.verdict}" for hop in recorded(play, services).follow("19.99")]
+    hops = recorded(play, services, **limits).follow("19.99")
+    return [f"{hop.sender} {hop.receiver} {hop.verdict}" for hop in hops]
 
 
 def test_a_chunked_message_gets_a_verdict():
@@ -250,9 +245,8 @@ def test_damage_that_stays_in_the_state_is_not_blamed_on_later_hops():
 
 
 @pytest.mark.parametrize(("show", "verdict"), [(b" ".join, "harmless"), (max, "unseen")])
-def test_damage_that_stays_in_messages_is_not_blamed_on_later_hops(monkeypatch, show, verdict):
+def test_damage_that_stays_in_messages_is_not_blamed_on_later_hops(show, verdict):
     """Wrong values that a server still returns do not show that a later flip went on."""
-    monkeypatch.setattr("straybit.follow.search.ENOUGH", 2)
     rows = set()
 
     def play(network):
@@ -261,7 +255,7 @@ def test_damage_that_stays_in_messages_is_not_blamed_on_later_hops(monkeypatch, 
         network.post("web:bank", b"19.99")
         network.get("test:db", show(sorted(rows)))
 
-    assert verdicts(play)[:2] == ["test db unnoticed", f"test web {verdict}"]
+    assert verdicts(play, enough=2)[:2] == ["test db unnoticed", f"test web {verdict}"]
 
 
 def test_work_that_starts_after_the_test_is_followed(monkeypatch):
@@ -272,9 +266,8 @@ def test_work_that_starts_after_the_test_is_followed(monkeypatch):
         price = network.post("test:worker", b"19.99")
         jobs[:] = [lambda: network.post("worker:db", price)]
 
-    monkeypatch.setattr("straybit.follow.search.IDLE_S", 1.0)
     monkeypatch.setattr("straybit.follow.search.time.sleep", lambda seconds: seconds > 0.5 and jobs and jobs.pop()())
-    assert verdicts(play) == ["test worker unnoticed", "worker db unnoticed"]
+    assert verdicts(play, idle_s=IDLE_S) == ["test worker unnoticed", "worker db unnoticed"]
 
 
 def test_a_server_that_sent_the_value_earlier_can_end_the_way():

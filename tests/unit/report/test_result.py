@@ -293,10 +293,9 @@ def test_a_long_log_is_not_kept(tmp_path, monkeypatch):
     assert "More lines are in journal.ndjson" in (folder / "report.html").read_text()
 
 
-def test_a_journal_with_too_many_trials_has_no_verdict(tmp_path, monkeypatch):
+def test_a_journal_with_too_many_trials_has_no_verdict(tmp_path):
     """Reading stops at a number that fits into memory, and one line says what to do."""
-    monkeypatch.setattr(write, "EVENTS_LIMIT", 100)
     folder = write_journal(tmp_path, [started("s"), *[GOOD] * 200, RunEnded()])
-    result = write_reports(folder)
+    result = write_reports(folder, events_limit=100)
     assert (result.verdict, len(result.trials)) == (Verdict.NO_VERDICT, 100)
     assert result.reasons == ("journal.ndjson has more than 100 events; a report needs a run with fewer trials",)

@@ -82,14 +82,19 @@ def test_a_command_s_output():
         source_of("echo no such table >&2; exit 3")()
 
 
-def test_an_unreachable_server_is_one_line_without_its_password():
-    """The error for an unreachable server is one line without the password, so it is safe to show in CI."""
+@pytest.fixture
+def closed():
+    """An address that refuses connections."""
     with socket.socket() as refusing:
         refusing.bind(("127.0.0.1", 0))
-        server = "{}:{}".format(*refusing.getsockname())
-        with pytest.raises(StateError) as caught:
-            source_of(f"redis://me:secret@{server}/0")()
-    assert f"redis://me:***@{server}/0" in str(caught.value)
+        yield "{}:{}".format(*refusing.getsockname())
+
+
+def test_an_unreachable_server_is_one_line_without_its_password(closed):
+    """The error for an unreachable server is one line without the password, so it is safe to show in CI."""
+    with pytest.raises(StateError) as caught:
+        source_of(f"redis://me:secret@{closed}/0")()
+    assert f"redis://me:***@{closed}/0" in str(caught.value)
     assert "secret" not in str(caught.value)
     assert "\n" not in str(caught.value)
 
@@ -97,15 +102,15 @@ def test_an_unreachable_server_is_one_line_without_its_password():
 @pytest.mark.parametrize(
     ("where", "says"),
     [
-        ("mysql://me:secret@127.0.0.1:1/shop", "mysql: URLs cannot be read; use a command that prints the data"),
-        ("http://127.0.0.1:1/orders/", "http: URLs cannot be read"),
+        ("mysql://me:secret@{closed}/shop", "mysql: URLs cannot be read; use a command that prints the data"),
+        ("http://{closed}/orders/", "http: URLs cannot be read"),
         ("PGPASSWORD=secret false", "exit code 1"),
     ],
 )
-def test_a_state_that_cannot_be_read_says_why_without_the_password(where, says):
+def test_a_state_that_cannot_be_read_says_why_without_the_password(where, says, closed):
     """A URL is neither run as a command nor read as a folder, and no password is shown."""
     with pytest.raises(StateError, match=says) as caught:
-        source_of(where)()
+        source_of(where.format(closed=closed))()
     assert "secret" not in str(caught.value)
 
 
@@ -119,12 +124,12 @@ def test_a_command_may_end_with_a_slash(tmp_path):
 
 
 @pytest.mark.parametrize("scheme", ["postgresql", "postgresql+psycopg"])
-def test_a_missing_client_library_is_named(monkeypatch, scheme):
+def test_a_missing_client_library_is_named(monkeypatch, scheme, closed):
     """The error for a missing client library says how to install it, also if the URL names a driver."""
     monkeypatch.setitem(sys.modules, "psycopg", None)
     monkeypatch.setitem(sys.modules, "psycopg2", None)
     with pytest.raises(StateError, match="pip install psycopg"):
-        source_of(f"{scheme}://127.0.0.1/x")()
+        source_of(f"{scheme}://{closed}/x")()
 
 
 @pytest.mark.fetched
