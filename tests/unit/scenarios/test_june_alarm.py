@@ -1,7 +1,7 @@
 """The monitor of June's balancers: one scrape per check, one alarm per culprit, and no lost errors."""
 
 import threading
-from itertools import count
+from itertools import chain, count
 from types import SimpleNamespace
 
 import pytest
@@ -9,9 +9,9 @@ import pytest
 from straybit.backends.clock import LIVE
 from straybit.backends.observers import Observation
 from straybit.journal.records import Alarm
-from straybit.targets.reference import alarms as alarm_module
-from straybit.targets.reference.alarms import BadDigestMonitor, gossip_alarms
+from straybit.targets.reference.alarms import EVERY_S, BadDigestMonitor, gossip_alarms
 from straybit.targets.reference.control import MetricSample, NodeSilentError
+from straybit.targets.reference.virtual.clock import SimClock
 from straybit_nodes.topology import Topology
 
 REQUESTS, REJECTED = "straybit_checksum_requests_total", "straybit_checksum_rejected_total"
@@ -72,10 +72,10 @@ def named(monitor):
     return [alarm.culprit for alarm in monitor.alarms]
 
 
-def test_the_end_is_looked_at_too(monkeypatch):
+def test_the_end_is_looked_at_too():
     """A balancer may have refused its first request a moment ago."""
-    monkeypatch.setattr(alarm_module, "EVERY_S", 3600)
     cluster = FakeCluster(lb2=faulty())
+    cluster.clock = SimClock()
     with BadDigestMonitor(cluster, clock=float).watch() as monitor:
         assert named(monitor) == []
     assert named(monitor) == ["lb-2"]
@@ -119,10 +119,12 @@ def test_good_balancers_are_not_named():
 
 
 def test_switched_off_it_does_nothing():
-    """Without the defence, neither a direct call nor the thread scrapes a balancer."""
+    """Without the defence, neither a direct call nor the thread scrapes a balancer; the thread ends with the block."""
     cluster = FakeCluster(on=False, lb2=faulty())
+    threads = threading.active_count()
     with BadDigestMonitor(cluster, clock=lambda: 0.0).watch() as monitor:
         monitor.look()
+    assert threading.active_count() == threads
     assert named(monitor) == []
     assert [control.scrapes for control in cluster.controls.values()] == [0, 0, 0]
 
@@ -184,24 +186,14 @@ def test_two_looks_at_a_time_name_a_culprit_once():
 
 
 @pytest.mark.parametrize("first", [None, ValueError("rubbish")])
-def test_the_thread_looks_by_itself(monkeypatch, first):
+def test_the_monitor_looks_by_itself(first):
     """Inside its block the monitor keeps checking, even after a check failed."""
-    monkeypatch.setattr(alarm_module, "EVERY_S", 0.001)
-    enough = threading.Event()
-
-    def pairs():
-        if first is not None:
-            yield first
-        for n in count():
-            if n == 3:
-                enough.set()
-            yield (100.0, 50.0)
-
-    threads = threading.active_count()
-    with BadDigestMonitor(FakeCluster(lb3=pairs()), clock=lambda: 0.0).watch() as monitor:
-        assert enough.wait(10)
-    assert threading.active_count() == threads
-    assert named(monitor) == ["lb-3"]
+    cluster = FakeCluster(lb3=chain([first] if first else [], faulty()))
+    cluster.clock = SimClock()
+    with BadDigestMonitor(cluster, clock=lambda: 0.0).watch() as monitor:
+        cluster.clock.pause(4.5 * EVERY_S)
+        assert cluster.controls["lb-3"].scrapes == 4
+        assert named(monitor) == ["lb-3"]
     assert len(monitor.errors) == (first is not None)
 
 

@@ -5,8 +5,7 @@ from functools import cache, partial
 
 import pytest
 
-from straybit.scenarios.june_2008 import plan as plan_module
-from straybit.scenarios.june_2008.plan import june_plan
+from straybit.scenarios.june_2008.plan import JuneMinimums, june_plan
 from straybit.workload.s3_clients import MODES
 from straybit_nodes.topology import Topology
 
@@ -38,21 +37,19 @@ def test_enough_is_damaged_in_every_mode(unit):
 @pytest.mark.parametrize(
     ("name", "wanted", "count"),
     [
-        ("WRITES", 450, lambda plan: len(plan.writes)),
-        ("DAMAGED", 90, lambda plan: len(plan.damaged)),
-        ("DAMAGED_PER_MODE", 12, lambda plan: min(Counter(write.mode for write in plan.damaged).values())),
-        ("COVERED", 60, lambda plan: sum(bool(MODES[write.mode].checksum) for write in plan.damaged)),
-        ("CONTROLS", 20, lambda plan: len(plan.controls)),
+        ("writes", 450, lambda plan: len(plan.writes)),
+        ("damaged", 90, lambda plan: len(plan.damaged)),
+        ("damaged_per_mode", 12, lambda plan: min(Counter(write.mode for write in plan.damaged).values())),
+        ("covered", 60, lambda plan: sum(bool(MODES[write.mode].checksum) for write in plan.damaged)),
+        ("controls", 20, lambda plan: len(plan.controls)),
     ],
 )
-def test_writes_go_on_until_there_is_enough(monkeypatch, name, wanted, count):
+def test_writes_go_on_until_there_is_enough(name, wanted, count):
     """A plan grows until it reaches each required number, and no further."""
     plan = planned(1)
     assert count(plan) < wanted
-    monkeypatch.setattr(plan_module, name, count(plan))
-    assert june_plan(Topology(), 1) == plan
-    monkeypatch.setattr(plan_module, name, wanted)
-    assert count(june_plan(Topology(), 1)) >= wanted
+    assert june_plan(Topology(), 1, at_least=JuneMinimums(**{name: count(plan)})) == plan
+    assert count(june_plan(Topology(), 1, at_least=JuneMinimums(**{name: wanted}))) >= wanted
 
 
 def test_no_more_is_written_than_it_takes():

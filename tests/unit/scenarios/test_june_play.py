@@ -125,9 +125,8 @@ def test_scan_uses_every_balancer_in_turn_but_those_that_were_named(plan):
     assert set(run.scanned.values()) == {"lb-1", "lb-2", "lb-3"}
 
 
-def test_golden_failure_is_a_reason_for_no_verdict(plan, monkeypatch):
+def test_golden_failure_is_a_reason_for_no_verdict(plan):
     """A failed golden write is recorded as an error; if none fails, nothing is recorded."""
-    monkeypatch.setattr(june_2008, "GOLDEN_S", 0.05)
     run = FakeRun()
     good = June(run, plan)
     assert good.golden()

@@ -78,14 +78,14 @@ def test_scan_tries_errors_again_and_nothing_else(run, world):
     assert {key: asked.count(key) for key in asked} == {"right": 1, "wrong": 1, "lost": 1, "slow": 3}
 
 
-def test_scan_gives_up_in_time(run, world, monkeypatch):
+def test_scan_gives_up_in_time(run, world):
     """A key that cannot be read is reported as an error after the time limit."""
     run.cluster.clock = SimClock()
-    monkeypatch.setattr(run_module, "SCAN_S", 0.25)
     world.say("k", *[BUSY] * 100)
+    began = run.cluster.clock.now()
     (found,) = run.scan([("k", "lb-1")])
     assert (found.verdict, found.reply) == ("error", BUSY)
-    assert 2 <= len(world.calls) <= 4
+    assert 5.0 <= run.cluster.clock.now() - began < 5.2
 
 
 @pytest.mark.parametrize(("how", "requests"), [({}, [12, 20]), ({"pace": 2.0}, [6, 10])], ids=["usual", "slow motion"])
@@ -111,10 +111,9 @@ def test_samples_are_put_into_their_bins(run):
     ]
 
 
-def test_bucket_that_a_region_does_not_take_ends_the_run(run, world, monkeypatch):
+def test_bucket_that_a_region_does_not_take_ends_the_run(run, world):
     """Each region is asked through one balancer, with retries; the error names a region that keeps refusing."""
     run.cluster.clock = SimClock()
-    monkeypatch.setattr("straybit.scenarios.run.SCAN_S", 0.12)
     run.create_buckets()
     assert [(call, endpoint) for call, endpoint, _, _ in world.calls] == [
         ("bucket", "http://lb-1"),
@@ -122,8 +121,8 @@ def test_bucket_that_a_region_does_not_take_ends_the_run(run, world, monkeypatch
     ]
     world.say("", Reply(True), BUSY, Reply(True))
     run.create_buckets()
-    world.say("", Reply(True), *[BUSY] * 100)
-    with pytest.raises(RuntimeError, match="region us could not create the bucket straybit within 0.12 s"):
+    world.say("", Reply(True), *[BUSY] * 200)
+    with pytest.raises(RuntimeError, match="region us could not create the bucket straybit within 5 s"):
         run.create_buckets()
 
 

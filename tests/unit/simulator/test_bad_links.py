@@ -107,10 +107,9 @@ def test_a_toxic_that_its_server_does_not_list_is_missed(play, toxics):
 
 
 @pytest.mark.slow
-def test_a_restore_that_does_not_end_is_missed(play, toxics, monkeypatch):
+def test_a_restore_that_does_not_end_is_missed(play, toxics):
     """A gate that stays shut while every link is slow fails the scenario."""
-    monkeypatch.setattr(bad_links, "SLOW_BUDGET", 0.0)
-    result = play("restore-over-slow-links", defences="2008", topology=SMALL)
+    result = play("restore-over-slow-links", defences="2008", topology=SMALL, budgets={"staged": 0.001})
     assert "the staged restore finishes while every link is slow" in unmet(result)
     assert [stage.ok for stage in result.restore][-1] is False
 

@@ -77,7 +77,20 @@ class JunePlan(msgspec.Struct, frozen=True):
         return f"{write.identity} ({write.mode}): byte {drawn.byte(write.size)} of {write.size}, {change}"
 
 
-def june_plan(topology: Topology, seed: int, *, unit: str = "byte") -> JunePlan:
+class JuneMinimums(msgspec.Struct, frozen=True, kw_only=True):
+    """The numbers of writes that a plan must reach. `covered` counts damaged writes with a checksum."""
+
+    writes: int = WRITES
+    damaged: int = DAMAGED
+    damaged_per_mode: int = DAMAGED_PER_MODE
+    covered: int = COVERED
+    controls: int = CONTROLS
+
+
+MINIMUMS = JuneMinimums()
+
+
+def june_plan(topology: Topology, seed: int, *, unit: str = "byte", at_least: JuneMinimums = MINIMUMS) -> JunePlan:
     """Draw the faulty balancer, and enough writes that some are damaged in every mode.
 
     `unit` is `byte`, as Amazon said, or `bit`, as some reports said.
@@ -86,7 +99,7 @@ def june_plan(topology: Topology, seed: int, *, unit: str = "byte") -> JunePlan:
     balancers = [s.name for s in topology.services() if s.kind is ServiceKind.BALANCER]
     faulty = rng.choice(balancers)
     writes: list[PlannedWrite] = []
-    while len(writes) < WRITES or not _has_enough_damage(writes):
+    while len(writes) < at_least.writes or not _has_enough_damage(writes, at_least):
         number = len(writes) // len(balancers)
         for balancer in balancers:
             mode = list(MODES)[number % len(MODES)]
@@ -98,9 +111,9 @@ def june_plan(topology: Topology, seed: int, *, unit: str = "byte") -> JunePlan:
     return JunePlan(faulty, seed, unit, tuple(writes))
 
 
-def _has_enough_damage(writes: list[PlannedWrite]) -> bool:
+def _has_enough_damage(writes: list[PlannedWrite], at_least: JuneMinimums) -> bool:
     hit = Counter(write.mode for write in writes if write.verdict == "hit")
     covered = sum(hit[mode.name] for mode in MODES.values() if mode.checksum)
-    spread = all(hit[mode] >= DAMAGED_PER_MODE for mode in MODES)
+    spread = all(hit[mode] >= at_least.damaged_per_mode for mode in MODES)
     controls = sum(write.verdict == "control" for write in writes)
-    return hit.total() >= DAMAGED and covered >= COVERED and spread and controls >= CONTROLS
+    return hit.total() >= at_least.damaged and covered >= at_least.covered and spread and controls >= at_least.controls
