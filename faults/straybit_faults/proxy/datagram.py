@@ -1,6 +1,6 @@
 """A UDP proxy: each client is a flow with its own socket to the upstream, and each datagram passes the toxics.
 
-A flow ends after `IDLE_S` without a datagram, or when there are too many flows and it is the least recently used.
+A flow ends after `idle_s` without a datagram, or when there are too many flows and it is the least recently used.
 Each datagram is a separate stream: wires begin to read at its first byte.
 `latency` delays each datagram independently, so jitter changes their order.
 Of Toxiproxy's other toxics, only `timeout` is supported.
@@ -49,12 +49,25 @@ Address = tuple[Any, ...]
 
 
 class UdpProxy(Proxy):
-    """A UDP proxy; see the module."""
+    """A UDP proxy; see the module. The constants of the same names describe its limits."""
 
     protocol = "udp"
 
-    def __init__(self, server: Shared, name: str, listen: str, upstream: str) -> None:
+    def __init__(
+        self,
+        server: Shared,
+        name: str,
+        listen: str,
+        upstream: str,
+        *,
+        max_flows: int = MAX_FLOWS,
+        idle_s: float = IDLE_S,
+        max_waiting: int = MAX_WAITING,
+    ) -> None:
         super().__init__(server, name, listen, upstream)
+        self.max_flows = max_flows
+        self.idle_s = idle_s
+        self.max_waiting = max_waiting
         self.flows: OrderedDict[Address, Flow] = OrderedDict()
         self.waiting: set[_Wait] = set()
 
@@ -111,9 +124,9 @@ class UdpProxy(Proxy):
     def _flow(self, address: Address) -> Flow | None:
         flow = self.flows.get(address)
         if flow is None:
-            if len(self.flows) >= MAX_FLOWS:
+            if len(self.flows) >= self.max_flows:
                 self._forget_oldest()
-                self.event("full", reason=f"more than {MAX_FLOWS} flows: the oldest was forgotten")
+                self.event("full", reason=f"more than {self.max_flows} flows: the oldest was forgotten")
             try:
                 flow = Flow(self, address, self.number)
             except OSError as error:
@@ -127,11 +140,15 @@ class UdpProxy(Proxy):
         return flow
 
     def mark_used(self, flow: Flow) -> None:
-        """Mark a flow as the most recently used, and close those that have been silent for `IDLE_S`."""
+        """Mark a flow as the most recently used, and close those that have been silent for `idle_s`."""
         self.flows.move_to_end(flow.address)
         flow.used = time.monotonic()
-        while next(iter(self.flows.values())).used < flow.used - IDLE_S:
+        while next(iter(self.flows.values())).used < flow.used - self.idle_s:
             self._forget_oldest()
+
+    def report_full(self, connection: int) -> None:
+        """Log that a datagram of this flow cannot be delayed, because too many are waiting."""
+        self.event("full", connection=connection, reason=f"more than {self.max_waiting} datagrams waiting")
 
     def _forget_oldest(self) -> None:
         self.flows.popitem(last=False)[1].close()
@@ -203,10 +220,10 @@ class Flow:
             wait += armed.attributes.delay_s(self.proxy.server.random.random())
         if not wait:
             self._send(data, direction, receipts)
-        elif len(self.proxy.waiting) < MAX_WAITING:
+        elif len(self.proxy.waiting) < self.proxy.max_waiting:
             _Wait(self.proxy, time.monotonic() + wait, lambda: self._send(data, direction, receipts))
         else:
-            self.proxy.event("full", connection=self.number, reason=f"more than {MAX_WAITING} datagrams waiting")
+            self.proxy.report_full(self.number)
 
     def _send(self, data: bytes | bytearray, direction: Direction, receipts: list[Receipt]) -> None:
         listener = self.proxy.listener
@@ -306,8 +323,8 @@ class Datagram:
     def at(self, when: float, callback: Callable[[], None]) -> Timer:
         """Call `callback` at `when`, or immediately if too many datagrams are delayed."""
         proxy = self.flow.proxy
-        if len(proxy.waiting) >= MAX_WAITING:
-            proxy.event("full", connection=self.number, reason=f"more than {MAX_WAITING} datagrams waiting")
+        if len(proxy.waiting) >= proxy.max_waiting:
+            proxy.report_full(self.number)
             when = 0.0
         return _Wait(proxy, when, callback)
 

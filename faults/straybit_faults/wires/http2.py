@@ -114,9 +114,9 @@ class _Session:
 
     direction = Direction.UP
 
-    def __init__(self) -> None:
-        self.streams: Recent[bytes, _Stream] = Recent(MAX_STREAMS)
-        self.ended: Recent[bytes, _Stream] = Recent(MAX_STREAMS)
+    def __init__(self, *, max_streams: int = MAX_STREAMS) -> None:
+        self.streams: Recent[bytes, _Stream] = Recent(max_streams)
+        self.ended: Recent[bytes, _Stream] = Recent(max_streams)
         """Kept apart, so that many short calls do not displace a long one."""
         self.blocks = {direction: HeaderBlocks() for direction in Direction}
 

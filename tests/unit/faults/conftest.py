@@ -52,7 +52,7 @@ class RunningProxy(ProxyServer):
 
 
 class LocalProxy(ProxyServer):
-    """A proxy within this process, whose limits a test may lower before it is made."""
+    """A proxy within this process; `options` are passed to its API."""
 
     def __init__(self, **options: float) -> None:
         listener = socket.create_server(("127.0.0.1", 0), backlog=128)
@@ -85,6 +85,14 @@ def local_proxy() -> Iterator[Callable[..., LocalProxy]]:
     yield make
     for one in made:
         one.stop()
+
+
+@pytest.fixture
+def dead_port() -> Iterator[int]:
+    """A port that refuses connections: it is bound, so no other program gets it, but nothing listens on it."""
+    with socket.socket() as taken:
+        taken.bind(("127.0.0.1", 0))
+        yield taken.getsockname()[1]
 
 
 class Upstream:

@@ -6,7 +6,7 @@ import msgspec
 
 from straybit.testing import Connection
 from straybit_faults.values import plausible_bits, values_in
-from straybit_faults.wire import Direction, Field, Message
+from straybit_faults.wire import Direction, Field, Message, Wire
 from straybit_faults.wires import find_wire
 
 
@@ -45,9 +45,10 @@ class Heard(msgspec.Struct, frozen=True):
         return found
 
 
-def heard(wire: str, *talk: bytes) -> list[Heard]:
+def heard(wire: str | Wire, *talk: bytes) -> list[Heard]:
     """The messages of a conversation; each piece begins with `>` if the client sent it, and with `<` otherwise."""
-    connection = Connection(find_wire(wire))
+    wire = find_wire(wire) if isinstance(wire, str) else wire
+    connection = Connection(wire)
     streams = {b">": (Direction.UP, connection.up, bytearray()), b"<": (Direction.DOWN, connection.down, bytearray())}
     found = []
     for piece in talk:
@@ -56,7 +57,8 @@ def heard(wire: str, *talk: bytes) -> list[Heard]:
         for at, one in stream.feed_at(piece[1:]):
             if isinstance(one, Message):
                 data = bytes(sent[at:] if one.size is None else sent[at : at + one.size])
-                found.append(Heard(wire, one.kind, one.identity or one.kind, direction, data, one.fields, one.error))
+                identity = one.identity or one.kind
+                found.append(Heard(wire.name, one.kind, identity, direction, data, one.fields, one.error))
     return found
 
 

@@ -207,16 +207,19 @@ def test_a_taken_port_is_a_500(api: Any) -> None:
 
 
 @pytest.mark.parametrize("method", ["POST", "PATCH"])
-def test_a_proxy_is_updated(api: Any, method: str) -> None:
+def test_a_proxy_is_updated(api: Any, method: str, dead_port: int) -> None:
     """Absent fields keep their value; disabling closes the listener, enabling opens the same port."""
     listen = api.call("POST", "/proxies", proxy_of()).json["listen"]
     off = api.call(method, "/proxies/t-one", {"enabled": False})
     assert (off.status, off.json["enabled"], off.json["listen"]) == (200, False, listen)
     host, _, port = listen.rpartition(":")
-    with pytest.raises(ConnectionRefusedError):
-        socket.create_connection((host, int(port)))
-    on = api.call(method, "/proxies/t-one", {"enabled": True, "upstream": "127.0.0.1:10"}).json
-    assert (on["enabled"], on["listen"], on["upstream"]) == (True, listen, "127.0.0.1:10")
+    with socket.socket() as taken:
+        taken.bind((host, int(port)))  # fails if the listener is still open
+        with pytest.raises(ConnectionRefusedError):
+            socket.create_connection(taken.getsockname())
+    upstream = f"127.0.0.1:{dead_port}"
+    on = api.call(method, "/proxies/t-one", {"enabled": True, "upstream": upstream}).json
+    assert (on["enabled"], on["listen"], on["upstream"]) == (True, listen, upstream)
     socket.create_connection((host, int(port))).close()
 
 

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import struct
 import zlib
+from dataclasses import replace
+from functools import partial
 from itertools import pairwise
 from typing import Any
 
@@ -13,6 +15,7 @@ from talks import heard, sides
 
 from straybit.testing import UnreadableError, check_wire
 from straybit_faults.wires import find_wire, recognise_wire
+from straybit_faults.wires.http2 import WIRE
 
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 SETTINGS = bytes(3) + b"\4" + bytes(5)
@@ -164,15 +167,15 @@ def test_the_wire_is_sound() -> None:
         heard("http2", *HELLO, b">" + frame(1, 1, b"\xff\xff\xff"))
 
 
-def test_a_long_call_outlives_many_short_ones(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_long_call_outlives_many_short_ones() -> None:
     """A stream that is still open, such as a watch, keeps its name; so do those that have just ended."""
-    monkeypatch.setattr("straybit_faults.wires.http2.MAX_STREAMS", 4)
+    wire = replace(WIRE, session=partial(WIRE.session, max_streams=4))
     asked, ok = Encoder(), Encoder().encode([(":status", "200")])
     talk = [call(asked, 1, "/shop.Orders/Watch")]
     for stream in range(3, 43, 2):
         ends = b"<" + frame(1, stream, ok, 5), b">" + frame(3, stream, bytes(4))
         talk += [call(asked, stream), ends[stream % 4 // 2]]
-    *_, late, watch = heard("http2", *HELLO, *talk, b">" + frame(3, 39, bytes(4)), b"<" + frame(0, 1, grpc(ORDER), 0))
+    *_, late, watch = heard(wire, *HELLO, *talk, b">" + frame(3, 39, bytes(4)), b"<" + frame(0, 1, grpc(ORDER), 0))
     assert late.identity == "/shop.Orders/Place"
     assert (watch.identity, watch.texts["field.2"]) == ("/shop.Orders/Watch", b"apple")
 

@@ -1,4 +1,4 @@
-"""Limits of the API, its logs, and of UDP flows, lowered so that a test can reach them."""
+"""Limits of the API, its logs, and of UDP flows."""
 
 from __future__ import annotations
 
@@ -7,13 +7,17 @@ import socket
 import threading
 import time
 from collections.abc import Callable
+from concurrent.futures import Future
 from contextlib import ExitStack
 from typing import Any
 
+import msgspec
 import pytest
 import requests
 
-from straybit_faults.proxy import address, datagram, events
+from straybit_faults.proxy import address
+from straybit_faults.proxy.datagram import UdpProxy
+from straybit_faults.proxy.events import Event, Log
 
 Make = Callable[..., Any]
 
@@ -125,9 +129,8 @@ def test_a_slow_name_server_blocks_nothing(local_proxy: Make, monkeypatch: pytes
 # -- logs --------------------------------------------------------------------------------------------------------
 
 
-def test_events_and_receipts_are_kept_up_to_a_number(local_proxy: Make, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_events_and_receipts_are_kept_up_to_a_number(local_proxy: Make) -> None:
     """Only the newest events and receipts are kept, and a gap in the numbers shows that others were dropped."""
-    monkeypatch.setattr(events.Log, "most", 5)
     proxy = local_proxy()
     with socket.create_server(("127.0.0.1", 0)) as far:
         there = proxy.populate([("a:b", "127.0.0.1:0", f"127.0.0.1:{far.getsockname()[1]}")])["a:b"]
@@ -136,8 +139,13 @@ def test_events_and_receipts_are_kept_up_to_a_number(local_proxy: Make, monkeypa
         with socket.create_connection(there, timeout=5) as client, far.accept()[0] as server:
             client.sendall(b"\0\0\0\1@" * 10)
             until(lambda: len(server.recv(100, socket.MSG_PEEK)) == 50)
+            book, events = proxy.server.book, proxy.server.events
+            other = msgspec.structs.replace(book.records[0], proxy="c:d")
+            for _ in range(Log.most - 5):
+                book.add(other)
+                events.add(Event(event="connected", proxy="c:d"))
             assert [receipt.seq for receipt in proxy.receipts("a:b")] == [5, 6, 7, 8, 9]
-    assert [event.seq for event in proxy.server.events.since(0)] == [6, 7, 8, 9, 10]
+    assert [event.seq for event in events.since(0) if event.proxy == "a:b"] == [6, 7, 8, 9, 10]
 
 
 def test_a_follower_that_leaves_is_forgotten(local_proxy: Make) -> None:
@@ -155,19 +163,20 @@ def test_a_follower_that_leaves_is_forgotten(local_proxy: Make) -> None:
 
 
 class UdpLink:
-    """A proxy of datagrams, and the far socket."""
+    """A UDP proxy with the given limits, and the far socket."""
 
-    def __init__(self, proxy: Any, stack: ExitStack) -> None:
+    def __init__(self, proxy: Any, stack: ExitStack, **limits: Any) -> None:
         self.proxy = proxy
         self.stack = stack
         self.far = self.socket()
         self.far.bind(("127.0.0.1", 0))
         upstream = f"127.0.0.1:{self.far.getsockname()[1]}"
-        body = [{"name": "a:b", "listen": "127.0.0.1:0", "upstream": upstream, "protocol": "udp"}]
-        made = requests.post(f"http://{proxy.host}:{proxy.port}/populate", json=body, timeout=5).json()["proxies"][0]
-        host, _, port = made["listen"].rpartition(":")
-        self.address = (host, int(port))
-        self.flows = proxy.server.proxies["a:b"].flows
+        udp = proxy.server.proxies["a:b"] = UdpProxy(proxy.server, "a:b", "127.0.0.1:0", upstream, **limits)
+        started: Future[None] = Future()
+        proxy.loop.submit(lambda: started.set_result(udp.start()))
+        started.result(10)
+        self.address = udp.listener.getsockname()
+        self.flows = udp.flows
 
     def socket(self) -> socket.socket:
         """A UDP socket that is closed in the end."""
@@ -187,11 +196,10 @@ class UdpLink:
         return [event.reason for event in self.proxy.server.events.since(0) if event.event == "full"]
 
 
-def test_the_flow_that_was_silent_longest_makes_room(local_proxy: Make, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_flow_that_was_silent_longest_makes_room(local_proxy: Make) -> None:
     """The flow that was idle longest in both directions is evicted, and one that only downloads is kept."""
-    monkeypatch.setattr(datagram, "MAX_FLOWS", 2)
     with ExitStack() as stack:
-        link = UdpLink(local_proxy(), stack)
+        link = UdpLink(local_proxy(), stack, max_flows=2)
         (one, back), (two, _) = link.client(), link.client()
         link.far.sendto(b"download", back)
         assert one.recv(100) == b"download"
@@ -201,13 +209,10 @@ def test_the_flow_that_was_silent_longest_makes_room(local_proxy: Make, monkeypa
         assert link.full() == ["more than 2 flows: the oldest was forgotten"]
 
 
-def test_a_silent_flow_is_forgotten_behind_one_that_downloads(
-    local_proxy: Make, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_silent_flow_is_forgotten_behind_one_that_downloads(local_proxy: Make) -> None:
     """An idle flow expires while an older flow that still receives data is kept."""
-    monkeypatch.setattr(datagram, "IDLE_S", 0.5)
     with ExitStack() as stack:
-        link = UdpLink(local_proxy(), stack)
+        link = UdpLink(local_proxy(), stack, idle_s=0.5)
         (one, back), (two, _) = link.client(), link.client()
 
         def two_is_gone() -> bool:
@@ -227,12 +232,11 @@ def test_a_silent_flow_is_forgotten_behind_one_that_downloads(
     ],
 )
 def test_the_number_of_waiting_datagrams_is_limited(
-    local_proxy: Make, monkeypatch: pytest.MonkeyPatch, kind: str, attributes: dict[str, Any], arrive: list[bytes]
+    local_proxy: Make, kind: str, attributes: dict[str, Any], arrive: list[bytes]
 ) -> None:
     """Beyond the limit, `latency` drops datagrams and `delay` passes them at once, and an event reports it."""
-    monkeypatch.setattr(datagram, "MAX_WAITING", 2)
     with ExitStack() as stack:
-        link = UdpLink(local_proxy(), stack)
+        link = UdpLink(local_proxy(), stack, max_waiting=2)
         client, _ = link.client()
         link.proxy.add_toxic("a:b", kind, attributes)
         for number in range(4):

@@ -105,11 +105,9 @@ def test_a_reset_is_passed_on(upstream: Any) -> None:
         client.recv(1)
 
 
-def test_a_dead_upstream_closes_the_client_and_leaves_others_alone(upstream: Any, proxy: Any) -> None:
+def test_a_dead_upstream_closes_the_client_and_leaves_others_alone(upstream: Any, proxy: Any, dead_port: int) -> None:
     """A refused dial ends that client's connection at once; another link goes on."""
-    with socket.create_server(("127.0.0.1", 0)) as spare:
-        port = spare.getsockname()[1]
-    address = proxy.populate([("client:dead", "127.0.0.1:0", f"127.0.0.1:{port}")])["client:dead"]
+    address = proxy.populate([("client:dead", "127.0.0.1:0", f"127.0.0.1:{dead_port}")])["client:dead"]
     with socket.create_connection(address, timeout=5) as client, contextlib.suppress(ConnectionResetError):
         assert client.recv(1) == b""
     client, server = upstream.connect()
@@ -146,14 +144,22 @@ def test_reset_peer_resets_connections_that_are_open(upstream: Any, proxy: Any) 
             end.recv(1)
 
 
-def test_a_name_that_cannot_be_resolved_ends_the_connection(proxy: Any) -> None:
+def test_a_name_that_cannot_be_resolved_ends_the_connection(local_proxy: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     """An upstream name that cannot be resolved ends the connection at once, and an event gives the reason."""
+    ask = socket.getaddrinfo
+
+    def unknown(host: str, *rest: Any, **options: Any) -> Any:
+        if host == "no-such-host.invalid":
+            raise socket.gaierror(socket.EAI_NONAME, "Name or service not known")
+        return ask(host, *rest, **options)
+
+    monkeypatch.setattr(socket, "getaddrinfo", unknown)
+    proxy = local_proxy()
     address = proxy.populate([("client:lost", "127.0.0.1:0", "no-such-host.invalid:9")])["client:lost"]
     with socket.create_connection(address, timeout=10) as client, contextlib.suppress(ConnectionResetError):
         assert client.recv(1) == b""
     log = requests.get(f"http://{proxy.host}:{proxy.port}/events", timeout=5).text
     assert any('"refused"' in line and "no-such-host.invalid" in line for line in log.splitlines())
-    proxy.delete("client:lost")
 
 
 def test_every_address_of_an_upstream_is_tried(local_proxy: Any, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -162,7 +168,11 @@ def test_every_address_of_an_upstream_is_tried(local_proxy: Any, monkeypatch: py
     addresses = ("127.0.0.3", "127.0.0.2", "127.0.0.1")
     monkeypatch.setattr("straybit_faults.proxy.shared.resolve", lambda _: addresses)
     address = local_proxy().create("client:many", f"many:{far.getsockname()[1]}").address
-    with far, socket.create_connection(address, timeout=5) as client:
+    with far, socket.socket() as three, socket.socket() as two, socket.socket() as client:
+        for dead, host in zip((three, two), addresses, strict=False):
+            dead.bind((host, far.getsockname()[1]))  # bound but not listening, so it refuses connections
+        client.settimeout(5)
+        client.connect(address)
         client.sendall(b"first")
         with far.accept()[0] as server:
             assert server.recv(5) == b"first"

@@ -11,6 +11,7 @@ from straybit.check.reading import is_setup
 from straybit.testing import UnreadableError, check_wire
 from straybit_faults.numbers import read_number
 from straybit_faults.wires import find_wire, recognise_wire
+from straybit_faults.wires.mysql_session import MAX_STATEMENTS
 from straybit_faults.wires.sql import abridge
 
 
@@ -284,11 +285,10 @@ def test_the_last_fetch_of_a_cursor_has_one_row() -> None:
     assert last(PREPARE, PREPARED, execute(), opened, *fetch, *DONE) == ("ok", "DO ...")
 
 
-def test_closed_statements_make_room(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_closed_statements_make_room() -> None:
     """A statement stays known while many others are prepared and closed, as Go does for each query."""
-    monkeypatch.setattr("straybit_faults.wires.mysql_session.MAX_STATEMENTS", 4)
     talk = [PREPARE, PREPARED]
-    for number in range(8, 8 + 4):
+    for number in range(8, 8 + MAX_STATEMENTS):
         name = struct.pack("<I", number)
         talk += [b">" + packet(0, b"\x16DO 1"), b"<" + packet(1, b"\0" + name), b">" + packet(0, b"\x19" + name)]
     assert last(*talk, execute()) == ("execute", "SELECT ... FROM account")

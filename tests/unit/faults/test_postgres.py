@@ -11,7 +11,7 @@ from straybit.check.reading import is_setup
 from straybit.testing import Connection, check_wire
 from straybit_faults.proxy.reader import UnreadableError
 from straybit_faults.wire import FieldClass, Message, Part
-from straybit_faults.wires.postgres import WIRE
+from straybit_faults.wires.postgres import MAX_STATEMENTS, WIRE
 from straybit_faults.wires.sql import abridge
 
 STARTUP = b"\0\0\0\x12\0\3\0\0user\0ann\0\0"
@@ -146,11 +146,10 @@ def test_a_large_value_is_not_held_back() -> None:
     assert connection.up.known > len(query)
 
 
-def test_statements_that_are_never_closed_are_forgotten(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_statements_that_are_never_closed_are_forgotten() -> None:
     """If too many statements stay open, the oldest are forgotten first."""
-    monkeypatch.setattr("straybit_faults.wires.postgres.MAX_STATEMENTS", 8)
     connection = Connection(WIRE)
-    for number in range(2 * 8 + 1):
+    for number in range(2 * MAX_STATEMENTS + 1):
         connection.up.feed(packet(b"P", b"s%d\0select a from t%d\0" % (number, number), 0))
     events = connection.up.feed(packet(b"B", b"\0s0\0", 0, 0, 0) + packet(b"B", b"\0s9\0", 0, 0, 0))
     assert said(events) == [("bind", None), ("bind", "SELECT ... FROM t9")]

@@ -66,8 +66,10 @@ def test_a_proxy_whose_lease_is_not_renewed_is_gone(proxy: Any) -> None:
     assert made["lease_s"] == 0.1
     until(lambda: "leased" not in proxy.proxies())
     host, _, port = made["listen"].rpartition(":")
-    with pytest.raises(ConnectionRefusedError):
-        socket.create_connection((host, int(port)))
+    with socket.socket() as taken:
+        taken.bind((host, int(port)))  # fails if the listener is still open
+        with pytest.raises(ConnectionRefusedError):
+            socket.create_connection(taken.getsockname())
 
 
 @pytest.mark.parametrize("lease_s", [0, -1, 1e9])
@@ -485,12 +487,10 @@ def test_two_servers_are_told_apart(proxy: Any, local_proxy: Any) -> None:
     assert "only:here" not in proxy.proxies()
 
 
-def test_a_silent_server_is_an_error() -> None:
+def test_a_silent_server_is_an_error(dead_port: int) -> None:
     """Calling a server that is not running raises an error that says so."""
-    with socket.create_server(("127.0.0.1", 0)) as spare:
-        port = spare.getsockname()[1]
     with pytest.raises(ProxyError, match="is it running"):
-        ProxyServer("127.0.0.1", port).version()
+        ProxyServer("127.0.0.1", dead_port).version()
 
 
 def test_the_environments_proxy_is_passed_by_on_loopback_alone(proxy: Any, dead_http_proxy: int) -> None:
