@@ -16,7 +16,7 @@ Handler = Callable[[web.BaseRequest], Awaitable[web.StreamResponse]]
 _HEAD_LIMIT = 16 * 1024
 """Maximum size of a request line or header: a key of 1,024 bytes has 3,072 when quoted; S3 allows 8 KiB of headers."""
 _CLOSE_AFTER_S = 0.5
-_LINGER_S = 1.0
+LINGER_S = 1.0
 """How long the rest of a refused body is read and dropped, so that its sender can still receive the answer."""
 _PIECE = 128 * 1024
 """Number of bytes of a reply that are sent at a time."""
@@ -29,11 +29,15 @@ class HttpListener(Listener):
 
     For a request that cannot be read, aiohttp answers 400 and closes the connection; `on_unreadable` gets the reason.
     Bodies are not decoded (`Content-Encoding` is left to the client), and `handler` must handle `Expect`.
+    The rest of a body that `handler` did not read is dropped for at most `linger_s` seconds.
     """
 
-    def __init__(self, handler: Handler, on_unreadable: Callable[[str], None] = lambda _: None) -> None:
+    def __init__(
+        self, handler: Handler, on_unreadable: Callable[[str], None] = lambda _: None, *, linger_s: float = LINGER_S
+    ) -> None:
         self._handler = handler
         self._on_unreadable = on_unreadable
+        self._linger_s = linger_s
         self._web: web.Server | None = None
 
     async def open(self, host: str, port: int) -> None:
@@ -47,7 +51,7 @@ class HttpListener(Listener):
             auto_decompress=False,
             max_line_size=_HEAD_LIMIT,
             max_field_size=_HEAD_LIMIT,
-            lingering_time=_LINGER_S,
+            lingering_time=self._linger_s,
         )
         await self.listen(self._web, host, port)
 

@@ -35,11 +35,13 @@ _CLOSE_TIMEOUT_S = 2.0
 class GossipMember:
     """The gossip member of `config.service`. Implements `control.Node`.
 
+    Inbound connections beyond `inbound_max` are closed at once.
     Raises OSError if `config.data_dir` cannot be used.
     """
 
-    def __init__(self, config: NodeConfig, edges: Edges) -> None:
+    def __init__(self, config: NodeConfig, edges: Edges, *, inbound_max: int = INBOUND_MAX) -> None:
         service = config.service
+        self._inbound_max = inbound_max
         self._config = config
         self._log = edges.log
         self._dials = edges.dials
@@ -221,7 +223,7 @@ class GossipMember:
             self._dialling.pop(connection.id, None)
             self._connections[connection.id] = connection
             self.core.connected(connection.id, now)
-        elif len(self._open) > INBOUND_MAX:
+        elif len(self._open) > self._inbound_max:
             connection.transport.abort()
         else:
             connection.id = self.core.accepted(now)

@@ -41,7 +41,7 @@ import asyncio
 import itertools
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import KW_ONLY, dataclass
 from functools import partial
 
 import msgspec
@@ -78,6 +78,7 @@ class Coordinator:
     `order` sorts replicas for reading, with those likely to answer first. `compare` enables `replica-compare`.
     `on_divergence` is called with (bucket, key) if holders have different versions,
     `on_conflict` with (bucket, key, why) if they have different bytes of the same version.
+    To fill one page, it asks each replica at most `pulls` times for `pull_keys` records.
     Every method raises S3Error ServiceUnavailable if too few replicas answer in time.
     """
 
@@ -89,6 +90,9 @@ class Coordinator:
     now_ns: Callable[[], int] = machine.time_ns
     on_divergence: Callable[[str, str], None] = lambda _bucket, _key: None
     on_conflict: Callable[[str, str, str], None] = lambda _bucket, _key, _why: None
+    _: KW_ONLY
+    pulls: int = _PULLS
+    pull_keys: int = MAX_KEYS
 
     def __post_init__(self) -> None:
         self._own = self.replicas[self.node]
@@ -222,8 +226,10 @@ class Coordinator:
         everyone = self.holders(bucket, "")
         items: list[Summary] = []
         after, more = query.after, True
-        for _ in range(_PULLS):
-            calls = [partial(self.replicas[node].scan, bucket, query.prefix, after, MAX_KEYS) for node in everyone]
+        for _ in range(self.pulls):
+            calls = [
+                partial(self.replicas[node].scan, bucket, query.prefix, after, self.pull_keys) for node in everyone
+            ]
             batches = await self.legs.first(calls, max(1, len(everyone) - 1), all_at_once=True)
             merged = merge(batches)
             items += merged

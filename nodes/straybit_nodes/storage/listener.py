@@ -13,7 +13,7 @@ from straybit_nodes.logs import NodeLog
 from straybit_nodes.storage.answers import error_xml
 from straybit_nodes.storage.errors import Outdated, S3Error
 from straybit_nodes.storage.record import STAMP_HEADER, seal_stamp
-from straybit_nodes.web import HttpListener, send
+from straybit_nodes.web import LINGER_S, HttpListener, send
 
 Answer = Callable[[web.BaseRequest, Callable[[int], None]], Awaitable[web.Response]]
 
@@ -27,6 +27,8 @@ class Limits(msgspec.Struct, frozen=True):
     """Maximum number of bytes of bodies in memory."""
     end_s: float = 2.0
     """How long to wait for requests when stopping: longer than any deadline, but not as long as a stalled client."""
+    linger_s: float = LINGER_S
+    """How long to read and drop the rest of a refused body, so that its sender can still receive the answer."""
 
 
 class S3Listener(HttpListener):
@@ -37,7 +39,9 @@ class S3Listener(HttpListener):
     """
 
     def __init__(self, answer: Answer, log: NodeLog, limits: Limits) -> None:
-        super().__init__(self._handle, lambda why: log.write("parse-error", target="", why=why))
+        super().__init__(
+            self._handle, lambda why: log.write("parse-error", target="", why=why), linger_s=limits.linger_s
+        )
         self._limits = limits
         self._free = limits.memory
         self._answer = answer

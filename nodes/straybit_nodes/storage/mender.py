@@ -48,14 +48,23 @@ class Mender:
     """Repairs queued keys while `background` runs, and keeps them when it is stopped.
 
     `on_mended` is called with (bucket, key) of each key that was copied.
+    At most `keys_max` keys are queued; beyond that, a full comparison is made instead.
     """
 
-    def __init__(self, coordinator: Coordinator, store: ObjectStore, on_mended: Callable[[str, str], None]) -> None:
+    def __init__(
+        self,
+        coordinator: Coordinator,
+        store: ObjectStore,
+        on_mended: Callable[[str, str], None],
+        *,
+        keys_max: int = KEYS_MAX,
+    ) -> None:
         self._node = coordinator.node
         self._coordinator = coordinator
         self._replicas = coordinator.replicas
         self._store = store
         self._on_mended = on_mended
+        self._keys_max = keys_max
         self._keys: dict[tuple[str, str], None] = {}
         self._comparison_due = False
         self._wake = asyncio.Event()
@@ -68,7 +77,7 @@ class Mender:
 
     def note(self, bucket: str, key: str) -> None:
         """Queue a key for repair, or a bucket if the key is empty."""
-        if len(self._keys) >= KEYS_MAX:
+        if len(self._keys) >= self._keys_max:
             self._comparison_due = True
         else:
             self._keys[bucket, key] = None

@@ -6,7 +6,6 @@ from contextlib import asynccontextmanager
 import msgspec
 import pytest
 
-from straybit_nodes import web as web_module
 from straybit_nodes.balancer import relay as relay_module
 from straybit_nodes.balancer.server import LIMITS, BalancerNode
 from straybit_nodes.config import Dial, NodeConfig
@@ -297,11 +296,10 @@ def test_a_head_keeps_the_length_of_what_it_has_no_body_of(tmp_path):
     assert answer.endswith(b"\r\n\r\n")
 
 
-def test_a_body_that_is_too_large_is_refused(tmp_path, monkeypatch):
+def test_a_body_that_is_too_large_is_refused(tmp_path):
     """A body that would not fit into memory is refused before it is read."""
-    monkeypatch.setattr(web_module, "_LINGER_S", 0.02)
     huge = PUT.replace(b"Content-Length: 4", b"Content-Length: 999999999").replace(b"body", b"")
-    answer, heard, (line,), _ = talk(tmp_path, [], huge)
+    answer, heard, (line,), _ = talk(tmp_path, [], huge, limits=Limits(linger_s=0.02))
     assert b"EntityTooLarge" in answer
     assert (heard, line["code"]) == ([], "EntityTooLarge")
 

@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 from straybit_nodes import machine
 from straybit_nodes.defences import DEFENCES
 from straybit_nodes.gossip import effects as fx
+from straybit_nodes.gossip.bounds import Bounds
 from straybit_nodes.gossip.codec import Bad, Framer, encode
 from straybit_nodes.gossip.core import Core, Origin
 from straybit_nodes.gossip.effects import Keep
@@ -177,6 +178,7 @@ def test_a_wall_clock_that_jumps_over_a_restart(tmp_path, monkeypatch, jump_s):
 
 def test_the_check_finds_a_bound_that_is_too_tight(monkeypatch):
     """A planted fault: a bound that ignores uptime refuses correct members, and the one-year test detects it."""
-    monkeypatch.setattr("straybit_nodes.gossip.bounds.ALLOWANCE_S", -2 * YEAR_S)
+    sift = Bounds.sift
+    monkeypatch.setattr(Bounds, "sift", lambda self, values, _now: sift(self, values, 0.0))
     with pytest.raises(AssertionError):
         test_after_a_year_of_uptime()

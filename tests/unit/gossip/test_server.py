@@ -13,12 +13,12 @@ import pytest
 from straybit_nodes.config import Dial, NodeConfig
 from straybit_nodes.control import BadCommandError
 from straybit_nodes.edges import DialTable, Edges
-from straybit_nodes.gossip import connection, core, member
+from straybit_nodes.gossip import connection
 from straybit_nodes.gossip import messages as m
-from straybit_nodes.gossip.codec import encode
+from straybit_nodes.gossip.codec import Framer, encode
 from straybit_nodes.gossip.failures import PERIOD_S
 from straybit_nodes.gossip.layout import HEADER
-from straybit_nodes.gossip.member import GossipMember
+from straybit_nodes.gossip.member import INBOUND_MAX, GossipMember
 from straybit_nodes.gossip.rules import Rules
 from straybit_nodes.gossip.seal import Seals, key_of
 from straybit_nodes.gossip.sibling import Sibling
@@ -34,11 +34,12 @@ BLACK_HOLE = 0x0A0100FE
 class Cluster:
     """Three gossip nodes, each on its own port; they are stepped unless `ticks` is set."""
 
-    def __init__(self, folder, *, defences=(), rules=None, ticks=False):
+    def __init__(self, folder, *, defences=(), rules=None, ticks=False, inbound_max=INBOUND_MAX):
         self.folder = folder
         self.defences = defences
         self.rules = rules = rules or Rules()
         self.ticks = ticks
+        self.inbound_max = inbound_max
         self.nodes: dict[str, GossipMember] = {}
         self.metrics: dict[str, Metrics] = {}
         self.table = DialTable((), connect_timeout_s=rules.connect_timeout_s, slow_failure=rules.slow_failure)
@@ -66,7 +67,7 @@ class Cluster:
 
     def member(self, service):
         config = self.config(service)
-        return GossipMember(config, self.edges(config))
+        return GossipMember(config, self.edges(config), inbound_max=self.inbound_max)
 
     async def start(self, service):
         member = self.member(service)
@@ -350,20 +351,20 @@ def test_failed_peer_damping_bounds_what_the_metric_counts(tmp_path, on):
 
 
 @pytest.mark.parametrize("defences", [(), ("gossip-crc",)])
-def test_rubbish_harms_nobody(tmp_path, monkeypatch, defences):
+def test_rubbish_harms_nobody(tmp_path, defences):
     """Invalid bytes close at most their own connection; exchanges continue."""
 
     async def run():
-        async with cluster(tmp_path, defences=defences, rules=Rules(connect_timeout_s=0.25)) as made:
+        async with cluster(tmp_path, defences=defences) as made:
             one, *_ = made.nodes.values()
             sealed = bool(defences)
             huge = bytearray(encode(m.Ok(), "x", sealed=sealed))
             huge[HEADER.offset("length")] = 0xFF
             half = encode(m.StateMessage((poisoned("gossip-2"),)), "gossip-2", sealed=sealed)[:-1]
             rubbish = (b"GET / HTTP/1.1\r\nHost: x\r\n\r\n", b"\0" * 100, b"sb", bytes(huge), half, b"\xff" * 9)
-            with monkeypatch.context() as impatient:  # incomplete frames are closed as idle
-                impatient.setattr(core, "IDLE_FACTOR", 1)
-                assert set(await asyncio.gather(*(spoken(one.listener.port, each) for each in rubbish))) == {b""}
+            one.core.rules = made.rules.patient(0.1)  # incomplete frames are closed as idle
+            assert set(await asyncio.gather(*(spoken(one.listener.port, each) for each in rubbish))) == {b""}
+            one.core.rules = made.rules
             for message in (m.Ok(), m.Granted(1, 2), m.Release(9), m.PlaceMessage(1, "gossip-2")):
                 assert await spoken(one.listener.port, encode(message, "gossip-9", sealed=sealed)) == b""
             assert await one.exchange("gossip-2") is None
@@ -467,9 +468,13 @@ def test_a_sibling_comes_back_when_its_gossip_node_does(tmp_path):
     async def run():
         async with cluster(tmp_path) as made, beside(made, SERVICES[0]) as line:
             await until(lambda: line.connected)
+            port = made.nodes["gossip-1"].listener.port
             await made.nodes["gossip-1"].close()
-            await until(lambda: not line.connected)
-            again = await made.start(SERVICES[0])
+            with socket.socket() as old:  # keeps the old port from other programs while the storage node retries
+                old.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+                old.bind(("127.0.0.1", port))
+                await until(lambda: not line.connected)
+                again = await made.start(SERVICES[0])
             await again.resume(None)
             await until(lambda: line.connected)
             async with line.place("gossip-2") as address:
@@ -533,17 +538,17 @@ def test_one_that_leaves_says_so_and_comes_back_as_another(tmp_path):
     asyncio.run(run())
 
 
-def test_connections_from_others_are_bounded(tmp_path, monkeypatch):
+def test_connections_from_others_are_bounded(tmp_path):
     """At the limit, a new connection is closed at once; when another one closes, there is room again."""
-    monkeypatch.setattr(member, "INBOUND_MAX", 2)
 
     async def run():
-        async with cluster(tmp_path) as made:
+        async with cluster(tmp_path, inbound_max=2) as made:
             one, *_ = made.nodes.values()
             held = [await asyncio.open_connection("127.0.0.1", one.listener.port) for _ in range(2)]
             await until(lambda: one.view()["inflight"] == 2)
             with suppress(ConnectionError):
                 assert await spoken(one.listener.port, b"") == b""
+            assert one.view()["inflight"] == 2, "the connection was closed only when all three were idle"
             for _, writer in held:
                 writer.close()
                 await writer.wait_closed()
@@ -575,9 +580,8 @@ class Owner:
         pass
 
 
-def test_a_peer_that_does_not_read_is_cut_off(monkeypatch):
+def test_a_peer_that_does_not_read_is_cut_off():
     """The data buffered for a peer that never reads is limited; beyond the limit, its connection is closed."""
-    monkeypatch.setattr(connection, "_UNREAD_MAX", 1 << 20)
 
     async def run():
         loop = asyncio.get_running_loop()
@@ -591,23 +595,24 @@ def test_a_peer_that_does_not_read_is_cut_off(monkeypatch):
             sent += 1 << 16
             assert sent < 64 << 20
             await asyncio.sleep(0)
-        assert sent > 1 << 20
+        assert sent > 4 << 20
         deaf.transport.abort()
         server.close()
 
     asyncio.run(run())
 
 
-def test_the_ring_of_frames_is_bounded(tmp_path, monkeypatch):
+def test_the_ring_of_frames_is_bounded(tmp_path):
     """Only the last frames are kept, but sequence numbers keep increasing."""
-    kept = 100
-    monkeypatch.setattr(connection, "FRAMES_KEPT", kept)
+    kept = connection.FRAMES_KEPT
 
     async def run():
         async with cluster(tmp_path) as made:
             one, *_ = made.nodes.values()
-            frames = encode(m.Ok(), "x", sealed=False) * (kept + 10)
-            await spoken(one.listener.port, frames)
+            ok = encode(m.Ok(), "x", sealed=False)
+            for frame in Framer(checked=False).feed(ok) * kept:
+                one.frames.add(frame, 0.0)
+            await spoken(one.listener.port, ok * 10)
             found = one.frames.since(0)
             assert len(found["frames"]) == kept
             assert found["frames"][0]["seq"] == 10

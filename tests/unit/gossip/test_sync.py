@@ -191,10 +191,11 @@ def test_whatever_happens_in_between_all_end_level(seed):
     assert len({member.view.summary for member in members}) == 1
 
 
-def test_marks_are_bounded(monkeypatch):
+def test_marks_are_bounded():
     """Marks are kept for no more peers than a view can hold."""
-    monkeypatch.setattr(EntryTable, "LIMIT", 3)
     one = Member("one")
+    for number in range(EntryTable.LIMIT - 3):
+        one.sync.end(f"earlier-{number}", one.view.mark, m.StateMessage((), upto=1), whole=True)
     for number in range(5):
         exchange(Member(f"x{number}"), one)
     assert sum(bool(one.sync.open(f"x{number}").since) for number in range(5)) == 3

@@ -3,9 +3,8 @@
 import pytest
 
 from straybit.targets.reference.stepped.cores import Cores
-from straybit_nodes.gossip import core as core_module
 from straybit_nodes.gossip import messages as m
-from straybit_nodes.gossip.core import Core
+from straybit_nodes.gossip.core import TOMBSTONE_BEATS, Core
 from straybit_nodes.gossip.peers import Silence
 from straybit_nodes.gossip.rules import Rules
 from straybit_nodes.topology import GENERATION, Topology
@@ -139,13 +138,15 @@ def test_one_that_returns_is_taken_back(how):
         assert all("gossip-2" in host.core.peers.known() for name, host in net.hosts.items() if name != "gossip-2")
 
 
-def test_tombstones_do_not_last_for_ever(monkeypatch):
+def test_tombstones_do_not_last_for_ever():
     """After a day of heartbeats the entry is gone everywhere and does not come back, with every exchange tried."""
-    monkeypatch.setattr(core_module, "TOMBSTONE_BEATS", 20)
     net = running()
     leave(net, "gossip-2")
-    assert set(views(net, "gossip-2").values()) != {None}
-    net.loop.run_until(net.loop.time() + 12.0)
+    for host in net.hosts.values():
+        host.core._tombstones.beat += TOMBSTONE_BEATS - 20  # skip all but the last ten seconds of the day
+    net.loop.run_until(net.loop.time() + 1.0)
+    assert None not in views(net, "gossip-2").values()
+    net.loop.run_until(net.loop.time() + 11.0)
     assert set(views(net, "gossip-2").values()) == {None}
     for host in net.hosts.values():
         assert "gossip-2" not in host.core.peers.known()

@@ -60,6 +60,19 @@ def client_of(port, **config):
     )
 
 
+class SkippingLoop(asyncio.SelectorEventLoop):
+    """An event loop on real sockets whose clock can be set forward."""
+
+    skipped_s = 0.0
+
+    def time(self):
+        return super().time() + self.skipped_s
+
+    def skip(self, seconds):
+        """Set the clock forward, from any thread, once the callback that is running has returned."""
+        self.call_soon_threadsafe(lambda: setattr(self, "skipped_s", self.skipped_s + seconds))
+
+
 class Lone:
     """A running node, with helpers for sending requests to it."""
 
@@ -115,7 +128,7 @@ def run_lone(folder, *, defences=GROUPS["all"], held=False, limits=None, port=0,
         log=str(log),
         **config,
     )
-    loop = asyncio.new_event_loop()
+    loop = SkippingLoop()
     thread = threading.Thread(target=loop.run_forever)
     thread.start()
 

@@ -7,8 +7,7 @@ from contextlib import contextmanager
 import pytest
 
 from straybit.backends.clock import LIVE
-from straybit_nodes import web as web_module
-from straybit_nodes.storage import body as body_module
+from straybit_nodes.storage.body import IDLE_S
 from straybit_nodes.storage.listener import Limits
 
 from .conftest import run_lone
@@ -48,13 +47,14 @@ def head(method, target, *headers):
 
 
 @pytest.fixture
-def impatient(monkeypatch):
-    """Nodes that are started from now on wait only briefly for the rest of a body that they have refused."""
-    monkeypatch.setattr(web_module, "_LINGER_S", 0.02)
+def lone(folder, port):
+    """A lone node that waits only briefly for the rest of a body that it has refused."""
+    with run_lone(folder, port=port, limits=Limits(linger_s=0.02)) as lone:
+        yield lone
 
 
 @pytest.fixture
-def node(impatient, lone):
+def node(lone):
     lone.request("PUT", "/photos")
     yield lone
     assert lone.request("GET", "/photos/k").status == 404, "what was refused is stored"
@@ -128,11 +128,13 @@ def test_a_body_that_ends_early_is_not_stored(node):
     raw(node, head("PUT", "/photos/k", "Content-Length: 10") + b"half", shut=True)
 
 
-def test_a_client_that_stalls_is_told_so(impatient, folder, monkeypatch):
+def test_a_client_that_stalls_is_told_so(lone):
     """A body that stalls is answered with RequestTimeout."""
-    monkeypatch.setattr(body_module, "IDLE_S", 0.05)
-    with run_lone(folder) as lone:
-        answer = raw(lone, head("PUT", "/photos/k", "Content-Length: 10") + b"half")
+    with socket.create_connection(("127.0.0.1", lone.port), timeout=5) as connection:
+        connection.sendall(head("PUT", "/photos/k", "Content-Length: 10", "Expect: 100-continue") + b"half")
+        assert connection.recv(100).startswith(b"HTTP/1.1 100 ")
+        lone.loop.skip(IDLE_S)
+        answer = b"".join(iter(lambda: connection.recv(65536), b""))
     assert b"<Code>RequestTimeout</Code>" in answer
 
 
@@ -159,14 +161,18 @@ def test_replies_count_towards_the_memory_bound(folder, wanted):
         assert retried(lambda: lone.request("GET", "/photos/k", **wanted).status in {200, 206})
 
 
-def test_a_client_that_does_not_read_is_cut_off(folder, monkeypatch):
+def test_a_client_that_does_not_read_is_cut_off(lone):
     """A reply that nobody reads is abandoned, and its memory is released."""
-    monkeypatch.setattr(web_module, "_IDLE_S", 0.05)
-    with run_lone(folder) as lone:
-        lone.request("PUT", "/photos")
-        lone.request("PUT", "/photos/k", body=bytes(UNREAD))
-        with unread(lone):
-            assert retried(lambda: lone.control("GET", "/view").json()["inflight"] == 0)
+
+    def is_idle_a_second_later():
+        lone.loop.skip(1.0)
+        return lone.control("GET", "/view").json()["inflight"] == 0
+
+    lone.request("PUT", "/photos")
+    lone.request("PUT", "/photos/k", body=bytes(UNREAD))
+    with unread(lone) as idle:
+        assert idle.recv(12) == b"HTTP/1.1 200"
+        assert any(is_idle_a_second_later() for _ in range(60))
 
 
 def test_a_client_that_has_gone_writes_nothing(folder):
@@ -194,7 +200,7 @@ def test_a_body_is_asked_for_before_it_is_sent(node):
 
 
 @pytest.mark.parametrize("whole", [True, False])
-def test_a_refused_body_is_not_taken_for_the_next_request(impatient, lone, whole):
+def test_a_refused_body_is_not_taken_for_the_next_request(lone, whole):
     """The bytes of a body that was refused unread are never read as a request."""
     smuggled = b"PUT /photos/smuggled HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\n\r\nx"
     lone.request("PUT", "/photos")

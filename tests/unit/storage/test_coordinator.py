@@ -7,7 +7,6 @@ from contextlib import suppress
 import pytest
 
 from straybit.backends.virtual.loop import DeadlockError, VirtualLoop
-from straybit_nodes.storage import coordinator as module
 from straybit_nodes.storage.coordinator import Coordinator
 from straybit_nodes.storage.errors import Outdated, S3Error
 from straybit_nodes.storage.listing import Batch, Summary, parse_list
@@ -81,10 +80,10 @@ def by_name(replicas):
     return {replica.node: replica for replica in replicas}
 
 
-def region(*modes):
+def region(*modes, **limits):
     fakes = [Fake(f"storage-{n}", mode) for n, mode in enumerate(modes, 1)]
     ticks = itertools.count(1)
-    return Coordinator("storage-1", by_name(fakes), deadline_s=DEADLINE_S, now_ns=lambda: next(ticks)), fakes
+    return Coordinator("storage-1", by_name(fakes), deadline_s=DEADLINE_S, now_ns=lambda: next(ticks), **limits), fakes
 
 
 def record(stamp, key="k", *, deleted=False):
@@ -223,16 +222,15 @@ def test_holders_are_spread_and_keep_their_keys():
     assert holders(nodes[:2], "photos", "k") in {("storage-1", "storage-2"), ("storage-2", "storage-1")}
 
 
-def test_a_page_looks_beyond_many_delete_markers(monkeypatch):
+def test_a_page_looks_beyond_many_delete_markers():
     """A page is filled over several rounds if most records are delete markers."""
-    monkeypatch.setattr(module, "MAX_KEYS", 3)
-    coordinator, _ = region("up", "up", "up")
+    coordinator, _ = region("up", "up", "up", pull_keys=3)
     for n in range(12):
         run(coordinator.write(record(1, f"k{n:02}", deleted=n % 6 != 5)))
     page = run(coordinator.page("photos", parse_list({})))
     assert [item.key for item in page.contents] == ["k05", "k11"]
     assert page.next_token == ""
-    monkeypatch.setattr(module, "_PULLS", 1)
+    coordinator = Coordinator("storage-1", coordinator.replicas, pulls=1, pull_keys=3)
     page = run(coordinator.page("photos", parse_list({})))
     assert page.contents == ()
     after = run(coordinator.page("photos", parse_list({"continuation-token": page.next_token})))

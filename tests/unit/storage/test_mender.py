@@ -5,16 +5,17 @@ import itertools
 
 import pytest
 
-from straybit_nodes.storage import mender as module
 from straybit_nodes.storage.coordinator import Coordinator
 from straybit_nodes.storage.errors import S3Error
 from straybit_nodes.storage.listing import parse_list
-from straybit_nodes.storage.mender import Mender
+from straybit_nodes.storage.mender import START_S, Mender
 from straybit_nodes.storage.parts import part_key, parts_bucket
 from straybit_nodes.storage.record import Record, make_stamp
 from straybit_nodes.storage.replica import LocalReplica, ReplicaError
 from straybit_nodes.storage.scrub import FILE_COST, Scrubber, pause_s
 from straybit_nodes.storage.store import ObjectStore
+
+from .test_coordinator import run
 
 UPLOAD = "0" * 32
 
@@ -329,10 +330,10 @@ def test_parts_go_with_their_upload(region):
     assert page.contents == ()
 
 
-def test_too_many_hints_become_a_comparison(region, monkeypatch):
+def test_too_many_hints_become_a_comparison(region):
     """The repair queue has a limit; beyond it, a full comparison is made instead, so no key is forgotten."""
-    monkeypatch.setattr(module, "KEYS_MAX", 2)
     one, _, three = region.nodes
+    one.mender = Mender(one.coordinator, one.store, one.on_mended, keys_max=2)
     for number in range(5):
         region.write(f"k{number}", b"data", missed=[three])
     assert one.mender.waiting == 3
@@ -341,22 +342,20 @@ def test_too_many_hints_become_a_comparison(region, monkeypatch):
     assert [three.read(f"k{number}") for number in range(5)] == [b"data"] * 5
 
 
-def test_a_mender_works_by_itself_and_rests(region, monkeypatch):
+def test_a_mender_works_by_itself_and_rests(region):
     """Once started, the mender repairs queued keys by itself; with nothing to repair, it sends nothing."""
-    for name in ("START_S", "PEER_PAUSE_S", "KEY_PAUSE_S"):
-        monkeypatch.setattr(module, name, 0.0)
     one, _, three = region.nodes
     region.write("k", b"data", missed=[three])
 
     async def watch():
         one.mender.start()
         one.mender.start()
-        async with asyncio.timeout(5):
+        async with asyncio.timeout(START_S + 5):
             await one.worked.wait()
         await one.mender.background.stop()
         await one.mender.background.stop()
 
-    asyncio.run(watch())
+    run(watch())
     assert three.read("k") == b"data"
 
 
