@@ -95,5 +95,11 @@ def _find_values(target: Candidate, content: bytes, chance: random.Random) -> It
     """Yield values of a message that are in `content`. Of rows that COPY sends, the longest column has to be there."""
     for one in chance.sample(target.values, min(len(target.values), MOST)):
         columns = _BETWEEN_COLUMNS.split(target.sent.data[one.at : one.at + one.length])
-        if one.length >= SHORTEST and max(columns, key=len).strip() in content:
+        if one.length >= SHORTEST and _is_in(max(columns, key=len).strip(), content):
             yield one
+
+
+def _is_in(value: bytes, content: bytes) -> bool:
+    """Return whether the content has the value. Digits within a longer number, such as a file's time, do not count."""
+    # The digits come first in the pattern, so that the search can skip ahead to them.
+    return bool(re.search(rb"%b(?<!\d%b)(?!\d)" % (value, value), content)) if value.isdigit() else value in content

@@ -205,7 +205,7 @@ def test_restic_restores_what_was_saved(measure, tmp_path):
         run([*restic, "init"], server, env={**os.environ, **password})
         run([*restic, "backup", str(tmp_path / "song.txt")], server, env={**os.environ, **password})
         counts = measure(server, *restic, "restore", "latest", "--target", "{dir}")
-        assert counts[Ending.NOTICED] > 0
+        assert counts[Ending.NOTICED] > 0, counts
         assert wrong(counts) == 0
 
 

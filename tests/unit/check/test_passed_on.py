@@ -36,6 +36,14 @@ def test_encrypted_data_is_in_the_largest_messages():
     assert passed_on(recording, [None, None]).targets == ()
 
 
+def test_a_number_does_not_reappear_within_a_longer_one():
+    """A size in a listing is no data just because its digits are part of a file's time, or of another number."""
+    listed, pack = reply("GET size", b"495"), reply("GET pack", b"Zm9v" * 100)
+    for longer in ("1798276495123", "4950 bytes", "1495"):
+        assert kept(listed, pack, found=longer) == {("GET pack", "down")}
+    assert kept(listed, pack, found="1495,495,4950") == {("GET size", "down")}
+
+
 def test_a_row_is_found_by_its_columns():
     """A restore sends rows, and the state of a database has a fact for each column."""
     sents = sent("COPY account", b"1\towner 1\t9.99\n2\tann\t9.99\n"), sent("COPY other", b"1\towner 2\t19.99")
