@@ -88,6 +88,12 @@ class System(Managed):
     """Names of all checks that can notice a corrupted message, for `expect_detected(by=NAME)`; empty means any name."""
     restart_within_s = 60.0
     """How long services may take to work again after the aftershock, in seconds."""
+    sent_within_s = 5.0
+    """How long a trial waits for the message to flip, in seconds. To record a message, a campaign waits twice that."""
+    call_within_s = 30.0
+    """How long one call of a method may take, in seconds. If it takes longer, the trial has no verdict."""
+    trial_budgets: Mapping[str, float] = {}
+    """Budgets in seconds, such as `{"recovered": 20}`, for campaigns and `check_target`. Tests set their own."""
     drives_after = 0
     """How often `drive` is called after the flip, since some damage shows only with the next request."""
     application_replicas: Collection[str] | None = None
@@ -173,7 +179,11 @@ class System(Managed):
 
 
 class Target(Protocol):
-    """A system under test that straybit can start."""
+    """A system under test that straybit can start.
+
+    An optional attribute `start_within_s` limits `start`, and then the wait for a steady system, to so many seconds
+    each. The default is 60.
+    """
 
     def start(self, backend: Host) -> System:
         """Start every service with its links, and return the running system."""

@@ -172,11 +172,10 @@ def test_a_worker_with_another_straybit_is_refused(place, monkeypatch):
 
 @pytest.mark.slow
 @pytest.mark.filterwarnings("ignore")
-def test_a_scheduler_that_is_not_there_is_one_line(monkeypatch):
+def test_a_scheduler_that_is_not_there_is_one_line():
     """If nothing listens, the error has the address and says how to start a scheduler."""
-    monkeypatch.setattr(executors, "CONNECT_S", 0.5)
     with socket.socket() as taken:
         taken.bind(("127.0.0.1", 0))  # and does not listen
         address = f"tcp://127.0.0.1:{taken.getsockname()[1]}"
-        with pytest.raises(ExecutorError, match=f"no Dask scheduler answers at {address} .*starts one"):
-            Dask(Player, address)
+        with pytest.raises(ExecutorError, match=f"no Dask scheduler answers at {address} .* 0.5 s.*starts one"):
+            Dask(Player, address, connect_s=0.5)

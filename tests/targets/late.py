@@ -3,6 +3,8 @@
 import socket
 import sys
 
+from quick import quick
+
 from straybit.target import Answer, System
 
 TILL = """
@@ -37,7 +39,7 @@ class Late(System):
         self.server = ("127.0.0.1", backend.port())
         backend.run("till", [sys.executable, "-ISc", TILL, str(self.server[1]), str(backend.folder / "price")])
         self.till = backend.link("client:till", self.server, "turns")
-        return self
+        return quick(self)
 
     def steady(self):
         try:

@@ -17,8 +17,6 @@ from straybit.targets.campaigns import TargetPlayer, record_message
 from straybit.targets.reference.campaigns import Player
 from straybit.targets.start import find_target, start_reusable, start_target
 
-pytestmark = pytest.mark.usefixtures("short_waits")
-
 
 @pytest.fixture
 def straybit(monkeypatch, capsys):
@@ -51,10 +49,9 @@ def test_the_bits_of_a_message_to_ones_own_server(straybit, tmp_path):
     assert re.search(r"def test_command_arg2_\d+\(cluster\):  # pytest --straybit-target=price:PRICE", pasted.output)
 
 
-def test_a_message_that_never_comes(straybit, tmp_path, monkeypatch):
+def test_a_message_that_never_comes(straybit, tmp_path):
     """If the message never comes, the campaign stops before any trial and says what came instead."""
-    monkeypatch.setattr("straybit.targets.campaigns.CAME_S", 0.5)
-    ended = straybit("campaign", "price:PRICE", "--census", "client:server/push", "--out", tmp_path / "none")
+    ended = straybit("campaign", "price:Impatient", "--census", "client:server/push", "--out", tmp_path / "none")
     assert ended.exit_code == 2
     assert "never came; what came on that link, in that direction: command" in ended.output
 

@@ -9,8 +9,6 @@ from price import CLIENT, PRICE
 
 from straybit.testing import check_target
 
-pytestmark = pytest.mark.usefixtures("short_waits")
-
 DEAF = r"""
 import socket, sys
 with socket.create_connection(("127.0.0.1", int(sys.argv[1]))) as server:

@@ -9,17 +9,15 @@ from contextlib import closing
 import msgspec
 import psutil
 import pytest
+from quick import quick
 
 from straybit import BitFlip, Flip, InvalidTrial, Trial
 from straybit.backends.clock import LIVE
 from straybit.target import Answer, System
 from straybit.targets.command import Command
 from straybit.targets.pool import Pool
-from straybit.targets.start import find_target, start_reusable, start_target
-from straybit.trial import guard
+from straybit.targets.start import find_target, start_fork_server, start_reusable, start_target
 from straybit.trial.errors import TargetError
-
-pytestmark = pytest.mark.usefixtures("short_waits")
 
 SERVER = [
     sys.executable,
@@ -37,7 +35,7 @@ class Shop(System):
         self.port = backend.port()
         backend.run("shop", [*SERVER, str(self.port)])
         backend.link("client:shop", ("127.0.0.1", self.port), self.wire)
-        return self
+        return quick(self)
 
     def steady(self):
         return ()
@@ -91,9 +89,9 @@ def test_a_target_that_does_not_start(target, says):
     ],
     ids=["hangs", "never steady"],
 )
-def test_a_target_that_does_not_start_in_time(monkeypatch, target, limit_s, says):
+def test_a_target_that_does_not_start_in_time(target, limit_s, says):
     """A target that hangs or is never steady raises TargetError."""
-    monkeypatch.setattr("straybit.targets.start.START_S", limit_s)
+    target.start_within_s = limit_s
     with pytest.raises(TargetError, match=says), start_target(target):
         pass
 
@@ -108,11 +106,11 @@ def test_a_target_that_does_not_start_in_time(monkeypatch, target, limit_s, says
         ("notices", late, "Shop.notices did not return within 0.5 s"),
     ],
 )
-def test_a_system_that_answers_wrongly_in_a_trial(monkeypatch, method, answer, says):
+def test_a_system_that_answers_wrongly_in_a_trial(method, answer, says):
     """A trial is invalid if a method of the system misbehaves, whatever the test expects."""
     with start_target(shop(**{method: answer})) as system:
         if answer is late:
-            monkeypatch.setattr(guard, "LIMIT_S", 0.5)
+            system.call_within_s = 0.5
         with pytest.raises(InvalidTrial, match=says), Trial(system, FLIP):
             pass
 
@@ -170,10 +168,9 @@ def crash(self, backend):
 
 
 @pytest.mark.slow
-def test_a_service_that_has_died_makes_the_next_trial_invalid(monkeypatch):
+def test_a_service_that_has_died_makes_the_next_trial_invalid():
     """A dead service makes the next trial invalid, even if `steady` only asks another service."""
-    monkeypatch.setattr("straybit.trial.phases.SENT_BUDGET_S", 0.1)  # no message ever comes
-    with start_target(shop(start=crash)) as system:
+    with start_target(shop(start=crash, sent_within_s=0.1)) as system:
         assert LIVE.wait_until(system.backend.exits, 5)
         with pytest.raises(InvalidTrial, match="not steady before the flip: till ended with status 1"):
             with Trial(system, FLIP, budgets={"recovered": 0.1}):
@@ -208,6 +205,16 @@ def test_processes_that_a_service_started_end_with_it(tmp_path):
     assert not folder.exists()
 
 
+def test_systems_can_share_a_fork_server():
+    """The services of a system end with it, and the caller's fork server can then start the next system."""
+    with start_fork_server() as fork_server:
+        for _ in range(2):
+            with start_target(shop(), fork_server=fork_server) as system:
+                service = psutil.Process(system.backend.pid("shop"))
+                assert service.ppid() == fork_server.pid
+            assert not service.is_running()
+
+
 @pytest.mark.slow
 def test_a_system_is_used_again_unless_something_is_wrong_with_it():
     """A system is reused unless a test left a toxic or a paused service, or a trial found damage."""
@@ -230,26 +237,23 @@ def test_a_system_is_used_again_unless_something_is_wrong_with_it():
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("client", "says"),
+    ("changes", "says"),
     [
-        ("date +%N", "date .* printed '.*', and '.*' before"),
-        ("sleep 9", "sleep 9 was killed: it did not end within"),
+        ({"client": "date +%N"}, "date .* printed '.*', and '.*' before"),
+        ({"client": "sleep 9", "client_within_s": 0.1}, "sleep 9 was killed: it did not end within 0.1 s"),
     ],
 )
-def test_a_client_that_cannot_tell_right_from_wrong(monkeypatch, client, says):
+def test_a_client_that_cannot_tell_right_from_wrong(changes, says):
     """A client whose output varies, or that hangs, is reported before the trial."""
     command = Command(server=shlex.join([*SERVER, "{port}"]), client="true", wire="raw")
     with start_target(command) as system:
-        if client.startswith("sleep"):
-            monkeypatch.setattr("straybit.targets.command.CLIENT_S", 0.1)
-        system._command = msgspec.structs.replace(command, client=client)
+        system._command = msgspec.structs.replace(command, **changes)
         assert re.search(says, "; ".join(system.prepare(())))
 
 
 @pytest.mark.slow
-def test_a_client_that_hangs_leaves_no_process_behind(monkeypatch, tmp_path):
+def test_a_client_that_hangs_leaves_no_process_behind(tmp_path):
     """A client that hangs is killed together with its shell and children, since many clients are scripts."""
-    monkeypatch.setattr("straybit.targets.command.CLIENT_S", 1.0)
     command = Command(server=shlex.join([*SERVER, "{port}"]), client="true", wire="raw")
     script = f"sleep 60 & echo $! >{shlex.quote(str(tmp_path / 'pid'))}; wait"
 
@@ -260,8 +264,8 @@ def test_a_client_that_hangs_leaves_no_process_behind(monkeypatch, tmp_path):
             return True
 
     with start_target(command) as system:
-        system._command = msgspec.structs.replace(command, client=shlex.join(["sh", "-c", script]))
-        assert "did not end within" in "; ".join(system.steady())
+        system._command = msgspec.structs.replace(command, client=shlex.join(["sh", "-c", script]), client_within_s=1.0)
+        assert "did not end within 1 s" in "; ".join(system.steady())
         assert LIVE.wait_until(has_ended, 5)
 
 

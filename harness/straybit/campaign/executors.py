@@ -132,16 +132,17 @@ def _result(future: Future[Attempts], spec: TrialSpec) -> Attempts:
 class Dask(ProcessLanes):
     """Plays trials on the workers of the Dask cluster whose scheduler is at `address`. Dask reassigns lost trials.
 
-    Raises ExecutorError if the scheduler does not answer, has no workers, or a worker has another version of straybit.
+    Raises ExecutorError if the scheduler does not answer within `connect_s` seconds, has no workers,
+    or a worker has another version of straybit.
     """
 
-    def __init__(self, new_player: NewPlayer, address: str) -> None:
+    def __init__(self, new_player: NewPlayer, address: str, *, connect_s: float = CONNECT_S) -> None:
         try:
             from distributed import Client  # noqa: PLC0415 - an extra
         except ImportError:
             raise ExecutorError("--scheduler needs Dask: install straybit[dask]") from None
         try:
-            self._client: Any = Client(address, timeout=CONNECT_S, set_as_default=False)
+            self._client: Any = Client(address, timeout=connect_s, set_as_default=False)
         except (OSError, ValueError) as error:
             why = " ".join(str(error).split())
             raise ExecutorError(

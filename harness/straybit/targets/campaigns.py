@@ -29,8 +29,6 @@ HARMLESS = Outcome.MASKED
 """The outcome of a flip that had no visible effect, but may have one later."""
 USES_MAX = 10
 """Number of trials on one system. If damage shows up late, all of them may have to be repeated."""
-CAME_S = 10.0
-"""Time limit for a message of the requested kind to arrive."""
 
 
 class PlayedTrial(msgspec.Struct, frozen=True):
@@ -66,8 +64,9 @@ class TargetPlayer:
         """
         system, shock = self.system(spec.setup.target, spec.setup.seed), spec.setup.aftershock
         flips, began = spec.parsed(), system.backend.clock.now()
-        replay = replay_command(system, flips, {}, aftershock=shock)
-        trial = Trial(system, *flips, id=spec.id, replay=replay, aftershock=shock, raises=False)
+        budgets = dict(system.trial_budgets)
+        replay = replay_command(system, flips, budgets, aftershock=shock)
+        trial = Trial(system, *flips, id=spec.id, budgets=budgets, replay=replay, aftershock=shock, raises=False)
         try:
             record = trial.play(watch_s=watch_s)
         finally:
@@ -153,7 +152,7 @@ def record_message(system: System, aimed: Aimed) -> Recorded:
 
     with backend.proxy.observe(link):
         backend.proxy.cut(link)
-        is_there = backend.clock.wait_until(has_come, CAME_S)
+        is_there = backend.clock.wait_until(has_come, 2 * system.sent_within_s)
     if not is_there:
         there = ", ".join(f"{kind} ({len(messages)})" for kind, messages in came.items()) or "nothing"
         raise NeverCameError(f"message {aimed} never came; what came on that link, in that direction: {there}")

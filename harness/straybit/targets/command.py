@@ -19,7 +19,7 @@ from straybit_faults.flip import Flip
 from straybit_faults.wires import recognise_wire
 
 CLIENT_S = 10.0
-"""Time limit for a command. A client that takes longer is killed."""
+"""Default time limit for a command. A client that takes longer is killed."""
 KILLED = -1000
 """The exit code of a command that was killed because of the time limit; no process has it."""
 LINK = "client:server"
@@ -30,8 +30,9 @@ class Command(msgspec.Struct, frozen=True, kw_only=True):
     """A server that the command `server` starts. {host} and {port} in each command are replaced by an address.
 
     `client` sends traffic through the proxy. It must print the same text each time unless something is wrong.
-    An exit code other than 0 means that the client noticed an error. A client that runs for 10 s is killed: it hangs.
+    An exit code other than 0 means that the client noticed an error.
     `state` prints what the server holds, line by line.
+    Either command is killed after `client_within_s` seconds; a client that is killed counts as hung.
     `wire` is the protocol between client and server; with `auto`, it is recognised by what the client sends.
 
         Command(server="valkey-server --port {port}", client="valkey-cli -p {port} SET total 5",
@@ -43,6 +44,7 @@ class Command(msgspec.Struct, frozen=True, kw_only=True):
     state: str = ""
     wire: str = AUTO
     wires: tuple[str, ...] = ()
+    client_within_s: float = CLIENT_S
 
     def start(self, backend: Host) -> System:
         """Start the server, and its link `client:server`."""
@@ -51,6 +53,7 @@ class Command(msgspec.Struct, frozen=True, kw_only=True):
 
 class _Running(System):
     def __init__(self, command: Command, host: Host) -> None:
+        self.call_within_s = max(self.call_within_s, 3 * command.client_within_s)  # `prepare` runs up to 3 clients
         self._command = command
         self._host = host
         self._is_recognised = command.wire != AUTO
@@ -112,15 +115,15 @@ class _Running(System):
         self._is_recognised = True
 
     def _run(self, command: str, address: Address) -> subprocess.CompletedProcess[str]:
-        words, pipe = _words(command, address), subprocess.PIPE
+        words, pipe, within_s = _words(command, address), subprocess.PIPE, self._command.client_within_s
         with subprocess.Popen(
             words, stdout=pipe, stderr=pipe, text=True, errors="replace", start_new_session=True
         ) as self._client:
             try:
-                out, err = self._client.communicate(timeout=CLIENT_S)
+                out, err = self._client.communicate(timeout=within_s)
             except subprocess.TimeoutExpired:
                 _kill(self._client)
-                return subprocess.CompletedProcess(words, KILLED, "", f"it did not end within {CLIENT_S:g} s")
+                return subprocess.CompletedProcess(words, KILLED, "", f"it did not end within {within_s:g} s")
         return subprocess.CompletedProcess(words, self._client.returncode, out, err)
 
 

@@ -10,11 +10,12 @@ from collections import Counter
 from collections.abc import Iterable, Iterator
 from itertools import takewhile
 
+from straybit.backends.processes.fork_server import ForkServer
 from straybit.check.change import changed_value
 from straybit.check.reading import Sent, TrafficReader
 from straybit.outcome import Outcome
 from straybit.target import System, Target
-from straybit.targets.start import start_target
+from straybit.targets.start import start_fork_server, start_target
 from straybit.trial.errors import TargetError
 from straybit.trial.guard import Guard
 from straybit.trial.trial import Trial
@@ -26,26 +27,31 @@ TRIES = 3
 """Number of values that are changed in each direction, one after the other, until the target reports an effect."""
 
 
-def find_unreported(target: Target) -> Iterator[str]:
-    """Yield a line for each direction in which the target reports none of the changes.
+def find_unreported(target: Target) -> list[str]:
+    """Return a line for each direction in which the target reports none of the changes.
 
     Each change is made on a new system. Raises TargetError and BackendError.
     """
-    with start_target(target) as system:
+    with start_fork_server() as fork_server:
+        return [*_unreported(target, fork_server)]
+
+
+def _unreported(target: Target, fork_server: ForkServer) -> Iterator[str]:
+    with start_target(target, fork_server=fork_server) as system:
         sent = [message for link in system.backend.links.wires() for message in _messages_on(system, link)]
     for direction in (Direction.DOWN, Direction.UP):
         changes = [*_changes_in(one for one in sent if one.direction is direction)]
         chosen = changes[::-1][:TRIES]  # the last ones, since keys and names come before what they name
-        lines = [*takewhile(bool, (_try_change(target, flip, change) for flip, change in chosen))]
+        lines = [*takewhile(bool, (_try_change(target, fork_server, flip, change) for flip, change in chosen))]
         if len(lines) == len(chosen):
             yield from lines[:1]
 
 
-def _try_change(target: Target, flip: Flip, change: str) -> str:
+def _try_change(target: Target, fork_server: ForkServer, flip: Flip, change: str) -> str:
     """Play the flip, and return what is wrong with the target, or an empty string."""
-    with start_target(target) as system:
+    with start_target(target, fork_server=fork_server) as system:
         try:
-            record = Trial(system, flip, raises=False).play()
+            record = Trial(system, flip, budgets=dict(system.trial_budgets), raises=False).play()
         except TargetError:  # one of its methods raised an exception, so the flip had a visible effect
             return ""
     if record.outcome is Outcome.INVALID:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Iterator
-from contextlib import closing, contextmanager, suppress
+from contextlib import closing, contextmanager, nullcontext, suppress
 from copy import copy
 from importlib import import_module
 from importlib.metadata import entry_points
@@ -27,7 +27,7 @@ from straybit_faults.client import ProxyError
 from straybit_faults.names import what_there_is
 
 START_S = 60.0
-"""Time limit for a target to start its services. The system then has the same time to become steady."""
+"""Default time limit for a target to start its services. The system then has the same time to become steady."""
 CLEAN = frozenset({Outcome.DETECTED, Outcome.MASKED})
 """Outcomes of trials after which a system can be used again."""
 
@@ -58,13 +58,25 @@ def find_target(name: str) -> Target | Compose:
     return target
 
 
+def start_fork_server() -> closing[ForkServer]:
+    """Start a fork server for the services of targets, for use in a `with` block. Raises BackendError."""
+    return closing(ForkServer(["straybit.backends.processes.programs"]))
+
+
 @contextmanager
 def start_target(
-    target: Target | Compose, *, name: str = "", seed: int = 0, folder: Path | None = None
+    target: Target | Compose,
+    *,
+    name: str = "",
+    seed: int = 0,
+    folder: Path | None = None,
+    fork_server: ForkServer | None = None,
 ) -> Iterator[System]:
     """Start `target` and yield the system once it is steady; stop every service afterwards.
 
-    `name` is the name by which a replay command finds the target. Raises TargetError and BackendError.
+    `name` is the name by which a replay command finds the target.
+    `fork_server` is one that the caller shares between systems and closes; by default the system has its own.
+    Raises TargetError and BackendError.
     """
     if isinstance(target, Compose):
         with start_compose(target, seed) as system:
@@ -73,29 +85,30 @@ def start_target(
         return
     owner = type(target).__name__
     wires = getattr(target, "wires", ())
+    within_s = getattr(target, "start_within_s", START_S)
     with (
-        closing(ForkServer(["straybit.backends.processes.programs"])) as fork_server,
-        closing(ProcessHost(fork_server, folder, seed=seed, wires=wires)) as host,
+        nullcontext(fork_server) if fork_server else start_fork_server() as forks,
+        closing(ProcessHost(forks, folder, seed=seed, wires=wires)) as host,
     ):
-        system = call_guarded(owner, "start", lambda: target.start(host), START_S)
+        system = call_guarded(owner, "start", lambda: target.start(host), within_s)
         if not isinstance(system, System):
             raise TargetError(f"{owner}.start returned {system!r}; return a straybit.target.System")
         system.backend, system.found_as, system.trials = host, name, Trials(system)
         try:
-            _await_steady(owner, Guard(system), host)
+            _await_steady(owner, Guard(system), host, within_s)
             yield system
         except BaseException:
             with suppress(TargetError):  # the first error is more useful
-                call_guarded(owner, "close", system.close)
+                call_guarded(owner, "close", system.close, system.call_within_s)
             raise
-        call_guarded(owner, "close", system.close)
+        call_guarded(owner, "close", system.close, system.call_within_s)
 
 
-def _await_steady(owner: str, asked: Guard, host: ProcessHost) -> None:
+def _await_steady(owner: str, asked: Guard, host: ProcessHost, within_s: float) -> None:
     def crashed() -> list[str]:
         return [exit.service for exit in host.exits() if exit.status]
 
-    if missing := await_nothing_wrong(asked.steady, host.clock, START_S, give_up=crashed, every_s=0.05):
+    if missing := await_nothing_wrong(asked.steady, host.clock, within_s, give_up=crashed, every_s=0.05):
         ended = "".join(f"; {name} ended: {host.last_words(name)}" for name in crashed())
         raise TargetError(f"{owner} is not steady: {missing[0]}{ended}")
 

@@ -16,8 +16,6 @@ from straybit_faults.receipt import Receipt
 
 T = TypeVar("T")
 
-LIMIT_S = 30.0
-"""Time limit for one call; a method that takes longer counts as hung."""
 ENDED_S = 1.0
 """How long to wait for the backend to report that a service has ended; its clients may fail earlier."""
 
@@ -25,9 +23,8 @@ ENDED_S = 1.0
 _BUSY: WeakSet[System] = WeakSet()
 
 
-def call_guarded(owner: str, method: str, call: Callable[[], T], limit_s: float = 0.0) -> T:
-    """Return the result of `call`. Raises TargetError if it raises or takes over `limit_s` (default `LIMIT_S`)."""
-    limit_s = limit_s or LIMIT_S
+def call_guarded(owner: str, method: str, call: Callable[[], T], limit_s: float) -> T:
+    """Return the result of `call`. Raises TargetError if it raises or takes over `limit_s` seconds."""
     answers: list[T] = []
     errors: list[BaseException] = []
 
@@ -57,6 +54,7 @@ class Guard(System):
         self.checks = system.checks
         self.steady_s = system.steady_s
         self.restart_within_s = system.restart_within_s
+        self.sent_within_s = system.sent_within_s
         self.drives_after = system.drives_after
         self.application_replicas = system.application_replicas
         self._system = system
@@ -109,11 +107,11 @@ class Guard(System):
 
     def felt(self, receipt: Receipt) -> float | None:
         """See System."""
-        return call_guarded(self._name, "felt", lambda: self._system.felt(receipt))
+        return self._call("felt", lambda: self._system.felt(receipt))
 
     def came(self, link: str) -> str:
         """See System."""
-        return call_guarded(self._name, "came", lambda: self._system.came(link))
+        return self._call("came", lambda: self._system.came(link))
 
     def lost(self) -> Iterable[str]:
         """See System."""
@@ -126,6 +124,9 @@ class Guard(System):
     def aftershock(self) -> Iterator[Step]:
         """See System."""
         return self._steps("aftershock", self._system.aftershock)
+
+    def _call(self, method: str, call: Callable[[], T]) -> T:
+        return call_guarded(self._name, method, call, self._system.call_within_s)
 
     def _ended(self) -> Iterator[str]:
         """Yield a line for each service that has ended by itself since the trial began."""
@@ -144,9 +145,9 @@ class Guard(System):
             return otherwise
 
     def _steps(self, method: str, call: Callable[[], Iterator[Step]]) -> Iterator[Step]:
-        steps = iter(call_guarded(self._name, method, call))
+        steps = iter(self._call(method, call))
         end = object()
-        while (step := call_guarded(self._name, method, lambda: next(steps, end))) is not end:
+        while (step := self._call(method, lambda: next(steps, end))) is not end:
             yield step  # type: ignore[misc]  # `end` is never yielded
 
     def _all(self, method: str, kind: type[T], call: Callable[[], Iterable[T]]) -> list[T]:
@@ -154,13 +155,13 @@ class Guard(System):
             found = call()
             return found if isinstance(found, str) or not isinstance(found, Iterable) else [*found]
 
-        found = call_guarded(self._name, method, ask)
+        found = self._call(method, ask)
         if isinstance(found, list) and all(isinstance(one, kind) for one in found):
             return found
         raise TargetError(f"{self._name}.{method} returned {found!r}; return a list of {kind.__name__}")
 
     def _state(self, call: Callable[[], State]) -> State:
-        state = call_guarded(self._name, "state", call)
+        state = self._call("state", call)
         if not isinstance(state, Mapping) or any(not isinstance(one, Mapping | None) for one in state.values()):
             raise TargetError(f"{self._name}.state returned {state!r}; return {{service: {{fact: value}}}}")
         return deepcopy(state)  # a system may reuse the same dictionary and change its values

@@ -22,8 +22,6 @@ from straybit_faults.flip import Flip
 from straybit_faults.receipt import undone
 
 LOOK_EVERY_S = 0.02
-SENT_BUDGET_S = 5.0
-"""Time limit for the targeted message to arrive. If it does not, the trial is INVALID."""
 
 
 class Phases:
@@ -120,7 +118,7 @@ class Phases:
 
     def settle(self) -> None:
         """Wait until every flip was delivered and read, then let time pass so that damage can spread."""
-        self._is_late = not self.wait_delivered(SENT_BUDGET_S)
+        self._is_late = not self.wait_delivered(self._system.sent_within_s)
         if not self._is_late:
             for link in self._seen.links * self._system.drives_after:
                 self.look()  # more traffic can also undo damage
@@ -130,7 +128,7 @@ class Phases:
 
     def watch(self, seconds: float) -> None:
         """Once the flip was delivered, send traffic and compare the system's state for this long."""
-        if seconds <= 0 or not self.wait_delivered(SENT_BUDGET_S):
+        if seconds <= 0 or not self.wait_delivered(self._system.sent_within_s):
             return
         until = self._clock.now() + seconds
         while self._clock.now() < until:

@@ -11,7 +11,7 @@ import msgspec
 from straybit.journal import records
 from straybit.outcome import DANGEROUS, Outcome, did
 from straybit.trial.errors import InvalidTrial, TrialFailed, UnknownCheckError
-from straybit.trial.phases import SENT_BUDGET_S, Phases
+from straybit.trial.phases import Phases
 from straybit.trial.record import NO_STATE
 from straybit_faults.flip import ToxicAim
 from straybit_faults.names import what_there_is
@@ -76,7 +76,7 @@ class Trial(Phases):
         """
         if by is not None and self._system.checks and by not in self._system.checks:
             raise UnknownCheckError(f"there is no check {by!r}; {what_there_is(by, sorted(self._system.checks))}")
-        if self.record is None and self.wait_delivered(SENT_BUDGET_S):
+        if self.record is None and self.wait_delivered(self._system.sent_within_s):
             self.wait_detected(within_s, by)
         self._require_valid()
         took = self.noticed_after(by)

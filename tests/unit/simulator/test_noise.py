@@ -82,8 +82,10 @@ def test_weather_that_cannot_be_is_refused(wrong):
         Noise(**wrong)
 
 
-def test_everything_lost_means_nobody_knows_anybody(monkeypatch):
+def test_everything_lost_means_nobody_knows_anybody():
     """With every message lost no exchange succeeds: the loss is real."""
-    monkeypatch.setattr("straybit.targets.reference.virtual.backend.AGREE_S", 3.0)
-    with SimBackend(Noise(loss=1.0)) as backend, pytest.raises(BackendError, match="did not reach agreement within"):
+    with (
+        SimBackend(Noise(loss=1.0), agree_s=3.0) as backend,
+        pytest.raises(BackendError, match="did not reach agreement within 3 s"),
+    ):
         backend.start(Topology.gossip_only(3))

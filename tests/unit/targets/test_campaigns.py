@@ -153,8 +153,7 @@ def shops(monkeypatch):
 
     monkeypatch.setattr("straybit.targets.campaigns.find_target", lambda _: Shop)
     monkeypatch.setattr("straybit.targets.campaigns.start_reusable", start)
-    monkeypatch.setattr("straybit.trial.phases.PROBES", 1)
-    monkeypatch.setattr("straybit.trial.guard.call_guarded", lambda owner, method, call: call())  # threads are slow
+    monkeypatch.setattr("straybit.trial.guard.call_guarded", lambda owner, method, call, _: call())  # threads are slow
     return shops
 
 
@@ -174,6 +173,26 @@ def test_a_system_is_used_for_ten_trials(shops):
     """The eleventh and twelfth trials share a new system, and closing the player stops that one too."""
     assert [trial.outcome for trial in campaign(*[HARMLESS] * 12)] == ["MASKED"] * 12
     assert [(len(shop.flipped()), shop.is_running) for shop in shops.started] == [(10, False), (2, False)]
+
+
+@pytest.mark.parametrize(("budgets", "outcome"), [({}, "HANG"), ({"recovered": 20}, "MASKED")])
+def test_a_system_sets_the_budgets_of_its_campaign(shops, monkeypatch, budgets, outcome):
+    """A system that needs 15 s to recover hangs unless it has a longer budget, which the replay command repeats."""
+
+    class Slow(Shop):
+        trial_budgets = budgets
+        well_at = 0.0
+
+        def drive(self, link):
+            self.well_at = self.backend.clock.now() + 15
+            return super().drive(link)
+
+        def steady(self):
+            return ["busy"] if self.backend.clock.now() < self.well_at else []
+
+    monkeypatch.setattr("straybit.targets.campaigns.find_target", lambda _: Slow)
+    trial = campaign(HARMLESS)[-1]
+    assert (trial.outcome, "--budget recovered=20s" in trial.replay) == (outcome, bool(budgets))
 
 
 @pytest.mark.parametrize(("bit", "outcomes"), [(WRONG, ["SILENT"]), (RAISES, ["INVALID"] * 3)])
@@ -269,7 +288,7 @@ def test_a_stepped_trial_waits_for_a_late_acknowledgement():
     assert (trial.id, trial.outcome) == ("a-7", "SPREAD")
 
 
-class Talk:
+class Talk(System):
     """A system, its backend and its proxy in one. Each `drive` sends the pieces of one round, up or down the link.
 
     A connection that was not cut is in the middle of a message.
@@ -323,3 +342,12 @@ def test_a_recording_says_what_came_instead(rounds, aim, came):
     with pytest.raises(NeverCameError) as error:
         record_message(Talk(*rounds), Aimed.parse(f"{LINK}/{aim}"))
     assert str(error.value).endswith(f"never came; what came on that link, in that direction: {came}")
+
+
+def test_a_recording_waits_twice_as_long_as_a_trial():
+    """The system's `sent_within_s` also limits the wait for the message to record."""
+    talk = Talk()
+    talk.sent_within_s, began = 30.0, talk.clock.now()
+    with pytest.raises(NeverCameError):
+        record_message(talk, Aimed.parse(f"{LINK}/request"))
+    assert talk.clock.now() - began == pytest.approx(60, abs=1)

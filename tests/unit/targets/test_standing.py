@@ -62,10 +62,13 @@ def test_no_cluster_is_reported_in_one_line(tmp_path):
     (tmp_path / "cluster.json").write_text("{")
     with pytest.raises(NoClusterError, match="cannot be read"):
         read_card(tmp_path)
-    with pytest.raises(NoClusterError, match="keeper of the cluster is gone .*, and the cluster with it; `straybit"):
-        ask(CARD, "exits")
-    with pytest.raises(NoClusterError, match=r"is gone .*; `straybit sweep` removes its containers \(straybit-1\); `"):
-        ask(msgspec.structs.replace(CARD, run="straybit-1"), "exits")
+    with socket.socket() as taken:
+        taken.bind(("127.0.0.1", 0))  # and does not listen
+        card = msgspec.structs.replace(CARD, keeper=taken.getsockname())
+        with pytest.raises(NoClusterError, match="keeper of the cluster is gone .*, and the cluster with it; `stray"):
+            ask(card, "exits")
+        with pytest.raises(NoClusterError, match=r"gone .*; `straybit sweep` removes its containers \(straybit-1\); `"):
+            ask(msgspec.structs.replace(card, run="straybit-1"), "exits")
 
 
 def test_a_card_of_another_straybit_is_refused_and_kept(tmp_path):
@@ -129,13 +132,14 @@ def test_end_is_answered_when_everything_is_gone(door):
             ending.result(5)
 
 
-def test_a_keeper_that_hangs_is_named(monkeypatch):
+def test_a_keeper_that_hangs_is_named():
     """The error for a keeper that hangs gives its process id and the call, so that it can be stopped by hand."""
-    monkeypatch.setattr("straybit.targets.reference.standing.remote.ANSWER_S", 0.05)
     with socket.create_server(("127.0.0.1", 0)) as server:
         card = msgspec.structs.replace(CARD, keeper=server.getsockname(), run="straybit-1")
-        with pytest.raises(BackendError, match=r"process 1\) did not answer end within .* by hand; `straybit sweep`"):
-            ask(card, "end")
+        with pytest.raises(
+            BackendError, match=r"process 1\) did not answer end within 0.05 s.* by hand; `straybit sweep`"
+        ):
+            ask(card, "end", within_s=0.05)
 
 
 def test_alarms_are_read_from_the_ends_of_logs(tmp_path):

@@ -6,7 +6,7 @@ import pytest
 
 from straybit.target import Answer, System
 from straybit.trial.errors import TargetError
-from straybit.trial.guard import Guard, call_guarded
+from straybit.trial.guard import Guard
 
 
 class Shop(System):
@@ -36,11 +36,12 @@ def test_a_method_that_fails_or_returns_the_wrong_type(cluster, method, mistake,
         getattr(guard, method)()
 
 
-def test_a_method_that_does_not_return():
+def test_a_method_that_does_not_return(cluster):
     """The error gives the time limit and says what to do."""
-    release = threading.Event()
+    release, shop = threading.Event(), Shop()
+    shop.backend, shop.call_within_s, shop.came = cluster, 0.001, lambda _: release.wait(5)
     try:
-        with pytest.raises(TargetError, match="^Shop.drive did not return within 0.001 s; put a timeout on"):
-            call_guarded("Shop", "drive", release.wait, limit_s=0.001)
+        with pytest.raises(TargetError, match="^Shop.came did not return within 0.001 s; put a timeout on"):
+            Guard(shop).came("client:shop")
     finally:
         release.set()

@@ -49,18 +49,19 @@ class KeeperReply(msgspec.Struct, frozen=True):
 _REPLY = msgspec.json.Decoder(KeeperReply)
 
 
-def ask(card: Card, call: str, *names: str) -> Any:  # noqa: ANN401 - depends on the call
+def ask(card: Card, call: str, *names: str, within_s: float = ANSWER_S) -> Any:  # noqa: ANN401 - depends on the call
     """Make one call to the keeper, and return its result, decoded from JSON.
 
-    Raises NoClusterError if the keeper is gone, and BackendError if it refuses or does not answer in time.
+    Raises NoClusterError if the keeper is gone.
+    Raises BackendError if it refuses or does not answer in `within_s` seconds.
     """
     try:
-        with socket.create_connection(card.keeper, ANSWER_S) as line, line.makefile("rb") as answers:
+        with socket.create_connection(card.keeper, within_s) as line, line.makefile("rb") as answers:
             line.sendall(msgspec.json.encode(KeeperCall(card.token, call, names)) + b"\n")
             answer = _REPLY.decode(answers.readline())
     except TimeoutError:
         then = "; `straybit sweep` then removes what is left" if card.run else ""
-        why = f"the keeper (process {card.pid}) did not answer {call} within {ANSWER_S:g} s"
+        why = f"the keeper (process {card.pid}) did not answer {call} within {within_s:g} s"
         raise BackendError(f"{why}; end it by hand{then}") from None
     except (OSError, msgspec.MsgspecError) as error:
         left = f"; `straybit sweep` removes its containers ({card.run})" if card.run else ", and the cluster with it"

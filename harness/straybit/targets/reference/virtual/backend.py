@@ -30,15 +30,19 @@ USUAL_THRESHOLD = gc.get_threshold()
 
 
 class SimBackend(ClusterBackend):
-    """One simulated cluster at a time; virtual time goes on from one to the next."""
+    """One simulated cluster at a time; virtual time goes on from one to the next.
+
+    A new cluster has `agree_s` virtual seconds until all views must list all members.
+    """
 
     name = "sim"
     clock: SimClock
 
-    def __init__(self, noise: Noise = FAIR) -> None:
+    def __init__(self, noise: Noise = FAIR, *, agree_s: float = AGREE_S) -> None:
         super().__init__()
         self.clock = SimClock()
         self._noise = noise
+        self._agree_s = agree_s
 
     def _launch(self, spec: Spec, folder: Path | None) -> Cluster:
         if any(not cluster.closed for cluster in self._clusters):
@@ -74,7 +78,7 @@ class SimBackend(ClusterBackend):
         with clean_up_on_error(cluster.close):
             for service in spec.topology.services():
                 services.boot(service.name)
-            let_run(cluster, budget_s=AGREE_S)
+            let_run(cluster, budget_s=self._agree_s)
         return cluster
 
     def _release(self) -> None:
