@@ -4,6 +4,7 @@ import threading
 
 import pytest
 
+from straybit import Flip, Trial
 from straybit.target import Answer, System
 from straybit.trial.errors import TargetError
 from straybit.trial.guard import Guard
@@ -45,3 +46,16 @@ def test_a_method_that_does_not_return(cluster):
             Guard(shop).came("client:shop")
     finally:
         release.set()
+
+
+@pytest.mark.parametrize(("limits", "waited_s"), [({}, 5), ({"sent_within_s": 1.0}, 1)])
+def test_a_trial_waits_for_its_message_as_long_as_the_system_says(cluster, limits, waited_s):
+    """If no message comes, the trial stops waiting after the system's `sent_within_s`, by default five seconds."""
+    shop = Shop()
+    vars(shop).update(limits, backend=cluster, steady=list, drive=lambda _: ())
+    trial = Trial(shop, Flip.parse("1/gossip-1:gossip-2/up/state/0/magic/0"))
+    trial.begin()
+    began = cluster.clock.now()
+    with trial.phases():
+        trial.settle()
+    assert cluster.clock.now() - began == pytest.approx(waited_s, abs=0.1)
