@@ -38,7 +38,7 @@ from straybit_faults.toxics.base import renew_chain
 from straybit_faults.wire import Direction
 
 BUFFER = 65_536
-"""Size of one read in bytes, and the most that a stalled connection keeps in memory."""
+"""Size of one read in bytes, and the most that a stalled connection without toxics or a wire keeps in memory."""
 
 _BROKEN = 0x8  # EPOLLERR alone
 _IN = READ | ERROR | HANGUP

@@ -59,7 +59,7 @@ def test_a_trial_counts_once(store):
 
 
 def test_a_control_that_the_host_failed_once_does_not_stop_a_campaign(store, tmp_path):
-    """Such an attempt is not marked as a control. It used to count for `--stop-at INVALID` after a good one."""
+    """An INVALID first attempt of a control does not count for `--stop-at INVALID` once a later one is valid."""
 
     class FailsOnce(Lanes):
         def run(self, backend, specs):
