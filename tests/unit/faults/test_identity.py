@@ -18,6 +18,8 @@ from straybit_faults.identity import matches
 from straybit_faults.wire import Direction
 from straybit_faults.wires import find_wire
 
+from ..alphabet import UNICODE
+
 
 @pytest.mark.parametrize(
     ("pattern", "identity", "does"),
@@ -45,7 +47,7 @@ def test_a_pattern_takes_linear_time() -> None:
     assert not matches("*a" * 50 + "*b", "a" * 50_000)
 
 
-@given(st.text(min_size=1), st.booleans())
+@given(st.text(UNICODE, min_size=1), st.booleans())
 @example("PUT /bucket/key", True)
 @example("GET /", False)
 @example("GET /a//b/../c/./.d/ ~x+y@z%41*", False)

@@ -11,6 +11,8 @@ from hypothesis import strategies as st
 
 from straybit.follow.spelling import Excerpt, find_value, is_like, plausible_flips
 
+from ..alphabet import UNICODE
+
 
 @pytest.mark.parametrize(
     ("message", "name"),
@@ -60,7 +62,7 @@ def test_a_plausible_value_is_of_the_same_kind(value, other, expected):
     assert is_like(value, other) is expected
 
 
-@given(st.text(min_size=2, max_size=20))
+@given(st.text(UNICODE, min_size=2, max_size=20))
 def test_any_text_is_found_in_json(text):
     """Any text is found in JSON, even if it needs escapes."""
     assert next(find_value(text, json.dumps({"name": text}).encode()), None) is not None

@@ -25,6 +25,8 @@ from straybit.journal.records import (
     Trial,
 )
 
+from ..alphabet import UNICODE
+
 STARTED = RunStarted(
     straybit="0.1.0", command="run", target="reference", scenario="s", backend="process", seed=1, run_id="r", date="d"
 )
@@ -201,8 +203,11 @@ def test_many_threads_write_whole_lines(path):
     assert sorted((int(s.region), s.at_s) for s in seen) == [(n, i) for n in range(4) for i in range(200)]
 
 
+TEXT = st.text(UNICODE)
+
+
 @settings(max_examples=50, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
-@given(text=st.text(), fields=st.dictionaries(st.text(), st.none() | st.integers(-(2**53), 2**53) | st.text()))
+@given(text=TEXT, fields=st.dictionaries(TEXT, st.none() | st.integers(-(2**53), 2**53) | TEXT))
 def test_any_text_survives(tmp_path_factory, text, fields):
     """A log line with newlines and quotes stays on one line, and is read back unchanged."""
     path = tmp_path_factory.mktemp("j") / "journal.ndjson"

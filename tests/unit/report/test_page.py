@@ -48,6 +48,8 @@ from straybit.report.write import load_result, write_reports
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction
 
+from ..alphabet import UNICODE
+
 VOID = {"meta", "br", "link", "img", "input", "hr"}
 DRAWN = {"line", "rect", "circle", "path", "polygon"}
 
@@ -373,7 +375,7 @@ def test_hostile_text_stays_text():
 
 
 maybe_s = st.none() | st.floats(0, 1e6)
-names = st.text(max_size=8)
+names = st.text(UNICODE, max_size=8)
 receipts = st.builds(
     Receipt,
     flip=names,

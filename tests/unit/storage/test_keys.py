@@ -6,11 +6,10 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
+from ..alphabet import UNICODE
 from .conftest import run_lone
 
 BUCKETS = (f"keys-{number}" for number in itertools.count())
-ANY = st.characters(exclude_categories=("Cs",))
-"""All characters, including control characters."""
 
 
 @pytest.fixture(scope="module")
@@ -21,7 +20,7 @@ def s3(tmp_path_factory):
         client.close()
 
 
-@given(st.sets(st.text(ANY, min_size=1, max_size=12), min_size=1, max_size=4))
+@given(st.sets(st.text(UNICODE, min_size=1, max_size=12), min_size=1, max_size=4))
 @settings(max_examples=20, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
 @pytest.mark.slow
 def test_keys_are_put_listed_read_and_deleted_by_their_own_names(s3, keys):

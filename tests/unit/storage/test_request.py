@@ -13,7 +13,9 @@ from straybit_nodes.storage.metadata import stored_headers
 from straybit_nodes.storage.request import Operation, parse_range, parse_request
 from straybit_nodes.storage.service import S3Service
 
-KEYS = st.text(st.characters(codec="utf-8"), min_size=1, max_size=300).filter(lambda key: len(key.encode()) <= 1024)
+from ..alphabet import UNICODE
+
+KEYS = st.text(UNICODE, min_size=1, max_size=300).filter(lambda key: len(key.encode()) <= 1024)
 
 
 @given(KEYS)
