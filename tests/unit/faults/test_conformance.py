@@ -138,10 +138,10 @@ def test_a_bad_address_is_named(api: Any, listen: str, text: str) -> None:
 
 
 def test_an_unknown_host_is_a_500(api: Any) -> None:
-    """An unknown host gives status 500 with the resolver's error."""
-    status, text = error(api.call("POST", "/proxies", proxy_of(listen="no-such-host.invalid:0")))
+    """An unknown host gives status 500; this one has an empty label, so no name server is asked."""
+    status, text = error(api.call("POST", "/proxies", proxy_of(listen="no-such-host..invalid:0")))
     assert status == 500
-    assert "lookup no-such-host.invalid" in text
+    assert "lookup no-such-host..invalid" in text
 
 
 def test_null_is_an_empty_body(api: Any) -> None:

@@ -145,7 +145,7 @@ def test_reset_peer_resets_connections_that_are_open(upstream: Any, proxy: Any) 
 
 
 def test_a_name_that_cannot_be_resolved_ends_the_connection(local_proxy: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    """An upstream name that cannot be resolved ends the connection at once, and an event gives the reason."""
+    """An unknown upstream ends the connection at once, with an event; an unknown host to listen on is refused."""
     ask = socket.getaddrinfo
 
     def unknown(host: str, *rest: Any, **options: Any) -> Any:
@@ -160,6 +160,10 @@ def test_a_name_that_cannot_be_resolved_ends_the_connection(local_proxy: Any, mo
         assert client.recv(1) == b""
     log = requests.get(f"http://{proxy.host}:{proxy.port}/events", timeout=5).text
     assert any('"refused"' in line and "no-such-host.invalid" in line for line in log.splitlines())
+    body = {"name": "lost:server", "listen": "no-such-host.invalid:0", "upstream": "127.0.0.1:9"}
+    refused = requests.post(f"http://{proxy.host}:{proxy.port}/proxies", json=body, timeout=5)
+    assert refused.status_code == 500
+    assert refused.json()["error"] == "listen: lookup no-such-host.invalid: Name or service not known"
 
 
 def test_every_address_of_an_upstream_is_tried(local_proxy: Any, monkeypatch: pytest.MonkeyPatch) -> None:
