@@ -37,7 +37,8 @@ class RunningProxy(ProxyServer):
 
     def __init__(self, *options: str) -> None:
         command = [sys.executable, "-m", "straybit_faults.proxy", "--port", "0", *options]
-        self.process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+        env = {**os.environ, "SSL_CERT_FILE": os.devnull}  # or aiohttp would load every certificate
+        self.process = subprocess.Popen(command, env=env, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
         assert self.process.stdout is not None
         self.lines = self.process.stdout
         host, _, port = self.lines.readline().strip().rpartition("/")[2].rpartition(":")
@@ -52,19 +53,20 @@ class RunningProxy(ProxyServer):
 
 
 class LocalProxy(ProxyServer):
-    """A proxy within this process; `options` are passed to its API."""
+    """A proxy within this process; `options` are passed to its API. It can stand in for a `ProxyProcess`."""
 
-    def __init__(self, **options: float) -> None:
+    def __init__(self, *, seed: int = 0, **options: float) -> None:
         listener = socket.create_server(("127.0.0.1", 0), backlog=128)
-        super().__init__(*listener.getsockname())
+        self.address = listener.getsockname()
+        super().__init__(*self.address)
         self.loop = Loop()
-        self.server = Server(self.loop)
+        self.server = Server(self.loop, seed=seed)
         self.api = Api(self.server, listener, **options)
         self.thread = threading.Thread(target=self.loop.run, daemon=True)
         self.thread.start()
         self.api.start()
 
-    def stop(self) -> None:
+    def close(self) -> None:
         """Stop as a process would, without draining bytes."""
         self.loop.submit(self.loop.stop)
         self.thread.join(10)
@@ -84,7 +86,7 @@ def local_proxy() -> Iterator[Callable[..., LocalProxy]]:
 
     yield make
     for one in made:
-        one.stop()
+        one.close()
 
 
 @pytest.fixture
@@ -125,8 +127,8 @@ class Upstream:
 
 @pytest.fixture(scope="session")
 def proxy() -> Iterator[RunningProxy]:
-    """One proxy process for all tests; each brings its own links."""
-    running = RunningProxy()
+    """One proxy process for all tests; each brings its own links. test_server.py checks the two options."""
+    running = RunningProxy("--seed", "5", "--allow-host", "Proxy.example")
     yield running
     log = requests.get(f"http://{running.host}:{running.port}/events", timeout=5).text
     assert [line for line in log.splitlines() if json.loads(line)["event"] == "error"] == []

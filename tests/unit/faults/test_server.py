@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import contextlib
+import http.client
 import json
 import logging
 import os
@@ -14,6 +15,7 @@ import subprocess
 import sys
 import threading
 import time
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
@@ -124,6 +126,7 @@ def test_a_source_is_known_by_its_ipv4_address_on_a_listener_for_both_kinds(upst
         with server:
             client.sendall(b"@")
             assert server.recv(1) == b"A"
+    proxy.delete("both")
 
 
 def test_a_toxic_can_be_limited_to_connections(upstream: Any, proxy: Any) -> None:
@@ -325,15 +328,23 @@ def test_slow_requests_wait_alone(proxy: Any) -> None:
 
 def test_many_calls_at_once_are_all_answered(upstream: Any, proxy: Any) -> None:
     """Hundreds of concurrent calls are answered while data keeps flowing."""
+
+    def status() -> int:
+        with contextlib.closing(http.client.HTTPConnection(proxy.host, proxy.port, timeout=30)) as connection:
+            connection.request("GET", "/proxies")
+            with connection.getresponse() as response:
+                response.read()
+                return response.status
+
     client, server = upstream.connect()
     with ThreadPoolExecutor(16) as pool:
-        calls = [pool.submit(requests.get, url(proxy, "/proxies"), timeout=30) for _ in range(300)]
+        calls = [pool.submit(status) for _ in range(300)]
         passed = 0
         while not all(call.done() for call in calls):
             client.sendall(b"x")
             assert server.recv(1) == b"x"
             passed += 1
-    assert {call.result().status_code for call in calls} == {200}
+    assert {call.result() for call in calls} == {200}
     assert passed > 1  # one alone has waited for every call
 
 
@@ -387,38 +398,40 @@ def test_sigterm_lets_bytes_arrive_and_exits_clean(start_proxy: Any) -> None:
 def test_a_killed_proxy_leaves_nothing_in_the_way(start_proxy: Any) -> None:
     """The ports of a killed proxy can be reused at once."""
     first = start_proxy()
-    address = first.populate([("a:b", "127.0.0.1:0", "127.0.0.1:9")])["a:b"]
-    first.process.kill()
-    first.process.wait()
+    with socket.create_server(("127.0.0.1", 0)) as far:
+        address = first.populate([("a:b", "127.0.0.1:0", f"127.0.0.1:{far.getsockname()[1]}")])["a:b"]
+        # What remains of an open connection also keeps the system from giving the port to another test.
+        with socket.create_connection(address, timeout=5), far.accept()[0]:
+            first.process.kill()
+            first.process.wait()
     second = start_proxy("--port", str(first.port))
     assert second.port == first.port
     listen = f"{address[0]}:{address[1]}"
     assert second.populate([("a:b", listen, "127.0.0.1:9")])["a:b"] == address
 
 
-def run(*options: str) -> subprocess.CompletedProcess[str]:
-    """A start that must fail."""
-    command = [sys.executable, "-m", "straybit_faults.proxy", *options]
-    return subprocess.run(command, capture_output=True, text=True, timeout=20, check=False)
+@pytest.fixture
+def refusal(monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]) -> Callable[..., str]:
+    """Run the proxy's command in this process; return the one line with which it refuses to start."""
+    monkeypatch.setattr(sys, "setswitchinterval", lambda _: None)  # the settings of this process stay as they are
+    monkeypatch.setattr(resource, "setrlimit", lambda *_: None)
+    monkeypatch.setattr(logging.getLogger(), "handlers", [])
+    monkeypatch.setattr(Api, "start", lambda _: pytest.fail("the proxy has started"))
+
+    def run(*options: str) -> str:
+        monkeypatch.setattr(sys, "argv", ["proxy", *options])
+        assert main() == 2
+        errors = capfd.readouterr().err
+        assert errors.count("\n") == 1
+        return errors
+
+    return run
 
 
-def test_a_taken_port_is_one_line(proxy: Any) -> None:
+def test_a_taken_port_is_one_line(proxy: Any, refusal: Any) -> None:
     """A port that is in use gives one error line with the reason and advice, and exit code 2."""
-    result = run("--port", str(proxy.port))
-    assert result.returncode == 2
     expected = f"the proxy's API cannot listen on 127.0.0.1:{proxy.port}: address already in use; choose another"
-    assert result.stderr.startswith(expected)
-    assert result.stderr.count("\n") == 1
-
-
-def test_a_configuration_makes_proxies_at_start(start_proxy: Any, tmp_path: Path) -> None:
-    """`--config` creates proxies at startup from the same JSON that `/populate` takes."""
-    config = tmp_path / "proxies.json"
-    toxics = [{"type": "latency", "attributes": {"latency": 5}}]
-    proxies = [{"name": "redis", "listen": "127.0.0.1:0", "upstream": "127.0.0.1:6379", "toxics": toxics}]
-    config.write_text(json.dumps(proxies))
-    made = start_proxy("--config", str(config)).proxies()["redis"]
-    assert (made.enabled, made.upstream, made.toxics[0].attributes["latency"]) == (True, "127.0.0.1:6379", 5)
+    assert refusal("--port", str(proxy.port)).startswith(expected)
 
 
 @pytest.mark.slow
@@ -432,28 +445,24 @@ def test_a_wire_is_given_by_hand(start_proxy: Any, tmp_path: Path, monkeypatch: 
     proxy.populate([("a:b", "127.0.0.1:0", "127.0.0.1:9")])
     aim = {"wire": "mine", "message": "frame", "field": "all", "bit": 0}
     assert proxy.add_toxic("a:b", "bitflip", aim).attributes["wire"] == "mine"
-    for where in ("my_wire:NOTHING", "no_such_module:WIRE", "my_wire"):
-        result = run("--port", "0", "--wire", where)
-        assert (result.returncode, result.stderr.count("\n")) == (2, 1)
-        assert f"wire '{where}' cannot be loaded" in result.stderr
+    command = [sys.executable, "-m", "straybit_faults.proxy", "--port", "0", "--wire", "my_wire:NOTHING"]
+    result = subprocess.run(command, capture_output=True, text=True, timeout=20, check=False)
+    assert (result.returncode, result.stderr.count("\n")) == (2, 1)
+    assert "wire 'my_wire:NOTHING' cannot be loaded" in result.stderr
+
+
+@pytest.mark.parametrize("where", ["no_such_module:WIRE", "straybit_faults.wires.framed"])
+def test_a_wire_that_cannot_be_loaded_is_one_line(refusal: Any, where: str) -> None:
+    """A missing module, or a module without an attribute, gives one error line and exit code 2."""
+    assert f"wire '{where}' cannot be loaded" in refusal("--port", "0", "--wire", where)
 
 
 @pytest.mark.parametrize("text", ["", "{}", '[{"name": "x"}]', '[{"name": "x", "upstream": "nonsense"}]'])
-def test_a_bad_configuration_is_one_line(
-    tmp_path: Path, text: str, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
-) -> None:
+def test_a_bad_configuration_is_one_line(refusal: Any, tmp_path: Path, text: str) -> None:
     """A bad configuration gives one error line and exit code 2."""
     config = tmp_path / "proxies.json"
     config.write_text(text)
-    monkeypatch.setattr(sys, "argv", ["proxy", "--port", "0", "--config", str(config)])
-    monkeypatch.setattr(sys, "setswitchinterval", lambda _: None)  # the settings of this process stay as they are
-    monkeypatch.setattr(resource, "setrlimit", lambda *_: None)
-    monkeypatch.setattr(logging.getLogger(), "handlers", [])
-    monkeypatch.setattr(Api, "start", lambda _: pytest.fail("the proxy has started"))
-    assert main() == 2
-    errors = capfd.readouterr().err
-    assert str(config) in errors
-    assert errors.count("\n") == 1
+    assert str(config) in refusal("--port", "0", "--config", str(config))
 
 
 def hits(proxy: ProxyServer) -> list[bool]:
@@ -470,10 +479,10 @@ def hits(proxy: ProxyServer) -> list[bool]:
     return found
 
 
-def test_the_seed_decides_toxicity(start_proxy: Any, proxy: Any) -> None:
+def test_the_seed_decides_toxicity(local_proxy: Any, proxy: Any) -> None:
     """The same seed selects the same connections, another seed selects others, and about half are selected."""
-    one, same = (hits(start_proxy("--seed", "5")) for _ in range(2))
-    other = hits(proxy)  # its seed is 0
+    one = hits(proxy)  # it was started with --seed 5
+    same, other = hits(local_proxy(seed=5)), hits(local_proxy())
     assert one == same
     assert one != other
     assert 2 < sum(one) < 14
@@ -504,15 +513,18 @@ def test_the_environments_proxy_is_passed_by_on_loopback_alone(proxy: Any, dead_
 
 
 def test_it_prints_where_it_listens_and_what_it_does(start_proxy: Any, tmp_path: Path) -> None:
-    """The proxy prints each listener, and with --verbose each connection and flip, without control characters."""
+    """The proxy creates and prints the listeners of --config; --verbose adds connections and flips, escaped."""
     with socket.create_server(("127.0.0.1", 0)) as far:
         flip = {"wire": "resp", "message": "command", "field": "arg2", "bit": 0}
         toxics = [{"type": "bitflip", "stream": "upstream", "attributes": flip}]
         upstream = f"127.0.0.1:{far.getsockname()[1]}"
         config = tmp_path / "proxies.json"
-        config.write_text(json.dumps([{"name": "app:redis", "upstream": upstream, "toxics": toxics}]))
+        body = {"name": "app:redis", "listen": "127.0.0.1:0", "upstream": upstream, "toxics": toxics}
+        config.write_text(json.dumps([body]))
         proxy = start_proxy("--config", str(config), "--verbose")
-        listen = proxy.proxies()["app:redis"].listen
+        made = proxy.proxies()["app:redis"]
+        assert (made.enabled, made.upstream, made.toxics[0].attributes["field"]) == (True, upstream, "arg2")
+        listen = made.listen
         assert proxy.lines.readline() == f"app:redis: {listen} -> {upstream}\n"
         host, _, port = listen.rpartition(":")
         with socket.create_connection((host, int(port)), timeout=5) as client, far.accept()[0] as server:
@@ -537,9 +549,8 @@ def test_unread_output_blocks_nothing(start_proxy: Any) -> None:
 # -- who may call ------------------------------------------------------------------------------------------------
 
 
-def test_only_known_names_reach_the_api(start_proxy: Any) -> None:
+def test_only_known_names_reach_the_api(proxy: Any) -> None:
     """Only known host names reach the API, which stops web pages that use DNS rebinding."""
-    proxy = start_proxy("--allow-host", "Proxy.example")
 
     def status(host: str) -> int:
         return requests.get(url(proxy, "/version"), headers={"Host": host}, timeout=5).status_code
@@ -550,7 +561,7 @@ def test_only_known_names_reach_the_api(start_proxy: Any) -> None:
         "127.0.0.1",
         "10.0.0.3:1",
         "[::1]:8474",
-        "proxy.example",
+        "proxy.example",  # it was started with --allow-host Proxy.example
         "toxiproxy:8474",
     )
     assert {host: status(host) for host in allowed} == dict.fromkeys(allowed, 200)

@@ -22,16 +22,25 @@ from straybit.follow.subjects import through_servers
 from straybit.passwords import Secrets
 from straybit.targets.compose.traffic import link_ends
 
-TEST = """
-import json, os, sys, urllib.request, zlib
-with urllib.request.urlopen(os.environ["CATALOGUE_URL"] + "/apples", timeout=5) as answer:
-    price = json.load(answer)["price"]
-body = json.dumps({"price": price}).encode()
-request = urllib.request.Request(os.environ["LEDGER_URL"] + "/orders", body, {"X-Sum": str(zlib.crc32(body))})
-urllib.request.urlopen(request, timeout=5).close()
+from ..faults.conftest import LocalProxy
+
+TEST = r"""
+import json, os, socket, sys, zlib
+
+def call(variable, request, body=b""):
+    host, port = os.environ[variable].removeprefix("http://").split(":")
+    head = f"{request} HTTP/1.1\r\nHost: {host}\r\nContent-Length: {len(body)}\r\nX-Sum: {zlib.crc32(body)}\r\n\r\n"
+    with socket.create_connection((host, port), 5) as server:
+        server.sendall(head.encode() + body)
+        answer = server.makefile("rb").read()
+    assert answer.split()[1] == b"200", answer.splitlines()[0]
+    return json.loads(answer.partition(b"\r\n\r\n")[2])
+
+price = call("CATALOGUE_URL", "GET /apples")["price"]
+call("LEDGER_URL", "POST /orders", json.dumps({"price": price}).encode())
 sys.exit(os.environ.get("EXACT") and price != 19.99 and "a wrong price")
 """
-"""Reads a price, and orders for it."""
+"""Reads a price, and orders for it. It runs once for each flip, and importing urllib would take most of that time."""
 PYTHON = (sys.executable, "-SIc")
 
 
@@ -79,8 +88,11 @@ def in_a_new_process(arguments, environment):
 
 
 def in_this_process(arguments, environment):
-    """Run the command, without watching for messages that the servers here never send on their own."""
-    with patch("straybit.follow.subjects.Search", partial(Search, idle_s=0.0)):
+    """Run the command and its proxy, without watching for messages that the servers here never send on their own."""
+    with (
+        patch("straybit.follow.subjects.Search", partial(Search, idle_s=0.0)),
+        patch("straybit.follow.subjects.ProxyProcess", LocalProxy),
+    ):
         done = CliRunner().invoke(follow_command, arguments, env=environment, catch_exceptions=False)
     return subprocess.CompletedProcess(arguments, done.exit_code, done.stdout, done.stderr)
 
