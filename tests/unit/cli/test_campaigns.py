@@ -84,18 +84,21 @@ def census(straybit, out, *more, field="status"):
     return straybit("campaign", "--census", STATE, "--field", field, "--defences", "none", "--out", out, *more)
 
 
-def test_a_census_ends_in_a_map_and_exit_1_for_dangerous_bits(straybit, tmp_path):
-    """The text on standard output, the page, the JSON and the rows in its folder."""
-    done = census(straybit, "c")
+def test_a_census_ends_in_a_map_that_can_be_compared(straybit, tmp_path):
+    """A census exits with 1 if bits are dangerous, and so does `diff` if more are dangerous than before."""
+    done = census(straybit, "none")
     assert done.returncode == 1
     assert "16 of 16 bits are dangerous, no defences" in done.stdout
-    assert {path.name for path in (tmp_path / "c").iterdir()} >= {"map.html", "map.json", "map.txt", "campaign.sqlite"}
+    files = {path.name for path in (tmp_path / "none").iterdir()}
+    assert files >= {"map.html", "map.json", "map.txt", "campaign.sqlite"}
 
-
-def test_a_defended_census_exits_0(straybit):
-    """Nothing dangerous, nothing INVALID."""
-    done = straybit("campaign", "--census", STATE, "--field", "status", "--defences", "2008", "--out", "c")
+    done = straybit("campaign", "--census", STATE, "--field", "status", "--defences", "2008", "--out", "crc")
     assert (done.returncode, "0 of 16 bits are dangerous" in done.stdout) == (0, True)
+
+    worse, better = straybit("diff", "crc", "none"), straybit("diff", "none", "crc")
+    assert (worse.returncode, "+16 dangerous bits in `status`" in worse.stdout) == (1, True)
+    assert (better.returncode, "-16 dangerous bits in `status`" in better.stdout) == (0, True)
+    assert straybit("diff", "none", "none").stdout.splitlines()[-1] == "no bit changed"
 
 
 def test_a_baseline_forgives_what_it_has(straybit):
@@ -144,7 +147,7 @@ def test_a_campaign_that_ended_early_cannot_tell(straybit):
 
 def test_a_folder_with_a_campaign_is_not_written_over(straybit):
     """The message says how to continue."""
-    census(straybit, "c")
+    census(straybit, "c", "--stop-at", "SPREAD")
     done = census(straybit, "c")
     assert done.returncode == 2
     assert "continue it with --resume c" in done.stderr.splitlines()[-1]
@@ -168,7 +171,7 @@ def test_a_damaged_database_is_written_again(straybit, tmp_path):
 
 def test_a_trial_is_played_again_by_its_id(straybit, tmp_path):
     """A trial id is replayed with its own setup, and has the same outcome."""
-    census(straybit, "straybit-out/c")
+    census(straybit, "straybit-out/c", field="gossip-3.status")
     cell = json.loads((tmp_path / "straybit-out" / "c" / "map.json").read_bytes())["fields"][0]["cells"][3]
     done = straybit("replay", cell["trial"])
     assert done.returncode == 0
@@ -184,18 +187,6 @@ def test_a_replay_line_of_a_trial_plays_it(straybit, tmp_path):
     words = trial["replay"].split()
     assert words[:2] == ["straybit", "replay"]
     assert json.loads(straybit(*words[1:], "--json").stdout) == trial
-
-
-def test_two_maps_are_compared(straybit):
-    """+64 dangerous bits, exit 1; the other way round exit 0."""
-    census(straybit, "none", field="gossip-3.version")
-    straybit("campaign", "--census", STATE, "--field", "gossip-3.version", "--defences", "2008", "--out", "crc")
-    done = straybit("diff", "crc", "none")
-    assert done.returncode == 1
-    assert "+62 dangerous bits in `version`" in done.stdout
-    back = straybit("diff", "none", "crc")
-    assert (back.returncode, "-62 dangerous bits in `version`" in back.stdout) == (0, True)
-    assert straybit("diff", "none", "none").stdout.splitlines()[-1] == "no bit changed"
 
 
 def test_a_backend_agrees_with_itself(straybit, tmp_path):

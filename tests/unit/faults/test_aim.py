@@ -233,8 +233,17 @@ QUICK = settings(max_examples=EXAMPLES, deadline=None, suppress_health_check=lis
 
 
 @QUICK
-@given(aimed())
-def test_a_flip_by_field_changes_that_bit_and_no_other(case: Any) -> None:
+@given(aimed(), st.integers(1, 255), st.integers(0, 2**32), st.data())
+def test_a_fault_changes_its_bits_and_no_other(case: Any, mask: int, seed: int, data: st.DataObject) -> None:
+    """Every way to aim is exact; they share each conversation, since drawing it takes most of the time."""
+    check_a_flip_by_field(case)
+    check_a_control(case)
+    check_a_byte_by_field(case, mask)
+    check_a_flip_by_offset(case, data)
+    check_a_drawn_fault(case, seed)
+
+
+def check_a_flip_by_field(case: Any) -> None:
     """Whatever the cuts, the receiver's bytes differ in the bit that was aimed at, and the receipt names it."""
     script, pieces, spot, name, bit = case
     way = Direction(spot.direction)
@@ -255,9 +264,7 @@ def test_a_flip_by_field_changes_that_bit_and_no_other(case: Any) -> None:
     assert str(Flip.parse(receipt.flip)) == f"1/a:b/{way}/{spot.kind}/{spot.ordinal}/{name}/{bit}"
 
 
-@QUICK
-@given(aimed())
-def test_a_control_changes_nothing_and_leaves_a_receipt(case: Any) -> None:
+def check_a_control(case: Any) -> None:
     """A control (mask 0) changes no byte and leaves a receipt that marks it as a control."""
     script, pieces, spot, name, bit = case
     way = Direction(spot.direction)
@@ -269,9 +276,7 @@ def test_a_control_changes_nothing_and_leaves_a_receipt(case: Any) -> None:
     assert receipt.field_bits == (bit,)
 
 
-@QUICK
-@given(aimed(), st.integers(1, 255))
-def test_a_byte_by_field_takes_the_value_of_its_mask(case: Any, mask: int) -> None:
+def check_a_byte_by_field(case: Any, mask: int) -> None:
     """`setbyte` changes one byte by its mask, and the receipt lists each changed bit."""
     script, pieces, spot, name, bit = case
     way = Direction(spot.direction)
@@ -284,9 +289,7 @@ def test_a_byte_by_field_takes_the_value_of_its_mask(case: Any, mask: int) -> No
     assert receipt.field_bits == tuple(bit // 8 * 8 + one for one in range(8) if mask >> one & 1)
 
 
-@QUICK
-@given(aimed(), st.data())
-def test_a_flip_by_offset_changes_that_bit_and_no_other(case: Any, data: st.DataObject) -> None:
+def check_a_flip_by_offset(case: Any, data: st.DataObject) -> None:
     """An aim by stream offset needs no wire and is as exact."""
     script, pieces, spot, _, _ = case
     way = Direction(spot.direction)
@@ -297,9 +300,7 @@ def test_a_flip_by_offset_changes_that_bit_and_no_other(case: Any, data: st.Data
     assert receipt.flip == f"1/a:b/{way}/at/0/{offset}/{bit}"
 
 
-@QUICK
-@given(aimed(), st.integers(0, 2**32))
-def test_a_drawn_fault_does_not_depend_on_cuts(case: Any, seed: int) -> None:
+def check_a_drawn_fault(case: Any, seed: int) -> None:
     """The same seed hits the same bytes whether the stream comes in pieces, whole, or byte by byte."""
     script, pieces, spot, _, _ = case
     way = Direction(spot.direction)

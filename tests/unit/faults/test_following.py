@@ -227,14 +227,6 @@ def test_tls_passes_untouched_and_is_reported(open_link: Any) -> None:
     assert undeclared.up(put(b"@")) == put(b"@")
 
 
-def test_bytes_that_a_wire_cannot_place_are_let_go(open_link: Any) -> None:
-    """An incomplete message is forwarded after a short wait."""
-    link = open_link("http1")
-    link.flip(BODY)
-    assert link.up(b"PUT /half") == b"PUT /half"
-    assert "did not come" in events(link.proxy, link.name, "lost")[0]["reason"]
-
-
 def test_a_command_typed_by_hand_is_not_held_back(open_link: Any) -> None:
     """An inline `PING` that ends in a line feed, as Redis accepts it, is read without delay."""
     link = open_link("resp")
@@ -257,11 +249,12 @@ def test_a_wire_keeps_its_place_behind_a_large_body(open_link: Any) -> None:
 
 
 def test_reading_goes_on_after_a_message_that_came_late(open_link: Any) -> None:
-    """Its beginning had to be sent on, but its body and the next message are still changed."""
+    """An incomplete message is forwarded after a short wait; its body and the next message are still changed."""
     link = open_link("http1")
     link.flip({**BODY, "count": 2})
     request = put(b"@")
     assert link.up(request[:9]) == request[:9]  # after 2 s
+    assert "did not come" in events(link.proxy, link.name, "lost")[0]["reason"]
     assert link.up(request[9:] + request) == request[9:-1] + b"A" + put(b"A")
     toxic = link.proxy.proxies()[link.name].toxics[0]
     assert (toxic.matched, toxic.unread) == (2, {})

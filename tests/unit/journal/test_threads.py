@@ -70,15 +70,15 @@ def end_of(moment):
     return os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
 
 ends = [end_of(0)]
-while ends[-1] != 1:
+while ends[-1] == 0:  # 1 means that the read was over before that moment
     ends.append(end_of(len(ends)))
-print(json.dumps(ends[:-1]))
+print(json.dumps(ends))
 """
 
 
 @pytest.fixture
 def ends(tmp_path):
-    """Return how a fresh process exits if another thread reads at each point of its first read."""
+    """Return how a fresh process exits if another thread reads at each point of its first read, until one fails."""
 
     def play(reader):
         program = [sys.executable, "-c", reader + AT_EACH_MOMENT]
@@ -92,11 +92,11 @@ def ends(tmp_path):
 @pytest.mark.parametrize("reader", [CONTROL, PROXY, JOURNAL], ids=["control", "proxy", "journal"])
 def test_threads_may_read_at_any_moment_of_each_others_first_read(ends, reader):
     """The process survives at every point."""
-    ended = ends(reader)
-    assert len(ended) > 1
-    assert set(ended) == {0}
+    *survived, last = ends(reader)
+    assert len(survived) > 1
+    assert last == 1
 
 
 def test_a_type_that_is_learned_while_it_is_read_ends_the_process(ends):
     """The planted fault: if the process survived it, ruff would no longer need to forbid msgspec.json.decode."""
-    assert -11 in ends(LEARNS)
+    assert ends(LEARNS)[-1] == -11

@@ -51,17 +51,17 @@ def objects(s3):
 
 
 def test_what_boto3_uploads_in_parts_comes_back(s3):
-    """20 MiB by `upload_fileobj` with its defaults: parts in parallel, the joint ETag, and the composite checksum."""
-    body = bytes(range(256)) * (20 * 4096)
+    """9 MiB by `upload_fileobj` with its defaults: parts in parallel, the joint ETag, and the composite checksum."""
+    body = bytes(range(256)) * (9 * 4096)
     s3.upload_fileobj(io.BytesIO(body), "photos", "k", ExtraArgs={"Metadata": {"colour": "red"}})
     got = s3.get_object(Bucket="photos", Key="k", ChecksumMode="ENABLED")
     assert got["Body"].read() == body
     cut = [body[at : at + 8 * 2**20] for at in range(0, len(body), 8 * 2**20)]
     joint = md5(b"".join(hashlib.md5(part).digest() for part in cut))
-    assert got["ETag"] == f'"{joint}-3"'
+    assert got["ETag"] == f'"{joint}-2"'
     assert got["Metadata"] == {"colour": "red"}
     crcs = b"".join(zlib.crc32(part).to_bytes(4, "big") for part in cut)
-    assert got["ChecksumCRC32"] == base64.b64encode(zlib.crc32(crcs).to_bytes(4, "big")).decode() + "-3"
+    assert got["ChecksumCRC32"] == base64.b64encode(zlib.crc32(crcs).to_bytes(4, "big")).decode() + "-2"
     assert got["ChecksumType"] == "COMPOSITE"
     assert s3.list_multipart_uploads(Bucket="photos").get("Uploads", []) == []
 
