@@ -1,6 +1,7 @@
 """`bad-digest-alarm`: which balancer it reports, and how rarely it reports a healthy one."""
 
 import random
+from math import comb
 
 import pytest
 from hypothesis import given
@@ -62,15 +63,23 @@ def test_a_chance_whose_first_term_is_next_to_nothing_is_right():
     assert _chance(520, 57, 1472, 1009) == pytest.approx(1)
 
 
-@pytest.mark.slow  # SciPy is large
-@given(st.data())
-def test_the_chance_agrees_with_scipy(data):
-    """The result is the tail of the hypergeometric distribution, from no refusals to all of them."""
-    from scipy.stats import hypergeom
+def exact_chance(requests, rejected, total, refused):
+    """Return the upper tail of the hypergeometric distribution, counted in whole numbers."""
+    others = total - requests
+    ways, in_tail = comb(requests, rejected) * comb(others, refused - rejected), 0
+    for count in range(rejected, refused + 1):
+        in_tail += ways
+        ways = ways * (requests - count) * (refused - count) // ((count + 1) * (others - refused + count + 1))
+    return in_tail / comb(total, refused)
 
+
+@pytest.mark.slow
+@given(st.data())
+def test_the_chance_agrees_with_counting(data):
+    """The result is the tail of the hypergeometric distribution, from no refusals to all of them."""
     total = data.draw(st.integers(1, 100_000))
     requests = data.draw(st.integers(0, total))
     refused = data.draw(st.integers(0, min(total, 2_000)))
     rejected = data.draw(st.integers(max(0, refused - (total - requests)), min(refused, requests)))
-    theirs = hypergeom.sf(rejected - 1, total, refused, requests)
-    assert _chance(requests, rejected, total, refused) == pytest.approx(theirs, rel=1e-6, abs=1e-12)
+    exact = exact_chance(requests, rejected, total, refused)
+    assert _chance(requests, rejected, total, refused) == pytest.approx(exact, rel=1e-6, abs=1e-12)
