@@ -1,5 +1,6 @@
 """Playing June: the writes, the immediate reads, and the scan afterwards."""
 
+from collections import Counter
 from itertools import count
 from types import SimpleNamespace
 
@@ -12,6 +13,7 @@ from straybit.journal.records import Alarm, Error, FalseAlarm
 from straybit.scenarios.june_2008 import play as june_2008
 from straybit.scenarios.june_2008.plan import june_plan
 from straybit.scenarios.june_2008.play import GOLDEN, June
+from straybit.targets.reference.virtual.clock import SimClock
 from straybit.trial.budgets import budgets_with
 from straybit.trial.steady import NotSteadyError
 from straybit.workload.checked_client import Stored
@@ -32,6 +34,7 @@ class FakeRun:
     cluster = SimpleNamespace(
         observers=SimpleNamespace(catch_up=lambda: None, seen=lambda _: []),
         proxy=SimpleNamespace(receipts=lambda _: []),
+        clock=SimpleNamespace(pause=lambda _: None),
     )
 
     def __init__(self, refuses=lambda _: False):
@@ -143,13 +146,17 @@ def test_golden_failure_is_a_reason_for_no_verdict(plan):
     assert not June(run, plan).golden()
 
 
-def test_the_golden_stretch_lasts_as_long_as_it_must(plan):
-    """The same writes are repeated with new keys until two seconds have passed."""
-    run = FakeRun()
-    run._seconds = count(0.0, 0.02)  # of a clock that is asked once for each write
+@pytest.mark.parametrize(("turn_s", "second_s", "took_s"), [(0.25, 1.0, 2.0), (1.5, 1.5, 3.0)], ids=["fast", "slow"])
+def test_the_golden_stretch_lasts_as_long_as_it_must(plan, turn_s, second_s, took_s):
+    """The same writes are made twice with new keys, at least a second apart, and the stretch lasts two seconds."""
+    run, clock = FakeRun(), SimClock()
+    clock.pause(10)
+    run.cluster, run.now = SimpleNamespace(clock=clock), clock.now
+    run.together = lambda *calls, at_once: (clock.together(calls), clock.pause(turn_s))
     june = June(run, plan)
     assert june.golden()
-    assert len(june.seen.replies) == 3 * GOLDEN
+    assert Counter(sample.at_s - 10 for sample in june.samples.values()) == {0.0: GOLDEN, second_s: GOLDEN}
+    assert clock.now() - 10 == took_s
 
 
 @pytest.mark.parametrize(("unit", "kind"), [("byte", "setbyte"), ("bit", "bitflip")])

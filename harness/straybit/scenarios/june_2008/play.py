@@ -24,7 +24,9 @@ from straybit.workload.checked_client import Stored
 from straybit.workload.load import RequestResult
 
 GOLDEN = 42
-"""Minimum number of writes before arming: two in each mode through each balancer of the default cluster."""
+"""Number of writes in one turn before arming: two in each mode through each balancer of the default cluster."""
+GOLDEN_TURNS = 2
+"""Number of turns, which are spread over `GOLDEN_S`. Writing without pauses would only make a fast host work more."""
 GOLDEN_S = 2.0
 """Minimum duration of the golden stretch: the load before arming, with which everything later is compared."""
 GOLDEN_PREFIX = "golden/"
@@ -51,13 +53,14 @@ class June:
 
     def golden(self) -> bool:
         """Run the same kind of load before arming, and return whether every request succeeded. If not, the run ends."""
-        until_s = self.run.now() + GOLDEN_S
+        began_s = self.run.now()
         writes: list[PlannedWrite] = []
-        for turn in itertools.takewhile(lambda turn: turn == 0 or self.run.now() < until_s, itertools.count()):
+        for turn in range(GOLDEN_TURNS):
             prefix = f"{GOLDEN_PREFIX}{turn}/"
             some = [msgspec.structs.replace(w, key=f"{prefix}{w.key}") for w in self.plan.writes[:GOLDEN]]
             self.load(some)
             writes += some
+            self.run.cluster.clock.pause(max(0.0, began_s + GOLDEN_S * (turn + 1) / GOLDEN_TURNS - self.run.now()))
         failed = [w.key for w in writes if not self.seen.replies[w.key].ok]
         failed += [read.key for read in self.seen.reads if read.verdict != "right"]
         if failed:
