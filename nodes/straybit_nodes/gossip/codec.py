@@ -57,8 +57,7 @@ class _Malformed(Exception):
 
 def checksum(frame: bytes | bytearray) -> int:
     """Return the CRC32C of the frame, computed with its checksum field set to 0."""
-    crc = google_crc32c.extend(google_crc32c.value(bytes(frame[:CHECKSUM_AT])), _ZERO)
-    return int(google_crc32c.extend(crc, bytes(frame[_CHECKSUM_END:])))
+    return int(google_crc32c.value(b"".join((frame[:CHECKSUM_AT], _ZERO, frame[_CHECKSUM_END:]))))
 
 
 def reseal(frame: bytearray) -> bool:
@@ -75,15 +74,23 @@ def encode(message: m.Message, sender: str, *, sealed: bool) -> bytes:
     kind = m.KIND_OF[type(message)]
     try:
         body = _pack_body(message)
-        flags = _SEALED if sealed else 0
-        head = (MAGIC, PROTOCOL, BODIES[kind].type, flags, 0, len(body))
-        frame = bytearray(_HEADER.pack(*head, 0, 0, _pack_name(sender)) + body)
+        frame = _pack_header(kind, len(body), sender, sealed) + body
     except struct.error as error:
         raise ValueError(f"{kind} message does not fit its frame: {error}") from error
     if len(body) > MAX_BODY:
         raise ValueError(f"a {kind} message of {len(body)} bytes is over the bound of {MAX_BODY}")
-    reseal(frame)
-    return bytes(frame)
+    if not sealed:
+        return frame
+    crc: int = google_crc32c.value(frame)  # its checksum field is still 0
+    return frame[:CHECKSUM_AT] + crc.to_bytes(4) + frame[_CHECKSUM_END:]
+
+
+@lru_cache(maxsize=4096)
+def _pack_header(kind: str, length: int, sender: str, sealed: bool) -> bytes:
+    """Return a header whose checksum field is 0; it has its guard if `sealed`."""
+    flags = _SEALED if sealed else 0
+    header = _HEADER.pack(MAGIC, PROTOCOL, BODIES[kind].type, flags, 0, length, 0, 0, _pack_name(sender))
+    return header[:GUARD_AT] + _guard(header) + header[CHECKSUM_AT:] if sealed else header
 
 
 def _guard(frame: bytes | bytearray) -> bytes:
@@ -182,8 +189,10 @@ def implied_length(frame: bytes | bytearray) -> int | None:
     if len(frame) < _HEADER.size + fixed.size:
         return None
     # The counts are the last fixed fields, in the order of the lists.
-    counts: tuple[int, ...] = fixed.unpack_from(frame, _HEADER.size)[-len(body.lists) :]
-    return fixed.size + sum(count * table.packed.size for count, (_, table) in zip(counts, body.lists, strict=True))
+    values, length = fixed.unpack_from(frame, _HEADER.size), fixed.size
+    for at, (_, table) in enumerate(body.lists, -len(body.lists)):
+        length += values[at] * table.packed.size
+    return length
 
 
 @lru_cache(maxsize=4096)
@@ -228,7 +237,7 @@ def _unpack_body(body: Body, raw: bytes) -> m.Message:
         wanted = tuple([_unpack_name(row[0]) for row in _WANTED.iter_unpack(lists[split:])])
         return m.StateMessage(entries, wanted, bool(replace & 1), bool(everything & 1), upto)
     # The record of a kind without lists has the same fields, in the same order, as its layout.
-    return _RECORDS[body.kind](*(_unpack_name(value) if isinstance(value, bytes) else value for value in fixed))
+    return _RECORDS[body.kind](*[_unpack_name(value) if isinstance(value, bytes) else value for value in fixed])
 
 
 def _pack_body(message: m.Message) -> bytes:
@@ -243,5 +252,5 @@ def _pack_body(message: m.Message) -> bytes:
         wanted = [_WANTED.pack(_pack_name(name)) for name in message.wanted]
         head = _STATE.pack(message.replace, message.everything, message.upto, len(entries), len(wanted))
         return b"".join([head, *entries, *wanted])
-    values = (_pack_name(value) if isinstance(value, str) else value for value in msgspec.structs.astuple(message))
+    values = [_pack_name(value) if isinstance(value, str) else value for value in msgspec.structs.astuple(message)]
     return BODIES[m.KIND_OF[type(message)]].fixed.packed.pack(*values)

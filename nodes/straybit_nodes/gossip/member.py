@@ -294,16 +294,16 @@ class GossipMember:
 
     def _apply(self, effect: fx.Effect) -> None:
         match effect:
-            case fx.Send(fx.HERE, message):
-                self._places.take_answer(message)
-            case fx.Send(number, message):
-                if connection := self._connections.get(number):
-                    connection.send(encode(message, self.core.name, sealed=self._sealed))
-                    self._metrics.count("frames", "out", KIND_OF[type(message)])
-            case fx.Close(number):
-                if connection := self._connections.pop(number, None):
+            case fx.Send():  # the most frequent effects; patterns that capture fields take several times as long
+                if effect.id == fx.HERE:
+                    self._places.take_answer(effect.message)
+                elif connection := self._connections.get(effect.id):
+                    connection.send(encode(effect.message, self.core.name, sealed=self._sealed))
+                    self._metrics.count("frames", "out", KIND_OF[type(effect.message)])
+            case fx.Close():
+                if connection := self._connections.pop(effect.id, None):
                     connection.transport.close()
-                if task := self._dialling.pop(number, None):
+                if task := self._dialling.pop(effect.id, None):
                     task.cancel()
             case fx.Connect(number, address):
                 self._dialling[number] = asyncio.get_running_loop().create_task(self._dial(number, address))

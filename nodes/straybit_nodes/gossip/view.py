@@ -14,7 +14,13 @@ _rank = attrgetter("generation", "version", "address", "status", "load")
 
 def format_entry(entry: GossipEntry) -> dict[str, int]:
     """Return an entry in the format of /view."""
-    return {name: getattr(entry, name) for name in ("address", "status", "load", "generation", "version")}
+    return {
+        "address": entry.address,
+        "status": entry.status,
+        "load": entry.load,
+        "generation": entry.generation,
+        "version": entry.version,
+    }
 
 
 class EntryTable:

@@ -134,14 +134,15 @@ class ObjectStore:
         `crc`, `blocks` and `size` of the record are computed from `data`. If this raises OSError, nothing was stored.
         """
         record = msgspec.structs.replace(record, size=len(data), crc=crc(data), blocks=block_crcs(data))
-        temporary = self._root / "tmp" / str(next(self._numbers))
+        temporary = self._root.joinpath("tmp", str(next(self._numbers)))
         path = self._path(record.bucket, record.key)
+        folder = path.parent
         try:
             self.host.write(len(data))
             _write(temporary, data, footer(record))
-            if not path.parent.exists():
-                path.parent.mkdir(exist_ok=True)
-                _sync_folder(path.parent.parent)
+            if not folder.exists():
+                folder.mkdir(exist_ok=True)
+                _sync_folder(folder.parent)
             with self._lock:
                 if not self._should_store(record, path):
                     return False
@@ -153,7 +154,7 @@ class ObjectStore:
                 self._heal(path)
         finally:
             temporary.unlink(missing_ok=True)
-        _sync_folder(path.parent)
+        _sync_folder(folder)
         return True
 
     def drop(self, bucket: str, prefix: str, *, keep: str) -> None:
@@ -222,7 +223,7 @@ class ObjectStore:
     def _path(self, bucket: str, key: str) -> Path:
         if not key:
             return self._root / "buckets" / bucket
-        return self._root / "objects" / bucket / hashlib.sha256(key.encode()).hexdigest()
+        return self._root.joinpath("objects", bucket, hashlib.sha256(key.encode()).hexdigest())
 
     def _known(self, bucket: str, key: str) -> Record | None:
         return self._records.get(bucket, {}).get(key)

@@ -21,6 +21,7 @@ from heapq import heappop, heappush
 from math import inf
 from typing import Any, Protocol, TypeVar, TypeVarTuple, Unpack
 
+import msgspec
 from greenlet import greenlet
 
 T = TypeVar("T")
@@ -60,16 +61,13 @@ class Network(Protocol):
         """Accept connections from now on. Raises OSError when the address is taken."""
 
 
-class ScheduledCall(asyncio.TimerHandle):
-    """A callback that is scheduled for a virtual time."""
+class ScheduledCall(msgspec.Struct, eq=False):
+    """A callback that is scheduled for a virtual time. It acts as an asyncio.TimerHandle, but is faster to create."""
 
-    __slots__ = ("args", "at", "callback", "context")
-
-    def __init__(self, at: float, callback: Callable[..., object], args: tuple[Any, ...], context: Context) -> None:
-        self.at = at
-        self.callback: Callable[..., object] | None = callback
-        self.args = args
-        self.context = context
+    at: float
+    callback: Callable[..., object] | None
+    args: tuple[Any, ...]
+    context: Context
 
     def cancel(self) -> None:
         """See asyncio.Handle."""
@@ -103,7 +101,7 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         """Return virtual seconds."""
         return self._now
 
-    def call_soon(
+    def call_soon(  # type: ignore[override]  # see ScheduledCall
         self, callback: Callable[[Unpack[Ts]], object], *args: *Ts, context: Context | None = None
     ) -> ScheduledCall:
         """See asyncio."""
@@ -111,13 +109,13 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         self._soon.append(call)
         return call
 
-    def call_later(
+    def call_later(  # type: ignore[override]  # see ScheduledCall
         self, delay: float, callback: Callable[[Unpack[Ts]], object], *args: *Ts, context: Context | None = None
     ) -> ScheduledCall:
         """See asyncio."""
         return self.call_at(self._now + delay, callback, *args, context=context)
 
-    def call_at(
+    def call_at(  # type: ignore[override]  # see ScheduledCall
         self, when: float, callback: Callable[[Unpack[Ts]], object], *args: *Ts, context: Context | None = None
     ) -> ScheduledCall:
         """See asyncio."""

@@ -6,7 +6,6 @@ import asyncio
 from collections import deque
 from collections.abc import Mapping, Sequence
 from contextvars import Context, copy_context
-from dataclasses import dataclass, field
 from random import Random
 
 import msgspec
@@ -169,12 +168,11 @@ class VirtualConnection:
                     end.line.drop()
 
 
-@dataclass(slots=True)
-class Segment:
+class Segment(msgspec.Struct, gc=False):
     """Bytes that were sent at one moment; `ended` if the sender closed then."""
 
     sent: float
-    data: bytearray = field(default_factory=bytearray)
+    data: bytearray = msgspec.field(default_factory=bytearray)
     ended: bool = False
     arrived: bool = False
 
