@@ -121,10 +121,10 @@ def test_good_balancers_are_not_named():
 def test_switched_off_it_does_nothing():
     """Without the defence, neither a direct call nor the thread scrapes a balancer; the thread ends with the block."""
     cluster = FakeCluster(on=False, lb2=faulty())
-    threads = threading.active_count()
+    threads = set(threading.enumerate())
     with BadDigestMonitor(cluster, clock=lambda: 0.0).watch() as monitor:
         monitor.look()
-    assert threading.active_count() == threads
+    assert set(threading.enumerate()) <= threads  # those of earlier tests may have ended
     assert named(monitor) == []
     assert [control.scrapes for control in cluster.controls.values()] == [0, 0, 0]
 
