@@ -12,8 +12,8 @@ from straybit.targets.reference.restore import RestoreError, restore
 
 NAMED = "gossip-2"
 BUDGET_S = 15.0
-SOON_S = 3.0
-"""Enough to reach the gates before the first start."""
+SOON_S = 0.3
+"""Enough to reach the gates up to that of the first batch."""
 
 
 @pytest.fixture
@@ -129,7 +129,7 @@ def test_not_cleared_while_one_cannot_be_looked_at(here):
 def test_a_batch_waits_until_its_views_agree(here, monkeypatch):
     """No further node is resumed while any disagreement remains."""
     monkeypatch.setattr(here, "disagreements", lambda names=None, **_: ("gossip-1 lacks gossip-2",))
-    stage, says, culprits = shut(here)
+    stage, says, culprits = shut(here, budget_s=SOON_S)
     assert culprits == ("gossip-1",)
     assert stage.startswith("start ")
     assert says == "the batch does not agree: gossip-1 lacks gossip-2"
@@ -140,7 +140,7 @@ def test_a_region_waits_until_requests_succeed(here, monkeypatch):
     """If writes through a balancer fail, the next region is not resumed."""
     broken = SimpleNamespace(probe=lambda: "put through lb-1 failed: 503 SlowDown", close=lambda: None)
     here.keep("steady:lb-1", lambda: broken)
-    stage, says, _ = shut(here)
+    stage, says, _ = shut(here, budget_s=3.0)
     assert stage == "region eu"
     assert "put through lb-1 failed" in says
     assert here.control("gossip-4").healthz().state == "stopped"

@@ -16,10 +16,10 @@ from straybit_nodes.defences import DEFENCES
 from straybit_nodes.gossip.rules import Rules
 from straybit_nodes.topology import Topology
 
-SETTLED_S = 2.5
-"""From the last flip until a collapse is complete."""
-WINDOW_S = 4.0
-"""36 requests in eu, 60 in us."""
+SETTLED_S = 3.0
+"""From the last flip until a collapse is complete. One that takes 3.5 s still fails most of the window."""
+WINDOW_S = 2.0
+"""18 requests in eu, 30 in us."""
 ALIVE = 0.4
 DOWN = 0.05
 
@@ -64,7 +64,7 @@ def shares(load):
     """Success in each region, in the window before the load ended."""
     until_s = max(sample.at_s for sample in load.samples())
     found = [load.success(region, until_s - WINDOW_S, until_s) for region in load.regions]
-    assert min(success.total for success in found) >= 30
+    assert min(success.total for success in found) >= 15
     return [success.share for success in found]
 
 

@@ -5,6 +5,7 @@ import pytest
 from straybit.backends import BackendError
 from straybit.campaign.spec import Setup, TrialSpec
 from straybit.targets.reference.campaigns import ATTEMPTS, Player
+from straybit.targets.reference.system import ClusterSystem
 from straybit.targets.reference.traffic import BUCKET
 from straybit_nodes.defences import GROUPS
 from straybit_nodes.gossip.rules import Rules
@@ -42,10 +43,12 @@ def test_a_request_that_cannot_be_read_is_detected_by_luck(player, link):
 
 
 @pytest.mark.slow
-def test_what_proved_nothing_is_played_again(player):
+def test_what_proved_nothing_is_played_again(player, monkeypatch):
     """If the message never comes, the trial is tried the maximum number of times, each INVALID."""
+    monkeypatch.setattr(ClusterSystem, "sent_within_s", 0.2)
     found = player.attempts("sim", spec("1/lb-1:storage-1/up/request/0/header.x-none/1"))
     assert [trial.outcome for trial in found] == ["INVALID"] * ATTEMPTS
+    assert all(trial.why.startswith("no message came") for trial in found)
 
 
 @pytest.fixture
