@@ -13,10 +13,23 @@ from straybit.targets.reference.on_processes import ProcessBackend
 from straybit_nodes.gossip.rules import Rules
 from straybit_nodes.topology import Topology
 
-sys.path.insert(0, str(Path(__file__).parent))  # the helpers beside it
+HERE = Path(__file__).parent
+sys.path.insert(0, str(HERE))  # the helpers beside it
 
 SOON_S = 10.0
 BACKENDS = {"process": ProcessBackend, "docker": DockerBackend}
+_POOL: pytest.StashKey[Pool] = pytest.StashKey()
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_teardown(item, nextitem):
+    """Stop the clusters unless the next test uses their backend: idle nodes gossip, which slows every later test."""
+    try:
+        return (yield)
+    finally:
+        is_needed = nextitem is not None and nextitem.path.parent == HERE and "backend" in nextitem.fixturenames
+        if not is_needed and _POOL in item.config.stash:
+            item.config.stash[_POOL].close()
 
 
 @pytest.fixture(scope="session", params=["process", pytest.param("docker", marks=pytest.mark.docker)])
@@ -29,9 +42,10 @@ def backend(request):
 
 
 @pytest.fixture(scope="session")
-def pool(backend):
+def pool(backend, pytestconfig):
     """Keep both clusters running as long as tests leave them clean."""
     with closing(Pool(2)) as pool:
+        pytestconfig.stash[_POOL] = pool
         yield pool
 
 
