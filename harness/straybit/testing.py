@@ -15,7 +15,7 @@ import msgspec
 from straybit.released.modules import finder_of
 from straybit.target import Answer, System, Target
 from straybit.targets.effects import find_unreported
-from straybit.targets.start import start_target
+from straybit.targets.start import start_fork_server, start_target
 from straybit.trial.guard import Guard
 from straybit_faults.aim import check_aim
 from straybit_faults.flip import Flip, Link, OffsetAim
@@ -113,25 +113,31 @@ def check_target(target: Target) -> None:
 
     Raises AssertionError with what is wrong, and TargetError if the system does not start.
     """
-    with start_target(target) as system:
-        links = [*system.backend.links.wires()]
-        assert links, "the target has no links: call backend.link(...) in start"
-        asked = Guard(system)
-        control = Flip(Link.parse(links[0]), Direction.UP, OffsetAim(0, 0, 0), control=True)
-        missing = [*asked.prepare((control,))]
-        assert not missing, f"the system is not steady: {missing[0]}"
-        before = asked.golden()
-        for link in links:
-            answers = _drive(system, link)
-            wrong = [answer for answer in answers if answer.wrong or answer.noticed_by or answer.lost]
-            assert not wrong, f"drive({link!r}) finds something wrong without any fault: {wrong[0]}"
-        for _ in asked.go_on():
-            after = asked.state()
-            assert after == before, f"state() changes although nothing is wrong: from {before} to {after}"
-        notices = [*asked.notices()]
-        assert not notices, f"notices() returns something although nothing is wrong: {notices[0]}"
-    for line in find_unreported(target):
-        warnings.warn(line, stacklevel=2)
+    with start_fork_server() as fork_server:
+        with start_target(target, fork_server=fork_server) as system:
+            _check_undisturbed(system)
+        for line in find_unreported(target, fork_server):
+            warnings.warn(line, stacklevel=2)
+
+
+def _check_undisturbed(system: System) -> None:
+    """Raise AssertionError if a link carries no traffic, or the system reports a problem although there is none."""
+    links = [*system.backend.links.wires()]
+    assert links, "the target has no links: call backend.link(...) in start"
+    asked = Guard(system)
+    control = Flip(Link.parse(links[0]), Direction.UP, OffsetAim(0, 0, 0), control=True)
+    missing = [*asked.prepare((control,))]
+    assert not missing, f"the system is not steady: {missing[0]}"
+    before = asked.golden()
+    for link in links:
+        answers = _drive(system, link)
+        wrong = [answer for answer in answers if answer.wrong or answer.noticed_by or answer.lost]
+        assert not wrong, f"drive({link!r}) finds something wrong without any fault: {wrong[0]}"
+    for _ in asked.go_on():
+        after = asked.state()
+        assert after == before, f"state() changes although nothing is wrong: from {before} to {after}"
+    notices = [*asked.notices()]
+    assert not notices, f"notices() returns something although nothing is wrong: {notices[0]}"
 
 
 def _drive(system: System, link: str) -> list[Answer]:

@@ -8,6 +8,7 @@ from contextlib import closing
 from pathlib import Path
 from types import SimpleNamespace
 
+import psutil
 import pytest
 
 from straybit import BitFlip
@@ -15,7 +16,7 @@ from straybit.campaign.spec import Aimed, Setup, TrialSpec
 from straybit.cli import main
 from straybit.targets.campaigns import TargetPlayer, record_message
 from straybit.targets.reference.campaigns import Player
-from straybit.targets.start import find_target, start_reusable, start_target
+from straybit.targets.start import find_target, start_reusable
 
 
 @pytest.fixture
@@ -56,7 +57,7 @@ def test_a_message_that_never_comes(straybit, tmp_path):
     assert "never came; what came on that link, in that direction: command" in ended.output
 
 
-def test_a_recording_begins_with_new_connections_and_leaves_no_toxic():
+def test_a_recording_begins_with_new_connections_and_leaves_no_toxic(start_target):
     """A recording closes open connections, whose history is unknown, and removes its toxic afterwards."""
     with start_target(find_target("price:PRICE")) as system:
         host, _, port = system.backend.proxy.proxies()["client:server"].listen.rpartition(":")
@@ -68,7 +69,7 @@ def test_a_recording_begins_with_new_connections_and_leaves_no_toxic():
         assert [proxy.toxics for proxy in system.backend.proxy.proxies().values()] == [[]]
 
 
-def test_a_recording_sends_traffic_until_the_message_has_come(monkeypatch):
+def test_a_recording_sends_traffic_until_the_message_has_come(start_target, monkeypatch):
     """A recording keeps sending traffic until the message appears, here in the third round."""
     with start_target(find_target("price:PRICE")) as system:
         rounds, drive = iter([False, False, True]), system.drive
@@ -77,7 +78,7 @@ def test_a_recording_sends_traffic_until_the_message_has_come(monkeypatch):
         assert next(rounds, None) is None
 
 
-def test_a_recording_ignores_other_links_that_are_observed():
+def test_a_recording_ignores_other_links_that_are_observed(start_target):
     """A recording ignores an earlier message of the same kind on another link."""
     with start_target(find_target("price:PRICE")) as system, socket.create_server(("127.0.0.1", 0)) as server:
         address = system.backend.link("client:other", server.getsockname(), "resp")
@@ -97,8 +98,12 @@ def test_a_system_that_a_trial_damaged_is_not_used_again():
     with closing(TargetPlayer()) as player:
         first = player.system("price:PRICE", 0)
         assert player.system("price:PRICE", 0) is first
+        fork_server = psutil.Process(first.backend.pid("server")).parent()
         assert player.play(spec).outcome == "SILENT"
-        assert player.system("price:PRICE", 0) is not first
+        second = player.system("price:PRICE", 0)
+        assert second is not first
+        assert psutil.Process(second.backend.pid("server")).parent() == fork_server
+    assert not fork_server.is_running()
 
 
 @pytest.mark.slow

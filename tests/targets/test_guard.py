@@ -16,7 +16,7 @@ from straybit.backends.clock import LIVE
 from straybit.target import Answer, System
 from straybit.targets.command import Command
 from straybit.targets.pool import Pool
-from straybit.targets.start import find_target, start_fork_server, start_reusable, start_target
+from straybit.targets.start import find_target, start_reusable
 from straybit.trial.errors import TargetError
 
 SERVER = [
@@ -74,7 +74,7 @@ def late(*_):
         (shop(steady=lambda _: "no"), r"Shop.steady returned 'no'; return a list of str"),
     ],
 )
-def test_a_target_that_does_not_start(target, says):
+def test_a_target_that_does_not_start(start_target, target, says):
     """A target that fails, has the wrong type or is misconfigured raises TargetError."""
     with pytest.raises(TargetError, match=says), start_target(target):
         pass
@@ -89,7 +89,7 @@ def test_a_target_that_does_not_start(target, says):
     ],
     ids=["hangs", "never steady"],
 )
-def test_a_target_that_does_not_start_in_time(target, limit_s, says):
+def test_a_target_that_does_not_start_in_time(start_target, target, limit_s, says):
     """A target that hangs or is never steady raises TargetError."""
     target.start_within_s = limit_s
     with pytest.raises(TargetError, match=says), start_target(target):
@@ -106,7 +106,7 @@ def test_a_target_that_does_not_start_in_time(target, limit_s, says):
         ("notices", late, "Shop.notices did not return within 0.5 s"),
     ],
 )
-def test_a_system_that_answers_wrongly_in_a_trial(method, answer, says):
+def test_a_system_that_answers_wrongly_in_a_trial(start_target, method, answer, says):
     """A trial is invalid if a method of the system misbehaves, whatever the test expects."""
     with start_target(shop(**{method: answer})) as system:
         if answer is late:
@@ -115,7 +115,7 @@ def test_a_system_that_answers_wrongly_in_a_trial(method, answer, says):
             pass
 
 
-def test_one_trial_at_a_time():
+def test_one_trial_at_a_time(start_target):
     """A second concurrent trial is refused, since each answer is returned only once."""
     with start_target(shop()) as system:
         first = Trial(system, FLIP)
@@ -127,7 +127,7 @@ def test_one_trial_at_a_time():
         Trial(system, FLIP).begin()
 
 
-def test_a_flip_on_a_link_that_is_not_there():
+def test_a_flip_on_a_link_that_is_not_there(start_target):
     """The error for a flip on an unknown link lists the existing links."""
     with (
         start_target(shop()) as system,
@@ -136,7 +136,7 @@ def test_a_flip_on_a_link_that_is_not_there():
         system.trial(BitFlip("client:till", message="data", field="bytes", bit=1))
 
 
-def test_a_service_that_dies_at_the_start_shows_its_last_output():
+def test_a_service_that_dies_at_the_start_shows_its_last_output(start_target):
     """The error for a service that dies at the start quotes its last output."""
 
     def start(self, backend):
@@ -151,7 +151,7 @@ def test_a_service_that_dies_at_the_start_shows_its_last_output():
         pass
 
 
-def test_a_system_that_never_becomes_steady_is_closed():
+def test_a_system_that_never_becomes_steady_is_closed(start_target):
     """A system that never becomes steady is closed, and an error in `close` does not hide the cause."""
     closed = []
     target = shop(steady=lambda _: ["no"], close=lambda _: closed.append(1) or 1 / 0, start=crash)
@@ -168,7 +168,7 @@ def crash(self, backend):
 
 
 @pytest.mark.slow
-def test_a_service_that_has_died_makes_the_next_trial_invalid():
+def test_a_service_that_has_died_makes_the_next_trial_invalid(start_target):
     """A dead service makes the next trial invalid, even if `steady` only asks another service."""
     with start_target(shop(start=crash, sent_within_s=0.1)) as system:
         assert LIVE.wait_until(system.backend.exits, 5)
@@ -177,7 +177,7 @@ def test_a_service_that_has_died_makes_the_next_trial_invalid():
                 pass
 
 
-def test_a_job_that_is_done_is_no_dead_service():
+def test_a_job_that_is_done_is_no_dead_service(start_target):
     """A setup command that exits successfully does not count as a dead service."""
 
     def start(self, backend):
@@ -189,7 +189,7 @@ def test_a_job_that_is_done_is_no_dead_service():
         assert system.backend.doubts() == ()
 
 
-def test_processes_that_a_service_started_end_with_it(tmp_path):
+def test_processes_that_a_service_started_end_with_it(start_target, tmp_path):
     """Child processes of a service are stopped with the system, even if they would outlive the service."""
     code = "import signal, subprocess; print(subprocess.Popen(['sleep', '99']).pid, flush=True); signal.pause()"
 
@@ -205,24 +205,31 @@ def test_processes_that_a_service_started_end_with_it(tmp_path):
     assert not folder.exists()
 
 
-def test_systems_can_share_a_fork_server():
+def test_systems_can_share_a_fork_server(start_target, forks):
     """The services of a system end with it, and the caller's fork server can then start the next system."""
-    with start_fork_server() as fork_server:
-        for _ in range(2):
-            with start_target(shop(), fork_server=fork_server) as system:
-                service = psutil.Process(system.backend.pid("shop"))
-                assert service.ppid() == fork_server.pid
-            assert not service.is_running()
+    fork_server = forks.get()
+    for _ in range(2):
+        with start_target(shop()) as system:
+            service = psutil.Process(system.backend.pid("shop"))
+            assert service.ppid() == fork_server.pid
+        assert not service.is_running()
+
+
+def test_a_system_stops_its_own_fork_server():
+    """Without a shared fork server, a system starts one, which ends with it."""
+    with start_reusable(shop()) as started:
+        fork_server = psutil.Process(started.system.backend.pid("shop")).parent()
+    assert not fork_server.is_running()
 
 
 @pytest.mark.slow
-def test_a_system_is_used_again_unless_something_is_wrong_with_it():
+def test_a_system_is_used_again_unless_something_is_wrong_with_it(forks):
     """A system is reused unless a test left a toxic or a paused service, or a trial found damage."""
     target = shop()
     with closing(Pool()) as pool:
 
         def system():
-            return pool.get("shop", lambda: start_reusable(target)).system
+            return pool.get("shop", lambda: start_reusable(target, forks=forks)).system
 
         first = system().backend
         assert system().backend is first
@@ -243,7 +250,7 @@ def test_a_system_is_used_again_unless_something_is_wrong_with_it():
         ({"client": "sleep 9", "client_within_s": 0.1}, "sleep 9 was killed: it did not end within 0.1 s"),
     ],
 )
-def test_a_client_that_cannot_tell_right_from_wrong(changes, says):
+def test_a_client_that_cannot_tell_right_from_wrong(start_target, changes, says):
     """A client whose output varies, or that hangs, is reported before the trial."""
     command = Command(server=shlex.join([*SERVER, "{port}"]), client="true", wire="raw")
     with start_target(command) as system:
@@ -252,7 +259,7 @@ def test_a_client_that_cannot_tell_right_from_wrong(changes, says):
 
 
 @pytest.mark.slow
-def test_a_client_that_hangs_leaves_no_process_behind(tmp_path):
+def test_a_client_that_hangs_leaves_no_process_behind(start_target, tmp_path):
     """A client that hangs is killed together with its shell and children, since many clients are scripts."""
     command = Command(server=shlex.join([*SERVER, "{port}"]), client="true", wire="raw")
     script = f"sleep 60 & echo $! >{shlex.quote(str(tmp_path / 'pid'))}; wait"
@@ -269,7 +276,7 @@ def test_a_client_that_hangs_leaves_no_process_behind(tmp_path):
         assert LIVE.wait_until(has_ended, 5)
 
 
-def test_a_client_ends_with_its_system():
+def test_a_client_ends_with_its_system(start_target):
     """Closing the system, as after Ctrl-C, stops a client that is still running."""
     command = Command(server=shlex.join([*SERVER, "{port}"]), client="true", wire="raw")
     with start_target(command) as system:
@@ -295,7 +302,7 @@ def test_a_target_that_cannot_be_found(name, says):
         find_target(name)
 
 
-def test_services_can_share_a_machine():
+def test_services_can_share_a_machine(start_target):
     """Services can be assigned to one machine, so that their damage counts as that machine's."""
 
     def start(self, backend):

@@ -14,7 +14,6 @@ from straybit import BitFlip, InvalidTrial, Trial
 from straybit.systems.valkey import ValkeyCluster
 from straybit.targets.command import filled
 from straybit.targets.s3 import S3Server
-from straybit.targets.start import start_target
 
 SERVE = "serve s3 --addr 127.0.0.1:{port} --auth-key straybit,straybit-secret {folder}"
 RCLONE = f"{Path(sys.executable).with_name('rclone')} {SERVE}"
@@ -28,6 +27,10 @@ class TestValkeyCluster:
     def straybit_target(self, monkeypatch):
         monkeypatch.setenv("PATH", str(Path(get_binary_path()).parent), prepend=":")
         return ValkeyCluster()
+
+    @pytest.fixture
+    def straybit_budgets(self):
+        return {"recovered": 2.0}  # it never recovers
 
     def test_one_bit_of_an_epoch_reaches_every_node(self, cluster):
         """Nothing protects the heartbeats: the receiver believes the epoch, and tells the others."""
@@ -96,7 +99,7 @@ class TestCommand(ShortBudgets):
         assert re.fullmatch("server holds line 1 = .* instead of 19.99", trial.record.why)
 
     @pytest.mark.slow
-    @pytest.mark.parametrize("straybit_target", [msgspec.structs.replace(PRICE, client_within_s=3.0)], ids=["3s"])
+    @pytest.mark.parametrize("straybit_target", [msgspec.structs.replace(PRICE, client_within_s=1.0)], ids=["1s"])
     def test_a_client_that_has_to_be_killed_hangs(self, cluster):
         """The server waits for seven words instead of three, and the client for its answer."""
         flip = BitFlip("client:server", message="command", identity="SET price", field="count", bit=2)
@@ -123,7 +126,7 @@ class TestCommand(ShortBudgets):
 
 
 @pytest.mark.slow
-def test_the_protocol_of_a_command_is_recognised():
+def test_the_protocol_of_a_command_is_recognised(start_target):
     """With `wire="auto"`, the protocol is recognised from what the client sends."""
     with start_target(msgspec.structs.replace(PRICE, wire="auto")) as system:
         assert system.backend.wires() == {"client:server": "resp"}

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import closing
 
 import google_crc32c
 import msgspec
 
 from straybit.backends import BackendError
+from straybit.backends.processes.fork_server import LazyForkServer
 from straybit.campaign.space import Recorded, describe_message
 from straybit.campaign.spec import Aimed, NeverCameError, TrialSpec
 from straybit.check.reading import Sent, TrafficReader
@@ -16,7 +18,7 @@ from straybit.journal.records import TrialKind
 from straybit.outcome import DANGEROUS, Outcome
 from straybit.target import System
 from straybit.targets.pool import Pool
-from straybit.targets.start import CLEAN, find_target, start_reusable
+from straybit.targets.start import CLEAN, PROGRAMS, find_target, start_reusable
 from straybit.trial.errors import TargetError
 from straybit.trial.flips import check_link
 from straybit.trial.trial import Trial
@@ -44,6 +46,7 @@ class TargetPlayer:
 
     def __init__(self) -> None:
         self._pool = Pool()
+        self._forks = LazyForkServer(PROGRAMS)
         self._system: System | None = None
         self._played: list[PlayedTrial] = []
 
@@ -52,7 +55,9 @@ class TargetPlayer:
         key = (name, seed)
         if len(self._played) >= USES_MAX:
             self._pool.forget(key)
-        system = self._pool.get(key, lambda: start_reusable(find_target(name), name=name, seed=seed)).system
+        system = self._pool.get(
+            key, lambda: start_reusable(find_target(name), name=name, seed=seed, forks=self._forks)
+        ).system
         if system is not self._system:
             self._system, self._played = system, []
         return system
@@ -90,8 +95,9 @@ class TargetPlayer:
             return Record(id=spec.id, outcome=Outcome.INVALID, why=f"the host failed: {error}")
 
     def close(self) -> None:
-        """Stop the system."""
-        self._pool.close()
+        """Stop the system and its fork server."""
+        with closing(self._forks):
+            self._pool.close()
 
 
 def attribute_effect(

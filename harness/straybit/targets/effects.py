@@ -15,7 +15,7 @@ from straybit.check.change import changed_value
 from straybit.check.reading import Sent, TrafficReader
 from straybit.outcome import Outcome
 from straybit.target import System, Target
-from straybit.targets.start import start_fork_server, start_target
+from straybit.targets.start import start_target
 from straybit.trial.errors import TargetError
 from straybit.trial.guard import Guard
 from straybit.trial.trial import Trial
@@ -27,16 +27,11 @@ TRIES = 3
 """Number of values that are changed in each direction, one after the other, until the target reports an effect."""
 
 
-def find_unreported(target: Target) -> list[str]:
-    """Return a line for each direction in which the target reports none of the changes.
+def find_unreported(target: Target, fork_server: ForkServer) -> Iterator[str]:
+    """Yield a line for each direction in which the target reports none of the changes.
 
     Each change is made on a new system. Raises TargetError and BackendError.
     """
-    with start_fork_server() as fork_server:
-        return [*_unreported(target, fork_server)]
-
-
-def _unreported(target: Target, fork_server: ForkServer) -> Iterator[str]:
     with start_target(target, fork_server=fork_server) as system:
         sent = [message for link in system.backend.links.wires() for message in _messages_on(system, link)]
     for direction in (Direction.DOWN, Direction.UP):

@@ -10,7 +10,7 @@ from importlib import import_module
 from importlib.metadata import entry_points
 from pathlib import Path
 
-from straybit.backends.processes.fork_server import ForkServer
+from straybit.backends.processes.fork_server import ForkServer, LazyForkServer
 from straybit.backends.processes.host import ProcessHost
 from straybit.journal.records import Trial
 from straybit.outcome import Outcome
@@ -32,6 +32,8 @@ CLEAN = frozenset({Outcome.DETECTED, Outcome.MASKED})
 """Outcomes of trials after which a system can be used again."""
 
 GROUP = "straybit.targets"
+PROGRAMS = ("straybit.backends.processes.programs",)
+"""The modules that a fork server for targets imports."""
 
 
 def find_target(name: str) -> Target | Compose:
@@ -60,7 +62,7 @@ def find_target(name: str) -> Target | Compose:
 
 def start_fork_server() -> closing[ForkServer]:
     """Start a fork server for the services of targets, for use in a `with` block. Raises BackendError."""
-    return closing(ForkServer(["straybit.backends.processes.programs"]))
+    return closing(ForkServer(PROGRAMS))
 
 
 @contextmanager
@@ -153,7 +155,13 @@ def _went_through(record: Trial) -> bool:
 
 
 @contextmanager
-def start_reusable(target: Target | Compose, *, name: str = "", seed: int = 0) -> Iterator[ReusableSystem]:
-    """Start `target` as `start_target` does, for a `Pool`. Raises TargetError and BackendError."""
-    with start_target(target, name=name, seed=seed) as system:
+def start_reusable(
+    target: Target | Compose, *, name: str = "", seed: int = 0, forks: LazyForkServer | None = None
+) -> Iterator[ReusableSystem]:
+    """Start `target` as `start_target` does, for a `Pool`. Raises TargetError and BackendError.
+
+    `forks` is the fork server that the systems of the pool share; a compose application does not start it.
+    """
+    fork_server = None if forks is None or isinstance(target, Compose) else forks.get()
+    with start_target(target, name=name, seed=seed, fork_server=fork_server) as system:
         yield ReusableSystem(system)

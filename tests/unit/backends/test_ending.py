@@ -15,7 +15,6 @@ from straybit.backends.processes.processes import Processes
 from straybit.backends.signals import interruption
 from straybit.targets.reference import clusters as clusters_module
 from straybit.targets.reference import on_containers as docker_module
-from straybit.targets.reference import on_processes as process_module
 from straybit.targets.reference.cluster import Cluster, Spec
 from straybit.targets.reference.clusters import Clusters
 from straybit.targets.reference.on_containers import DockerBackend
@@ -77,7 +76,7 @@ def test_a_process_that_cannot_be_killed_does_not_stop_cleanup(tmp_path):
 def test_a_cluster_that_cannot_be_built_leaves_nothing(tmp_path, monkeypatch):
     """When the fork server cannot note the folder, the folder goes, and the ports are free again."""
     fork_server = FakeForkServer(tidy_fails=True)
-    monkeypatch.setattr(process_module, "ForkServer", lambda *_, **__: fork_server)
+    monkeypatch.setattr("straybit.backends.processes.fork_server.ForkServer", lambda *_, **__: fork_server)
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
     with ProcessBackend() as backend, pytest.raises(ForkServerError, match="did not answer"):
         backend.start(Topology.gossip_only(2))
@@ -96,9 +95,9 @@ class Broken:
 def test_a_backend_stops_its_fork_server_even_if_a_cluster_fails_to_close(monkeypatch):
     """The backend closes its fork server even if a cluster cannot be closed."""
     fork_server = FakeForkServer()
-    monkeypatch.setattr(process_module, "ForkServer", lambda *_, **__: fork_server)
+    monkeypatch.setattr("straybit.backends.processes.fork_server.ForkServer", lambda *_, **__: fork_server)
     backend = ProcessBackend()
-    backend._get_fork_server()
+    backend._fork_server.get()
     backend._clusters = [Broken()]
     with pytest.raises(BackendError, match="gossip-1 did not end"):
         backend.close()

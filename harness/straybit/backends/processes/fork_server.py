@@ -150,3 +150,27 @@ class ForkServer:
             self._listeners.pop(exit.id)(exit)
         except Exception:  # an error in a listener must not end this thread, which receives every reply
             _LOG.exception("a listener failed to handle the exit of a process")
+
+
+class LazyForkServer:
+    """A fork server for `programs` that starts on first use, and again if it has ended. Usable from any thread."""
+
+    def __init__(self, programs: Sequence[str]) -> None:
+        self._programs = programs
+        self._lock = threading.RLock()
+        self._running: ForkServer | None = None
+
+    def get(self) -> ForkServer:
+        """Return the running fork server. Raises ForkServerError if it does not start."""
+        with self._lock:
+            if self._running is None or not self._running.alive:
+                self.close()
+                self._running = ForkServer(self._programs)
+            return self._running
+
+    def close(self) -> None:
+        """Stop the fork server and every child, if it was started."""
+        with self._lock:
+            if self._running is not None:
+                self._running.close()
+                self._running = None

@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import secrets
-import threading
 from functools import partial
 from pathlib import Path
 
 from straybit.backends import clean_up_on_error
-from straybit.backends.processes.fork_server import ForkServer
+from straybit.backends.processes.fork_server import LazyForkServer
 from straybit.backends.processes.host import ProcessHost
 from straybit.backends.processes.processes import HOST
 from straybit.targets.reference.backends import ClusterBackend
@@ -31,11 +30,10 @@ class ProcessBackend(ClusterBackend):
 
     def __init__(self) -> None:
         super().__init__()
-        self._lock = threading.RLock()
-        self._fork_server: ForkServer | None = None
+        self._fork_server = LazyForkServer(PROGRAMS)
 
     def _launch(self, spec: Spec, folder: Path | None) -> Cluster:
-        host = ProcessHost(self._get_fork_server(), folder, ports=1 + ports_needed(spec.topology), keep=spec.keep)
+        host = ProcessHost(self._fork_server.get(), folder, ports=1 + ports_needed(spec.topology), keep=spec.keep)
         wiring, token = share_out(spec.topology, host.ports[1:]), secrets.token_hex(16)
         controls = {name: Control(name, (HOST, ports.control), token) for name, ports in wiring.services.items()}
         cluster = Cluster(
@@ -58,15 +56,4 @@ class ProcessBackend(ClusterBackend):
         return cluster
 
     def _release(self) -> None:
-        with self._lock:
-            if self._fork_server is not None:
-                self._fork_server.close()
-                self._fork_server = None
-
-    def _get_fork_server(self) -> ForkServer:
-        """Return the fork server. Start it on first use, and again if it has ended."""
-        with self._lock:
-            if self._fork_server is None or not self._fork_server.alive:
-                self._release()
-                self._fork_server = ForkServer(PROGRAMS)
-            return self._fork_server
+        self._fork_server.close()
