@@ -1,6 +1,5 @@
 """A target made of commands: a Valkey server that holds one price."""
 
-import sys
 from pathlib import Path
 
 from quick import quick
@@ -16,7 +15,7 @@ class QuickCommand(Command):
         return quick(super().start(backend))
 
 
-CLIENT = f"{sys.executable} -IS {Path(__file__).with_name('say.py')} {{port}}"
+CLIENT = f"bash {Path(__file__).with_name('say.sh')} {{port}}"
 PRICE = QuickCommand(
     server=f"{get_binary_path()} --port {{port}} --save ''",
     client=f"{CLIENT} SET price 19.99",

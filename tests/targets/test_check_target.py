@@ -1,7 +1,6 @@
 """`straybit.testing.check_target`: a target with a defect does not pass."""
 
 import shlex
-import sys
 
 import msgspec
 import pytest
@@ -9,14 +8,7 @@ from price import CLIENT, PRICE
 
 from straybit.testing import check_target
 
-DEAF = r"""
-import socket, sys
-with socket.create_connection(("127.0.0.1", int(sys.argv[1]))) as server:
-    for words in (b"SET price 19.99", b"GET price"):
-        server.sendall(b"*%d\r\n" % len(words.split()))
-        server.sendall(b"".join(b"$%d\r\n%b\r\n" % (len(word), word) for word in words.split()))
-        server.recv(99)
-"""
+DEAF = shlex.join(["sh", "-c", f"({CLIENT} SET price 19.99 && {CLIENT} GET price) >/dev/null"])
 """A client that sets and reads a price, and does not look at it."""
 
 
@@ -52,7 +44,7 @@ def test_a_defect_is_named(changes, why):
             r"SET price was changed from '19.99' to '\S+', and the target reported nothing: return what is",
         ),
         (
-            {"client": f"{shlex.join([sys.executable, '-ISc', DEAF])} {{port}}"},
+            {"client": DEAF},
             r"the reply to GET price was changed from '19.99' to '\S+', and the target reported nothing: let drive",
         ),
     ],
