@@ -46,6 +46,11 @@ def test_a_service_that_ends_before_it_is_ready_is_quoted(host):
         host.run("shop", ["sh", "-c", "echo port in use; exit 3"], ready=lambda: False)
 
 
+def test_no_port_is_given_twice(host):
+    """Ports differ although no service listens on them yet; the kernel alone would repeat some of so many."""
+    assert len({host.port() for _ in range(500)}) == 500
+
+
 def test_only_new_errors_of_an_undisturbed_trial_count(tmp_path):
     log = ErrorLog()
     log.follow("shop", tmp_path / "log", ERRORS)

@@ -64,6 +64,8 @@ class ProcessHost(Processes):
         self._wires: dict[str, str] = {}
         self.proxy = SharingProxy(HOST, self.ports[0], self._wires, self._services)
         self._servers: dict[str, str] = {}
+        self._listens: dict[str, str] = {}
+        self._given: set[int] = set()
         with clean_up_on_error(self.close):
             self.fork(PROXY, "straybit.backends.processes.programs:proxy", HOST, self.ports[0], wires, sys.path)
             await_proxy(self.proxy, PROXY, self, budget_s=START_S)
@@ -71,17 +73,23 @@ class ProcessHost(Processes):
     # -- for targets ---------------------------------------------------------------------------------------
 
     def port(self) -> int:
-        """See Host."""
-        with socket.socket() as free:
-            free.bind((HOST, 0))
-            return int(free.getsockname()[1])
+        """See Host. No port is returned twice, although the kernel may offer it again until a service listens."""
+        while True:
+            with socket.socket() as free:
+                free.bind((HOST, 0))
+                port = int(free.getsockname()[1])
+            if port not in self._given:
+                self._given.add(port)
+                return port
 
     def link(self, name: str, to: Address, wire: str) -> Address:
         """See Host."""
         Link.parse(name)
         find_wire(wire)
         self._wires[name] = wire
-        return self.proxy.populate([NewProxy(name, f"{HOST}:0", f"{to[0]}:{to[1]}", wire)])[name]
+        if name not in self._listens:  # with port 0, the proxy could take a port that is meant for a service
+            self._listens[name] = f"{HOST}:{self.port()}"
+        return self.proxy.populate([NewProxy(name, self._listens[name], f"{to[0]}:{to[1]}", wire)])[name]
 
     def run(
         self,
