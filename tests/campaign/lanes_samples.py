@@ -1,12 +1,23 @@
-"""A trial that kills the worker that plays it, in a module that workers can import."""
+"""Players for tests in which workers die, in a module that each new worker imports quickly."""
 
 import os
 import signal
 
-from straybit.targets.reference.campaigns import Player
+from straybit.journal.records import Trial
+from straybit.outcome import Outcome
 
 
-class Deadly(Player):
+class Idle:
+    """Returns a record for each trial without playing it."""
+
+    def attempts(self, backend, spec):
+        return (Trial(id=spec.id, outcome=Outcome.MASKED, flips=spec.flips),)
+
+    def close(self):
+        pass
+
+
+class Deadly(Idle):
     """Dies at one trial."""
 
     def attempts(self, backend, spec):

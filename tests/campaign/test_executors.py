@@ -8,7 +8,7 @@ import sys
 from contextlib import closing, contextmanager, suppress
 
 import pytest
-from lanes_samples import Deadly
+from lanes_samples import Deadly, Idle
 
 from straybit.backends.clock import LIVE
 from straybit.campaign import executors
@@ -47,10 +47,15 @@ def test_lanes_change_nothing(alone):
     assert outcomes(played) == alone
 
 
+def idle(specs):
+    """The records that `Idle` returns."""
+    return outcomes(Idle().attempts("sim", spec) for spec in specs)
+
+
 @pytest.mark.slow
-def test_a_worker_that_dies_takes_no_trial_with_it(alone):
-    """After a SIGKILL, the worker's trials are played again, and none counts twice."""
-    others, lanes = {*multiprocessing.active_children()}, ProcessLanes(Player, 2)
+def test_a_worker_that_dies_takes_no_trial_with_it():
+    """After a SIGKILL, every trial is played once, even if the pool breaks before the next one is submitted."""
+    others, lanes = {*multiprocessing.active_children()}, ProcessLanes(Idle, 2)
     played = []
     try:
         with closing(lanes.run("sim", SPECS)) as ended:
@@ -58,14 +63,15 @@ def test_a_worker_that_dies_takes_no_trial_with_it(alone):
                 played.append(done)
                 if len(played) == 3:
                     ({*multiprocessing.active_children()} - others).pop().kill()
+                    assert LIVE.wait_until(lambda: {*multiprocessing.active_children()} <= others, STARTED_S)
     finally:
         lanes.close()
-    assert sorted(trial.id for *_, trial in played) == sorted(alone)
-    assert outcomes(played) == alone
+    assert len(played) == len(SPECS)
+    assert outcomes(played) == idle(SPECS)
 
 
 @pytest.mark.slow
-def test_a_trial_that_kills_its_workers_is_invalid_and_the_others_are_not(alone):
+def test_a_trial_that_kills_its_workers_is_invalid_and_the_others_are_not():
     """The trial is identified by playing the suspects one at a time, and is given up after three deaths."""
     lanes = ProcessLanes(Deadly, 2)
     try:
@@ -74,7 +80,7 @@ def test_a_trial_that_kills_its_workers_is_invalid_and_the_others_are_not(alone)
         lanes.close()
     killer = found.pop("abcdef-5")
     assert (str(killer.outcome), killer.why) == ("INVALID", "the host failed: 3 workers died at this trial")
-    assert found == {spec.id: alone[spec.id] for spec in SPECS[:8] if spec.id != "abcdef-5"}
+    assert found == idle(spec for spec in SPECS[:8] if spec.id != "abcdef-5")
 
 
 def test_what_a_trial_raises_reaches_the_caller():

@@ -74,7 +74,7 @@ class ProcessLanes:
         try:
             while True:
                 for spec in islice(left, AHEAD * self.lanes - len(running)):
-                    running[self._pool.submit(play, self._new_player, backend, spec)] = spec
+                    running[self._submit(backend, spec)] = spec
                 if not running:
                     return
                 ended, _ = wait(running, return_when=FIRST_COMPLETED)
@@ -91,10 +91,19 @@ class ProcessLanes:
             for future in running:
                 future.cancel()
 
+    def _submit(self, backend: str, spec: TrialSpec) -> Future[Attempts]:
+        """Submit a trial. If a worker has died since the last one, the trial is lost like those that were running."""
+        try:
+            return self._pool.submit(play, self._new_player, backend, spec)
+        except BrokenProcessPool as error:
+            lost: Future[Attempts] = Future()
+            lost.set_exception(error)
+            return lost
+
     def _play_alone(self, backend: str, spec: TrialSpec) -> Attempts:
         """Replay a trial whose worker died. No other trial runs meanwhile, which shows whether it kills workers."""
         for _ in range(DEATHS_MAX):
-            future = self._pool.submit(play, self._new_player, backend, spec)
+            future = self._submit(backend, spec)
             if not _is_broken(future):
                 return _result(future, spec)
             self._replace_pool()
