@@ -1,25 +1,23 @@
-"""Which ports processes listen on, and which of them are open."""
+"""The sockets on which processes listen, by inode: the port of a closed one may soon be another test's."""
 
 import contextlib
-import socket
+import os
+from pathlib import Path
 
-import psutil
+LISTEN = "0A"
+
+
+def all_listening():
+    """Return the listening sockets of this machine, whichever process has them."""
+    rows = (line.split() for line in Path("/proc/net/tcp").read_text().splitlines())
+    return {f"socket:[{row[9]}]" for row in rows if row[3] == LISTEN}
 
 
 def listening(pids):
-    """Return the ports that these processes listen on."""
-    ports = set()
+    """Return the sockets that these processes listen on."""
+    files = set()
     for pid in pids:
-        with contextlib.suppress(psutil.NoSuchProcess):
-            ports |= {c.laddr.port for c in psutil.Process(pid).net_connections("tcp") if c.status == "LISTEN"}
-    return ports
-
-
-def open_ports(ports):
-    """Return those of the ports that are still open."""
-    found = set()
-    for port in ports:
-        with socket.socket() as probe:
-            if probe.connect_ex(("127.0.0.1", port)) == 0:
-                found.add(port)
-    return found
+        for descriptor in Path(f"/proc/{pid}/fd").glob("*"):
+            with contextlib.suppress(FileNotFoundError):  # it has just been closed
+                files.add(os.fspath(descriptor.readlink()))
+    return files & all_listening()

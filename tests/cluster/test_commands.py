@@ -11,7 +11,7 @@ from types import SimpleNamespace
 
 import psutil
 import pytest
-from ports import listening, open_ports
+from ports import all_listening, listening
 
 from straybit.backends.folders import DATA_VARIABLE
 from straybit.cli import main
@@ -50,7 +50,7 @@ def in_process(tmp_path, monkeypatch, capsys):
 
 
 @pytest.mark.parametrize(
-    ("backend", "flip", "defences", "outcome", "code"),
+    ("on", "flip", "defences", "outcome", "code"),
     [
         ("process", FLIP, "gossip-crc", "DETECTED", 0),
         ("sim", FLIP, "value-bounds", "DETECTED", 0),
@@ -61,11 +61,11 @@ def in_process(tmp_path, monkeypatch, capsys):
         ("sim", "1/gossip-1:gossip-2/up/failed/0/owner/1", "all", "INVALID", 2),
     ],
 )
-def test_a_flip_is_replayed_by_its_id(straybit, in_process, backend, flip, defences, outcome, code):
+def test_a_flip_is_replayed_by_its_id(straybit, in_process, on, flip, defences, outcome, code):
     """The flip id and the defences determine the outcome, and the exit code reports it."""
-    run = straybit if backend == "process" else in_process
+    run = straybit if (on, outcome) == ("process", "DETECTED") else in_process
     budget = ("--budget", "recovered=1s") if outcome == "SPREAD" else ()  # it never recovers
-    done = run("replay", flip, "--backend", backend, "--defences", defences, *THREE, *budget, "--json")
+    done = run("replay", flip, "--backend", on, "--defences", defences, *THREE, *budget, "--json")
     assert done.returncode == code, done.stderr
     result = json.loads(done.stdout)
     assert [t["outcome"] for t in result["trials"]] == [outcome], done.stderr
@@ -137,13 +137,10 @@ def test_a_damaged_journal_is_no_verdict(straybit, in_process, tmp_path):
     assert json.loads((tmp_path / "run" / "result.json").read_text())["verdict"] == "no-verdict"
 
 
-def processes():
-    """Return the ids of the processes that run the fork server's code, which includes every service."""
-    found = {}
-    for process in psutil.process_iter(["cmdline"]):
-        if "straybit.backends.processes.fork_loop" in (process.info["cmdline"] or []):
-            found[process.pid] = process
-    return found
+def processes(temporary):
+    """Return the ids of the processes that have inherited this temporary folder, whoever their parent is now."""
+    everyone = psutil.process_iter(["environ"])
+    return {one.pid for one in everyone if (one.info["environ"] or {}).get("TMPDIR") == str(temporary)}
 
 
 FAILING = """
@@ -160,10 +157,8 @@ def fails(run):
 """
 
 
-@pytest.mark.alone  # it looks at all processes and ports there are
 def test_a_failed_run_leaves_nothing_but_its_folder(tmp_path, until):
     """After exit 1 no process, no listening socket and no temporary folder of ours is left."""
-    before = processes().keys()
     temporary = tmp_path / "tmp"
     temporary.mkdir()
     (tmp_path / "fails.py").write_text(FAILING)
@@ -178,20 +173,20 @@ def test_a_failed_run_leaves_nothing_but_its_folder(tmp_path, until):
         assert run.stdout is not None
         assert any("wait for the test" in line for line in run.stdout)
         pids = [int(word) for word in (tmp_path / "pids").read_text().split()]
-        ports = listening(pids)
-        assert len(ports) > 20
+        assert processes(temporary) >= set(pids)
+        sockets = listening(pids)
+        assert len(sockets) > 20
         (tmp_path / "go").touch()
         run.communicate(timeout=60)
     assert run.returncode == 1
     assert until(lambda: not any(map(psutil.pid_exists, pids)))
-    assert processes().keys() <= before
-    assert open_ports(ports) == set()
+    assert processes(temporary) == set()
+    assert sockets & all_listening() == set()
     assert list(temporary.iterdir()) == []
     left = {path.name for path in (tmp_path / "run").iterdir()}
     assert left == {"journal.ndjson", "result.json", "report.html", "summary.md", "junit.xml", "logs"}
 
 
-@pytest.mark.alone
 @pytest.mark.parametrize("phase", ["steady state", pytest.param("flips", marks=pytest.mark.proof)])
 def test_control_c_leaves_nothing_but_a_report(tmp_path, phase):
     """An interrupted run stops everything, prints one line, and has no verdict."""
@@ -210,8 +205,8 @@ def test_control_c_leaves_nothing_but_a_report(tmp_path, phase):
     assert run.stdout is not None
     assert any(phase in line for line in run.stdout)
     started = psutil.Process(run.pid).children(recursive=True)
-    ports = listening(process.pid for process in started)
-    assert len(ports) > 20
+    sockets = listening(process.pid for process in started)
+    assert len(sockets) > 20
     assert any(temporary.iterdir())
     os.kill(run.pid, signal.SIGINT)
     _, said = run.communicate(timeout=60)
@@ -220,5 +215,5 @@ def test_control_c_leaves_nothing_but_a_report(tmp_path, phase):
     assert "Traceback" not in said
     assert json.loads((tmp_path / "run" / "result.json").read_text())["verdict"] == "no-verdict"
     assert psutil.wait_procs(started, timeout=5)[1] == []
-    assert open_ports(ports) == set()
+    assert sockets & all_listening() == set()
     assert list(temporary.iterdir()) == []

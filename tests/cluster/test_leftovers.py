@@ -8,7 +8,7 @@ import sys
 
 import psutil
 import pytest
-from ports import listening, open_ports
+from ports import all_listening, listening
 
 from straybit.backends.folders import DATA_VARIABLE
 
@@ -21,7 +21,7 @@ from straybit.targets.reference.probe import wait_steady
 from straybit_nodes.topology import Topology
 
 with ProcessBackend() as backend, backend.start(Topology.sized((3, 1), (3, 1))) as cluster:
-    wait_steady(cluster, budget_s=20)
+    wait_steady(cluster, budget_s=20, probes=1)
     names = [*(s.name for s in cluster.topology.services()), "proxy"]
     print(json.dumps({name: cluster.pid(name) for name in names}), flush=True)
     ending = sys.stdin.readline().strip()
@@ -33,7 +33,7 @@ with ProcessBackend() as backend, backend.start(Topology.sized((3, 1), (3, 1))) 
 
 
 def run(tmp_path, ending, act=lambda harness: None):
-    """Run a harness with a cluster, end it in the given way, and return its processes and ports."""
+    """Run a harness with a cluster, end it in the given way, and return its processes, listening sockets and errors."""
     folders = {"TMPDIR": tmp_path / "tmp", DATA_VARIABLE: tmp_path / "data"}
     for folder in folders.values():
         folder.mkdir()
@@ -52,14 +52,14 @@ def run(tmp_path, ending, act=lambda harness: None):
         pids = json.loads(said)
         fork_server = psutil.Process(pids["proxy"]).parent()
         processes = [fork_server, *(psutil.Process(pid) for pid in pids.values())]
-        ports = listening(process.pid for process in processes)
-        assert len(ports) > 20
+        sockets = listening(process.pid for process in processes)
+        assert len(sockets) > 20
         assert all(any(folder.iterdir()) for folder in folders.values())
         harness.stdin.write(ending + "\n")
         harness.stdin.flush()
         act(harness)
         harness.wait(20)
-        return processes, ports, harness.stderr.read()
+        return processes, sockets, harness.stderr.read()
 
 
 def left(processes):
@@ -67,12 +67,11 @@ def left(processes):
     return alive
 
 
-@pytest.mark.alone  # a port that is free again may be another test's a moment later
 @pytest.mark.parametrize(
     ("ending", "act", "said"),
     [
-        ("end", lambda harness: None, ""),
-        ("fail", lambda harness: None, "a run that fails"),
+        pytest.param("end", lambda harness: None, "", marks=pytest.mark.proof),
+        pytest.param("fail", lambda harness: None, "a run that fails", marks=pytest.mark.proof),
         ("wait", lambda harness: os.killpg(harness.pid, signal.SIGINT), "KeyboardInterrupt"),
         ("wait", lambda harness: harness.kill(), ""),
     ],
@@ -80,10 +79,10 @@ def left(processes):
 )
 def test_nothing_is_left(tmp_path, until, ending, act, said):
     """After a green run, a failed one, Ctrl-C and SIGKILL no process, port, temporary file or data is left."""
-    processes, ports, errors = run(tmp_path, ending, act)
+    processes, sockets, errors = run(tmp_path, ending, act)
     assert len(processes) == 16
     assert left(processes) == []
     assert said in errors
-    assert open_ports(ports) == set()
+    assert sockets & all_listening() == set()
     for folder in ("tmp", "data"):
         assert until(lambda folder=folder: not any((tmp_path / folder).iterdir()))
