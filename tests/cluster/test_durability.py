@@ -9,6 +9,8 @@ from straybit.workload.ledger import Ledger, ReadVerdict
 from straybit.workload.s3_clients import S3
 
 BUCKET = "durability"
+VICTIMS = ("storage-1", "storage-6")
+"""One of the three nodes in eu, and one of the five in us. Regions share no objects."""
 WRITERS = 4
 BEFORE, AFTER = 15, 40
 """Writes acknowledged before the kill, and in all."""
@@ -70,19 +72,18 @@ class Writers:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("victim", ["storage-1", "storage-6"])
-def test_killing_a_storage_node_loses_no_acknowledged_object(cluster, victim):
-    """With a storage node killed in the middle of writes, every acknowledged object is read back whole."""
+def test_killing_a_storage_node_loses_no_acknowledged_object(cluster):
+    """With a storage node of each region killed during writes, every acknowledged object is read back whole."""
     writers = Writers(cluster, Ledger(seed=3))
     with writers:
         assert writers.wait(BEFORE)
-        cluster.kill(victim)
+        cluster.side_by_side(cluster.kill, VICTIMS)
         assert writers.wait(AFTER)
     acknowledged = writers.ledger.acknowledged()
     assert len(acknowledged) >= AFTER
     verdicts = {key: writers.ledger.check(key, writers.read(key)) for key in acknowledged}
     assert set(verdicts.values()) == {ReadVerdict.RIGHT}
-    cluster.restart(victim)
+    cluster.side_by_side(cluster.restart, VICTIMS)
     wait_steady(cluster, budget_s=20)
     verdicts = {key: writers.ledger.check(key, writers.read(key)) for key in acknowledged}
     assert set(verdicts.values()) == {ReadVerdict.RIGHT}

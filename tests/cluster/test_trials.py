@@ -71,15 +71,17 @@ def test_a_frame_that_is_refused_in_part_is_detected(defended):
 
 @pytest.mark.slow
 @ON_PROCESSES
-def test_a_message_that_was_never_read_proves_nothing(defended):
+def test_a_message_that_was_never_read_proves_nothing(backend, rules):
     """The receiver's kernel acknowledges the message, but the process dies before reading it."""
     flip = BitFlip("gossip-1:gossip-2", message="digest", field="since", bit=3)
-    with pytest.raises(InvalidTrial, match="gossip-2 acknowledged the flipped message and never read it"):  # noqa: PT012 - it raises when the block is left
-        with Trial(defended.system, flip, budgets={"detected": 0.2}) as trial:
-            defended.pause("gossip-2")
-            assert trial.wait_delivered(5)
-            defended.kill("gossip-2")
-            defended.restart("gossip-2")
+    # with timers, a digest could be flipped and read before the receiver is paused
+    with backend.start(Topology.gossip_only(3), rules=rules, ticks=False) as cluster:
+        with pytest.raises(InvalidTrial, match="gossip-2 acknowledged the flipped message and never read it"):  # noqa: PT012 - it raises when the block is left
+            with Trial(cluster.system, flip, budgets={"detected": 0.2, "recovered": 0.1}) as trial:
+                cluster.pause("gossip-2")
+                assert trial.wait_delivered(5)
+                cluster.kill("gossip-2")
+                cluster.restart("gossip-2")
 
 
 @pytest.mark.slow
@@ -93,14 +95,14 @@ def test_a_process_that_somebody_else_kills_proves_nothing(gossip):
         os.kill(gossip.pid("gossip-3"), signal.SIGKILL)
 
 
-@pytest.mark.parametrize("turn", ["first", pytest.param("second", marks=pytest.mark.slow)])
-def test_a_write_that_lands_under_another_key_is_lost(bare, turn):
+def test_a_write_that_lands_under_another_key_is_lost(bare):
     """This holds every time, because no earlier trial has written the key that this one misses."""
     last = len("/straybit-trial/t00000/0") - 1
     lost = BitFlip("lb-1:storage-1", message="request", field="target", bit=8 * last + 3)  # makes an 8 of a 0
-    with Trial(bare.system, lost) as trial:
-        trial.expect_outcome(Outcome.SILENT)
-    assert "as if it were not there" in trial.record.why
+    for _ in range(2):
+        with Trial(bare.system, lost, budgets={"detected": 0.1}) as trial:  # no node logs the key that was sent
+            trial.expect_outcome(Outcome.SILENT)
+        assert "as if it were not there" in trial.record.why
 
 
 def test_faults_of_a_host_that_a_test_leaves_are_a_doubt(bare):
