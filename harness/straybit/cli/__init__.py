@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import faulthandler
+import gc
 import os
 import sys
 import traceback
@@ -65,6 +66,7 @@ def cli() -> None:
     Exit codes: 0 if every expectation was met, 1 if one was not, 2 if there is no verdict
     (an invalid trial, wrong usage, or something missing on this machine).
     """
+    gc.freeze()  # the command has been imported; searching its modules for garbage would slow down the exit
 
 
 def main() -> None:
