@@ -1,5 +1,7 @@
 """The fixture `straybit_link`: one specific flip in a system of one's own."""
 
+import socket
+
 import pytest
 import redis
 
@@ -72,14 +74,18 @@ def test_a_flip_that_its_message_has_no_room_for_is_invalid(link, client, field,
 @pytest.mark.parametrize(
     ("server", "error", "says"),
     [
-        ("127.0.0.1:1025", ConnectionRefusedError, "^nothing listens on 127.0.0.1:1025$"),
-        ("htp://127.0.0.1:1025", ValueError, "^unknown scheme 'htp'; did you mean 'http'?"),
+        ("127.0.0.1:{port}", ConnectionRefusedError, "^nothing listens on 127.0.0.1:{port}$"),
+        ("htp://127.0.0.1:{port}", ValueError, "^unknown scheme 'htp'; did you mean 'http'?"),
     ],
 )
 def test_a_link_to_nowhere_is_refused(straybit_link, server, error, says):
     """A link to an unreachable server is refused, instead of showing up as a lost connection in the client."""
-    with pytest.raises(error, match=says):
-        straybit_link(server)
+    with socket.socket() as reserved:  # it never listens, and keeps other servers from getting the port
+        reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        reserved.bind(("127.0.0.1", 0))
+        port = reserved.getsockname()[1]
+        with pytest.raises(error, match=says.format(port=port)):
+            straybit_link(server.format(port=port))
 
 
 def test_a_misspelt_field_is_one_clear_error(link):
