@@ -6,8 +6,6 @@ import os
 import re
 import shutil
 import ssl
-import subprocess
-import sys
 import threading
 from contextlib import suppress
 from textwrap import dedent
@@ -561,15 +559,26 @@ def test_an_option_of_the_check_needs_straybit_check(pytester, run_pytest):
     result.stderr.fnmatch_lines(["ERROR: --straybit-flips needs --straybit-check"])
 
 
-def test_other_programs_are_followed_through_an_environment_variable(check):
+PROGRAM = r"""
+    import os, socket
+
+    host, port = os.environ["REDIS_URL"].split("/")[2].split(":")
+    with socket.socket() as link:
+        link.connect((host, int(port)))
+        link.sendall(b"*3\r\n$3\r\nSET\r\n$7\r\norder:7\r\n$5\r\n19.99\r\n")
+        print(link.recv(99).decode().strip())
+"""
+
+
+def test_other_programs_are_followed_through_an_environment_variable(check, pytester):
     """A subprocess, whose sockets are not redirected, is checked through an environment variable."""
+    pytester.makepyfile(program=PROGRAM)
     result = check(
         """
         import subprocess, sys
 
         def test_program():
-            code = "import os, redis; print(redis.Redis.from_url(os.environ['REDIS_URL']).set('order:7', '19.99'))"
-            assert subprocess.check_output([sys.executable, "-c", code]) == b"True\\n"
+            assert subprocess.check_output([sys.executable, "-IS", "program.py"]) == b"+OK\\n"
         """,
         "--straybit-through=REDIS_URL",
         flips=5,
@@ -585,8 +594,12 @@ def test_nothing_is_checked_when_tests_are_only_listed(check):
     result.stdout.no_fnmatch_line("*no verdict*")
 
 
-def test_without_the_option_the_check_is_not_imported():
-    """Without the option the check is not imported, so other pytest runs pay almost nothing."""
-    code = "import sys, pytest; pytest.main(['--version']); print([m for m in sys.modules if 'straybit.check' in m])"
-    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
-    assert done.stdout.splitlines()[-1] == "[]"
+def test_without_the_option_the_check_is_not_imported(pytester, run_pytest):
+    """Without the option, only the check's options are imported, so other pytest runs pay almost nothing."""
+    pytester.makepyfile("""
+        import sys
+
+        def test_modules():
+            assert [name for name in sys.modules if name.startswith("straybit.check.")] == ["straybit.check.options"]
+    """)
+    run_pytest(fresh=True).assert_outcomes(passed=1)

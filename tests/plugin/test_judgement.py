@@ -19,7 +19,8 @@ class TooHeavy(Exception):
     """A rule of the business. It believes the weight."""
 
 def connect():
-    return redis.Redis.from_url(os.environ["REDIS_URL"], socket_timeout=1, decode_responses=True)
+    no_handshake = {"protocol": 2, "driver_info": None}  # it would take longer than the rest of a test
+    return redis.Redis.from_url(os.environ["REDIS_URL"], socket_timeout=1, decode_responses=True, **no_handshake)
 
 def store(name):
     text = json.dumps(PARCEL)
@@ -64,6 +65,7 @@ STYLES = {
         until = time.monotonic() + 0.1
         while fetch(name) != PARCEL:
             assert time.monotonic() < until
+            time.sleep(0.02)
     """,
     "schema": "jsonschema.validate(fetch(name), {'const': PARCEL})",
     "command": "assert CliRunner().invoke(track, [name]).exit_code == 0",

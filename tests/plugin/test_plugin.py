@@ -240,21 +240,51 @@ def test_a_failure_is_reported_in_a_few_lines(failures):
     assert f"repeat: {REPLAY} --backend sim --seed 0 --budget recovered=0.5s" in parts["test_silent"]
 
 
-def test_a_run_with_clusters_leaves_a_report(run, pytester):
+HARMLESS = """
+    def test_harmless(cluster):
+        with cluster.trial(BitFlip("gossip-1:gossip-2", message="state", field="load", bit=0)) as trial:
+            trial.expect_outcome("MASKED")
+"""
+
+
+@pytest.fixture(scope="module")
+def two_runs(warm_pytest, tmp_path_factory):
+    """A folder in which the same flips were tried without and then with xdist, and the result of the second run."""
+    folder = tmp_path_factory.mktemp("two_runs")
+    (folder / "conftest.py").write_text(dedent(THREE_NODES))
+    (folder / "test_failures.py").write_text(dedent(FAILURES + HARMLESS))
+    first = warm_pytest.run(folder, *UNDEFENDED, "--junitxml=alone.xml", "-k", "silent or own_mistake or harmless")
+    first.assert_outcomes(failed=2, passed=1)
+    second = warm_pytest.run(folder, "-n2", *UNDEFENDED, "--junitxml=workers.xml", "-k", "silent or good or harmless")
+    second.assert_outcomes(failed=1, passed=2)
+    return folder, second
+
+
+def test_a_run_with_clusters_leaves_a_report(two_runs):
     """All trials of all workers are in it, with the logs of failed tests; a later run replaces it."""
-    pytester.makeconftest(THREE_NODES)
-    run(FAILURES, *UNDEFENDED, "-k", "silent or own_mistake").assert_outcomes(failed=2)
-    result = run(FAILURES, "-n", "2", *UNDEFENDED, "-k", "silent or good")
-    result.assert_outcomes(failed=1, passed=1)
-    folder = pytester.path / "straybit-out" / "pytest"
+    project, result = two_runs
+    folder = project / "straybit-out" / "pytest"
     result.stdout.fnmatch_lines([f"straybit: report: {folder / 'report.html'}"])
     found = load_result(folder)
     assert (found.verdict, found.defended) == (Verdict.NOT_MET, "no defences")
     assert [e.met for e in found.expectations if e.text.endswith("test_good passes")] == [True]
-    assert {trial.id.partition("::")[2] for trial in found.trials} == {"test_silent", "test_good"}
+    assert {trial.id.partition("::")[2] for trial in found.trials} == {"test_silent", "test_good", "test_harmless"}
     (logs,) = folder.glob("logs/*/*")
     assert logs.name.endswith("test_silent")
     assert (logs / "gossip-1.ndjson").stat().st_size > 0
+
+
+def test_workers_reach_the_same_verdicts(two_runs):
+    """The same flips end alike with and without xdist."""
+    project, _ = two_runs
+
+    def verdicts(file):
+        root = ET.parse(project / file).getroot()
+        return sorted(found.get("value") for found in root.iter("property") if found.get("name") == "straybit")
+
+    alone = verdicts("alone.xml")
+    assert [verdict.split()[0] for verdict in alone] == ["MASKED", "SPREAD", "SPREAD"]
+    assert verdicts("workers.xml") == alone
 
 
 def test_a_report_that_cannot_be_written_is_one_line(run, pytester):
@@ -298,7 +328,8 @@ def test_fixtures_can_be_overridden(run):
 
         def test_a_poisoned_cluster_is_not_used_again(cluster):
             assert cluster.doubts() == ()
-        """
+        """,
+        "--straybit-backend=sim",
     )
     result.assert_outcomes(passed=2)
 
@@ -487,35 +518,6 @@ def test_workers_share_the_controllers_seed(run, pytester):
     said = [line.split() for line in (pytester.path / "seeds").read_text().splitlines()]
     assert {worker for worker, _ in said} == {"gw0", "gw1"}
     assert len({seed for _, seed in said}) == 1
-
-
-def test_workers_reach_the_same_verdicts(run, pytester):
-    """The same flips end alike with and without xdist."""
-    source = """
-        import pytest
-        from straybit import BitFlip
-        from straybit_nodes.topology import Topology
-
-        @pytest.fixture
-        def straybit_target():
-            return Topology.gossip_only(2)
-
-        FLIPS = [("version", 62, "SPREAD"), ("load", 0, "MASKED"), ("version", 40, "SPREAD")]
-
-        @pytest.mark.parametrize(("field", "bit", "outcome"), FLIPS)
-        def test_flip(cluster, field, bit, outcome):
-            with cluster.trial(BitFlip("gossip-1:gossip-2", message="state", field=field, bit=bit)) as trial:
-                trial.expect_outcome(outcome)
-    """
-
-    def verdicts(workers):
-        run(source, "-n", workers, *UNDEFENDED, "--junitxml=junit.xml").assert_outcomes(passed=3)
-        root = ET.parse(pytester.path / "junit.xml").getroot()
-        return sorted(found.get("value") for found in root.iter("property") if found.get("name") == "straybit")
-
-    alone = verdicts("0")
-    assert len(alone) == 3
-    assert verdicts("2") == alone
 
 
 def test_flips_that_may_not_have_been_read_are_counted(run):

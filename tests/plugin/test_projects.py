@@ -35,7 +35,7 @@ def test_a_connection_for_the_whole_program_is_opened_anew_after_damage(check):
             def test_price():
                 assert ask(b"SET", b"price", b"19.99") == b"+OK\\r\\n"
                 length = int(ask(b"STRLEN", b"price")[1:])
-                assert ask(b"GET", b"price")
+                assert ask(b"GET", b"price") != b"$-1\\r\\n"
                 assert answers.read(length + 2) == b"19.99\\r\\n"
         """,
     )
@@ -131,5 +131,14 @@ def test_a_simulated_cluster_runs_under_gevent(pytester, run_pytest):
         threading.get_ident = usual
         """
     )
-    pytester.makepyfile("def test_alone(cluster): assert cluster")
+    pytester.makepyfile(
+        """
+        import pytest
+        from straybit_nodes.topology import Topology
+
+        @pytest.mark.parametrize("straybit_target", [Topology.gossip_only(2)])
+        def test_alone(cluster):
+            assert cluster
+        """
+    )
     run_pytest("--straybit-backend=sim", fresh=True).assert_outcomes(passed=1)
