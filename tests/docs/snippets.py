@@ -8,6 +8,8 @@
 - `text`: what the last command printed, line by line; it may print more.
   Any number stands for any other, and `...` for any text.
 - `<!-- not run: REASON -->` before a block leaves it out.
+
+A plain call of pytest is forked from an interpreter that has done the slow imports, except in the README.
 """
 
 from __future__ import annotations
@@ -24,9 +26,12 @@ from itertools import zip_longest
 from pathlib import Path
 
 from pages import tokens
+from warm_pytest import WarmPytest
 
 COMMENT = re.compile(r"<!-- (not run: (?P<why>.{10,})|exit code (?P<code>\d+)) -->")
 FILE = re.compile(r"# (?P<name>[\w/.-]+\.\w+)\n")
+PLAIN_PYTEST = re.compile(r"(?P<before>(pip install .*\n)*)pytest (?P<words>[\w =:/.,-]+)\n?")
+"""A call of pytest that needs no shell, perhaps after an installation."""
 LIMIT_S = 400
 QUICK_PIP = {"PIP_DISABLE_PIP_VERSION_CHECK": "1", "PIP_NO_DEPS": "1"}
 """pip looks only for the packages that a page names; tests/package installs straybit with all that it needs."""
@@ -76,7 +81,7 @@ def sections(page: Path) -> dict[str, list[Block]]:
     return found
 
 
-def run(blocks: list[Block], folder: Path, *, replaced: Mapping[str, str]) -> None:
+def run(blocks: list[Block], folder: Path, *, replaced: Mapping[str, str], warm: WarmPytest | None) -> None:
     """Run blocks one after the other; `replaced` maps text in the page to what is run instead."""
     output = ""
     tests: dict[str, str] = {}
@@ -94,11 +99,11 @@ def run(blocks: list[Block], folder: Path, *, replaced: Mapping[str, str]) -> No
             else:
                 tomllib.loads(code)
         elif block.language == "sh":
-            output = call(code, folder, exit_code=block.exit_code)
+            output = call(code, folder, exit_code=block.exit_code, warm=warm)
         elif block.is_test:
             tests[f"test_snippet_{len(tests)}.py"] = code
             if not (following and following.is_test and block.exit_code == following.exit_code == 0):
-                output = _run_tests(tests, folder, exit_code=block.exit_code)
+                output = call(_save_tests(tests, folder), folder, exit_code=block.exit_code, warm=warm)
                 tests = {}
         elif block.language == "python":
             (folder / "snippet.py").write_text(code)
@@ -111,34 +116,48 @@ def run(blocks: list[Block], folder: Path, *, replaced: Mapping[str, str]) -> No
             raise AssertionError(f"a block of {block.language or 'no language'} is neither run nor saved:\n{code}")
 
 
-def _run_tests(files: Mapping[str, str], folder: Path, *, exit_code: int) -> str:
-    """Save these files, and run pytest on them; return what it prints."""
+def _save_tests(files: Mapping[str, str], folder: Path) -> str:
+    """Save these files, and return the command that runs them."""
     for name, code in files.items():
         (folder / name).write_text(code)
     text = "".join(files.values())
     options = ["--straybit-backend=sim"] if "(cluster)" in text else []
     if '"SPREAD"' in text:  # such a trial waits for a recovery that never comes
         options.append("--straybit-budgets=recovered=1s")
-    return call(" ".join(["pytest", *files, *options]), folder, exit_code=exit_code)
+    return " ".join(["pytest", *files, *options])
 
 
-def call(command: str, folder: Path, *, exit_code: int = 0) -> str:
-    """Run a command of the shell with this Python's programs; return what it prints."""
+def call(command: str, folder: Path, *, exit_code: int = 0, warm: WarmPytest | None = None) -> str:
+    """Run a command of the shell with this Python's programs; return what it prints.
+
+    With `warm`, a plain call of pytest is forked from there.
+    """
+    variables = {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}", "COLUMNS": "80"}
+    if warm and (plain := PLAIN_PYTEST.fullmatch(command)):
+        if plain["before"]:
+            call(plain["before"], folder)
+        result = warm.run(folder, *plain["words"].split(), **variables)
+        code, output = result.ret, "\n".join([*result.outlines, *result.errlines])
+    else:
+        code, output = _call_bash(command, folder, variables)
+    assert code == exit_code, f"exit code {code} of\n{command}\n{output[-6000:]}"
+    return output
+
+
+def _call_bash(command: str, folder: Path, variables: dict[str, str]) -> tuple[int, str]:
     told = {name: text for name, text in os.environ.items() if name != "PYTEST_XDIST_WORKER"}
     options = f"-p no:cacheprovider {told.get('PYTEST_ADDOPTS', '')}"
-    path = f"{Path(sys.executable).parent}{os.pathsep}{told['PATH']}"
     done = subprocess.run(
         ["bash", "-euo", "pipefail", "-c", command],
         cwd=folder,
-        env=told | QUICK_PIP | {"PATH": path, "PYTEST_ADDOPTS": options, "COLUMNS": "80"},
+        env=told | QUICK_PIP | variables | {"PYTEST_ADDOPTS": options},
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
         text=True,
         timeout=LIMIT_S,
         check=False,
     )
-    assert done.returncode == exit_code, f"exit code {done.returncode} of\n{command}\n{done.stdout[-6000:]}"
-    return done.stdout
+    return done.returncode, done.stdout
 
 
 def _compare(page: str, output: str) -> None:

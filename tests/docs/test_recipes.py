@@ -46,7 +46,7 @@ def test_the_recipes_are_valid(host, schema, tmp_path):
 
 
 @pytest.mark.parametrize(("file", "commands"), [("github-actions", github), ("gitlab-ci", gitlab)])
-def test_the_commands_of_a_recipe_work(file, commands, tmp_path, monkeypatch):
+def test_the_commands_of_a_recipe_work(file, commands, tmp_path, monkeypatch, warm_pytest):
     """A recipe's commands produce the summary, the report and the baseline in a project with one test."""
     monkeypatch.setenv("GITHUB_STEP_SUMMARY", str(tmp_path / "step-summary.md"))
     monkeypatch.setenv("PYTEST_ADDOPTS", "--straybit-flips=20", prepend=" ")
@@ -55,7 +55,7 @@ def test_the_commands_of_a_recipe_work(file, commands, tmp_path, monkeypatch):
     with ValkeyServer(port=free_port()) as server:
         (tmp_path / "test_shop.py").write_text(SHOP.replace("URL", server.connection_url))
         for command in commands(recipe):
-            call(command, tmp_path)
+            call(command, tmp_path, warm=warm_pytest)
     assert (tmp_path / "integrity.json").exists()
     assert {"report.html", "junit.xml"} <= {path.name for path in (tmp_path / "straybit-out" / "check").iterdir()}
     if file == "github-actions":
