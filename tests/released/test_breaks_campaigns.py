@@ -10,6 +10,7 @@ import pytest
 from straybit.campaign.store import DATABASE, journal_paths, read_campaign
 
 FLIP = "1/gossip-1:gossip-2/up/state/0/version/62"
+LARGE = ("campaign", "--census", "gossip-1:gossip-2/state", "--nodes", "135", "--rounds", "0", "--no-aftershock")
 
 
 @pytest.fixture
@@ -63,8 +64,15 @@ def test_replay_takes_the_words_that_named_the_default(straybit):
     assert straybit("replay", "--help").stdout.str().count("--scenario") == 0
 
 
-def test_a_large_campaign_needs_a_limit(straybit):
-    """A campaign of more than 50,000 bits is refused without a limit, and stops at the limit that is given."""
-    words = ("campaign", "--census", "gossip-1:gossip-2/state", "--nodes", "135", "--rounds", "0", "--no-aftershock")
-    straybit(*words, "--out", "a").stderr.fnmatch_lines(["Error: 50,??? flips are too many * without a limit*--time*"])
-    straybit(*words, "--out", "b", "--stop-at", "DETECTED").stdout.fnmatch_lines(["stopped: 1 DETECTED, as asked for*"])
+def test_a_large_campaign_needs_a_limit(straybit, tmp_path):
+    """More than 50,000 bits are refused without a limit; with one, the campaign gets as far as making its folder."""
+    straybit(*LARGE).stderr.fnmatch_lines(["Error: 50,??? flips are too many * without a limit*--time*"])
+    (tmp_path / "taken").mkdir()
+    (tmp_path / "taken" / "journal.ndjson").touch()
+    straybit(*LARGE, "--stop-at", "DETECTED", "--out", "taken").stderr.fnmatch_lines(["*already contains a campaign*"])
+
+
+@pytest.mark.proof
+def test_a_large_campaign_stops_at_its_limit(straybit):
+    """A campaign of more than 50,000 bits stops at the limit that is given."""
+    straybit(*LARGE, "--stop-at", "DETECTED").stdout.fnmatch_lines(["stopped: 1 DETECTED, as asked for*"])
