@@ -1,13 +1,14 @@
 """What the tests of earlier programs share."""
 
 import sys
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
 from straybit.cli import main
 
-sys.path.insert(0, str(Path(__file__).parent))  # the module beside it
+sys.path[:0] = [str(Path(__file__).parent), str(Path(__file__).parents[1] / "plugin")]  # surface and warm_pytest
 
 collect_ignore = ["stored"]  # files that earlier versions wrote, with the tests that they belong to
 
@@ -24,14 +25,23 @@ def straybit_target():
 """
 
 
+@pytest.fixture(scope="session")
+def warm_pytest():
+    """Runs pytest without waiting for its imports."""
+    from warm_pytest import WarmPytest
+
+    with closing(WarmPytest()) as warm:
+        yield warm
+
+
 @pytest.fixture
-def play(pytester):
+def play(pytester, warm_pytest):
     """Run pytest in a process of its own over one file, with three gossip nodes in the simulator."""
 
     def _play(source, *options):
         pytester.makeconftest(SMALL)
         pytester.makepyfile(source.replace("FLIP", FLIP))
-        return pytester.runpytest_subprocess("-p", "no:cacheprovider", "--straybit-backend=sim", *options)
+        return warm_pytest.run(pytester.path, "--straybit-backend=sim", *options)
 
     return _play
 

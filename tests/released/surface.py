@@ -16,7 +16,7 @@ import socket
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
-from contextlib import chdir, redirect_stdout, suppress
+from contextlib import chdir, contextmanager, redirect_stdout, suppress
 from importlib.metadata import distribution
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -40,8 +40,14 @@ GROUPS = ("straybit.wires", "straybit.targets")
 
 FIXTURES = """
 import socket
+import pytest
 import surface
 from straybit import pytest_plugin
+from straybit_nodes.topology import Topology
+
+@pytest.fixture
+def straybit_target():
+    return Topology.gossip_only(3)
 
 def test_fixtures(request, cluster):
     names = [name for name, value in vars(pytest_plugin).items() if "FixtureFunction" in type(value).__name__]
@@ -68,8 +74,8 @@ ANSWERS: list[str] = []
 
 ROUTES = (
     ("GET", "/version", None),
-    ("POST", "/proxies", {"name": "a", "listen": "127.0.0.1:0", "upstream": "127.0.0.1:1"}),
-    ("POST", "/populate", [{"name": "b", "listen": "127.0.0.1:0", "upstream": "127.0.0.1:1"}]),
+    ("POST", "/proxies", {"name": "a", "listen": "127.0.0.1:0", "upstream": "UPSTREAM"}),
+    ("POST", "/populate", [{"name": "b", "listen": "127.0.0.1:0", "upstream": "UPSTREAM"}]),
     ("GET", "/proxies", None),
     ("GET", "/proxies/a", None),
     ("POST", "/proxies/a", {"enabled": True}),
@@ -87,6 +93,7 @@ ROUTES = (
     ("GET", "/events?since=0", None),
     ("DELETE", "/proxies/a", None),
 )
+"""Requests to the proxy's API. `UPSTREAM` stands for the address of a socket that this script listens on."""
 
 
 def describe(name: str, what: object) -> Iterator[str]:
@@ -227,20 +234,22 @@ def proxy_facts() -> Iterator[str]:
 
     for name, toxic in TOXICS.items():
         yield from (f"toxic {name} has {field}" for field in toxic.__struct_fields__)
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        port = free.getsockname()[1]
-    proxy = subprocess.Popen([*_STRAYBIT, "proxy", "--port", str(port)], stdout=subprocess.DEVNULL)
-    patient = urllib3.PoolManager(retries=urllib3.Retry(connect=10, backoff_factor=0.1, redirect=0))
-    try:
-        for method, path, body in ROUTES:
-            answer = patient.request(method, f"http://127.0.0.1:{port}{path}", json=body, timeout=10)
-            route = f"route {method} {path.partition('?')[0]}"
-            yield f"{route} answers {answer.status}"
-            for line in answer.data.splitlines() if "json" in answer.headers.get("content-type", "") else ():
-                yield from keys_of(route, json.loads(line))
-    finally:
-        proxy.terminate()
-        proxy.wait()
+    with (
+        socket.create_server(("127.0.0.1", 0)) as server,
+        subprocess.Popen([*_STRAYBIT, "proxy", "--port=0"], stdout=subprocess.PIPE, text=True) as proxy,
+    ):
+        try:
+            assert proxy.stdout is not None
+            url, upstream = proxy.stdout.readline().split()[-1], f"127.0.0.1:{server.getsockname()[1]}"
+            for method, path, body in ROUTES:
+                sent = json.loads(json.dumps(body).replace("UPSTREAM", upstream))
+                answer = urllib3.request(method, url + path, json=sent, redirect=False, timeout=10)
+                route = f"route {method} {path.partition('?')[0]}"
+                yield f"{route} answers {answer.status}"
+                for line in answer.data.splitlines() if "json" in answer.headers.get("content-type", "") else ():
+                    yield from keys_of(route, json.loads(line))
+        finally:
+            proxy.terminate()
 
 
 def keys_of(name: str, value: object) -> Iterator[str]:
@@ -259,7 +268,8 @@ def file_facts() -> Iterator[str]:
     """Yield the keys of the JSON files that a run, a campaign and a check write."""
     suite = Path(__file__).parent / "stored" / "suite"
     with TemporaryDirectory() as folder, chdir(folder):
-        subprocess.run([*_STRAYBIT, "run", "july-2008", "--backend=sim", "--out=run"], stdout=sys.stderr, check=True)
+        small = ("--backend=sim", "--servers", "3", "3", "--balancers", "1", "2")
+        subprocess.run([*_STRAYBIT, "run", "july-2008", *small, "--out=run"], stdout=sys.stderr, check=True)
         aim = ("--census=gossip-1:gossip-2/state", "--field=status", "--defences=none")
         subprocess.run([*_STRAYBIT, "campaign", *aim, "--out=campaign"], stdout=sys.stderr, check=False)
         if importlib.util.find_spec("straybit.check"):
@@ -276,17 +286,23 @@ def file_facts() -> Iterator[str]:
                 yield from keys_of(f"{path} {event['event']}", event)
 
 
-def check_shop(suite: Path, *options: str) -> subprocess.CompletedProcess[str]:
-    """Run `pytest --straybit-check` on the tests of a small shop, beside its server."""
+@contextmanager
+def serve_shop(suite: Path) -> Iterator[dict[str, str]]:
+    """Run the server of a small shop, and yield the environment variables that its tests need."""
     with subprocess.Popen([sys.executable, suite / "shop.py"], stdout=subprocess.PIPE, text=True) as server:
-        assert server.stdout is not None
-        environment = {**os.environ, "SHOP_PORT": server.stdout.readline().strip(), "PYTHONPATH": str(suite)}
-        command = [sys.executable, "-m", "pytest", suite, "-p", "no:cacheprovider", f"--rootdir={suite}"]
-        done = subprocess.run(
-            [*command, "--straybit-check", *options], env=environment, stdout=subprocess.PIPE, text=True, check=False
-        )
-        server.terminate()
-    return done
+        try:
+            assert server.stdout is not None
+            yield {"SHOP_PORT": server.stdout.readline().strip()}
+        finally:
+            server.terminate()
+
+
+def check_shop(suite: Path, *options: str) -> None:
+    """Run `pytest --straybit-check` on the tests of the shop."""
+    command = [sys.executable, "-m", "pytest", suite, "-p", "no:cacheprovider", f"--rootdir={suite}"]
+    with serve_shop(suite) as variables:
+        environment = os.environ | variables | {"PYTHONPATH": str(suite)}
+        subprocess.run([*command, "--straybit-check", *options], env=environment, stdout=sys.stderr, check=False)
 
 
 SECTIONS: dict[str, Callable[[], Iterator[str]]] = {

@@ -12,6 +12,7 @@
 import json
 import shlex
 import shutil
+import socket
 import subprocess
 import sys
 from pathlib import Path
@@ -107,25 +108,29 @@ def test_the_file_of_a_cluster_is_read(stored, straybit):
     assert "gone" in result.stderr.str()
 
 
-def test_a_proxy_configuration_is_loaded():
+def test_a_proxy_configuration_is_loaded(tmp_path):
     """`straybit proxy --config` makes the proxies of a file that both versions accepted."""
-    words = ("proxy", "--port=0", f"--config={STORED / 'proxies.json'}")
-    with subprocess.Popen([*STRAYBIT, *words], stdout=subprocess.PIPE, text=True) as process:
-        host, port = process.stdout.readline().split()[-1].removeprefix("http://").split(":")
-        proxy = ProxyServer(host, int(port)).proxies()["shop:stock"]
-        process.terminate()
+    config = tmp_path / "proxies.json"
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        upstream = f"127.0.0.1:{server.getsockname()[1]}"
+        config.write_text((STORED / "proxies.json").read_text().replace("127.0.0.1:9", upstream))
+        command = [*STRAYBIT, "proxy", "--port=0", f"--config={config}"]
+        with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
+            try:
+                host, port = process.stdout.readline().split()[-1].removeprefix("http://").split(":")
+                proxy = ProxyServer(host, int(port)).proxies()["shop:stock"]
+            finally:
+                process.terminate()
     assert {toxic.name: toxic.type for toxic in proxy.toxics} == {"slow": "latency", "flip": "bitflip"}
 
 
-def test_a_baseline_still_protects(tmp_path):
+def test_a_baseline_still_protects(tmp_path, warm_pytest):
     """The shop compares a checksum, as when the baseline was made; without that, the gate fails."""
-    shutil.copytree(STORED / "suite", tmp_path / "suite")
+    shutil.copytree(STORED / "suite", tmp_path, dirs_exist_ok=True)
     shutil.copy(STORED / "0.2/baseline.json", tmp_path)
-    where = (f"--straybit-baseline={tmp_path}/baseline.json", f"--straybit-report={tmp_path}/report")
-    options = (*where, "--straybit-flips=40")
-    done = surface.check_shop(tmp_path / "suite", *options)
-    assert done.returncode == 0, done.stdout
-    shop = tmp_path / "suite/shop.py"
-    shop.write_text(shop.read_text().replace('if zlib.crc32(body) != int(answer.headers["X-CRC32"]):', "if False:"))
-    done = surface.check_shop(tmp_path / "suite", *options)
-    assert done.returncode == 1, done.stdout
+    options = ("--straybit-check", "--straybit-baseline=baseline.json", "--straybit-flips=40")
+    shop = tmp_path / "shop.py"
+    with surface.serve_shop(tmp_path) as variables:
+        assert warm_pytest.run(tmp_path, *options, **variables).ret == 0
+        shop.write_text(shop.read_text().replace('if zlib.crc32(body) != int(answer.headers["X-CRC32"]):', "if False:"))
+        assert warm_pytest.run(tmp_path, *options, **variables).ret == 1
