@@ -6,6 +6,7 @@ Each trial gets new servers, so that no flip is blamed for the damage of another
 from __future__ import annotations
 
 import ctypes
+import os
 import re
 import signal
 import sys
@@ -19,6 +20,7 @@ import msgspec
 from straybit.backends import BackendError
 from straybit.backends.processes.fork_server import ForkServer
 from straybit.backends.processes.host import STALL_S, ProcessHost
+from straybit.backends.signals import STOP_SIGNALS
 from straybit.backends.stalls import HostWatch
 from straybit.check.reading import Sent, TrafficReader
 from straybit.journal.records import Trial as Record
@@ -50,13 +52,18 @@ class Wanted(NamedTuple):
     settings: Mapping[str, str]
 
 
-def enter_lane(is_isolated: bool) -> None:
+def enter_lane(parent: int, is_isolated: bool) -> None:
     """Prepare a new process. It ends with its parent, and the fork server then stops all servers."""
     signal.signal(signal.SIGINT, signal.SIG_IGN)
+    for number in STOP_SIGNALS:
+        if callable(signal.getsignal(number)):  # the parent's handler, after a fork
+            signal.signal(number, signal.SIG_DFL)
     if is_isolated:
         isolate()
     if sys.platform == "linux":
         ctypes.CDLL(None).prctl(1, signal.SIGKILL)  # PR_SET_PDEATHSIG, prctl(2)
+    if os.getppid() != parent:  # the parent died before the line above
+        os._exit(1)
 
 
 @cache

@@ -47,6 +47,11 @@ class PostgresReplication(Replicated):
     rejoining = tuple(f"replica:primary/{kind}" for kind in STARTING)
     start_errors = r"LOG: .* at \w+/\w+|unexpected pageaddr|the database system is"  # its own log has ended
 
+    @classmethod
+    def preload(cls) -> None:
+        """Run initdb."""
+        _initialise(cls.program.path)
+
     def launch(self) -> None:
         """Start all servers from copies of one folder."""
         host, self.clients = self.backend, self.connect(PostgresClient)

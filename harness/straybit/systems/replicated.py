@@ -79,6 +79,10 @@ class Replicated(System, ABC):
     def read(self, server: str) -> Contents:
         """Return what this server itself holds, at one moment."""
 
+    @classmethod
+    def preload(cls) -> None:
+        """Fill caches that `launch` uses, so that the processes of a check can inherit them."""
+
     def problems(self) -> Iterable[str]:
         """Return a line for everything that keeps the servers from working."""
         return ()

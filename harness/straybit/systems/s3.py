@@ -124,10 +124,11 @@ def open_endpoint(
     if words and not is_running and not any("{port}" in word for word in words):
         raise ValueError("give the endpoint as http://HOST:PORT, or -- and a command that starts it on {port}")
     name = words[0] if words else str(RCLONE)
+    running = parse_endpoint(name, permit) if is_running else None
     with ExitStack() as stack:
         fork_server = stack.enter_context(closing(ForkServer(["straybit.backends.processes.programs"])))
         host = stack.enter_context(closing(ProcessHost(fork_server, seed=seed)))
-        address, bucket = parse_endpoint(name, permit) if is_running else ((HOST, host.port()), "")
+        address, bucket = running or ((HOST, host.port()), "")
         direct = stack.enter_context(closing(BucketClient(address, "today-signed")))
         if not is_running:
             words = words or (RCLONE.path, "serve", "s3", "--addr", f"{HOST}:{{port}}", "{folder}")

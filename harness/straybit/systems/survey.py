@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import multiprocessing
 import os
+import sys
+import threading
 from collections.abc import Iterator, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, ProcessPoolExecutor, wait
 from fnmatch import fnmatchcase
@@ -43,7 +45,12 @@ class Survey:
         cores = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
         lanes = lanes or min(MOST_LANES, wanted.system.lanes * cores)
         self._others = {*multiprocessing.active_children()}
-        self._pool = ProcessPoolExecutor(lanes, multiprocessing.get_context("spawn"), enter_lane, (self._is_isolated,))
+        # A forked lane inherits the imports and what `preload` has cached. Forking is safe only without threads.
+        can_fork = sys.platform == "linux" and threading.active_count() == 1
+        if can_fork:
+            wanted.system.preload()
+        context = multiprocessing.get_context("fork" if can_fork else "spawn")
+        self._pool = ProcessPoolExecutor(lanes, context, enter_lane, (os.getpid(), self._is_isolated))
 
     def plan(self, *, bits: int, seed: int, only: Sequence[str] = (), repeat: Flip | None = None) -> list[Flip]:
         """Return a control for each message, and the flips in the fields that match `only`. Raises ValueError."""
