@@ -1,6 +1,7 @@
 """The findings that docs/by-hand.md repeats without straybit."""
 
 import re
+import shutil
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
@@ -15,6 +16,17 @@ ROWS = re.findall(r"^\| .* \| `(bash .*)` \| `(.*)` \|$", (ROOT / "docs/by-hand.
 ISOLATED = "import os, sys, straybit.systems.isolation as it; it.isolate(); os.execvp('unshare', sys.argv[1:])"
 AT_A_TIME = {"postgres.sh": 1, "etcd.sh": 4, "nats.sh": 4, "valkey.sh": 4, "s3.sh": 1}
 """Scripts that mostly wait, for an election or for heartbeats, run side by side."""
+
+
+@pytest.fixture(autouse=True)
+def initdb_once(programs, tmp_path, monkeypatch):
+    """Let later calls of initdb copy the folder of the first call, which takes a fraction of the time."""
+    wrapper, first = tmp_path / "initdb", tmp_path / "first"
+    wrapper.write_text(
+        f'#!/bin/bash\n[ -d {first} ] || {shutil.which("initdb")} "${{@:1:$#-1}}" {first}\ncp -a {first} "${{@: -1}}"\n'
+    )
+    wrapper.chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
 
 
 def run(command):

@@ -5,6 +5,7 @@ import shlex
 import signal
 import socket
 import subprocess
+import sys
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
@@ -12,6 +13,8 @@ import psutil
 import pytest
 
 from straybit.backends.clock import LIVE
+from straybit.check.address import address_in
+from straybit.cli import main
 
 pytestmark = [pytest.mark.fetched, pytest.mark.timeout(400)]
 
@@ -68,6 +71,7 @@ FINDINGS = {
 
 @pytest.mark.parametrize("system", FINDINGS)
 def test_the_findings_are_still_there(system):
+    """These fields have the documented outcomes, and trials without a flip have no effect."""
     version, fields = FINDINGS[system]
     ended = check(system, "--bits=1", *(f"--field={name}" for name in fields))
     result = result_of(ended)
@@ -79,6 +83,7 @@ def test_the_findings_are_still_there(system):
 
 
 def test_a_system_of_ones_own_and_the_command_that_repeats_a_finding():
+    """A user's own system can be checked with a setting, and the command in its report repeats the finding."""
     first = check("valkey_pair:ValkeyPair", "--bits=1", "--field=arg3", "--set", "hz=20")
     (row,) = result_of(first)["tables"][0]["rows"]
     assert "instead of 19.99" in row[4]
@@ -88,6 +93,7 @@ def test_a_system_of_ones_own_and_the_command_that_repeats_a_finding():
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
 def test_nothing_is_left_running(number):
+    """Every process of a check ends if the check is interrupted or killed."""
     with psutil.Popen(["straybit", "check", "valkey_pair:ValkeyPair"], stderr=subprocess.DEVNULL) as process:
         started = []
 
@@ -106,27 +112,64 @@ def test_nothing_is_left_running(number):
     assert LIVE.wait_until(lambda: all(map(ended, started)), 20)
 
 
-def refusal(*words):
-    *progress, line = check(*words, code=2).stderr.splitlines()
-    assert all(one.startswith("starting") for one in progress)
-    return line
+def test_a_server_that_does_not_start_is_reported_in_one_line():
+    """The line quotes the server's own error."""
+    progress, line = check("etcd", "--set", "no-such=1", code=2).stderr.splitlines()
+    assert progress.startswith("starting")
+    assert "ended without a flip: flag provided but not defined: -no-such" in line
+
+
+@pytest.fixture
+def check_here(monkeypatch, capsys):
+    """Run `straybit check` in this process, which has imported everything, and return what it printed."""
+
+    def run(*words, code=1):
+        monkeypatch.setattr(sys, "argv", ["straybit", "check", *words])
+        with pytest.raises(SystemExit) as ended:
+            main()
+        said = capsys.readouterr()
+        assert ended.value.code == code, said.out + said.err
+        return subprocess.CompletedProcess(words, code, *said)
+
+    return run
+
+
+@pytest.fixture
+def refusal(check_here):
+    """Return the only line that a refused check prints on standard error."""
+
+    def run(*words):
+        (line,) = check_here(*words, code=2).stderr.splitlines()
+        return line
+
+    return run
+
+
+@pytest.fixture
+def address():
+    """A reserved address. It refuses connections unless a server binds it with SO_REUSEADDR."""
+    with socket.socket() as reserved:
+        reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        reserved.bind(("127.0.0.1", 0))
+        yield "{}:{}".format(*reserved.getsockname())
 
 
 @pytest.mark.parametrize(
     ("words", "error"),
     [
         ("etdc", "did you mean"),
-        ("etcd --set no-such=1", "ended without a flip: flag provided but not defined: -no-such"),
         ("etcd --flips 3", "--flips is not for etcd"),
-        ("s3 https://127.0.0.1:1", "TLS notices every flip"),
+        ("s3 https://{address}", "TLS notices every flip"),
         ("s3 --repeat 1/none:s3/up/request/0/target/9", "not in the content of an object"),
     ],
 )
-def test_what_cannot_be_checked_is_refused_in_one_line(words, error):
-    assert error in refusal(*words.split())
+def test_what_cannot_be_checked_is_refused_in_one_line(refusal, address, words, error):
+    """An unknown system, a foreign option, TLS and a flip outside of an object are refused with the reason."""
+    assert error in refusal(*words.format(address=address).split())
 
 
 def test_s3_has_a_row_for_each_client():
+    """The table shows which kinds of clients get damage stored or returned by rclone."""
     rows = result_of(check("s3", "--bits=1"))["tables"][0]["rows"]
     cells = {row[0]: row[1:3] for row in rows}
     assert [*cells] == ["default", "signed-only", "crc32", "sha256", "content-md5", "none", "multipart"]
@@ -136,32 +179,31 @@ def test_s3_has_a_row_for_each_client():
 
 
 @contextmanager
-def serve(*words):
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        address = free.getsockname()
-
+def serve(address, *words):
     def answers():
         with socket.socket() as client:
-            return client.connect_ex(address) == 0
+            return client.connect_ex(address_in(address)) == 0
 
-    with subprocess.Popen(["rclone", "serve", *words, "-q", f"--addr=127.0.0.1:{address[1]}", "data"]) as server:
+    with subprocess.Popen(["rclone", "serve", *words, "-q", f"--addr={address}", "data"]) as server:
         try:
             assert LIVE.wait_until(answers, 30)
-            yield f"http://127.0.0.1:{address[1]}"
+            yield
         finally:
             server.kill()
 
 
-def test_a_running_endpoint_is_left_as_it_was(monkeypatch):
+def test_a_running_endpoint_is_left_as_it_was(check_here, refusal, address, monkeypatch):
+    """Neither a check nor a refusal changes the buckets and objects that an endpoint already has."""
     Path("data/mine").mkdir(parents=True)
     Path("data/mine/t001").write_text("19.99")
-    with serve("s3", "--auth-key=key,secret") as url:
-        assert "STORED" in check("s3", url, "--repeat=2/multipart:s3/up/request=PUT+@/0/body/9").stdout
+    url = f"http://{address}"
+    with serve(address, "s3", "--auth-key=key,secret"):
+        assert "STORED" in check_here("s3", url, "--repeat=2/multipart:s3/up/request=PUT+@/0/body/9").stdout
         assert "the bucket mine exists already" in refusal("s3", f"{url}/mine")
         monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "wrong")
         assert "refuses the keys" in refusal("s3", url)
     assert "nothing answers" in refusal("s3", url)
-    with serve("http") as url:
+    with serve(address, "http"):
         assert "does not answer like S3" in refusal("s3", url)
     assert sorted(map(str, Path("data").rglob("*"))) == ["data/mine", "data/mine/t001"]
     assert Path("data/mine/t001").read_text() == "19.99"
