@@ -5,9 +5,14 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
+from contextlib import closing
 
 import pytest
 import servers
+
+from straybit.check.command import Output, UsualOutput, compare
+from straybit.check.fixture import OwnLink
+from straybit.check.links import ProxyLinks, ProxyProcess
 
 pytestmark = [pytest.mark.fetched, pytest.mark.timeout(1800)]
 
@@ -99,31 +104,56 @@ PROJECTS = {
     "cargo test": {"Cargo.toml": '[package]\nname = "shop"\nversion = "1.0.0"\nedition = "2021"\n', "src/lib.rs": RUST},
     "mvn test": {"pom.xml": POM, "src/test/java/ShopTest.java": JAVA},
 }
-QUICK_START = {"MAVEN_OPTS": f"{os.environ.get('MAVEN_OPTS', '')} {SHORT_LIVED}", "NPM_CONFIG_UPDATE_NOTIFIER": "false"}
+QUICK_START = {
+    "MAVEN_OPTS": f"{os.environ.get('MAVEN_OPTS', '')} {SHORT_LIVED}",
+    "NPM_CONFIG_UPDATE_NOTIFIER": "false",
+    "CGO_ENABLED": "0",  # as in the Makefile, so that Go has already compiled its library
+    "GOFLAGS": "-vet=off",
+}
 PACKAGES = {"go": "golang", "node": "nodejs", "mvn": "maven"}
 
 
-@pytest.mark.parametrize("command", PROJECTS)
-def test_a_failed_test_is_named(command, tmp_path):
-    """A failed test is named, and its failed comparison counts as damage that the program let through."""
-    for name, text in PROJECTS[command].items():
+@pytest.fixture
+def shop(command, tmp_path, monkeypatch):
+    """Enter a new project for `command`, and yield the URL of the price that its test expects."""
+    for name, text in {**PROJECTS[command], "www/price": "19.99"}.items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(text)
     program = command.split()[0]
     servers.program(program, PACKAGES.get(program, program))
-    (tmp_path / "www").mkdir()
-    (tmp_path / "www" / "price").write_text("19.99")
+    monkeypatch.chdir(tmp_path)
+    for name, value in QUICK_START.items():
+        monkeypatch.setenv(name, value)
     with servers.http(tmp_path / "www") as (host, port):
-        straybit = [sys.executable, "-c", "from straybit.cli import main; main()", "check"]
-        checked = subprocess.run(
-            [*straybit, "--through=SHOP_URL", "--tests", "--flips=1", "--", *command.split()],
-            cwd=tmp_path,
-            env={**os.environ, **QUICK_START, "SHOP_URL": f"http://{host}:{port}/price"},
-            capture_output=True,
-            text=True,
-            check=False,
-        )
-    said = " ".join(checked.stdout.split())
-    assert f"instead of 19.99, and only {program} noticed: " in said, checked.stderr
+        yield f"http://{host}:{port}/price"
+
+
+def run(words, url):
+    """Run a command that finds `url` in the variable SHOP_URL."""
+    ended = subprocess.run(words, env={**os.environ, "SHOP_URL": url}, capture_output=True, text=True, check=False)
+    return Output(ended.returncode, ended.stdout, tuple(ended.stderr.split("\n")))
+
+
+@pytest.mark.parametrize("command", ["cargo test"])
+def test_a_failed_comparison_counts_as_damage(command, shop):
+    """The report names the failed test, and counts its comparison as damage that the program let through."""
+    straybit = [sys.executable, "-c", "from straybit.cli import main; main()", "check"]
+    checked = run([*straybit, "--through=SHOP_URL", "--tests", "--flips=1", "--", *command.split()], shop)
+    said = " ".join(checked.text.split())
+    assert "instead of 19.99, and only cargo noticed: " in said, checked.errors
     assert "TestPrice failed: " in said
     assert "1 lets damage through" in said
+
+
+@pytest.mark.parametrize("command", [command for command in PROJECTS if command != "cargo test"])
+def test_a_failed_test_is_named(command, shop):
+    """After a flip, each other runner's output names the failed test and shows that it compared a result."""
+    with closing(ProxyProcess()) as proxy:
+        link = OwnLink(ProxyLinks(proxy.address), shop, [], wire=None, seed=1)
+        unharmed = run(command.split(), link.url)
+        assert unharmed.code == 0, unharmed
+        with link.flip("GET /price", field="body", bit=1, reply=True):
+            flipped = run(command.split(), link.url)
+    failure = compare(UsualOutput.of([unharmed]), flipped, is_test=True)
+    assert "TestPrice failed: " in failure.what
+    assert not failure.notices
