@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import os
 import shutil
+import signal
 import subprocess
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -18,6 +19,8 @@ from straybit.check.names import is_open
 
 START_S = 90
 """How long a server may take to start; RabbitMQ needs 10 s on an idle machine."""
+FRUGAL = "+S 1 +sbwt none +sbwtdcpu none +sbwtdio none"
+"""Options for Erlang: one scheduler, and no threads that spin while they wait."""
 
 
 @contextmanager
@@ -33,7 +36,8 @@ def running(command: Sequence[str], port: int, env: Mapping[str, str] | None = N
             time.sleep(0.05)
         yield ("127.0.0.1", port)
     finally:
-        server.terminate()
+        with suppress(ProcessLookupError):
+            os.killpg(server.pid, signal.SIGKILL)  # its data is temporary, and an orderly stop takes seconds
         server.wait()
 
 
@@ -55,7 +59,7 @@ def rabbitmq() -> Iterator[Address]:
             "RABBITMQ_MNESIA_BASE": f"{folder}/data",
             "RABBITMQ_LOG_BASE": f"{folder}/log",
             "RABBITMQ_ENABLED_PLUGINS_FILE": f"{folder}/plugins",
-            "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": "-kernel inet_dist_use_interface {127,0,0,1}",
+            "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": f"-kernel inet_dist_use_interface {{127,0,0,1}} {FRUGAL}",
         }
         with running([program("epmd", "erlang-base")], names, env):
             with running([str(inner if inner.exists() else script)], port, env) as address:

@@ -17,12 +17,14 @@ from tempfile import TemporaryDirectory
 
 import pytest
 
+from straybit.backends.clock import LIVE
+
 Address = tuple[str, int]
 
 
 def program(name: str, package: str) -> str:
-    """The path of a program, also of PostgreSQL's, which Debian keeps off the path."""
-    places = [os.environ["PATH"], *sorted(map(str, Path("/usr/lib/postgresql").glob("*/bin")), reverse=True)]
+    """The path of a program. For PostgreSQL's programs, Debian's path has only slow wrappers, or nothing."""
+    places = [*sorted(map(str, Path("/usr/lib/postgresql").glob("*/bin")), reverse=True), os.environ["PATH"]]
     found = shutil.which(name, path=os.pathsep.join(places))
     if found is None:
         pytest.fail(f"{name} is not installed: make commands installs it, and so does apt-get install {package}")
@@ -126,8 +128,7 @@ def postgres(*, tls: bool = False) -> Iterator[Address]:
                 "/CN=localhost",
             ]
             run([program("openssl", "openssl"), "req", "-new", "-x509", "-nodes", *names], stderr=subprocess.DEVNULL)
-        with socket.create_server(("127.0.0.1", 0)) as free:
-            port = free.getsockname()[1]
+        port = free_port()
         settings = f"listen_addresses=127.0.0.1 fsync=off wal_level=logical ssl={'on' if tls else 'off'}"
         options = f"-p {port} -k {folder}" + "".join(f" -c {setting}" for setting in settings.split())
         run([*control, "-l", f"{folder}/log", "-o", options, "start"])
@@ -138,8 +139,12 @@ def postgres(*, tls: bool = False) -> Iterator[Address]:
 
 
 def free_port() -> int:
-    """A port on which nothing listens."""
-    with socket.create_server(("127.0.0.1", 0)) as free:
+    """A port on which nothing listens, for a server that binds with SO_REUSEADDR.
+
+    It is left in the state TIME_WAIT, so for a minute the kernel offers it to no other socket.
+    """
+    with socket.create_server(("127.0.0.1", 0)) as free, socket.create_connection(free.getsockname()):
+        free.accept()[0].close()  # the side that closes first gets TIME_WAIT
         port: int = free.getsockname()[1]
         return port
 
@@ -151,8 +156,8 @@ def mariadb() -> Iterator[Address]:
     with TemporaryDirectory(prefix="straybit-") as folder:
         if user is not None:
             shutil.chown(folder, user)
-        data = f"--datadir={folder}/data"
-        install = [program("mariadb-install-db", "mariadb-server"), "--no-defaults", data, "--skip-test-db"]
+        data = [f"--datadir={folder}/data", "--innodb-log-file-size=4M", "--innodb-buffer-pool-size=16M"]
+        install = [program("mariadb-install-db", "mariadb-server"), "--no-defaults", *data, "--skip-test-db"]
         run = partial(subprocess.run, check=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         run([*install, "--auth-root-authentication-method=normal"], user=user)
         port = free_port()
@@ -163,18 +168,19 @@ def mariadb() -> Iterator[Address]:
             f"--pid-file={folder}/pid",
         ]
         server = subprocess.Popen(
-            [program("mariadbd", "mariadb-server"), "--no-defaults", data, *options],
+            [program("mariadbd", "mariadb-server"), "--no-defaults", *data, *options],
             user=user,
             stdout=subprocess.DEVNULL,
             stderr=subprocess.DEVNULL,
         )
         try:
             client = [program("mariadb", "mariadb-client"), "-h127.0.0.1", f"-P{port}", "-uroot"]
-            while subprocess.run([*client, "-e", "CREATE DATABASE shop"], capture_output=True, check=False).returncode:
-                assert server.poll() is None
+            create = partial(subprocess.run, [*client, "-e", "CREATE DATABASE shop"], capture_output=True)
+            assert LIVE.wait_until(lambda: server.poll() is not None or create().returncode == 0, 60)
+            assert server.poll() is None
             yield ("127.0.0.1", port)
         finally:
-            server.terminate()
+            server.kill()
             server.wait()
 
 

@@ -45,6 +45,11 @@ class Once(CheckSession):
     def _happens_again(self, *_: object) -> bool:
         return True
 
+    def _heal(self, subject: str) -> None:
+        """Run the command again after a flip only if it writes to the server; a download starts in an empty folder."""
+        if self.runner.stored_in is not None:
+            super()._heal(subject)
+
 
 Measure = Callable[..., Counter[Ending]]
 
@@ -54,7 +59,9 @@ def measure(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Iterator[Meas
     """Flips bits of the data that a command passes on, and counts how it ended. One wrong result is enough."""
     with closing(ProxyProcess()) as proxy:
 
-        def _measure(server: servers.Address, *command: str, state: str | None = None) -> Counter[Ending]:
+        def _measure(
+            server: servers.Address, *command: str, state: str | None = None, is_encrypted: bool = False
+        ) -> Counter[Ending]:
             links = ProxyLinks(proxy.address, brief=True)
             folder = tmp_path / "out"
             runner = CommandRunner(
@@ -63,13 +70,14 @@ def measure(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Iterator[Meas
                 folder=folder,
                 stored_in=state,
                 patience_s=0,
+                grace_s=0.5,
             )
             session = Once(links, runner, seed=1)
             name = Path(command[0]).name
             session.record([name])
             assert not session.skipped
             recording = session.recordings[name]
-            if not any(target.values for target in recording.targets):
+            if is_encrypted:  # random bytes may seem to have values, such as a digit that two runs share
                 recording = as_a_whole(recording)
             found = passed_on(recording, (runner.printed, session.states[name]))
             session.recordings[name] = found if any(target.values for target in found.targets) else recording
@@ -79,6 +87,8 @@ def measure(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Iterator[Meas
                     break
                 session.repetitions.append(session.repeat(shot))
                 counts[session.repetitions[-1].ending] += 1
+            if not wrong(counts):  # a command that always fails would seem to notice every flip
+                assert not session._find_trouble(name)
             with capsys.disabled():
                 print(f"\n{' '.join(command)[:60]}: {', '.join(f'{count} {end}' for end, count in counts.items())}")
                 print(*(f"  {sentence(one)}" for one in worst(session.repetitions)), sep="\n")
@@ -213,10 +223,12 @@ def test_scp_copies_what_is_there(measure, tmp_path):
     """scp never delivers a wrong file, because SSH has a MAC."""
     (tmp_path / "song.txt").write_text(TEXT)
     options = ("StrictHostKeyChecking=no", "UserKnownHostsFile=/dev/null", "LogLevel=ERROR")
+    options += ("KexAlgorithms=curve25519-sha256",)  # the default takes longer than all the rest
     scp = [servers.program("scp", "openssh-client"), "-q", "-F", "none", "-i", str(tmp_path / "key")]
     scp += [word for option in options for word in ("-o", option)]
     user = pwd.getpwuid(os.getuid()).pw_name
     with servers.ssh(tmp_path) as server:
-        counts = measure(server, *scp, "-P", "{port}", f"{user}@{{host}}:{tmp_path}/song.txt", "{dir}/")
-        assert counts[Ending.NOTICED] > 0
+        source = f"{user}@{{host}}:{tmp_path}/song.txt"
+        counts = measure(server, *scp, "-P", "{port}", source, "{dir}/", is_encrypted=True)
+        assert counts[Ending.NOTICED] > 0, counts
         assert wrong(counts) == 0

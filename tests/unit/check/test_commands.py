@@ -57,7 +57,7 @@ def start(tmp_path: Path) -> Iterator[Callable[..., Answers]]:
             folder = tmp_path / "out"
             filled = servers.named(command, links.through(*server), folder)
             patience_s = PATIENCE_S if control else 0  # after a flip, rsync may hang for ever
-            runner = CommandRunner(filled, folder=folder, patience_s=patience_s)
+            runner = CommandRunner(filled, folder=folder, patience_s=patience_s, grace_s=0.5)
             session = Answers(links, runner, seed=1, control=control)
             session.record([Path(command[0]).name])
             assert not session.skipped
