@@ -1,6 +1,7 @@
 """Reports in a real browser: legible on a phone, accessible, and inert whatever a journal says (`make browser`)."""
 
 import shutil
+from functools import cache
 
 import msgspec
 import pytest
@@ -34,7 +35,7 @@ def browser():
     path = shutil.which("chromium") or shutil.which("google-chrome")
     assert path, "there is no Chromium: install Debian's package chromium"
     with sync_playwright() as playwright:
-        found = playwright.chromium.launch(executable_path=path)
+        found = playwright.chromium.launch(executable_path=path, args=["--disable-gpu"])
         yield found
         found.close()
 
@@ -94,25 +95,28 @@ def checked():
     )
 
 
-@pytest.fixture
+@pytest.fixture(scope="module")
 def show(browser, reports):
     """Open the report of a run. `errors` collects what must not happen: dialogs, script errors and requests."""
-    contexts = []
 
-    def show(name="report.html", size=PHONE, **options):
-        contexts.append(browser.new_context(viewport={"width": size[0], "height": size[1]}, **options))
-        page = contexts[-1].new_page()
-        page.errors = []
-        page.on("dialog", lambda dialog: page.errors.append(dialog.message))
+    @cache  # a new tab costs more than most tests
+    def tab(scripts):
+        page = browser.new_page(java_script_enabled=scripts)
+        page.on("dialog", lambda dialog: (page.errors.append(dialog.message), dialog.dismiss()))
         page.on("pageerror", lambda error: page.errors.append(str(error)))
         page.on("request", lambda request: page.errors.append(request.url))
-        page.goto((reports / name).as_uri())
-        page.errors.pop(0)  # the page itself
         return page
 
-    yield show
-    for context in contexts:
-        context.close()
+    def show(name="report.html", size=PHONE, *, scripts=True):
+        page = tab(scripts)
+        page.errors = []
+        page.set_viewport_size({"width": size[0], "height": size[1]})
+        page.emulate_media(media="screen", color_scheme="light")
+        page.goto((reports / name).as_uri())
+        page.errors.remove(page.url)
+        return page
+
+    return show
 
 
 @pytest.mark.parametrize(
@@ -129,7 +133,7 @@ def test_a_report_is_accessible_and_fits(show, name, wide, phone):
     from axe_playwright_python.base import AXE_SCRIPT
     from axe_playwright_python.sync_playwright import Axe
 
-    page = show(name, WIDE, color_scheme=wide)
+    page = show(name, WIDE)
     page.evaluate("document.querySelectorAll('details').forEach(each => each.open = true)")
     page.evaluate(AXE_SCRIPT)
     for (width, height), scheme in ((WIDE, wide), (PHONE, phone)):
@@ -143,7 +147,7 @@ def test_a_report_is_accessible_and_fits(show, name, wide, phone):
 @pytest.mark.parametrize("size", [WIDE, PHONE])
 def test_the_first_screen_says_what_happened(show, size):
     """The sentence comes first, the picture is visible without scrolling, and its labels are legible."""
-    page = show("july-2008-none/report.html", size, java_script_enabled=False)
+    page = show("july-2008-none/report.html", size, scripts=False)
     assert page.locator("h1").inner_text().startswith("Six flipped bits took the cluster down in both regions.")
     picture = page.locator("svg.picture").bounding_box()
     assert picture["y"] + picture["height"] <= size[1]
@@ -152,7 +156,7 @@ def test_the_first_screen_says_what_happened(show, size):
 
 def test_everything_can_be_read_without_scripts_or_mouse(show):
     """Folded sections can be reached and opened with the keyboard."""
-    page = show("june-2008-2008/report.html", java_script_enabled=False)
+    page = show("june-2008-2008/report.html", scripts=False)
     folded = page.locator("details.rest li").first
     assert not folded.is_visible()
     for _ in range(20):
@@ -175,7 +179,7 @@ def test_paper_has_what_is_folded(show):
 @pytest.mark.parametrize("scripts", [True, False])
 def test_hostile_data_stays_inert(show, name, scripts):
     """Tags, quotes, templates, control and bidi characters and binary data are displayed, not interpreted."""
-    page = show(name, java_script_enabled=scripts)
+    page = show(name, scripts=scripts)
     assert page.errors == []
     assert page.evaluate("window.pwned") is None
     assert page.locator("script, img").count() == 0
