@@ -14,7 +14,7 @@ import msgspec
 import pytest
 import servers
 
-from straybit.check.command import PATIENCE_S, CommandRunner
+from straybit.check.command import GRACE_S, PATIENCE_S, CommandRunner
 from straybit.check.judge import Ending
 from straybit.check.links import ProxyLinks, ProxyProcess
 from straybit.check.notes import notes
@@ -57,7 +57,9 @@ def start(tmp_path: Path) -> Iterator[Callable[..., Answers]]:
             folder = tmp_path / "out"
             filled = servers.named(command, links.through(*server), folder)
             patience_s = PATIENCE_S if control else 0  # after a flip, rsync may hang for ever
-            runner = CommandRunner(filled, folder=folder, patience_s=patience_s, grace_s=0.5)
+            runner = CommandRunner(
+                filled, folder=folder, patience_s=patience_s, grace_s=0.5 if STOPS_EARLY else GRACE_S
+            )
             session = Answers(links, runner, seed=1, control=control)
             session.record([Path(command[0]).name])
             assert not session.skipped
