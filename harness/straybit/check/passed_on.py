@@ -19,6 +19,9 @@ from straybit_faults.wire import Direction
 SHORTEST = 2
 """Minimum size of a value, in bytes; a shorter one may appear in a result by chance."""
 
+BY_CHANCE = 3
+"""Length up to which a number or word may occur by chance in the encrypted messages of two runs."""
+
 LARGEST = 4_194_304
 """Number of bytes of a result that are searched."""
 
@@ -62,8 +65,10 @@ def _select_largest(targets: Sequence[Candidate]) -> list[Candidate]:
 def as_a_whole(recording: Recording) -> Recording:
     """Return the recording with each message as one value, for unknown protocols that encrypt everything, such as SSH.
 
-    Logins are left out.
+    Logins are left out. A recording that has values is returned unchanged.
     """
+    if _has_values(recording):
+        return recording
     talks = Conversations(recording.exchanges)
     targets = (
         msgspec.structs.replace(target, values=tuple(whole(target.sent, one, ENCRYPTED) for one in target.sent.fields))
@@ -71,6 +76,16 @@ def as_a_whole(recording: Recording) -> Recording:
         if target.sent.wire == UNKNOWN and not talks.is_login(target.sent)
     )
     return msgspec.structs.replace(recording, targets=tuple(targets))
+
+
+def _has_values(recording: Recording) -> bool:
+    """Return whether there is a value, other than a few characters that random bytes may have in each run."""
+    earlier = {sent.data for sent in recording.exchanges[0].messages}
+    return any(
+        target.sent.wire != UNKNOWN or value.length > BY_CHANCE or target.sent.data in earlier
+        for target in recording.targets
+        for value in target.values
+    )
 
 
 def _keep_values_in(targets: Sequence[Candidate], content: bytes) -> list[Candidate]:

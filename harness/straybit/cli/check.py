@@ -241,8 +241,7 @@ def _flip(session: CheckSession, runner: CommandRunner, flips: int, time_s: floa
     """Flip bits of the data that the command passes on, and then at most as many other bits."""
     began = time.monotonic()
     ((name, recording),) = session.recordings.items()
-    if not any(target.values for target in recording.targets):
-        recording = as_a_whole(recording)
+    recording = as_a_whole(recording)
     session.recordings[name] = passed_on(recording, (runner.printed, session.states[name]))
     session.run(flips, time_s)
     tried = len(session.repetitions)

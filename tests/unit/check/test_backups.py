@@ -59,9 +59,7 @@ def measure(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Iterator[Meas
     """Flips bits of the data that a command passes on, and counts how it ended. One wrong result is enough."""
     with closing(ProxyProcess()) as proxy:
 
-        def _measure(
-            server: servers.Address, *command: str, state: str | None = None, is_encrypted: bool = False
-        ) -> Counter[Ending]:
+        def _measure(server: servers.Address, *command: str, state: str | None = None) -> Counter[Ending]:
             links = ProxyLinks(proxy.address, brief=True)
             folder = tmp_path / "out"
             runner = CommandRunner(
@@ -76,9 +74,7 @@ def measure(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Iterator[Meas
             name = Path(command[0]).name
             session.record([name])
             assert not session.skipped
-            recording = session.recordings[name]
-            if is_encrypted:  # random bytes may seem to have values, such as a digit that two runs share
-                recording = as_a_whole(recording)
+            recording = as_a_whole(session.recordings[name])
             found = passed_on(recording, (runner.printed, session.states[name]))
             session.recordings[name] = found if any(target.values for target in found.targets) else recording
             counts = Counter[Ending]()
@@ -228,7 +224,6 @@ def test_scp_copies_what_is_there(measure, tmp_path):
     scp += [word for option in options for word in ("-o", option)]
     user = pwd.getpwuid(os.getuid()).pw_name
     with servers.ssh(tmp_path) as server:
-        source = f"{user}@{{host}}:{tmp_path}/song.txt"
-        counts = measure(server, *scp, "-P", "{port}", source, "{dir}/", is_encrypted=True)
+        counts = measure(server, *scp, "-P", "{port}", f"{user}@{{host}}:{tmp_path}/song.txt", "{dir}/")
         assert counts[Ending.NOTICED] > 0, counts
         assert wrong(counts) == 0

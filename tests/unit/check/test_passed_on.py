@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import msgspec
+import pytest
 from check_samples import exchange, reply, sent
 
 from straybit.check.passed_on import MOST, as_a_whole, passed_on
@@ -69,3 +70,25 @@ def test_only_what_follows_the_login_of_an_unknown_protocol_is_flipped_as_a_whol
 
     targets = as_a_whole(record("it", [run(11), run(12), run(13)])).targets
     assert [(target.sent.wire, target.sent.data) for target in targets if target.values] == [("turns", b"13")]
+
+
+@pytest.mark.parametrize(
+    ("answer", "flipped"),
+    [
+        (lambda noise: noise + b"(7)" + noise, "whole"),
+        (lambda noise: noise + b"(1999)" + noise, b"1999"),
+        (lambda _: b"\xff(7)\xff", b"7"),
+    ],
+    ids=["a digit in noise", "a number in noise", "a digit in a constant message"],
+)
+def test_a_digit_that_encrypted_messages_share_by_chance_is_no_value(answer, flipped):
+    """Messages that differ in each run are flipped as a whole, unless they share more than chance explains."""
+
+    def run(number):
+        noise = bytes([0x80 + number] * 8)
+        asked, said = sent("data", noise, wire="turns"), reply("data", answer(noise), wire="turns")
+        return exchange(asked, msgspec.structs.replace(said, turn=1)), 0.1
+
+    (target,) = (one for one in as_a_whole(record("it", [run(1), run(2), run(3)])).targets if one.values)
+    (value,) = target.values
+    assert target.sent.data[value.at : value.at + value.length] == (target.sent.data if flipped == "whole" else flipped)
