@@ -17,6 +17,7 @@ SPREAD := -n 3 --dist worksteal
 # A cluster at work needs most of a core. Three of them starve each other, and their trials have no verdict.
 SPREAD_CLUSTERS := -n 2 --dist worksteal
 HERE := not docker and not fetched
+ALONE = $(shell grep -rl --include='*.py' mark.alone tests)
 LATER := $(addprefix --ignore=tests/,docker docs plugin quality released systems)
 
 SEEDS ?= 20
@@ -69,7 +70,7 @@ check: $(VENV)/.dev ## run ruff, mypy and the test of the import rules
 
 test-slow: $(VENV)/.dev ## run the other tests: whole incidents, commands, pytest with the plugin, every example in the documentation
 	$(PYTEST) $(SPREAD_CLUSTERS) -m 'slow and not proof and not alone and $(HERE)' $(PYTEST_ARGS)
-	$(PYTEST) -m 'slow and not proof and alone and $(HERE)' $(PYTEST_ARGS)
+	$(PYTEST) $(ALONE) -m 'slow and not proof and alone and $(HERE)' $(PYTEST_ARGS)
 
 test-docker: image $(VENV)/.dev ## run the tests in containers; needs a Docker engine
 	STRAYBIT_REQUIRE_DOCKER=1 $(PYTEST) -m docker $(PYTEST_ARGS)
@@ -91,7 +92,7 @@ unit: $(VENV)/.ready ## run the quick tests in UNIT
 
 test-proofs: $(VENV)/.dev ## run the long tests: every defence off and on, killed and slow nodes, random operations
 	$(PYTEST) $(SPREAD_CLUSTERS) -m 'proof and not alone and $(HERE)' $(PYTEST_ARGS)
-	$(PYTEST) -m 'proof and alone and $(HERE)' $(PYTEST_ARGS)
+	$(PYTEST) $(ALONE) -m 'proof and alone and $(HERE)' $(PYTEST_ARGS)
 
 mutants: $(VENV)/.dev ## plant MUTANTS small defects in the code that decides verdicts, and check that tests fail; SEED chooses them (default: the date)
 	$(BIN)/python benchmarks/mutants.py --seed $(SEED) --count $(MUTANTS)
@@ -107,7 +108,7 @@ conformance: $(VENV)/.dev $(TOXIPROXY) ## compare the proxy with the real Toxipr
 	STRAYBIT_CLIENTS=$(CACHE)/clients STRAYBIT_TOXIPROXY=$(TOXIPROXY) $(PYTEST) tests/unit/faults/test_clients.py tests/unit/faults/test_conformance.py tests/unit/faults/test_toxics.py $(PYTEST_ARGS)
 
 commands: $(VENV)/.dev $(S3_READY) $(MONGOD) ## run commands, and clients of databases and brokers, with flipped bits; needs the programs in .ci/run
-	STRAYBIT_AWS=$(S3_CLIENTS)/bin/aws STRAYBIT_MONGOD=$(MONGOD) $(PYTEST) $(SPREAD_CLUSTERS) tests/unit/check tests/unit/state -m fetched $(PYTEST_ARGS)
+	STRAYBIT_AWS=$(S3_CLIENTS)/bin/aws STRAYBIT_MONGOD=$(MONGOD) $(PYTEST) $(SPREAD_CLUSTERS) tests/unit/check tests/unit/state tests/docs -m fetched $(PYTEST_ARGS)
 
 systems: $(VENV)/.dev ## repeat the main findings in etcd, NATS, PostgreSQL, Valkey and S3, with straybit and by hand; needs the programs in .ci/run
 	$(PYTEST) $(SPREAD) tests/systems $(PYTEST_ARGS)

@@ -28,8 +28,8 @@ settings.load_profile(os.environ.get("STRAYBIT_PROPERTIES", "straybit"))
 # A process holds thousands of tests and all that they import, and each full collection would look at all of it.
 gc.set_threshold(20_000, 10, 10)
 
-LEAN = "-p no:hypothesispytest -p no:valkey"
-"""Options for the pytest runs that tests start: importing these two plugins would take most of their time."""
+LEAN = "-p no:hypothesispytest -p no:valkey -p no:anyio"
+"""Options for the pytest runs that tests start: importing these plugins would take most of their time."""
 
 _BUSY = re.compile(r"INVALID: (the machine stalled|other programs took \d+%|the processors were fully busy)")
 """What a trial without a verdict says if the machine was too busy."""
