@@ -12,7 +12,6 @@ import msgspec
 
 from straybit_nodes.config import NodeConfig
 from straybit_nodes.contained import DATA, layout_from, node_config
-from straybit_nodes.serve import run_node
 
 USAGE = """usage: python -m straybit_nodes CONFIG.json   the node that a file describes
        python -m straybit_nodes SERVICE       a service of the cluster in containers, as the environment describes it
@@ -30,6 +29,8 @@ def main(arguments: list[str]) -> int:
         if what == "links":
             sys.stdout.write(msgspec.json.encode(layout_from(os.environ).behind()).decode())
         else:
+            from straybit_nodes.serve import run_node  # noqa: PLC0415 - slow, and the proxy waits for `links`
+
             run_node(_config(what))
     except (OSError, ValueError) as error:  # includes the errors of msgspec
         sys.stderr.write(f"straybit_nodes: cannot start from {what}: {error}\n")
