@@ -202,6 +202,25 @@ def test_an_exit_arrives_as_an_event_and_so_does_the_loss_of_the_engine(engine, 
     assert [(exit.service, exit.status) for exit in exits] == [(NAME, 3), ("docker", -1)]
 
 
+def test_all_nodes_stop_their_traffic_before_a_container_is_stopped(engine, containers):
+    """A node that does not answer is stopped all the same, and one that does not run is not asked."""
+    calls = []
+
+    def stop():
+        calls.append("stop")
+        raise ControlError("no answer")
+
+    def kill(_, signal_name):
+        calls.append(signal_name)
+        containers.died(NAME, 0, float("inf"))
+        engine.api.streams[-1].write(over=True)
+
+    engine.api.kill = kill
+    containers.controls = dict.fromkeys((NAME, "gone"), SimpleNamespace(stop=stop))
+    containers.end()
+    assert calls == ["stop", "SIGTERM"]
+
+
 def test_a_refused_pause_changes_nothing(engine, containers):
     """A container still counts as running if the engine refuses to pause it."""
     engine.api.refuses = "pause"

@@ -5,7 +5,7 @@ from __future__ import annotations
 import secrets
 import time
 from collections.abc import Callable, Mapping
-from contextlib import closing
+from contextlib import closing, suppress
 from pathlib import Path
 from shutil import rmtree
 
@@ -18,7 +18,7 @@ from straybit.backends.containers.owner import RUN, this_owner
 from straybit.backends.containers.subnets import free_nets
 from straybit.backends.threads import Workers
 from straybit.target import Exit
-from straybit.targets.reference.control import Control
+from straybit.targets.reference.control import Control, ControlError
 from straybit.targets.reference.readiness import resume_restarted
 from straybit_nodes.contained import BACK, CONTROL, FRONT
 
@@ -92,8 +92,9 @@ class ClusterContainers(Containers):
         resume_restarted(control, self, budget_s=RESTART_S)
 
     def end(self) -> None:
-        """See Services.end. Stops `ENDING` containers at a time, and gives their logs time to arrive."""
+        """See Services.end. Stops all traffic, then `ENDING` containers at a time, and waits for their logs."""
         self.closing()
+        self._stop_traffic()
         names = [name for name in self._containers if self.ended(name) is None]
         errors: list[str] = []
 
@@ -113,6 +114,17 @@ class ClusterContainers(Containers):
             follower.close(max(0.0, until - time.monotonic()))
         if errors:
             raise BackendError("; ".join(errors[:3]))
+
+    def _stop_traffic(self) -> None:
+        """Tell all nodes to stop at once. Otherwise, the last ones keep the machine busy with calls to the first."""
+
+        def stop(control: Control) -> None:
+            with suppress(ControlError):  # its container is stopped anyway
+                control.stop()
+
+        running = [control for name, control in self.controls.items() if self.running(name)]
+        with closing(Workers(len(running) or 1, "straybit-containers")) as workers:
+            workers.each(stop, running)
 
     def clean(self, keep: bool) -> None:
         """See Services.clean. The data is always removed, because nobody can use the volume afterwards."""
