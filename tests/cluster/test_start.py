@@ -12,6 +12,8 @@ from straybit.targets.reference.control import Control
 from straybit.targets.reference.on_processes import ProcessBackend
 from straybit_nodes.topology import Topology
 
+pytestmark = pytest.mark.long_in_containers
+
 GOSSIP = Topology.gossip_only(3)
 ONLY_PROCESSES = pytest.mark.parametrize("backend", ["process"], indirect=True, scope="session")
 """For what containers have otherwise, or not at all; tests/docker has what holds for them."""
@@ -33,7 +35,6 @@ def test_every_link_has_a_proxy(cluster):
     assert set(cluster.proxy.proxies()) == {link.name for link in cluster.topology.links()}
 
 
-@pytest.mark.long_in_containers
 def test_stepped_cluster_agrees_without_timers(backend):
     """A cluster whose timers are off still knows all members, and is silent from then on."""
     with backend.start(GOSSIP, ticks=False) as cluster:
@@ -45,7 +46,6 @@ def test_stepped_cluster_agrees_without_timers(backend):
 
 
 @pytest.mark.slow
-@pytest.mark.long_in_containers
 def test_two_clusters_live_side_by_side(backend):
     """Clusters of one backend share nothing: closing one leaves the other clean."""
     with backend.start(GOSSIP) as first:
@@ -54,7 +54,6 @@ def test_two_clusters_live_side_by_side(backend):
         assert first.prove_clean()
 
 
-@pytest.mark.long_in_containers
 def test_temporary_folder_is_removed(backend):
     """Without a folder of the user's everything is temporary, and gone when the cluster is closed."""
     cluster = backend.start(GOSSIP)

@@ -9,6 +9,8 @@ import pytest
 
 from straybit.targets.reference.compose_file import compose_yaml
 from straybit.workload.s3_clients import MODES, S3
+from straybit_faults.client import ProxyServer
+from straybit_nodes.contained import API, BACK, FRONT
 from straybit_nodes.topology import Topology
 
 pytestmark = [pytest.mark.docker, pytest.mark.alone]
@@ -91,6 +93,13 @@ def test_aws_s3_can_use_it(by_hand, tmp_path):
     assert "folder/large" in aws("ls", "--recursive", "s3://bucket")
     aws("cp", "--recursive", "s3://bucket/folder", tmp_path / "back")
     assert (tmp_path / "back" / "large").read_bytes() == (tmp_path / "there" / "large").read_bytes()
+
+
+def test_every_link_is_on_both_proxies(by_hand):
+    """Toxiproxy and straybit's proxy each have one proxy for each link of the topology, and no other."""
+    for service in (FRONT, BACK):
+        host, _, port = published(by_hand, service, API).partition(":")
+        assert set(ProxyServer(host, int(port)).proxies()) == {link.name for link in Topology().links()}
 
 
 def test_every_container_is_bound_and_fenced(by_hand, engine):

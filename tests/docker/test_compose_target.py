@@ -29,14 +29,21 @@ def shown(shop):
     return subprocess.run(words, cwd=shop, capture_output=True, text=True, check=True).stdout
 
 
-def test_the_trials_of_the_example_pass_three_times_in_a_row(shop, things, tmp_path):
-    """The example's trials pass three times on the running application, and leave it unchanged."""
+@pytest.mark.parametrize(
+    ("tests", "count"),
+    [
+        pytest.param(["test_shop.py"], 5, id="once"),
+        pytest.param(["test_shop.py"] * 3, 15, id="three times in a row", marks=pytest.mark.proof),
+    ],
+)
+def test_the_trials_of_the_example_pass(shop, things, tmp_path, tests, count):
+    """The example's trials pass on the running application, and leave it unchanged."""
     before = shown(shop)
-    words = [sys.executable, "-m", "pytest", "--keep-duplicates", *["test_shop.py"] * 3, "--durations=0"]
+    words = [sys.executable, "-m", "pytest", "--keep-duplicates", *tests, "--durations=0"]
     words += ["--reruns=2", "--only-rerun=InvalidTrial", f"--straybit-report={tmp_path}"]
     done = subprocess.run(words, cwd=shop, capture_output=True, text=True, check=False)
     print(done.stdout, done.stderr)
-    assert (done.returncode, "15 passed" in done.stdout) == (0, True)
+    assert (done.returncode, f" {count} passed" in done.stdout) == (0, True)
     assert (shown(shop), things("straybit-straybit-shop")) == (before, [])
 
 

@@ -29,6 +29,14 @@ def gossip(kept):
     return kept
 
 
+@pytest.fixture
+def victim(gossip, engine, until):
+    """The id of the container of gossip-3, which is started again after the test."""
+    yield container(engine, gossip, "gossip-3")
+    gossip.restart("gossip-3")
+    until(gossip.prove_clean)
+
+
 def container(engine, cluster, name):
     """The id of a service's container; the run is known by its folder's compose project."""
     found = [
@@ -36,6 +44,12 @@ def container(engine, cluster, name):
     ]
     assert len(found) == 1
     return found[0]
+
+
+def test_every_node_has_its_log_and_an_empty_error_file(gossip):
+    """The output of each container is in the log folder, and none of it counts as an error."""
+    assert {path.name for path in gossip.logs.glob("*.ndjson")} == {f"gossip-{n}.ndjson" for n in (1, 2, 3)}
+    assert {path.read_text() for path in gossip.logs.glob("*.err")} == {""}
 
 
 def test_toxics_of_the_network_are_on_real_toxiproxy(gossip):
@@ -76,33 +90,32 @@ def test_what_goes_down_is_delivered_only_when_it_was_felt(gossip):
     assert lost.finish().outcome is Outcome.INVALID
 
 
-def test_killed_for_memory_is_invalid_and_never_a_hang(backend, engine):
-    """A container that the kernel kills for memory counts as the host's fault, and makes the trial INVALID."""
-    with backend.start(Topology.gossip_only(3), defences=parse_defences("2008")) as cluster:
-        trial = cluster.trial(FLIP)
-        trial.begin()
-        # files in memory are counted as the container's, and the kernel ends its largest process: the node
-        made = engine.api.exec_create(container(engine, cluster, "gossip-2"), ["sh", "-c", "cat /dev/zero >/tmp/all"])
-        engine.api.exec_start(made["Id"], detach=True)
-        seen = cluster.observers.wait_for(lambda o: o.kind == "exit", 20)
-        assert seen is not None
-        assert (seen.source, seen.fields.get("host")) == ("gossip-2", "killed for memory")
-        trial.settle()
-        trial.revert()
-        assert trial.finish().outcome is Outcome.INVALID
-
-
-def test_a_container_that_somebody_else_kills_proves_nothing(backend, engine):
+def test_a_container_that_somebody_else_kills_proves_nothing(gossip, victim, engine):
     """A container killed from outside is reported at once with its signal, and makes the trial INVALID."""
-    with backend.start(Topology.gossip_only(3), defences=parse_defences("2008")) as cluster:
-        trial = cluster.trial(FLIP)
-        trial.begin()
-        engine.api.kill(container(engine, cluster, "gossip-3"), "SIGKILL")
-        assert cluster.observers.wait_for(lambda o: (o.source, o.kind) == ("gossip-3", "exit"), 5)
-        trial.settle()
-        trial.revert()
-        assert trial.finish().outcome is Outcome.INVALID
-        assert [(e.service, e.status) for e in cluster.exits()] == [("gossip-3", -9)]
+    known, mark = len(gossip.exits()), gossip.observers.mark()
+    trial = gossip.trial(FLIP)
+    trial.begin()
+    engine.api.kill(victim, "SIGKILL")
+    assert gossip.observers.wait_for(lambda o: (o.source, o.kind) == ("gossip-3", "exit"), 5, since=mark)
+    trial.settle()
+    trial.revert()
+    assert trial.finish().outcome is Outcome.INVALID
+    assert [(e.service, e.status) for e in gossip.exits()[known:]] == [("gossip-3", -9)]
+
+
+def test_killed_for_memory_is_invalid_and_never_a_hang(gossip, victim, engine):
+    """A container that the kernel kills for memory counts as the host's fault, and makes the trial INVALID."""
+    mark, trial = gossip.observers.mark(), gossip.trial(FLIP)
+    trial.begin()
+    # files in memory are counted as the container's, and the kernel ends its largest process: the node
+    made = engine.api.exec_create(victim, ["sh", "-c", "cat /dev/zero >/tmp/all"])
+    engine.api.exec_start(made["Id"], detach=True)
+    seen = gossip.observers.wait_for(lambda o: o.kind == "exit", 20, since=mark)
+    assert seen is not None
+    assert (seen.source, seen.fields.get("host")) == ("gossip-3", "killed for memory")
+    trial.settle()
+    trial.revert()
+    assert trial.finish().outcome is Outcome.INVALID
 
 
 def test_logs_come_whole_over_restarts(gossip, until):

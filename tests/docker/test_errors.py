@@ -13,6 +13,7 @@ import pytest
 from straybit import BitFlip
 from straybit.backends import BackendError
 from straybit.outcome import Outcome
+from straybit.targets.reference import containers
 from straybit.targets.reference.on_containers import DockerBackend
 from straybit_nodes.topology import Topology
 
@@ -153,26 +154,12 @@ def test_an_engine_that_dies_makes_the_trial_invalid(tmp_path, monkeypatch, engi
     assert things(cluster.run) == []
 
 
-def test_a_subnet_that_is_taken_is_skipped(engine, backend, monkeypatch):
-    """If another network already has a subnet, the next one is tried."""
-    from straybit.targets.reference import containers as module
-
-    pool = {"Config": [{"Subnet": "10.206.0.0/24"}]}
-    taken = engine.api.create_network(f"users-{secrets.token_hex(4)}", ipam=pool)
-    try:
-        monkeypatch.setattr(module, "free_nets", lambda _: ["10.206.0", "10.206.1"])
-        with backend.start(GOSSIP) as cluster:
-            assert cluster.prove_clean()
-    finally:
-        engine.api.remove_network(taken["Id"])
-
-
-def test_what_a_user_runs_beside_is_not_touched(backend, engine, straybit):
-    """A running container of the user's own compose project, its network and volume outlive a cluster and a sweep."""
+def test_what_a_user_runs_beside_is_not_touched(backend, engine, straybit, monkeypatch):
+    """A user's container, network and volume outlive a sweep, and a cluster that skips the subnet of that network."""
     name = f"users-{secrets.token_hex(4)}"
     labels = {"com.docker.compose.project": name, "com.docker.compose.service": "gossip-1"}
     api = engine.api
-    network = api.create_network(name, labels=labels)
+    network = api.create_network(name, labels=labels, ipam={"Config": [{"Subnet": "10.206.0.0/24"}]})
     volume = api.create_volume(name, labels=labels)
     host = api.create_host_config(binds=[f"{name}:/mine"], network_mode=name)
     image = f"straybit:{version('straybit')}"
@@ -181,8 +168,9 @@ def test_what_a_user_runs_beside_is_not_touched(backend, engine, straybit):
     )
     try:
         api.start(mine["Id"])
-        with backend.start(GOSSIP):
-            pass
+        monkeypatch.setattr(containers, "free_nets", lambda _: ["10.206.0", "10.206.1"])
+        with backend.start(GOSSIP) as cluster:
+            assert cluster.prove_clean()
         assert straybit("sweep").returncode == 0
         assert api.inspect_container(mine["Id"])["State"]["Running"]
         assert api.inspect_network(network["Id"])["Name"] == name

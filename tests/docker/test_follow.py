@@ -11,7 +11,6 @@ import sys
 from pathlib import Path
 
 import pytest
-from tenacity import retry, stop_after_delay, wait_fixed
 
 from straybit.follow.hops import HopVerdict
 from straybit.follow.subjects import through_containers
@@ -33,9 +32,9 @@ def compose(*words, env, folder=APPLICATION):
     return done.stdout
 
 
-def containers(env):
+def containers(env, folder=APPLICATION):
     """The containers of an application, with their states and ports, as `docker compose ps` shows them."""
-    rows = map(json.loads, compose("ps", "--all", "--format", "json", env=env).splitlines())
+    rows = map(json.loads, compose("ps", "--all", "--format", "json", env=env, folder=folder).splitlines())
     return sorted((row["Name"], row["State"], row["Ports"], row["Image"]) for row in rows)
 
 
@@ -133,31 +132,25 @@ def test_what_is_encrypted_is_called_so(application, tmp_path):
     ]
 
 
-@pytest.mark.parametrize("number", [pytest.param(signal.SIGINT, marks=pytest.mark.proof), signal.SIGKILL])
-def test_the_application_is_put_back_when_the_command_is_killed(application, number):
-    """The application is restored after a signal, even one that the command cannot handle."""
-    env = application("plain")
-    before = containers(env)
-    process = follow(env)
-    lines = iter(process.stderr.readline, "")
-    assert any("may damage the data" in line for line in lines)
-    assert containers(env) != before
-    process.send_signal(number)
-    process.communicate(timeout=120)
-
-    @retry(stop=stop_after_delay(60), wait=wait_fixed(0.5), reraise=True)
-    def is_back():
-        assert containers(env) == before
-
-    is_back()
-
-
 def test_the_example_has_the_answer_of_the_documentation(shop, tmp_path):
     """The command of the tutorial prints its text, and draws its picture."""
     output, errors = follow(os.environ, "--out", str(tmp_path), folder=shop).communicate(timeout=300)
     docs = HERE.parents[1] / "docs"
     assert output.startswith(re.search("```text\n(.*?)```", (docs / "follow.md").read_text(), re.DOTALL)[1]), errors
     assert (tmp_path / "way.svg").read_text() == (docs / "follow.svg").read_text()
+
+
+@pytest.mark.parametrize("number", [pytest.param(signal.SIGINT, marks=pytest.mark.proof), signal.SIGKILL])
+def test_the_application_is_put_back_when_the_command_is_killed(shop, number):
+    """The application is restored after a signal, even one that the command cannot handle."""
+    before = containers(os.environ, shop)
+    process = follow(os.environ, folder=shop)
+    lines = iter(process.stderr.readline, "")
+    assert any("may damage the data" in line for line in lines)
+    assert containers(os.environ, shop) != before
+    process.send_signal(number)
+    process.communicate(timeout=120)  # the process that puts it back writes to the same pipe
+    assert containers(os.environ, shop) == before
 
 
 def refusal(env, *options, **how):

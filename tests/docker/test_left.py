@@ -50,11 +50,11 @@ def harness():
 
 
 def test_sweep_removes_a_killed_run_and_no_other(harness, straybit, things, engine):
-    """Sweep removes what a killed run left, but nothing of a living run or of anybody else."""
+    """Sweep removes what a killed run left and nothing else; a living run removes its own containers when it fails."""
     own = engine.api.create_container(_any_image(engine), ["true"])
     try:
         dead, gone = harness()
-        _, living = harness()
+        alive, living = harness()
         before = things(living)
         for guardian in psutil.Process(dead.pid).children():
             guardian.kill()
@@ -71,6 +71,8 @@ def test_sweep_removes_a_killed_run_and_no_other(harness, straybit, things, engi
         assert things(living) == before
         assert engine.api.inspect_container(own["Id"])["Id"] == own["Id"]
         assert straybit("sweep").returncode == 0
+        assert "a run that fails" in alive.communicate("fail\n", timeout=30)[1]
+        assert things(living) == []
     finally:
         engine.api.remove_container(own["Id"], force=True)
 
@@ -79,11 +81,10 @@ def _any_image(engine):
     return engine.api.images()[0]["Id"]
 
 
-@pytest.mark.parametrize("ending", ["end", "fail", signal.SIGINT, signal.SIGKILL])
-def test_nothing_is_left_however_a_run_ends(harness, things, ending):
-    """The containers are gone after a green run, a failed one, Ctrl-C and `kill -9`."""
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
+def test_nothing_is_left_after_a_signal(harness, things, number):
+    """The containers are gone after Ctrl-C and after `kill -9`."""
     process, run = harness()
-    if isinstance(ending, signal.Signals):
-        os.killpg(process.pid, ending)
-    process.communicate(f"{ending}\n" if isinstance(ending, str) else None, timeout=30)  # also waits for the guardian
+    os.killpg(process.pid, number)
+    process.communicate(timeout=30)  # also waits for the guardian
     assert things(run) == []
