@@ -4,6 +4,7 @@ import hashlib
 import json
 import os
 import signal
+import subprocess
 import threading
 
 import docker
@@ -153,6 +154,23 @@ def test_compose_is_ended_with_all_it_started_before_an_interrupt_goes_on(client
         ask_docker(["compose", "up"])
     aside.join()
     assert has_ended(children[0])
+
+
+def test_compose_is_ended_if_the_interrupt_comes_while_it_is_started(client, monkeypatch):
+    """On a busy machine, compose may already run when the interrupt reaches the call that starts it."""
+    client(does="exec sleep 60")
+    started = []
+
+    class Interrupted(subprocess.Popen):
+        def __init__(self, *words, **options):
+            super().__init__(*words, **options)
+            started.append(self)
+            signal.raise_signal(signal.SIGINT)
+
+    monkeypatch.setattr(subprocess, "Popen", Interrupted)
+    with pytest.raises(KeyboardInterrupt):
+        ask_docker(["compose", "up"])
+    assert [process.returncode for process in started] == [-signal.SIGKILL]
 
 
 @pytest.mark.slow

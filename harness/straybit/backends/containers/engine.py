@@ -9,7 +9,7 @@ import signal
 import socket
 import subprocess
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Any, TypeVar
 from urllib.parse import urlsplit
@@ -20,6 +20,7 @@ import msgspec
 import requests
 
 from straybit.backends import BackendError, clean_up_on_error
+from straybit.backends.threads import HeldBack
 
 OLDEST_COMPOSE = "2.24"
 """The first version in which `configs` can have their content in the file, and merges leave `networks` unchanged."""
@@ -232,16 +233,14 @@ def _run(words: Sequence[str], env: dict[str, str], budget_s: float, what: str) 
         raise EngineError("there is no docker client on the path; install Docker, or run with --backend process")
     nothing, pipe = subprocess.DEVNULL, subprocess.PIPE
     try:
-        with subprocess.Popen(
-            words, env=env, stdin=nothing, stdout=pipe, stderr=pipe, errors="replace", start_new_session=True
-        ) as client:
-            try:
-                out, errors = client.communicate(timeout=budget_s)
-            except BaseException:
-                with suppress(ProcessLookupError, PermissionError):  # macOS raises the latter if all have ended
-                    os.killpg(client.pid, signal.SIGKILL)  # also its plugin, which would go on making containers
-                client.wait()
-                raise
+        with ExitStack() as on_error:
+            with HeldBack():  # the client may be running before Popen returns
+                client = subprocess.Popen(
+                    words, env=env, stdin=nothing, stdout=pipe, stderr=pipe, errors="replace", start_new_session=True
+                )
+                on_error.callback(_kill, client)
+            out, errors = client.communicate(timeout=budget_s)
+            on_error.pop_all()
     except subprocess.TimeoutExpired:
         raise EngineError(f"{what}: not finished within {budget_s:g} s") from None
     except OSError as error:
@@ -250,6 +249,12 @@ def _run(words: Sequence[str], env: dict[str, str], budget_s: float, what: str) 
         said = _last(errors or out)
         raise EngineError(_line(what, said), said)
     return out
+
+
+def _kill(client: subprocess.Popen[str]) -> None:
+    """Kill the client and its plugin, which would go on making containers, and close its pipes."""
+    with client, suppress(ProcessLookupError, PermissionError):  # macOS raises the latter if all have ended
+        os.killpg(client.pid, signal.SIGKILL)
 
 
 def _absent(host: str, said: str) -> str:
