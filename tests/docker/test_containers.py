@@ -5,6 +5,7 @@ import json
 import pytest
 
 from straybit import BitFlip
+from straybit.backends.clock import LIVE
 from straybit.backends.containers.owner import RUN
 from straybit.outcome import Outcome
 from straybit_nodes.defences import parse_defences
@@ -24,8 +25,8 @@ def kept(backend):
 
 @pytest.fixture
 def gossip(kept):
-    """Three gossip nodes in containers, clean."""
-    assert kept.prove_clean(), kept.doubts()
+    """Three gossip nodes in containers, clean. After a test that cut a link, its ends have to find each other again."""
+    assert LIVE.wait_until(kept.prove_clean, 15), kept.doubts()
     return kept
 
 
