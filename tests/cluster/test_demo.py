@@ -173,7 +173,9 @@ def test_july_defended_does_not_feel_it(demo):
     assert july.verdict == "met", july.expectations
     (trial,) = [t for t in july.trials if t.kind == "fault"]
     assert (trial.outcome, trial.detected_by, trial.blast_radius) == ("DETECTED", ("gossip-crc",), 0)
-    assert len({d.detail for d in trial.detections}) == 6
+    assert len(trial.receipts) == 6
+    # Two of this seed's flips are on one link, so they can hit the same message.
+    assert {d.detail for d in trial.detections} == {f"crc {receipt.crc}" for receipt in trial.receipts}
     assert trial.phases.recovered_s <= 5
 
 

@@ -26,8 +26,9 @@ def owner_of(flip: Flip) -> str:
 
 
 def july_plan(topology: Topology, seed: int) -> tuple[Flip, ...]:
-    """Draw six `state` messages: two about each of three owners, with different bits of the owner's address to flip.
+    """Draw six flips in `state` messages: two different bits of the address of each of three owners.
 
+    The flips of one owner are on different links. Those of two owners can share a link, and then even a message.
     Every bit changes from 0 to 1, so that the damaged value wins a tie.
     Alone or together, the two flips of an owner lead to an address that no member has.
     The senders are other servers or balancers in the owner's region, and the receivers are other servers there,
