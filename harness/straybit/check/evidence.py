@@ -13,8 +13,11 @@ from straybit_faults.identity import matches
 from straybit_faults.values import about_wire
 from straybit_faults.wire import Direction
 
-FAREWELL_BYTES = 32
-"""What a client may leave unread at the end: in 1 of 100 runs, rsync closes the connection before the last 8 bytes."""
+SLACK_BYTES = 32
+"""By how much a complete conversation in an unknown protocol may be shorter than usual.
+
+A client need not wait for a goodbye, and timing decides into how many frames rsync cuts the same data.
+"""
 
 ANSWERED = "answered with the error"
 
@@ -83,8 +86,9 @@ def _lost_connection(shot: Shot, seen: Located, unharmed: Sequence[Located]) -> 
     if by is None or by in before:
         return
     by_chance = by == "server" or (by == "client" and before != {None})
-    unread = FAREWELL_BYTES if by == "client" and shot.wire == "turns" else 0
-    if by_chance and _carried(shot, seen) + unread >= min(_carried(shot, run) for run in unharmed):
+    may_be_complete = by == "client" or _last_words(seen) in map(_last_words, unharmed)
+    slack = SLACK_BYTES if may_be_complete and shot.wire == "turns" else 0
+    if by_chance and _carried(shot, seen) + slack >= min(_carried(shot, run) for run in unharmed):
         return
     who = {"client": "the client closed", "server": f"{display_name(shot.link)} closed", "reset": "somebody reset"}[by]
     yield f"{who} the {'TLS ' * shot.is_encrypted}connection"
@@ -92,8 +96,16 @@ def _lost_connection(shot: Shot, seen: Located, unharmed: Sequence[Located]) -> 
 
 def _carried(shot: Shot, run: Located) -> int:
     """Count messages on the flipped message's connection, or bytes if the messages cannot be told apart reliably."""
-    same = (one for one in run.exchange.messages if (one.link, one.connection) == run.connection)
-    return sum(len(one.data) if shot.is_encrypted or one.wire == "turns" else 1 for one in same)
+    return sum(len(one.data) if shot.is_encrypted or one.wire == "turns" else 1 for one in _conversation(run))
+
+
+def _last_words(run: Located) -> list[tuple[Direction, bytes]]:
+    return [(one.direction, one.data) for one in _conversation(run)[-1:]]
+
+
+def _conversation(run: Located) -> list[Sent]:
+    """Return the messages on the flipped message's connection."""
+    return [one for one in run.exchange.messages if (one.link, one.connection) == run.connection]
 
 
 def _closer(run: Located) -> str | None:

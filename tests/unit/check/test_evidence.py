@@ -66,6 +66,17 @@ def test_a_client_need_not_wait_for_the_last_bytes_of_an_unknown_protocol():
     assert evidence(flip, exchange(cut, closed=[(0, "client")]), unharmed) == ("the client closed the connection",)
 
 
+def test_a_server_may_need_fewer_bytes_for_the_same_conversation():
+    """rsync's frames depend on timing. A server that closes instead of its last, short reply has still refused."""
+    data, tighter, cut, done = (reply("data", bytes(size), wire="turns") for size in (900, 892, 800, 2))
+    thanks = sent("data", b"thanks", wire="turns")
+    unharmed = [exchange(data, thanks, done, closed=[(0, "client")])]
+    flip = msgspec.structs.replace(shot("data"), wire="turns")
+    assert evidence(flip, exchange(tighter, thanks, done, closed=[(0, "server")]), unharmed) == ()
+    for early in ((data, thanks), (cut, thanks, done)):
+        assert evidence(flip, exchange(*early, closed=[(0, "server")]), unharmed) == (f"{LINK} closed the connection",)
+
+
 def test_a_server_that_closes_after_its_last_reply_may_do_so_after_the_test():
     """A close after the last reply is not evidence, since unharmed runs may miss it, but an early close is."""
     closed = exchange(*ASKED, closed=[(0, "server")])
