@@ -8,10 +8,11 @@ from __future__ import annotations
 
 import heapq
 import os
+import signal
 import time
 from collections import deque
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 
 from straybit_faults.proxy.poller import Poller, Wants, make_poller
 
@@ -74,6 +75,18 @@ class Loop:
         self.soon.append(command)
         with suppress(BlockingIOError):  # the pipe is full, so the loop will wake up anyway
             os.write(self._wake_write, b"\0")
+
+    @contextmanager
+    def woken_by_signals(self) -> Iterator[None]:
+        """Make every signal end the loop's wait, so that Python runs its handler. Only for the main thread.
+
+        Otherwise, a signal that arrives just before the wait, or in another thread, waits for the next event.
+        """
+        before = signal.set_wakeup_fd(self._wake_write, warn_on_full_buffer=False)
+        try:
+            yield
+        finally:
+            signal.set_wakeup_fd(before)
 
     def run(self) -> None:
         """Run until `stop` is called."""

@@ -84,6 +84,7 @@ def run_proxy(
         stack.callback(server.close)
         if config is not None:
             _populate(server, config)
+        stack.enter_context(loop.woken_by_signals())
         for number in _SIGNALS:
             signal.signal(number, lambda *_: loop.submit(lambda: _drain(server)))
         if owner_fd is not None:

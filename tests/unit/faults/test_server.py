@@ -20,6 +20,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
+import psutil
 import pytest
 import requests
 
@@ -378,6 +379,14 @@ def test_a_full_descriptor_table_is_an_event_and_passes(start_proxy: Any) -> Non
     until(lambda: served(address, far))
     far.close()
     proxy.stop()
+
+
+def test_sigterm_ends_an_idle_proxy_whichever_thread_gets_it(start_proxy: Any) -> None:
+    """Linux prefers the thread whose id was named. That does not interrupt the wait of the main thread."""
+    process = start_proxy().process
+    until(lambda: psutil.Process(process.pid).status() == psutil.STATUS_SLEEPING)
+    os.kill(max({thread.id for thread in psutil.Process(process.pid).threads()} - {process.pid}), signal.SIGTERM)
+    assert process.wait(10) == 0
 
 
 def test_sigterm_lets_bytes_arrive_and_exits_clean(start_proxy: Any) -> None:
