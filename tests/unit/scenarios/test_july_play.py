@@ -122,7 +122,7 @@ def test_only_the_last_three_seconds_show_that_the_cluster_is_up(july, back_s, u
 
 
 def test_a_stall_spoils_what_takes_time(july):
-    """Without wrong values, a slow host explains lost requests; with them, failed restarts and restores."""
+    """A slow host explains a late flip. Without wrong values, also lost requests; with them, failed restores."""
     july.sticky = False
     for through, spoiled in ((1.0, False), (0.99, True)):
         july.through = through
@@ -136,6 +136,8 @@ def test_a_stall_spoils_what_takes_time(july):
     july.run.recovery, july.down = "none", False
     july.restored = False
     assert not july.spoiled
+    july.is_late = True
+    assert july.spoiled
 
 
 def test_steady_means_that_the_first_message_does_no_harm_unchanged(july):

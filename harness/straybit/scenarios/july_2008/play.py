@@ -73,6 +73,8 @@ class July:
         self.balancers = {region: run.balancers(region) for region in run.regions()}
         self.homes: dict[str, str] = {}
         self.newest: dict[str, str] = {}
+        self.is_late = False
+        """Whether a flip was not delivered in time. The first flips can bring the cluster down before the last one."""
         self.down = False
         self.down_again = False
         self.restored = False
@@ -201,8 +203,10 @@ class July:
         """Whether a slow host may have caused the result.
 
         Which wrong values servers hold does not depend on time.
-        A slow host is harmless if every request was answered and every restart and restore finished.
+        A slow host is harmless if every flip was delivered, every request answered, and every restore finished.
         """
+        if self.is_late:
+            return True
         if not self.sticky:
             return self.through < 1
         unhelped = self.run.recovery != "none" and not self.helped
@@ -240,10 +244,10 @@ def _play(run: Run) -> None:
             return
         with run.phase("flips"):
             trial.begin()
-            delivered = july.bring_about(trial)
+            july.is_late = not july.bring_about(trial)
             trial.wait_felt(run.budgets["detected"])
             last_s = run.now()
-        if delivered:
+        if not july.is_late:
             with run.phase("aftermath"):
                 july.watch(load, trial, last_s)
         trial.revert()
