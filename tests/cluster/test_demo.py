@@ -21,6 +21,8 @@ from straybit_nodes.topology import Topology
 
 SEED = 11
 ROOT = Path(__file__).parents[2]
+MARK = "DEMO_OF_A_TEST"
+"""A variable that all processes of the demo inherit."""
 LONG_S = 1500
 """A minute on two idle cores; on a busy machine runs are played again, more slowly."""
 pytestmark = [pytest.mark.proof, pytest.mark.alone, pytest.mark.timeout(LONG_S + 60)]
@@ -33,10 +35,10 @@ def demo(tmp_path_factory):
     backend = os.environ.get("STRAYBIT_DEMO_ON", "process")
     options = [f"BACKEND={backend}", f"DEMO=--seed {SEED} --out {folder}"]
     command = ["make", "--silent", "demo", f"VENV={sys.prefix}", *options]
-    before = set(psutil.pids())
-    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=LONG_S, check=False)
+    env = {**os.environ, MARK: str(folder)}
+    done = subprocess.run(command, cwd=ROOT, env=env, capture_output=True, text=True, timeout=LONG_S, check=False)
     runs = {path.name: load_result(path) for path in folder.iterdir() if (path / "journal.ndjson").exists()}
-    return {"done": done, "folder": folder, "runs": runs, "before": before}
+    return {"done": done, "folder": folder, "runs": runs}
 
 
 def comparison(result):
@@ -194,5 +196,5 @@ def test_receipts_have_their_three_times(demo):
 
 def test_nothing_is_left_behind(demo):
     """No process of the demo is left running."""
-    left = [p for p in psutil.process_iter(["pid", "cmdline"]) if p.pid not in demo["before"]]
-    assert [p.info["cmdline"] for p in left if any("straybit" in part for part in p.info["cmdline"] or [])] == []
+    found = (process.info for process in psutil.process_iter(["cmdline", "environ"]))
+    assert [one["cmdline"] for one in found if (one["environ"] or {}).get(MARK) == str(demo["folder"])] == []

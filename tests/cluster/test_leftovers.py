@@ -27,8 +27,8 @@ with ProcessBackend() as backend, backend.start(Topology.sized((3, 1), (3, 1))) 
     ending = sys.stdin.readline().strip()
     if ending == "fail":
         raise RuntimeError("a run that fails")
-    if ending == "wait":
-        threading.Event().wait()
+    while ending == "wait":  # Python would miss a signal that comes just before an endless wait
+        threading.Event().wait(0.1)
 """
 
 

@@ -60,7 +60,7 @@ def published(by_hand, service, port):
     return by_hand("port", service, str(port)).stdout.strip()
 
 
-def test_unmodified_clients_can_use_it(by_hand):
+def test_unmodified_clients_can_use_it(by_hand, until):
     """boto3 writes through one balancer and reads through another; what is read is what was written."""
     topology = Topology()
     ports = [20_000 + n for n, link in enumerate(topology.links()) if link.caller == "client"]
@@ -68,9 +68,9 @@ def test_unmodified_clients_can_use_it(by_hand):
     assert len(set(addresses)) == 3
     assert all(address.startswith("127.0.0.1:") for address in addresses)
     _, near, far = (S3(f"http://{address}", MODES["today-default"]) for address in addresses)
-    assert near.create_bucket("by-hand").ok
-    assert near.put("by-hand", "key", b"a body").ok
-    assert far.get("by-hand", "key").body == b"a body"
+    until(lambda: near.create_bucket("by-hand").ok)  # these clients never retry, and nodes may still be starting
+    until(lambda: near.put("by-hand", "key", b"a body").ok)
+    assert until(lambda: (reply := far.get("by-hand", "key")).ok and [reply.body]) == [b"a body"]
 
 
 @pytest.mark.fetched

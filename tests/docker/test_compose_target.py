@@ -63,6 +63,7 @@ class TestOnOneApplication:
     def test_a_wrong_price_is_stored_and_its_place_is_named(self, cluster):
         """A flipped price on the unprotected link to the database is stored, and the record says where."""
         with cluster.trial(BitFlip("worker:db", value="19.99")) as trial:
+            trial.budgets["recovered"] = 1.0  # it never recovers
             trial.expect_outcome("SILENT")
         (receipt,) = trial.record.receipts
         assert (receipt.identity, receipt.field, change_of(receipt).after) == ("INSERT INTO invoice", "param2", "99.99")

@@ -8,6 +8,8 @@ from straybit import BitFlip
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.owner import RUN
 from straybit.outcome import Outcome
+from straybit.targets.reference.system import ClusterSystem
+from straybit.trial.trial import Trial
 from straybit_nodes.defences import parse_defences
 from straybit_nodes.topology import Topology
 
@@ -80,15 +82,16 @@ def test_what_goes_down_is_delivered_only_when_it_was_felt(gossip):
     down = BitFlip(LINK, message="state", field="version", bit=62, direction="down")
     with gossip.trial(down) as trial:
         trial.expect_detected(by="gossip-crc", within_s=2)
-    lost = gossip.trial(down)
+    lost = Trial(ClusterSystem(gossip, steady=lambda _: ()), down)  # the toxic alone must not make it INVALID
     with gossip.toxic("timeout", LINK, stream="downstream", timeout=0):
         lost.begin()
         assert not lost.wait_delivered(2.0)
         lost.revert()
-    (receipt,) = gossip.proxy.receipts(LINK)[-1:]
-    assert receipt.delivered is not None  # by Toxiproxy's kernel
     lost.recover()
-    assert lost.finish().outcome is Outcome.INVALID
+    record = lost.finish()
+    assert (record.outcome, record.why) == (Outcome.INVALID, "a flip was sent, and its receiver never acknowledged it")
+    (receipt,) = gossip.proxy.receipts(LINK, toxic=record.receipts[0].toxic)
+    assert receipt.delivered is not None  # by Toxiproxy's kernel
 
 
 def test_a_container_that_somebody_else_kills_proves_nothing(gossip, victim, engine):

@@ -108,7 +108,9 @@ def tls(server, certificate, monkeypatch):
 
 @pytest.fixture
 def check(pytester, run_pytest, server):
-    """Check one file of tests, in a process of its own."""
+    """Check one file of tests, in a process of its own. The server is empty at first."""
+    with redis.Redis.from_url(server.connection_url) as client:
+        client.flushdb()
 
     def _check(source, *args, flips=20):
         pytester.makepyfile(test_shop=source)
@@ -393,10 +395,8 @@ def test_a_repetition_that_hangs_or_dies_does_not_end_the_check(check, pytester,
     assert (pytester.path / "ended").exists() == ("wait" in reaction)
 
 
-def test_a_test_that_a_flip_broke_for_good_is_dropped(check, server):
+def test_a_test_that_a_flip_broke_for_good_is_dropped(check):
     """A test that fails even in a new process after a flip is dropped and reported, and the others continue."""
-    with redis.Redis.from_url(server.connection_url) as client:
-        client.flushdb()
     result = check(
         """
         import os, redis

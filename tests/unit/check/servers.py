@@ -92,9 +92,11 @@ def http(files: Path) -> Iterator[Address]:
     with ThreadingHTTPServer(("127.0.0.1", 0), partial(_Quiet, directory=str(files))) as server:
         thread = threading.Thread(target=server.serve_forever, args=(0.01,))
         thread.start()
-        yield ("127.0.0.1", server.server_port)
-        server.shutdown()
-        thread.join()
+        try:
+            yield ("127.0.0.1", server.server_port)
+        finally:
+            server.shutdown()
+            thread.join()
 
 
 @cache

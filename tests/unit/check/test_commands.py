@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import subprocess
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
@@ -28,6 +29,8 @@ FLIPS = int(os.environ.get("STRAYBIT_FLIPS", "10"))
 STOPS_EARLY = "STRAYBIT_FLIPS" not in os.environ
 """Whether flipping ends as soon as a test has its answer. The table in docs/backups.md needs all flips."""
 WRONG = (Ending.RETURNED, Ending.STORED)
+CLOSE_NOTIFY_BYTES = 24
+"""The size of a server's last record in TLS 1.3. It may arrive before psql closes, but psql never reads it."""
 TEXT = "".join(f"{number} bottles of beer on the wall\n" for number in range(99, 0, -1))
 
 
@@ -121,7 +124,9 @@ def test_tls_notices_flips_also_when_psql_then_goes_on_without_it(start, wrong):
         session = start(server, [*psql, "SELECT 1"])
         assert wrong(session) == []
     assert any("TLS" in note for note in notes(session.result()))
-    assert {one.ending for one in session.repetitions} <= {Ending.NOTICED, Ending.HUNG, Ending.INVALID}
+    unread = {target.key for target in session.targets() if len(target.sent.data) == CLOSE_NOTIFY_BYTES}
+    endings = {one.ending for one in session.repetitions if one.shot.message_key not in unread}
+    assert endings <= {Ending.NOTICED, Ending.HUNG, Ending.INVALID}
     assert any(one.evidence.by_check and one.evidence.failure is None for one in session.repetitions)
 
 
@@ -150,7 +155,7 @@ def test_rsync_never_copies_wrong_content(start, wrong, files, tmp_path):
     """It compares a digest of each file; names, modes and times have none."""
     with servers.rsync(files, tmp_path) as server:
         rsync = [servers.program("rsync", "rsync"), "-a", "--exclude=.git", "rsync://{host}:{port}/files/", "{dir}/"]
-        assert not [words for words in wrong(start(server, rsync)) if words.startswith("song.txt:1")]
+        assert not [words for words in wrong(start(server, rsync)) if re.match(r"song\.txt:\d", words)]
 
 
 def test_git_clone_never_delivers_wrong_content_but_wrong_branches(start, wrong, files):

@@ -108,6 +108,9 @@ with socket.create_connection((sys.argv[1], int(sys.argv[2])), 1) as client:
     client.recv(1000)
 """
     url = server.connection_url
+    with redis.Redis.from_url(url) as client:
+        for key in set(client.keys()) - {b"price"}:  # an earlier attempt may have left the flipped key
+            client.delete(key)
     options = ["--to", url.split("/")[2], "--state", url, "--out", str(tmp_path)]
     words = [sys.executable, "-SIc", restore, "{host}", "{port}"]
     done = run_here([*options, "--", *words])

@@ -100,6 +100,7 @@ def test_loss_is_drawn_and_the_same_again(udp: UdpLink) -> None:
         udp.proxy.add_toxic(udp.name, "loss", {**ALL, "rate": 0.5, "seed": 3})
         for number in range(20):
             client.send(b"%d" % number)
+        udp.proxy.traffic()  # the proxy reads its sockets between two calls
         udp.proxy.remove_toxic(udp.name, "loss_upstream")
         client.send(b"end")
         got = list(iter(lambda: udp.far.recv(100), b"end"))

@@ -52,10 +52,9 @@ def ends(server: Server) -> Iterator[tuple[socket.socket, socket.socket]]:
             yield client, other
 
 
-def test_a_refused_upstream_ends_the_client(server: Server) -> None:
+def test_a_refused_upstream_ends_the_client(server: Server, dead_port: int) -> None:
     """A refused upstream closes the client's connection, even if the client has sent nothing."""
-    with socket.create_server(("127.0.0.1", 0)) as gone:
-        upstream = f"127.0.0.1:{gone.getsockname()[1]}"
+    upstream = f"127.0.0.1:{dead_port}"
     listen = call(server, lambda: server.create(ProxyBody(name="a:b", upstream=upstream)).listen)
     host, _, port = listen.rpartition(":")
     with socket.create_connection((host, int(port)), timeout=10) as client:

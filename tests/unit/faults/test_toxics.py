@@ -197,16 +197,16 @@ def test_reset_peer_resets(link: Link) -> None:
 
 
 def test_slicer_cuts_and_loses_nothing(link: Link) -> None:
-    """No piece is larger than average and variation together, where there is time between them."""
+    """After each delay, at most average and variation together arrive. A late reader gets several pieces at once."""
     link.add("slicer", average_size=40, size_variation=10, delay=3_000)
     client, server = link.connect()
-    data = os.urandom(1_000)
+    data, got, start = os.urandom(1_000), b"", time.monotonic()
     client.sendall(data)
     client.shutdown(socket.SHUT_WR)
-    pieces = list(iter(lambda: server.recv(4096), b""))
-    assert b"".join(pieces) == data
-    assert len(pieces) > 10
-    assert sorted(map(len, pieces))[len(pieces) // 2] <= 50
+    while piece := server.recv(4096):
+        got += piece
+        assert len(got) <= 50 * (1 + (time.monotonic() - start) / 0.003)
+    assert got == data
 
 
 def test_limit_data_passes_that_many_and_closes(link: Link) -> None:

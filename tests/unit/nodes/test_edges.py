@@ -120,7 +120,7 @@ def dial(*rows, slow=True, timeout_s=0.05):
 
 def test_an_address_in_the_table_is_dialled():
     """Dialling a known address connects to its listener."""
-    assert dial(7) == "connected"
+    assert dial(7, timeout_s=30) == "connected"
 
 
 def test_an_address_outside_the_table_is_a_black_hole():

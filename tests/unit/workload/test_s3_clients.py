@@ -2,6 +2,7 @@
 
 import base64
 import hashlib
+import socket
 import threading
 import zlib
 from contextlib import closing
@@ -175,13 +176,12 @@ def test_short_body_is_no_reply(server, client):
     assert reply.code
 
 
-def test_refused_connection_is_no_reply(server):
+def test_refused_connection_is_no_reply():
     """Without a server, the reply has status 0 and the kind of error."""
-    port = server.server_port
-    server.shutdown()  # a thread that still waits in poll() would keep the closed socket listening
-    server.server_close()
-    with closing(S3(f"http://127.0.0.1:{port}")) as s3:
-        reply = s3.get("bucket", "key")
+    with socket.socket() as taken:  # bound, so that no other test gets the port
+        taken.bind(("127.0.0.1", 0))
+        with closing(S3(f"http://127.0.0.1:{taken.getsockname()[1]}")) as s3:
+            reply = s3.get("bucket", "key")
     assert (reply.ok, reply.status, reply.code) == (False, 0, "EndpointConnectionError")
 
 
