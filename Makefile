@@ -166,7 +166,9 @@ bench-s3: $(VENV)/.ready $(CACHE)/bench-s3/.ready ## compare the speed of PUT an
 	$(BIN)/python benchmarks/s3.py --moto $(CACHE)/bench-s3/bin/moto_server --s3rver $(CACHE)/bench-s3/node_modules/.bin/s3rver --json $(OUT)/bench-s3.json
 
 ### Parts of the others
-.PHONY: wheels image
+.PHONY: s3-programs wheels image
+s3-programs: $(S3_READY) ## install aws, s3cmd, rclone and the MinIO client in the cache
+
 wheels: build/wheels/needed build/wheels/own ## build wheels of straybit and its nodes' dependencies for the image's Python
 
 image: wheels ## build the container image for the nodes and the proxy, and download Toxiproxy's if it is missing
