@@ -110,10 +110,11 @@ def test_a_container_that_never_gets_ready_is_reported_with_its_last_words(image
     """The error for a container that is not ready in time quotes its last output, and everything is removed."""
     name = image("straybit-test:mute", 'ENTRYPOINT ["sh", "-c", "echo I would rather not; exec sleep 60"]')
     monkeypatch.setenv("STRAYBIT_IMAGE", name)
-    monkeypatch.setattr(DockerBackend, "start_s", 4.0)
     before = things()
-    with DockerBackend() as backend, pytest.raises(BackendError, match=r"(?s)was not ready within 4 s.*rather not"):
-        backend.start(GOSSIP)
+    with DockerBackend() as backend:
+        backend.start_s = 5.0  # also for the proxy, which does start
+        with pytest.raises(BackendError, match=r"(?s)was not ready within 5 s.*rather not"):
+            backend.start(GOSSIP)
     assert things() == before
 
 

@@ -114,9 +114,14 @@ def exits():
 
 
 @pytest.fixture
-def containers(engine, exits, tmp_path):
+def gone_s():
+    return GONE_S
+
+
+@pytest.fixture
+def containers(engine, exits, tmp_path, gone_s):
     """One container, followed."""
-    made = ClusterContainers(engine, cluster_folder(tmp_path), guardian=SimpleNamespace(close=lambda: None))
+    made = ClusterContainers(engine, cluster_folder(tmp_path), SimpleNamespace(close=lambda: None), gone_s=gone_s)
     made.find()
     made.follow(exits.append)
     yield made
@@ -135,21 +140,14 @@ def soon(check):
     return False
 
 
+@pytest.mark.parametrize("gone_s", [0])
 def test_a_log_that_ends_before_its_container_makes_no_verdict(engine, containers, exits):
     """A log that ends early is a host failure, since a flip would seem unnoticed without the log."""
-    waits = []
-
-    def time_out_at_once(name, start, within_s):
-        waits.append(within_s)
-        return Containers.wait_past(containers, name, start, 0)
-
-    containers.wait_past = time_out_at_once
     engine.api.streams[-1].write(error=OSError("connection reset"))
     assert soon(lambda: exits)
     assert [(exit.service, exit.host) for exit in exits] == [
         (NAME, "its log cannot be followed any more: connection reset")
     ]
-    assert waits == [GONE_S]
     assert containers.running(NAME)
 
 

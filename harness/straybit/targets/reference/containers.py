@@ -34,9 +34,12 @@ class ClusterContainers(Containers):
     """The containers of a new run, which `guardian` starts and removes. Usable from several threads.
 
     `home` is the folder for compose.yaml and the logs; if it `is_temporary`, it is removed with the containers.
+    A container whose log has ended must itself end within `gone_s`.
     """
 
-    def __init__(self, engine: Engine, home: Path, guardian: Guardian, *, is_temporary: bool = False) -> None:
+    def __init__(
+        self, engine: Engine, home: Path, guardian: Guardian, *, is_temporary: bool = False, gone_s: float = GONE_S
+    ) -> None:
         self.run = f"straybit-{secrets.token_hex(4)}"
         super().__init__(engine, f"{RUN}={self.run}", harness=_PROXIES)
         self.home = home
@@ -44,6 +47,7 @@ class ClusterContainers(Containers):
         """The control ports of the nodes. Their addresses are updated when a container is restarted."""
         self._guardian = guardian
         self._is_temporary = is_temporary
+        self._gone_s = gone_s
         self._followers: dict[str, LogFollower] = {}
 
     def up(self, text: str, variables: Mapping[str, str]) -> None:
@@ -78,7 +82,7 @@ class ClusterContainers(Containers):
         start = self.starts(name)
 
         def ended(why: str) -> None:
-            if not self.wait_past(name, start, GONE_S):
+            if not self.wait_past(name, start, self._gone_s):
                 self.lose(name, f"its log cannot be followed any more: {why}")
 
         self._followers[name].follow(ended)
