@@ -11,6 +11,8 @@ import pytest
 ROOT = Path(__file__).parents[2]
 LIMIT_MB = 100
 PIP = (sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check")
+UV = os.environ.get("STRAYBIT_UV")
+"""CI names its uv here: pip needs twenty seconds to read the lists of our dependencies' versions."""
 
 pytestmark = [pytest.mark.fetched, pytest.mark.timeout(900)]
 
@@ -46,7 +48,11 @@ def installed(tmp_path_factory):
     (wheel,) = dist.glob("*.whl")
     venv.create(home, symlinks=True)
     before = size_mb(home)
-    call(*PIP, "--python", home / "bin" / "python", "install", wheel, folder=dist)
+    python = f"--python={home}/bin/python"
+    install = (
+        (UV, "pip", "install", "--system-certs", "--compile-bytecode", python) if UV else (*PIP, python, "install")
+    )
+    call(*install, wheel, folder=dist)
     assert size_mb(home) - before <= LIMIT_MB
     return home / "bin"
 
