@@ -166,10 +166,7 @@ bench-s3: $(VENV)/.ready $(CACHE)/bench-s3/.ready ## compare the speed of PUT an
 	$(BIN)/python benchmarks/s3.py --moto $(CACHE)/bench-s3/bin/moto_server --s3rver $(CACHE)/bench-s3/node_modules/.bin/s3rver --json $(OUT)/bench-s3.json
 
 ### Parts of the others
-.PHONY: compiled s3-programs wheels image
-compiled: $(VENV)/.dev ## compile the tests and what they import, which every worker of the first run would do for itself
-	$(BIN)/pytest --collect-only -m 'not docker' >/dev/null || true # that run reports errors
-
+.PHONY: s3-programs wheels image
 s3-programs: $(S3_READY) ## install aws, s3cmd, rclone and the MinIO client in the cache
 
 wheels: build/wheels/needed build/wheels/own ## build wheels of straybit and its nodes' dependencies for the image's Python
