@@ -3,6 +3,7 @@
 What can be noticed depends on what a client sends (observed with botocore 1.44):
 over plain HTTP, today's defaults send a CRC32 and sign the SHA-256 of the body;
 a client of early 2008 sent neither, and sent a Content-MD5 only if its author had thought of it.
+A mode sends the same checksums with every supported version of botocore.
 Retries are off, because a retry hides the fault.
 HTTP_PROXY is ignored: every endpoint is a link's listener on this machine, which such a proxy cannot reach.
 """
@@ -17,6 +18,8 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 import msgspec
+
+from straybit.workload.old_botocore import emulate_checksum_settings, has_checksum_settings
 
 if TYPE_CHECKING:
     from boto3.session import Session
@@ -165,14 +168,17 @@ def _boto3_client(endpoint: str, mode: Mode, deadline_s: float, keys: tuple[str,
         "read_timeout": deadline_s,
         "retries": {"mode": "standard", "total_max_attempts": 1},
         "s3": {"addressing_style": "path", "payload_signing_enabled": mode.signed},
-        "request_checksum_calculation": mode.calculate,
-        "response_checksum_validation": mode.calculate,
         "max_pool_connections": 64,
         "user_agent": "Boto3",  # otherwise botocore describes this machine anew for each request
         "proxies": {},  # None would make botocore read the environment
     }
+    if has_checksum_settings():
+        settings["request_checksum_calculation"] = mode.calculate
+        settings["response_checksum_validation"] = mode.calculate
     with _SESSION_LOCK:
         client: S3Client = _session(keys).client("s3", region, endpoint_url=endpoint, config=Config(**settings))
+    if not has_checksum_settings():
+        emulate_checksum_settings(client, mode.calculate)
     return client
 
 
