@@ -23,6 +23,7 @@ from straybit.targets.reference.beliefs import Oracle, Originated, Wrong, disagr
 from straybit.targets.reference.control import Control, ControlError, View
 from straybit.targets.reference.host_faults import HostFault, HostReceipt, StorageFault, struck
 from straybit.targets.reference.network_toxics import Shown, network_toxic
+from straybit.targets.reference.partition import cut_links
 from straybit.workload.s3_clients import MODES, S3
 from straybit_faults.client import ProxyError, ProxyServer, Stream
 from straybit_faults.flip import FlipIdError
@@ -150,6 +151,15 @@ class Cluster(ClusterMethods):
     ) -> AbstractContextManager[tuple[Shown, ...]]:
         """Return a context manager that adds a toxic to links: `toxic("latency", "lb-1:storage-1", latency=200)`."""
         return network_toxic(self.network, kind, attributes, links, stream=stream)
+
+    def partition(self, *links: str) -> AbstractContextManager[None]:
+        """Return a context manager that cuts links: `partition("gossip-1:gossip-2", "gossip-2:gossip-1")`.
+
+        Their proxies on `network` are disabled on entry, which closes their connections, and enabled again on exit.
+        The simulator resets each connection instead. A link is directed: cut both to separate two services.
+        Raises ValueError for an unknown link, before anything is cut.
+        """
+        return cut_links(self, links)
 
     @property
     def links(self) -> Topology:

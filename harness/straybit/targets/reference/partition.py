@@ -1,0 +1,58 @@
+"""Network partitions: links that carry nothing for the duration of a block."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from difflib import get_close_matches
+from typing import TYPE_CHECKING
+
+from straybit.targets.reference.network_toxics import network_toxic
+from straybit_faults.client import STREAMS, ProxyServer
+
+if TYPE_CHECKING:
+    from straybit.targets.reference.cluster import Cluster
+
+
+@contextmanager
+def cut_links(cluster: Cluster, links: Sequence[str]) -> Iterator[None]:
+    """Cut `links` during the block; see `Cluster.partition`."""
+    _check_links(links, cluster.topology.wires())
+    cut = _reset_connections if cluster.backend == "sim" else _disable_proxies
+    with cut(cluster.network, list(dict.fromkeys(links))):
+        yield
+
+
+def _check_links(links: Sequence[str], known: Collection[str]) -> None:
+    """Raise ValueError or TypeError unless there is at least one link, and all are known."""
+    example = next(iter(known))
+    if not links:
+        raise ValueError(f"a partition needs at least one link, such as {example!r}")
+    for link in links:
+        if not isinstance(link, str):
+            raise TypeError(f"pass each link as a separate string, such as {example!r}, not as {type(link).__name__}")
+        if link not in known:
+            closest = get_close_matches(link, known, n=1)
+            advice = f"did you mean {closest[0]!r}?" if closest else f"a link is CALLER:CALLEE, such as {example!r}."
+            raise ValueError(f"this cluster has no link {link!r}; {advice} `straybit list links` lists them")
+
+
+@contextmanager
+def _disable_proxies(server: ProxyServer, links: Sequence[str]) -> Iterator[None]:
+    """Disable the proxies of `links`. One that is already disabled stays so afterwards, so that partitions nest."""
+    proxies = server.proxies()
+    with ExitStack() as stack:
+        for link in links:
+            if proxies[link].enabled:
+                stack.callback(server.enable, link)  # first, because a call that times out may still take effect
+                server.enable(link, False)
+        yield
+
+
+@contextmanager
+def _reset_connections(server: ProxyServer, links: Sequence[str]) -> Iterator[None]:
+    """Reset every connection of `links` at its next byte. A simulated proxy has no listener that could be closed."""
+    with ExitStack() as stack:
+        for stream in STREAMS.values():
+            stack.enter_context(network_toxic(server, "reset_peer", {"timeout": 0}, links, stream=stream))
+        yield
