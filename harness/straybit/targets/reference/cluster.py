@@ -159,7 +159,7 @@ class Cluster(ClusterMethods):
         The simulator resets each connection instead. A link is directed: cut both to separate two services.
         Raises ValueError for an unknown link, before anything is cut.
         """
-        return cut_links(self, links)
+        return cut_links(self.network, self.topology, links, is_simulated=self.backend == "sim")
 
     @property
     def links(self) -> Topology:

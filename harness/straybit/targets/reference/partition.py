@@ -5,21 +5,18 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from difflib import get_close_matches
-from typing import TYPE_CHECKING
 
 from straybit.targets.reference.network_toxics import network_toxic
 from straybit_faults.client import STREAMS, ProxyServer
-
-if TYPE_CHECKING:
-    from straybit.targets.reference.cluster import Cluster
+from straybit_nodes.topology import Topology
 
 
 @contextmanager
-def cut_links(cluster: Cluster, links: Sequence[str]) -> Iterator[None]:
+def cut_links(server: ProxyServer, topology: Topology, links: Sequence[str], *, is_simulated: bool) -> Iterator[None]:
     """Cut `links` during the block; see `Cluster.partition`."""
-    _check_links(links, cluster.topology.wires())
-    cut = _reset_connections if cluster.backend == "sim" else _disable_proxies
-    with cut(cluster.network, list(dict.fromkeys(links))):
+    _check_links(links, topology.wires())
+    cut = _reset_connections if is_simulated else _disable_proxies
+    with cut(server, list(dict.fromkeys(links))):
         yield
 
 
