@@ -8,7 +8,7 @@ import pytest
 
 from straybit.cli import main
 
-sys.path[:0] = [str(Path(__file__).parent), str(Path(__file__).parents[1] / "plugin")]  # surface and warm_pytest
+sys.path[:0] = [str(Path(__file__).parent), str(Path(__file__).parents[1] / "plugin")]  # helper modules
 
 collect_ignore = ["stored"]  # files that earlier versions wrote, with the tests that they belong to
 

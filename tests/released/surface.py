@@ -16,15 +16,20 @@ import socket
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
-from contextlib import chdir, contextmanager, redirect_stdout, suppress
+from contextlib import chdir, redirect_stdout, suppress
 from importlib.metadata import distribution
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from types import ModuleType
+from xml.etree import ElementTree
+
+import outputs
+from programs import STORED, STRAYBIT, serve_shop
+from shapes import TYPE_NAMES, describe_file, keys_of
 
 MODULES = (
     "straybit",
     "straybit.target",
-    "straybit.targets.command",
     "straybit.testing",
     "straybit.traffic",
     "straybit_faults.client",
@@ -35,6 +40,20 @@ MODULES = (
 )
 """The modules that the documentation shows to users."""
 
+NAMES = {
+    "straybit.systems.clients": ("HOST", "RespClient"),
+    "straybit.systems.history": ("StoredValue",),
+    "straybit.systems.programs": ("Program",),
+    "straybit.systems.replicated": ("Replicated",),
+    "straybit.targets.command": ("Command",),
+    "straybit.targets.reference.traffic": ("Traffic",),
+    "straybit.targets.s3": ("S3Server",),
+    "straybit_faults.about": ("About",),
+    "straybit_faults.wires.grammar": ("Session",),
+    "straybit_faults.wires.lines": ("LineKind", "Lines"),
+}
+"""Modules of which the documentation and the examples show only these names."""
+
 GROUPS = ("straybit.wires", "straybit.targets")
 """The groups in which other packages can register their own."""
 
@@ -42,7 +61,7 @@ FIXTURES = """
 import socket
 import pytest
 import surface
-from straybit import pytest_plugin
+from straybit import BitFlip, pytest_plugin
 from straybit_nodes.topology import Topology
 
 @pytest.fixture
@@ -68,6 +87,25 @@ def test_fixtures(request, cluster):
         surface.ANSWERS.extend(surface.describe_call("straybit_link", link))
         own = link(f"127.0.0.1:{server.getsockname()[1]}", wire="http1")
         surface.ANSWERS.extend(surface.describe_members("straybit_link()", type(own)))
+        surface.ANSWERS.extend(surface.describe_attributes("straybit_link()", own, "host", "port", "url"))
+
+def test_trial(cluster):
+    with cluster.trial(BitFlip("gossip-1:gossip-2", message="state", field="version", bit=62)) as trial:
+        pass
+    surface.ANSWERS.extend(surface.describe_fields("trial.record", trial.record))
+
+class TestWithStorage:
+    @pytest.fixture
+    def straybit_target(self):
+        return Topology()
+
+    def test_s3(self, cluster):
+        client = cluster.s3("lb-1")
+        surface.ANSWERS.extend(surface.describe_members("cluster.s3()", type(client)))
+        surface.ANSWERS.extend(surface.describe_attributes("cluster.s3().mode", client.mode, "name", "checksum"))
+        reply = client.create_bucket("bucket")
+        surface.ANSWERS.extend(surface.describe_fields("cluster.s3() reply", reply))
+        client.close()
 """
 ANSWERS: list[str] = []
 """What the test above finds out."""
@@ -128,6 +166,21 @@ def describe_members(name: str, what: type) -> Iterator[str]:
             yield f"{name}.{member} exists"
 
 
+def describe_attributes(name: str, value: object, *attributes: str) -> Iterator[str]:
+    """Yield which of these attributes an object has, and the types of those that JSON has, too."""
+    for attribute in attributes:
+        if hasattr(value, attribute):
+            yield f"{name}.{attribute} exists"
+        for kind, type_name in TYPE_NAMES.items():
+            if type(getattr(value, attribute, None)) is kind:
+                yield f"{name}.{attribute} can be {type_name}"
+
+
+def describe_fields(name: str, record: object) -> Iterator[str]:
+    """Yield facts about all public attributes of a record."""
+    yield from describe_attributes(name, record, *(member for member in dir(record) if not member.startswith("_")))
+
+
 def describe_call(name: str, what: Callable[..., object]) -> Iterator[str]:
     """Yield facts about the arguments; one that is `needed` may become optional, but not the other way round."""
     yield f"{name} can be called"
@@ -153,16 +206,22 @@ def signature_of(what: Callable[..., object]) -> inspect.Signature:
 
 def python_facts() -> Iterator[str]:
     """Yield what can be imported."""
-    for module in MODULES:
+    for module in (*MODULES, *NAMES):
         with suppress(ModuleNotFoundError):
             found = importlib.import_module(module)
-            here = (name for name, value in vars(found).items() if getattr(value, "__module__", module) == module)
-            names = getattr(found, "__all__", None) or [name for name in here if not name.startswith("_")]
+            names = NAMES.get(module) or exported_names(found)
             for name in dict.fromkeys([*names, *recorded_names(module)]):
                 if not inspect.ismodule(getattr(found, name, found)):
                     yield from describe(f"{module}.{name}", getattr(found, name))
     for entry in distribution("straybit").entry_points:
         yield f"entry point {entry.group} {entry.name}"
+
+
+def exported_names(module: ModuleType) -> list[str]:
+    """Return the `__all__` of a module, or else the public names that it defines."""
+    home = module.__name__
+    defined = (name for name, value in vars(module).items() if getattr(value, "__module__", home) == home)
+    return getattr(module, "__all__", None) or [name for name in defined if not name.startswith("_")]
 
 
 def recorded_names(module: str) -> Iterator[str]:
@@ -183,7 +242,11 @@ def pytest_facts() -> Iterator[str]:
         path.write_text(FIXTURES)
         options = ["-q", "-p", "no:cacheprovider", f"--rootdir={folder}", "--straybit-backend=sim"]
         with chdir(folder), redirect_stdout(sys.stderr):
-            assert pytest.main([*options, str(path)]) == 0
+            assert pytest.main([*options, "--junitxml=junit.xml", str(path)]) == 0
+        report = Path(folder, "straybit-out/pytest")
+        yield from (f"pytest writes {file.relative_to(folder)}" for file in report.iterdir())
+        for entry in ElementTree.parse(Path(folder, "junit.xml")).iter("property"):
+            yield f"pytest adds the JUnit property {entry.attrib['name']}"
     yield from ANSWERS
 
 
@@ -221,7 +284,9 @@ def command_facts() -> Iterator[str]:
         if what != line and " " not in what:
             listed = CliRunner().invoke(cli, ["list", what, "--json"], catch_exceptions=False)
             assert listed.exit_code == 0, listed.output
-            for row in json.loads(listed.stdout):
+            rows = json.loads(listed.stdout)
+            yield from keys_of(f"list {what}: --json", rows)
+            for row in rows:
                 about = (row.get("wire") or row.get("of") or "") if what != "links" else ""
                 yield " ".join(filter(None, ("listed", what, about, row.get("message") or "", row["name"])))
 
@@ -236,7 +301,7 @@ def proxy_facts() -> Iterator[str]:
         yield from (f"toxic {name} has {field}" for field in toxic.__struct_fields__)
     with (
         socket.create_server(("127.0.0.1", 0)) as server,
-        subprocess.Popen([*_STRAYBIT, "proxy", "--port=0"], stdout=subprocess.PIPE, text=True) as proxy,
+        subprocess.Popen([*STRAYBIT, "proxy", "--port=0"], stdout=subprocess.PIPE, text=True) as proxy,
     ):
         try:
             assert proxy.stdout is not None
@@ -252,26 +317,14 @@ def proxy_facts() -> Iterator[str]:
             proxy.terminate()
 
 
-def keys_of(name: str, value: object) -> Iterator[str]:
-    """Yield the keys of a JSON value; items of a list count as one, and so do names that differ by a number."""
-    if isinstance(value, dict):
-        for key, inner in value.items():
-            general = "".join("N" if sign.isdigit() else sign for sign in str(key))
-            yield f"{name} has {general}"
-            yield from keys_of(f"{name} {general}", inner)
-    elif isinstance(value, list):
-        for inner in value:
-            yield from keys_of(f"{name} []", inner)
-
-
 def file_facts() -> Iterator[str]:
-    """Yield the keys of the JSON files that a run, a campaign and a check write."""
-    suite = Path(__file__).parent / "stored" / "suite"
+    """Yield the keys and types in the files that a run, a campaign and a check write."""
+    suite = STORED / "suite"
     with TemporaryDirectory() as folder, chdir(folder):
         small = ("--backend=sim", "--servers", "3", "3", "--balancers", "1", "2")
-        subprocess.run([*_STRAYBIT, "run", "july-2008", *small, "--out=run"], stdout=sys.stderr, check=True)
+        subprocess.run([*STRAYBIT, "run", "july-2008", *small, "--out=run"], stdout=sys.stderr, check=True)
         aim = ("--census=gossip-1:gossip-2/state", "--field=status", "--defences=none")
-        subprocess.run([*_STRAYBIT, "campaign", *aim, "--out=campaign"], stdout=sys.stderr, check=False)
+        subprocess.run([*STRAYBIT, "campaign", *aim, "--out=campaign"], stdout=sys.stderr, check=False)
         if importlib.util.find_spec("straybit.check"):
             check_shop(
                 suite,
@@ -279,22 +332,9 @@ def file_facts() -> Iterator[str]:
                 f"--straybit-baseline={folder}/baseline.json",
                 f"--straybit-report={folder}/check",
             )
-        for path in sorted(Path().rglob("*.json")):
-            yield from keys_of(str(path), json.loads(path.read_bytes()))
-        for path in sorted(Path().rglob("journal.ndjson")):
-            for event in map(json.loads, path.read_text().splitlines()):
-                yield from keys_of(f"{path} {event['event']}", event)
-
-
-@contextmanager
-def serve_shop(suite: Path) -> Iterator[dict[str, str]]:
-    """Run the server of a small shop, and yield the environment variables that its tests need."""
-    with subprocess.Popen([sys.executable, suite / "shop.py"], stdout=subprocess.PIPE, text=True) as server:
-        try:
-            assert server.stdout is not None
-            yield {"SHOP_PORT": server.stdout.readline().strip()}
-        finally:
-            server.terminate()
+        for path in Path().rglob("*"):
+            yield from describe_file(str(path), path)
+        yield from (f"check writes {path}" for path in Path().glob("check/*"))
 
 
 def check_shop(suite: Path, *options: str) -> None:
@@ -311,8 +351,10 @@ SECTIONS: dict[str, Callable[[], Iterator[str]]] = {
     "commands": command_facts,
     "proxy": proxy_facts,
     "files": file_facts,
+    "checks": outputs.check_facts,
+    "systems": outputs.system_facts,
+    "json": outputs.json_facts,
 }
-_STRAYBIT = (sys.executable, "-c", "from straybit.cli import main; main()")
 
 
 def main() -> None:

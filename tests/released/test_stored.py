@@ -7,6 +7,10 @@
 | `cluster.json` | `straybit cluster up --servers 3 3 --balancers 1 1`; that cluster is gone |
 | `replay.txt` | `pytest --straybit-replay-file`, with a trial that fails |
 | `baseline.json` | `pytest --straybit-check --straybit-baseline` on `suite/` |
+| `pytest/` | `pytest --straybit-report pytest`, with the trial of `replay.txt` |
+| `system/` | `straybit check valkey_pair:ValkeyPair --bits 1 --field arg3 --out system` |
+
+`test_stored_checks.py` opens what checks and `straybit follow` stored.
 """
 
 import json
@@ -14,20 +18,17 @@ import shlex
 import shutil
 import socket
 import subprocess
-import sys
-from pathlib import Path
 
 import pytest
-import surface
+from programs import STORED, STRAYBIT, serve_shop
+from shapes import describe_json
 
 from straybit_faults.client import ProxyServer
 
 pytestmark = pytest.mark.slow
 
-STORED = Path(__file__).parent / "stored"
-VERSIONS = ("0.1", "0.2")
+VERSIONS = ("0.1", "0.2", "0.3")
 REPLAY_LINES = sorted({(STORED / version / "replay.txt").read_text().strip() for version in VERSIONS})
-STRAYBIT = (sys.executable, "-c", "from straybit.cli import main; main()")
 
 
 @pytest.fixture(params=VERSIONS)
@@ -59,6 +60,19 @@ def test_a_run_says_the_same_when_its_report_is_written_again(stored):
     code, said = in_a_process("report", "run")
     assert (code, "PASSED" in said, then["verdict"]) == (0, True, "met")
     assert lacking(then, json.loads((stored / "run/result.json").read_bytes())) == []
+
+
+@pytest.mark.parametrize("folder", ["pytest", "system"])
+def test_a_run_with_findings_fails_again_when_its_report_is_written_again(folder, straybit, tmp_path):
+    """The journal alone gives a result with the same keys, verdict and trials, and all other files."""
+    then = json.loads((STORED / "0.3" / folder / "result.json").read_bytes())
+    shutil.copy(STORED / "0.3" / folder / "journal.ndjson", tmp_path)
+    assert straybit("report", ".").ret == 1
+    now = json.loads((tmp_path / "result.json").read_bytes())
+    assert set(describe_json("result", then)) - set(describe_json("result", now)) == set()
+    kept = {key: then[key] for key in ("verdict", "outcomes", "controls", "trials")}
+    assert lacking(kept, now) == []
+    assert {"junit.xml", "report.html", "summary.md"} <= {path.name for path in tmp_path.iterdir()}
 
 
 def test_a_finished_campaign_has_the_same_map(stored, straybit):
@@ -109,7 +123,7 @@ def test_the_file_of_a_cluster_is_read(stored, straybit):
 
 
 def test_a_proxy_configuration_is_loaded(tmp_path):
-    """`straybit proxy --config` makes the proxies of a file that both versions accepted."""
+    """`straybit proxy --config` makes the proxies of a file that every version accepted."""
     config = tmp_path / "proxies.json"
     with socket.create_server(("127.0.0.1", 0)) as server:
         upstream = f"127.0.0.1:{server.getsockname()[1]}"
@@ -124,13 +138,14 @@ def test_a_proxy_configuration_is_loaded(tmp_path):
     assert {toxic.name: toxic.type for toxic in proxy.toxics} == {"slow": "latency", "flip": "bitflip"}
 
 
-def test_a_baseline_still_protects(tmp_path, warm_pytest):
+@pytest.mark.parametrize("version", ["0.2", "0.3"])
+def test_a_baseline_still_protects(version, tmp_path, warm_pytest):
     """The shop compares a checksum, as when the baseline was made; without that, the gate fails."""
     shutil.copytree(STORED / "suite", tmp_path, dirs_exist_ok=True)
-    shutil.copy(STORED / "0.2/baseline.json", tmp_path)
+    shutil.copy(STORED / version / "baseline.json", tmp_path)
     options = ("--straybit-check", "--straybit-baseline=baseline.json", "--straybit-flips=40")
     shop = tmp_path / "shop.py"
-    with surface.serve_shop(tmp_path) as variables:
+    with serve_shop(tmp_path) as variables:
         assert warm_pytest.run(tmp_path, *options, **variables).ret == 0
         shop.write_text(shop.read_text().replace('if zlib.crc32(body) != int(answer.headers["X-CRC32"]):', "if False:"))
         assert warm_pytest.run(tmp_path, *options, **variables).ret == 1

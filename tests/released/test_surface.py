@@ -4,6 +4,7 @@ from pathlib import Path
 
 import pytest
 import surface
+from shapes import keys_of
 
 HERE = Path(__file__).parent
 VERSIONS = sorted(path.stem for path in HERE.glob("*.txt"))
@@ -55,10 +56,7 @@ def broken(then: set[str], now: set[str]) -> list[str]:
     return sorted(gone) + sorted(needs - then)
 
 
-SECTIONS = [pytest.param(one, marks=pytest.mark.slow) if one == "files" else one for one in surface.SECTIONS]
-
-
-@pytest.mark.parametrize("section", SECTIONS)
+@pytest.mark.parametrize("section", surface.SECTIONS)
 def test_nothing_that_was_released_is_gone(section):
     """Every recorded fact about this section still holds."""
     now = set(surface.read_section(section).splitlines())
@@ -74,3 +72,11 @@ def test_a_removed_name_and_a_new_required_argument_are_found():
     assert broken(then, {"a can be called", "a takes b=", "c exists"}) == []
     assert broken(then, then - {"c exists"}) == ["c exists"]
     assert broken(then, then | {"a needs e"}) == ["a needs e"]
+
+
+def test_a_removed_key_and_a_changed_type_are_found():
+    """The comparison finds both kinds of breaks in JSON, and accepts new keys and other values."""
+    then = set(keys_of("way", {"hops": [{"flips": 9}]}))
+    assert broken(then, set(keys_of("way", {"hops": [{"flips": 2.0, "new": ""}]}))) == []
+    assert broken(then, set(keys_of("way", {"hops": [{"flips": "9"}]}))) == ["way hops [] flips can be a number"]
+    assert "way hops [] has flips" in broken(then, set(keys_of("way", {"hops": [{"count": 9}]})))
