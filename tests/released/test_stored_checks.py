@@ -67,8 +67,8 @@ def test_a_way_fails_the_run_if_a_hop_lost_its_checksum():
 
 
 def test_a_way_fails_the_run_if_a_protected_hop_is_not_seen(capfd):
-    """This client makes no deposit, so the protected hop is missing."""
-    options = ("--through=BANK_URL", "--follow=24.50", f"--baseline={STORED}/0.3/way.json")
+    """The way of the compose application is read, and this client lacks its protected hop: it makes no deposit."""
+    options = ("--through=BANK_URL", "--follow=24.50", f"--baseline={STORED}/0.3/way-compose.json")
     with serve_bank() as url:
         assert run("follow", *options, "--", *DEPOSIT, "balance", BANK_URL=url) == 1
     assert "POST /deposits" in capfd.readouterr().err
