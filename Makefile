@@ -8,6 +8,7 @@ OUT ?= straybit-out
 CACHE ?= $(HOME)/.cache/straybit
 BACKEND ?= process
 IMAGE_FOR_BACKEND := $(if $(filter docker,$(BACKEND)),image)
+CHAOS_OUT := $(abspath $(OUT))/chaos
 DEMO ?=
 PYTEST_ARGS ?=
 # A test runs again only if it has no verdict because the machine was too busy. The summary lists it as RERUN.
@@ -55,9 +56,29 @@ help:
 	@sed -nE 's/^### (.*)/\n\1/p; s/^([a-z0-9-]+):.*## (.*)/  \1\t\2/p' $(MAKEFILE_LIST) | expand -t 18
 
 ### For everyday use
-.PHONY: demo test check test-slow test-docker docs package clean
+.PHONY: demo chaos chaos-on test check test-slow test-docker docs package clean
 demo: $(VENV)/.ready $(IMAGE_FOR_BACKEND) ## replay both S3 incidents of 2008, without and with defences, and write a report
 	$(BIN)/straybit demo --backend $(BACKEND) $(DEMO)
+
+chaos: ## run the chaos suite in examples/chaos: in containers if Docker answers, otherwise on processes; BACKEND chooses
+	@backend='$(if $(filter file,$(origin BACKEND)),,$(BACKEND))'; why=; \
+	if [ -z "$$backend" ]; then \
+		if docker info >/dev/null 2>&1; then backend=docker; else backend=process; why=', because no Docker engine answers'; fi; \
+	fi; \
+	case $$backend in \
+		docker) echo "The chaos suite runs in containers behind Toxiproxy." ;; \
+		process) echo "The chaos suite runs on processes$$why." ;; \
+		sim) echo "The chaos suite runs in the simulator." ;; \
+		*) echo "There is no backend '$$backend'; choose from docker, process and sim." >&2; exit 2 ;; \
+	esac; \
+	$(MAKE) --silent --no-print-directory chaos-on BACKEND=$$backend
+
+# A test is repeated only if the machine was too busy for a verdict.
+chaos-on: $(VENV)/.ready $(IMAGE_FOR_BACKEND)
+	@rm -rf $(CHAOS_OUT); \
+	$(BIN)/pytest examples/chaos --straybit-backend=$(BACKEND) --straybit-report=$(CHAOS_OUT) --straybit-replay-file=$(CHAOS_OUT)/replay.txt \
+		--reruns 2 --only-rerun 'INVALID: (the machine stalled|other programs took|the processors were)' -rfER -p no:cacheprovider $(PYTEST_ARGS); \
+	status=$$?; [ ! -f $(CHAOS_OUT)/report.html ] || echo "report: $(OUT)/chaos/report.html"; exit $$status
 
 test: $(VENV)/.ready ## run the tests; takes a few minutes
 	$(PYTEST) $(SPREAD) -m 'not slow and not proof and $(HERE)' $(LATER) $(PYTEST_ARGS)

@@ -12,6 +12,7 @@ if TYPE_CHECKING:
     from straybit.scenarios.scenario import scenario
     from straybit.targets.compose.target import Compose
     from straybit.targets.reference.campaigns import stepped
+    from straybit.targets.reference.faulty_balancer import FaultyBalancer
     from straybit.targets.reference.host_faults import BitRot, FullDisk, Kill, Pause, Restart, SlowDisk, WrongClock
     from straybit.trial.errors import InvalidTrial, TrialFailed
     from straybit.trial.flips import BitFlip, Toxic
@@ -23,6 +24,7 @@ __all__ = [
     "BitFlip",
     "BitRot",
     "Compose",
+    "FaultyBalancer",
     "Flip",
     "FullDisk",
     "InvalidTrial",
@@ -44,6 +46,7 @@ _HOMES = {
     "DANGEROUS": "straybit.outcome",
     "BitFlip": "straybit.trial.flips",
     "Compose": "straybit.targets.compose.target",
+    "FaultyBalancer": "straybit.targets.reference.faulty_balancer",
     "Flip": "straybit_faults.flip",
     "InvalidTrial": "straybit.trial.errors",
     "Outcome": "straybit.outcome",

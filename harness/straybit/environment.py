@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from pathlib import Path
 from signal import Signals
@@ -195,6 +195,14 @@ class Managed:
     def turn(self) -> AbstractContextManager[None]:
         """Return a context manager that is held for as long as a trial runs."""
         return nullcontext()
+
+    def alarms(self) -> Iterable[tuple[str, str]]:
+        """Return the name and the culprit of each alarm since the trial began."""
+        return ()
+
+    def why_blind(self, check: str) -> str:
+        """Return why a check or an algorithm cannot notice anything in this trial; empty if it can."""
+        return ""
 
     def replay_command(self, flips: Sequence[Flip], budgets: Mapping[str, float]) -> str:
         """Return the command that replays these flips, or an empty string if there is none."""

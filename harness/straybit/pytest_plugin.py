@@ -40,7 +40,7 @@ OPTIONS = (
     ("backend", "process", "Where the reference cluster runs: process, docker or sim."),
     ("target", "", "System under test instead of the reference cluster: a compose file, MODULE:ATTR, or a name."),
     ("seed", "0", "Seed for all random choices; `random` picks one and prints it."),
-    ("budgets", "", "Time limits for the phases of a trial, such as detected=2s,recovered=5s."),
+    ("budgets", "", "Time limits for the phases of a trial, such as detected=2s,recovered=5s; 10ms sets all."),
     ("replay-file", "straybit-out/replay.txt", "File for the commands that repeat failed trials."),
     ("report", "", "Folder for the report. Default: straybit-out/pytest, or straybit-out/check for a check."),
 )
@@ -286,7 +286,8 @@ def cluster(
     if isinstance(straybit_target, Topology):
         found = _get_cluster(straybit_systems, straybit_target, straybit_backend, straybit_defences, straybit_seed)
         system = found.system = ClusterSystem(found, traffic=straybit_workload, steady=straybit_steady)
-        played.folder, played.about = found.folder, describe_cluster(found.topology, found.defences)
+        played.folder = found.folder
+        played.about = {**describe_cluster(found.topology, found.defences), "backend": found.backend}
     else:
         name = setting(request.config, "target") if straybit_target is request.config.stash.get(FOUND, None) else ""
         found = system = _get_system(straybit_systems, straybit_target, name, straybit_seed)

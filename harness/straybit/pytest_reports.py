@@ -97,7 +97,9 @@ def _explain(item: pytest.Item, call: pytest.CallInfo[None], report: pytest.Test
     if report.failed:
         error = call.excinfo.value if call.excinfo is not None else None
         can_run = not isinstance(error, FlipIdError | UnknownCheckError)
-        replay = (_replay_from_error(error) or played.replay or _pytest_command(item)) if can_run else ""
+        # A failed recovery is no trial, so only the whole test repeats it.
+        last_trial = "" if isinstance(error, TrialFailed | InvalidTrial) else played.replay
+        replay = (_replay_from_error(error) or last_trial or _pytest_command(item)) if can_run else ""
         vars(report)[REPEAT] = replay
         if call.excinfo is not None and isinstance(error, TrialFailed | InvalidTrial | FlipIdError | UnknownCheckError):
             if item.config.getoption("tbstyle") == "auto" and not item.config.getoption("fulltrace"):
@@ -111,7 +113,9 @@ def _explain(item: pytest.Item, call: pytest.CallInfo[None], report: pytest.Test
                 keep_logs(played.folder / "logs", report_folder(item.config), item.config.stash[RUN], item.nodeid)
     if report.when == "teardown" and played.trials is not None:
         more = {"failure": played.failure, "unproven": played.unproven, "about": played.about}
-        vars(report)[SUMMARY] = summarise_test(item.nodeid, played.trials.made, **more)
+        vars(report)[SUMMARY] = summarise_test(
+            item.nodeid, played.trials.made, recoveries=played.trials.recoveries, **more
+        )
 
 
 @pytest.hookimpl(wrapper=True, tryfirst=True)
@@ -201,9 +205,21 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: p
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_text("".join(f"{line}\n" for line in lines))
         if tests := [getattr(report, SUMMARY) for report in ended if hasattr(report, SUMMARY)]:
+            _print_measurements(terminalreporter, tests)
             terminalreporter.write_line(f"straybit: report: {_write_report(config, tests)}")
     except OSError as error:
         terminalreporter.write_line(f"straybit: no report: {error}; choose another folder with --straybit-report")
+
+
+def _print_measurements(terminal: pytest.TerminalReporter, tests: list[dict[str, Any]]) -> None:
+    """Print each recovery time beside its budget, and with `-v` the outcome of each trial."""
+    from straybit.report.pytest_run import describe_tests  # noqa: PLC0415 - nothing of ours until a fixture is used
+
+    lines = list(describe_tests(tests, verbose=terminal.verbosity > 0))
+    if lines:
+        terminal.section("straybit")
+    for line in lines:
+        terminal.write_line(line)
 
 
 def _write_report(config: pytest.Config, tests: list[dict[str, Any]]) -> Path:

@@ -69,6 +69,7 @@ class Notice(msgspec.Struct, frozen=True, kw_only=True):
     `about` identifies the message: a request by its target, any other message by its checksum (`crc 0123abcd`).
     `is_damage`: the defence compares bytes, so it rejects only messages that were changed in transit.
     `is_sure`: only the trial's own flips can have caused this notice.
+    `algorithm` names the checksum that did not match, in lower case, such as `md5` or `crc32c`.
     """
 
     by: str
@@ -77,6 +78,7 @@ class Notice(msgspec.Struct, frozen=True, kw_only=True):
     about: str = ""
     is_damage: bool = False
     is_sure: bool = False
+    algorithm: str = ""
 
 
 class System(Managed):

@@ -21,6 +21,7 @@ from straybit.target import System
 from straybit.targets.compose.target import Compose
 from straybit.targets.reference.backends import ClusterBackend, open_backend
 from straybit.targets.reference.settings import Settings, describe_cluster
+from straybit.targets.reference.system import ClusterSystem
 from straybit.targets.start import find_target, start_target
 from straybit.trial.errors import TargetError
 from straybit.trial.flips import check_flip
@@ -69,7 +70,7 @@ def replay_on_target(
 @contextmanager
 def _start_cluster(runner: ClusterBackend, settings: Settings, folder: Path) -> Iterator[System]:
     with runner.start(settings.topology, defences=settings.defences, seed=settings.seed, folder=folder) as cluster:
-        yield cluster.system
+        yield ClusterSystem(cluster, checksum=settings.checksum)
 
 
 def _replay(

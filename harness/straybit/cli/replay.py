@@ -27,11 +27,12 @@ from straybit.released.commands import own_target, scenario_option
 from straybit.report.facts import replay_command
 from straybit.report.write import load_result
 from straybit.targets.reference.settings import Settings
+from straybit.workload.s3_clients import CHECKSUMS, DEFAULT_CHECKSUM
 from straybit_nodes.topology import Topology
 
 _FLIP = re.compile(r"[0-9]+/")
 """The beginning of a flip id of any schema. No trial id begins like this."""
-_OF_THE_CLUSTER = ("defences", "servers", "balancers", "gossip_only")
+_OF_THE_CLUSTER = ("defences", "servers", "balancers", "gossip_only", "checksum")
 _OF_THE_RUN = (*_OF_THE_CLUSTER, "seed", "backend", "budgets")
 """Options that are taken from the trial's run."""
 
@@ -57,6 +58,12 @@ _OF_THE_RUN = (*_OF_THE_CLUSTER, "seed", "backend", "budgets")
     type=int,
     metavar="NODES",
     help="Start only this many gossip nodes, without storage nodes and load balancers.",
+)
+@option(
+    "--checksum",
+    type=click.Choice(list(CHECKSUMS)),
+    default=DEFAULT_CHECKSUM,
+    help="The checksum that S3 clients send with uploads; by default, a CRC32 and a signed SHA-256.",
 )
 @size_options
 @defences_option

@@ -105,12 +105,21 @@ class Sample(JournalRecord, frozen=True, kw_only=True):
 
 
 class Detection(msgspec.Struct, frozen=True, kw_only=True):
-    """One detection: what detected the flip (`by`, a name as in `detected_by`), where, when, and its message."""
+    """One detection: what detected the flip (`by`, a name as in `detected_by`), where, when, and its message.
+
+    `algorithm` names the checksum that did not match, such as `md5`; it is empty for other checks.
+    """
 
     by: str
     service: str = ""
     at_s: float | None = None
     detail: str = ""
+    algorithm: str = ""
+
+    @property
+    def name(self) -> str:
+        """The check with its algorithm, such as `content-checksum (md5)`."""
+        return f"{self.by} ({self.algorithm})" if self.algorithm else self.by
 
 
 class TrialPhases(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -216,6 +225,23 @@ class RestoreStage(JournalRecord, frozen=True, kw_only=True):
     note: str = ""
 
 
+class Recovery(JournalRecord, frozen=True, kw_only=True):
+    """A recovery that a test measured, from the start of the repair until the system worked again.
+
+    `problem` is what was wrong at the start. `took_s` is None if the system did not recover.
+    """
+
+    test: str
+    problem: str
+    took_s: float | None
+    budget_s: float
+
+    @property
+    def is_in_time(self) -> bool:
+        """Whether the system recovered within the budget."""
+        return self.took_s is not None and self.took_s <= self.budget_s
+
+
 class Table(JournalRecord, frozen=True, kw_only=True):
     """A table made by the scenario, such as june-2008's client modes. Every row has a cell for every column."""
 
@@ -269,6 +295,7 @@ EVENTS: dict[str, type[JournalRecord]] = {
     "false-alarm": FalseAlarm,
     "expectation": Expectation,
     "restore-stage": RestoreStage,
+    "recovery": Recovery,
     "table": Table,
     "log": LogLine,
     "campaign": Campaign,

@@ -18,6 +18,7 @@ from straybit.journal.records import (
     JournalRecord,
     LogLine,
     Phase,
+    Recovery,
     RestoreStage,
     RunStarted,
     Sample,
@@ -98,6 +99,7 @@ class RunResult(msgspec.Struct, frozen=True, kw_only=True):
     measurements: Measurements = Measurements()
     timeline: tuple[Phase, ...] = ()
     restore: tuple[RestoreStage, ...] = ()
+    recoveries: tuple[Recovery, ...] = ()
     trials: tuple[Trial, ...] = ()
     tables: tuple[Table, ...] = ()
     log: tuple[LogLine, ...] = ()
@@ -152,6 +154,7 @@ def fold(
         measurements=_measurements(_of(events, Sample), started),
         timeline=_of(events, Phase),
         restore=_of(events, RestoreStage),
+        recoveries=_of(events, Recovery),
         trials=trials,
         tables=_of(events, Table),
         log=_of(events, LogLine),

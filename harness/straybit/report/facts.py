@@ -6,10 +6,10 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 
 from straybit.campaign.map import Map
-from straybit.journal.records import Local, Table, Trial, Verdict
+from straybit.journal.records import Local, Recovery, Table, Trial, Verdict
 from straybit.journal.result import RunResult
 from straybit.outcome import DANGEROUS, Outcome, did
-from straybit.report.figures import counted, down_after, outage
+from straybit.report.figures import counted, down_after, outage, timings
 from straybit_faults.flip import Aim, DataAim, FieldAim, Flip, FlipIdError, OffsetAim, ToxicAim
 
 LIST_LIMIT = 5
@@ -72,6 +72,23 @@ def sentence(result: RunResult) -> str:
     return f"{'. '.join(told) or 'Nothing was corrupted, and every expectation was met'}."
 
 
+def describe_recovery(recovery: Recovery) -> str:
+    """Return the time that a test measured, beside its budget."""
+    took = "did not recover" if recovery.took_s is None else f"recovery took {seconds(recovery.took_s)}"
+    return f"{took}; the budget is {seconds(recovery.budget_s)}"
+
+
+def describe_slowest_recovery(result: RunResult) -> str:
+    """Return the longest recovery of a scenario beside its budget; empty if there was none."""
+    _, recovered = timings(result)
+    if result.verdict is Verdict.NO_VERDICT or recovered.took is None or recovered.budget is None:
+        return ""
+    budget = seconds(recovered.budget)
+    if result.restore and any(trial.sticky for trial in counted(result)):
+        return f"Recovery took {seconds(recovered.took.worst)} with a {result.recovery} restore; the budget is {budget}"
+    return f"Recovery took {seconds(recovered.took.worst)}; the budget is {budget}"
+
+
 def _first_of(texts: Sequence[str]) -> str:
     """Return the first text as one line without a full stop, and count the others."""
     more = f" (and {len(texts) - 1} more)" if len(texts) > 1 else ""
@@ -102,7 +119,7 @@ def _describe_flips(result: RunResult) -> Iterator[str]:
         number = _NUMBERS[total] if total < len(_NUMBERS) else str(total)
         yield f"{number} flipped bit{'s' * (total != 1)} took the cluster down{where}"
     else:
-        yield from _describe_outcomes(result, trials, total)
+        yield from _describe_outcomes(result, trials)
     is_undetected = trials and not any(trial.detected_by for trial in trials)
     if is_undetected and worst_first(trials)[0].outcome in (Outcome.SPREAD, Outcome.SILENT):
         restarts = [phase for phase in result.timeline if phase.name == "rolling restart"]
@@ -122,21 +139,40 @@ def _describe_outage(result: RunResult) -> str | None:
     return {1: "", 2: " in both regions"}.get(len(down), f" in all {len(down)} regions")
 
 
-def _describe_outcomes(result: RunResult, trials: Sequence[Trial], total: int) -> Iterator[str]:
+def _describe_outcomes(result: RunResult, trials: Sequence[Trial]) -> Iterator[str]:
     """Yield a sentence for each outcome: the worst first, or last where it was expected."""
     asked = [receipt.identity or "" for trial in trials for receipt in trial.receipts]
     are_uploads = asked and all(identity.startswith("PUT ") for identity in asked)
     noun = "corrupted upload" if are_uploads else "corrupted message"
-    if any(isinstance(_aim_of(flip), ToxicAim) for trial in trials for flip in trial.flips):
+    if not all(_corrupts(flip) for trial in trials for flip in trial.flips):
         noun = "fault"
+    size = count_messages if noun != "fault" else lambda trial: len(trial.flips)
+    total = sum(map(size, trials))
     found = [outcome for outcome, _ in tally(result) if outcome is not Outcome.INVALID]
     left = total
     for outcome in found if any(trial.is_surprise for trial in trials) else reversed(found):
         some = [trial for trial in trials if trial.outcome is outcome]
-        count = sum(len(trial.flips) for trial in some)
+        count = sum(map(size, some))
         if count:
             yield f"{_name_subject(count, left, total, noun)} {_describe_effect(result, outcome, some, count)}"
             left -= count
+
+
+def _corrupts(flip: str) -> bool:
+    """Return whether a flip changes bytes of a message, unlike a delay or a lost connection."""
+    aim = _aim_of(flip)
+    return not isinstance(aim, ToxicAim) or aim.toxic in {"bitflip", "setbyte"}
+
+
+def count_messages(trial: Trial) -> int:
+    """Return how many messages a trial corrupted. Two flips can hit one message, and one toxic can hit many."""
+    # Receipts of different toxics with the same name are about one message. Those of one toxic never are.
+    by_message: dict[object, Counter[str]] = {}
+    for receipt in trial.receipts:
+        name = receipt.crc or receipt.identity or receipt.offset
+        message = (receipt.proxy, receipt.direction, receipt.connection, name)
+        by_message.setdefault(message, Counter())[receipt.toxic] += 1
+    return sum(max(toxics.values()) for toxics in by_message.values()) or len(trial.flips)
 
 
 def _name_subject(count: int, left: int, total: int, noun: str) -> str:
@@ -158,11 +194,23 @@ def _describe_effect(result: RunResult, outcome: Outcome, trials: Sequence[Trial
     if outcome is Outcome.DETECTED:
         names = sorted({name for trial in trials for name in trial.detected_by})
         by = " and ".join(names) if len(names) < 3 else f"{len(names)} defences and checks"
-        return did(outcome, count) + ("" if clients_table(result) else f" by {by}")
+        if names == ["content-checksum"]:
+            by = _name_algorithms(trials) or by
+        return f"{did(outcome, count)} by {by}"
     if outcome is Outcome.SILENT and all(trial.local is Local.STORED for trial in trials):
         bare = _stored_without_checksum(result) == len(trials)
         return f"{were} stored{': their clients sent no checksum' if bare else expected}"
     return did(outcome, count) + (expected if outcome in DANGEROUS | {Outcome.NOTICED} else "")
+
+
+def _name_algorithms(trials: Sequence[Trial]) -> str:
+    """Return the checksums that did not match, such as `MD5 and CRC32`; empty unless every detection names its own."""
+    algorithms = {detection.algorithm for trial in trials for detection in trial.detections}
+    if not algorithms or "" in algorithms:
+        return ""
+    md5_first = sorted(algorithms, key=lambda name: (name != "md5", name))
+    *others, last = map(str.upper, md5_first)
+    return f"{', '.join(others)} and {last}" if others else last
 
 
 def _stored_without_checksum(result: RunResult) -> int:

@@ -6,7 +6,7 @@ import re
 import shutil
 import sys
 import zlib
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -17,7 +17,9 @@ import pytest
 from straybit.journal import records
 from straybit.journal.file import JOURNAL, Journal
 from straybit.outcome import Outcome
+from straybit.report import facts
 from straybit.report.write import write_reports
+from straybit_faults.text import printable
 
 LOGS = "logs"
 LOG_BYTES = 256 * 1024
@@ -37,15 +39,42 @@ class ReportedTest(msgspec.Struct, frozen=True, kw_only=True):
 
     test: str
     trials: tuple[records.Trial, ...] = ()
+    alarms: tuple[records.Alarm, ...] = ()
+    recoveries: tuple[records.Recovery, ...] = ()
     failure: str = ""
     unproven: bool = False
     about: dict[str, Any] = {}
 
 
-def summarise_test(test: str, trials: Iterable[Any], **more: Any) -> dict[str, Any]:  # noqa: ANN401 - trials, and its members
+def summarise_test(test: str, trials: Sequence[Any], **more: Any) -> dict[str, Any]:  # noqa: ANN401 - trials, and its members
     """Return a test's report about itself as built-in types, with the trials that were judged."""
     found = tuple(trial.record for trial in trials if trial.record is not None)
-    return dict(msgspec.to_builtins(ReportedTest(test=test, trials=found, **more)))
+    alarms = tuple(alarm for trial in trials for alarm in trial.alarms)
+    return dict(msgspec.to_builtins(ReportedTest(test=test, trials=found, alarms=alarms, **more)))
+
+
+def describe_tests(summaries: Sequence[dict[str, Any]], *, verbose: bool) -> Iterator[str]:
+    """Yield the name of each test that measured a recovery, and its time. With `verbose`, describe all trials."""
+    for summary in summaries:
+        test = msgspec.convert(summary, ReportedTest)
+        lines = [*map(_describe_trial, test.trials), *map(_describe_alarm, test.alarms)] if verbose else []
+        lines += map(facts.describe_recovery, test.recoveries)
+        if lines:
+            yield test.test
+            yield from (f"  {printable(line)}" for line in lines)
+
+
+def _describe_trial(trial: records.Trial) -> str:
+    """Return a trial's outcome, and who noticed the fault how soon."""
+    if trial.outcome is not Outcome.DETECTED or trial.phases.detected_s is None:
+        return f"{trial.outcome}: {trial.why}"
+    checks = ", ".join(sorted({detection.name for detection in trial.detections}))
+    took, budget = facts.seconds(trial.phases.detected_s), facts.seconds(trial.budgets["detected"])
+    return f"{trial.outcome} by {checks} after {took}; the budget is {budget}"
+
+
+def _describe_alarm(alarm: records.Alarm) -> str:
+    return f"{alarm.name} named {alarm.culprit} after {facts.seconds(alarm.at_s)}"
 
 
 def shorten_failure(excinfo: pytest.ExceptionInfo[BaseException], item: pytest.Item, replay: str) -> Any:  # noqa: ANN401 - pytest's own, private type
@@ -110,25 +139,59 @@ def write_run(folder: Path, head: records.RunStarted, summaries: Sequence[dict[s
     tests = [msgspec.convert(each, ReportedTest) for each in summaries]
     folder.mkdir(parents=True, exist_ok=True)
     (folder / JOURNAL).unlink(missing_ok=True)
-    about = next((test.about for test in tests if test.about), {})
+    about = _shared_conditions([test.about for test in tests if test.about])
     with Journal(folder / JOURNAL) as journal:
         journal.write(msgspec.convert({**msgspec.structs.asdict(head), **about}, records.RunStarted))
         for test in tests:
-            for record in _records(test):
+            for record in _records(test, about):
                 journal.write(record)
         journal.write(records.RunEnded())
     write_reports(folder)
     return folder / "report.html"
 
 
-def _records(test: ReportedTest) -> Iterator[records.JournalRecord]:
+def _shared_conditions(abouts: Sequence[dict[str, Any]]) -> dict[str, Any]:
+    """Return a description that is true of the clusters of all tests.
+
+    A defence counts as on or off only if it was so in every test. Servers are those of the largest cluster.
+    """
+    if not abouts:
+        return {}
+    shared = max(abouts, key=_count_services).copy()
+    backends = dict.fromkeys(about["backend"] for about in abouts if about.get("backend"))
+    if backends:
+        shared["backend"] = ", ".join(backends)
+    if len({about.get("defended") for about in abouts}) > 1:
+        shared["defended"] = "defences that differ between tests"
+        for key in ("defences", "off"):
+            shared[key] = [name for name in shared.get(key, ()) if all(name in about.get(key, ()) for about in abouts)]
+    return shared
+
+
+def _count_services(about: dict[str, Any]) -> int:
+    return sum(len(group) for group in about.get("services", ()))
+
+
+def _title(trial: records.Trial, test: ReportedTest, shared: dict[str, Any]) -> str:
+    """Return a trial's own title, and those of its conditions that not all tests share."""
+    parts = [] if trial.title in {"", test.test} else [trial.title]
+    for key in ("defended", "backend"):
+        condition = test.about.get(key)
+        if condition and condition != shared.get(key):
+            parts.append(condition)
+    return ", ".join(parts)
+
+
+def _records(test: ReportedTest, shared: dict[str, Any]) -> Iterator[records.JournalRecord]:
     """Yield the trials of a test, then whether it passed. A dangerous outcome that the test accepts is expected."""
     for number, trial in enumerate(test.trials, 1):
         name = test.test if len(test.trials) == 1 else f"{test.test} #{number}"
         if trial.outcome is not Outcome.INVALID:  # the Error below gives the reason for an INVALID trial
             expected = trial.expected if test.failure else trial.outcome
-            title = "" if trial.title == test.test else trial.title
+            title = _title(trial, test, shared)
             yield msgspec.structs.replace(trial, id=name, title=title, expected=expected)
+    yield from test.alarms
+    yield from test.recoveries
     if test.unproven:
         yield records.Error(what=f"{test.test}: {test.failure}")
     else:

@@ -42,6 +42,8 @@ def print_verdict(result: RunResult, console: Console) -> None:
     word, style = _VERDICTS[result.verdict]
     console.print(_text((word, style), "  ", (facts.title(result), "bold")), soft_wrap=True)
     _print_lines((_text(f"{line.rstrip('.')}.") for line in facts.sentence(result).split(". ")), console)
+    if result.timeline and (recovery := facts.describe_slowest_recovery(result)):
+        _print_lines([_text(f"{recovery}.")], console)
 
 
 def _print_lines(lines: Iterable[Text], console: Console) -> None:

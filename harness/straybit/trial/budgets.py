@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 
 BUDGETS: dict[str, float] = {"detected": 2.0, "recovered": 5.0, "staged": 15.0}
 """`detected` counts from sending the flip, `recovered` from the revert, `staged` from the restore's first stage."""
 
-_FORM = re.compile(r"(?P<name>[a-z]+)=(?P<number>\d+(\.\d+)?)(?P<unit>ms|s|)")
+_DURATION = re.compile(r"(?P<number>\d+(\.\d+)?) ?(?P<unit>ms|s|)")
+_FORM = re.compile(rf"(?P<name>[a-z]+)={_DURATION.pattern}")
 
 
 def parse_budget(text: str) -> tuple[str, float]:
@@ -23,11 +24,25 @@ def parse_budget(text: str) -> tuple[str, float]:
 
 
 def budgets_with(changes: Iterable[str] | Mapping[str, float] = ()) -> dict[str, float]:
-    """Return the default budgets, updated with `changes`. Raises ValueError."""
-    parsed = changes if isinstance(changes, Mapping) else dict(map(parse_budget, changes))
+    """Return the default budgets, updated with `changes`. A duration without a name sets all. Raises ValueError."""
+    parsed = changes if isinstance(changes, Mapping) else dict(map(parse_budget, _named(changes)))
     if unknown := sorted(parsed.keys() - BUDGETS.keys()):
         raise ValueError(f"unknown budget {', '.join(unknown)}; choose from {', '.join(BUDGETS)}")
     return {**BUDGETS, **parsed}
+
+
+def _named(changes: Iterable[str]) -> Iterator[str]:
+    """Yield each change with a name: `10ms` stands for `detected=10ms`, `recovered=10ms` and `staged=10ms`."""
+    for text in changes:
+        if _DURATION.fullmatch(text.strip()):
+            yield from (f"{name}={text.strip()}" for name in BUDGETS)
+        else:
+            yield text
+
+
+def wait_for(budgets: Mapping[str, float], name: str) -> float:
+    """Return how long to wait for a phase. A tight budget does not shorten this, so that its time can be measured."""
+    return max(budgets[name], BUDGETS[name])
 
 
 def format_budgets(budgets: Mapping[str, float]) -> list[str]:

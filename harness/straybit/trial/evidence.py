@@ -208,14 +208,17 @@ class Collector:
         """Return everyone who noticed a flipped message, in order of time; `at_s` is monotonic."""
         found = {notice for notices in self._match_notices().values() for notice in notices}
         return tuple(
-            Detection(by=n.by, service=n.service, at_s=n.at, detail=n.about)
+            Detection(by=n.by, service=n.service, at_s=n.at, detail=n.about, algorithm=n.algorithm)
             for n in sorted(found, key=lambda n: (n.at, n.service, n.by))
         )
 
     def noticed_after(self, by: str | None = None) -> tuple[float | None, ...]:
-        """Return, for each receipt, the seconds until `by` (default: any defence) noticed it; None if it did not."""
+        """Return, for each receipt, the seconds until it was noticed; None if it was not.
+
+        `by` names a check or an algorithm. By default, any check counts.
+        """
         notices = self._match_notices()
-        times = [[n.at for n in notices[r.seq] if by in (None, n.by)] for r in self.receipts]
+        times = [[n.at for n in notices[r.seq] if by in (None, n.by, n.algorithm or None)] for r in self.receipts]
         return tuple(min(at) - (r.sent or 0.0) if at else None for r, at in zip(self.receipts, times, strict=True))
 
     def unattributed(self) -> tuple[str, ...]:

@@ -99,6 +99,16 @@ def _flip(link: str, direction: str, aim: Aim, *, control: bool = False) -> Flip
     return Flip.parse(str(Flip(Link.parse(link), Direction(direction), aim, control)))  # checks what it was given
 
 
+def require_flips(faults: Iterable[object]) -> None:
+    """Raise FlipIdError unless every fault acts on a link; the message says what to write instead."""
+    for fault in faults:
+        if isinstance(fault, Flip):
+            continue
+        if hasattr(fault, "host"):
+            raise FlipIdError(f"{fault!r} acts on a host, not on a link; use `with cluster.fault({fault!r}):`")
+        raise FlipIdError(f"this system's trials take faults such as BitFlip(...) and Toxic(...), not {fault!r}")
+
+
 def check_link(link: Link, links: Links) -> str:
     """Return the link's wire. Raises FlipIdError for an unknown link; the message lists the known ones."""
     wires = links.wires(link.caller)

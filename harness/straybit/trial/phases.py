@@ -9,10 +9,10 @@ from straybit.backends.stalls import describe_stall
 from straybit.journal import records
 from straybit.released.clusters import accepts_cluster
 from straybit.target import QUIET_S, Answer, System
-from straybit.trial.budgets import budgets_with
+from straybit.trial.budgets import budgets_with, wait_for
 from straybit.trial.errors import InvalidTrial
 from straybit.trial.evidence import Collector, damage_in
-from straybit.trial.flips import check_flip, toxic_of
+from straybit.trial.flips import check_flip, require_flips, toxic_of
 from straybit.trial.guard import Guard
 from straybit.trial.record import Course, is_misled, make_record
 from straybit.trial.spread import Damage
@@ -43,6 +43,7 @@ class Phases:
     ) -> None:
         if not flips:
             raise ValueError("a trial needs a flip, such as BitFlip('gossip-1:gossip-2', message='state', ...)")
+        require_flips(flips)
         self._system = system.apart() if system.is_own else Guard(system)
         self._trials = system.trials
         self._backend = system.backend
@@ -93,7 +94,7 @@ class Phases:
         self.begun = True
         with ExitStack() as stack:  # undone at once if one of these raises
             stack.enter_context(self._system.turn())
-            within_s = 0.0 if self._system.is_stepped else self.budgets["recovered"]
+            within_s = 0.0 if self._system.is_stepped else self._wait_s("recovered")
             doubts = await_nothing_wrong(lambda: self._system.prepare(self.flips), self._clock, within_s)
             stack.enter_context(self._host)
             self._seen.begin()
@@ -111,6 +112,10 @@ class Phases:
                 self.revert()
             raise
 
+    def _wait_s(self, budget: str) -> float:
+        """Return how long to wait for a phase. Only the reference cluster is known to be worth a longer wait."""
+        return wait_for(self.budgets, budget) if self._system.is_own else self.budgets[budget]
+
     def doubt(self, why: str, *, host: bool = False) -> None:
         """Make the trial INVALID for a reason that the evidence does not show. `host` blames the machine."""
         self._course.doubt = self._course.doubt or why
@@ -123,7 +128,7 @@ class Phases:
             for link in self._seen.links * self._system.drives_after:
                 self.look()  # more traffic can also undo damage
                 self._seen.drive(link)
-            self.wait_felt(self.budgets["detected"])
+            self.wait_felt(self._wait_s("detected"))
             self.go_on()
 
     def watch(self, seconds: float) -> None:
@@ -175,7 +180,7 @@ class Phases:
         began = course.reverted if since_s is None else since_s + course.start
         budget_s, probes, for_s, came_back = 0.0, 1, 0.0, False
         if not self._system.is_stepped:
-            budget_s, probes = self.budgets[budget] * (1 if self.look() else 2), PROBES
+            budget_s, probes = self.budgets[budget] if self.look() else 2 * self._wait_s(budget), PROBES
             for_s = self._system.steady_s
         try:
             steady = await_steady(self._wrong, self._clock, budget_s=budget_s, probes=probes, for_s=for_s)

@@ -13,11 +13,15 @@ EVERY_S = 0.1
 
 
 class Steady(msgspec.Struct, frozen=True):
-    """A series of good probes: the first began at `since` and the last ended at `at`, on the monotonic clock."""
+    """A series of good probes: the first began at `since` and the last ended at `at`, on the monotonic clock.
+
+    `first_ended` is the time from which the system was known to work.
+    """
 
     since: float
     at: float
     probes: int
+    first_ended: float = 0.0
 
 
 class NotSteadyError(RuntimeError):
@@ -47,7 +51,10 @@ def await_steady(
     Raises NotSteadyError at the first probe that finds something wrong and ends after `budget_s`.
     A series of good probes that began in time is completed, so slow probes do not make a healthy system look broken.
     """
-    deadline, since, good, came_back = clock.now() + budget_s, 0.0, 0, False
+    deadline = clock.now() + budget_s
+    since = first_ended = 0.0
+    good = 0
+    came_back = False
     while True:
         began = clock.now()
         missing = tuple(probe())
@@ -57,9 +64,12 @@ def await_steady(
                 raise NotSteadyError(budget_s, missing, came_back=came_back)
             good = 0
         else:
-            since, good, came_back = since if good else began, good + 1, True
+            if not good:
+                since, first_ended = began, now
+            good += 1
+            came_back = True
             if good >= probes and now - since >= for_s:
-                return Steady(since, now, good)
+                return Steady(since, now, good, first_ended)
         clock.pause(max(0.0, began + every_s - now))
 
 

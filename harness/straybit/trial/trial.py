@@ -11,13 +11,15 @@ import msgspec
 from straybit.journal import records
 from straybit.outcome import DANGEROUS, Outcome, did
 from straybit.trial.errors import InvalidTrial, TrialFailed, UnknownCheckError
-from straybit.trial.phases import Phases
+from straybit.trial.phases import LOOK_EVERY_S, Phases
 from straybit.trial.record import NO_STATE
 from straybit_faults.flip import ToxicAim
 from straybit_faults.names import what_there_is
 
 HARMLESS = frozenset(Outcome) - DANGEROUS - {Outcome.INVALID}
 """Outcomes that pass without `expect_outcome`."""
+ALARM_S = 20.0
+"""Default time limit for an alarm. An alarm about a rate needs a few dozen requests."""
 
 
 class Trial(Phases):
@@ -32,6 +34,8 @@ class Trial(Phases):
     """
 
     ended_by: type[BaseException] | None = None
+    alarms: tuple[records.Alarm, ...] = ()
+    """The alarms that `expect_alarm` found."""
     _expected: frozenset[Outcome] = frozenset()
 
     def __enter__(self) -> Self:
@@ -68,25 +72,53 @@ class Trial(Phases):
 
     # -- expectations, for tests ---------------------------------------------------------------------------
 
-    def expect_detected(self, *, by: str | None = None, within_s: float) -> None:
-        """Check that the defence `by`, or anybody, noticed every flipped message within `within_s` seconds.
+    def expect_detected(self, *, by: str | None = None, within_s: float | None = None) -> None:
+        """Check that every flipped message was noticed within `within_s` seconds (default: the budget `detected`).
 
+        `by` names a defence, such as `gossip-crc`, or an algorithm, such as `md5`. By default, any check counts.
         Raises TrialFailed if it did not, and InvalidTrial if a flip was not delivered.
         Raises UnknownCheckError if the system has no check of that name.
         """
         if by is not None and self._system.checks and by not in self._system.checks:
             raise UnknownCheckError(f"there is no check {by!r}; {what_there_is(by, sorted(self._system.checks))}")
+        wait_s = self._wait_s("detected") if within_s is None else within_s
+        within_s = self.budgets["detected"] if within_s is None else within_s
         if self.record is None and self.wait_delivered(self._system.sent_within_s):
-            self.wait_detected(within_s, by)
+            self.wait_detected(wait_s, by)
         self._require_valid()
         took = self.noticed_after(by)
         if None in took:
-            others = ", ".join(sorted({d.by for d in self._seen.detections()})) or "nobody"
-            named = f"{by} did not notice within {within_s:g} s; {others} did"
-            self._fail_late(named if by else f"nobody noticed a flipped message within {within_s:g} s", came=False)
+            self._fail_undetected(by, within_s)
         worst_s = max(seconds for seconds in took if seconds is not None)
         if worst_s > within_s:
             self._fail_late(f"{by or 'it was'} noticed after {worst_s:.2f} s, later than {within_s:g} s", came=True)
+
+    def _fail_undetected(self, by: str | None, within_s: float) -> None:
+        if by is None:
+            self._fail_late(f"nobody noticed a flipped message within {within_s:g} s", came=False)
+        others = ", ".join(sorted({detection.name for detection in self._seen.detections()})) or "nobody"
+        text = f"{by} did not notice within {within_s:g} s; {others} did"
+        if why := self._system.why_blind(by):  # then a busy machine is no excuse
+            self._fail(f"{text}\n{why}")
+        self._fail_late(text, came=False)
+
+    def expect_alarm(self, *, within_s: float = ALARM_S) -> records.Alarm:
+        """Send traffic until the system raises an alarm, and return it. Its `culprit` is the service that it names.
+
+        Call this inside the `with` block. Raises TrialFailed if there is no alarm within `within_s` seconds.
+        """
+        if self.record is None and self.wait_delivered(self._system.sent_within_s):
+            self._clock.wait_until(self._drive_until_alarm, within_s, every_s=LOOK_EVERY_S)
+        self._require_valid()
+        if not self.alarms:
+            self._fail_late(f"no alarm was raised within {within_s:g} s", came=False)
+        return self.alarms[0]
+
+    def _drive_until_alarm(self) -> bool:
+        self._seen.drive(self._seen.links[0])
+        at_s = round(self._clock.now() - self._course.start, 3)
+        self.alarms = tuple(records.Alarm(name=name, culprit=who, at_s=at_s) for name, who in self._system.alarms())
+        return bool(self.alarms)
 
     def expect_contained(self) -> None:
         """Check that only the receiver ever held a wrong value, and that no client received one.
@@ -104,9 +136,13 @@ class Trial(Phases):
         if unseen := [*(self._course.away if is_harmed else ()), *(f"{name} does not answer" for name in silent)]:
             self._fail(f"nobody knows whether the damage spread: {'; '.join(unseen)}")
 
-    def expect_recovered(self, *, within_s: float) -> None:
-        """Check that the system was steady within `within_s` seconds of removing the fault. Raises TrialFailed."""
+    def expect_recovered(self, *, within_s: float | None = None) -> None:
+        """Check that the system was steady within `within_s` seconds of removing the fault. Raises TrialFailed.
+
+        The default is the budget `recovered`. If the fault never disturbed the system, the time is 0.
+        """
         self._require_ended()
+        within_s = self.budgets["recovered"] if within_s is None else within_s
         took_s = self._course.recovered_s
         if took_s is None or took_s > within_s:
             missing = "; ".join(self._course.missing[:3])
@@ -175,7 +211,7 @@ class Trial(Phases):
         if why := self._why_invalid():
             raise InvalidTrial(self._say(f"INVALID: {why}"), self._course.replay)
 
-    def _fail_late(self, text: str, *, came: bool) -> None:
+    def _fail_late(self, text: str, *, came: bool) -> NoReturn:
         """Raise TrialFailed, or InvalidTrial if the host may have caused the delay; see `_excuse` for `came`."""
         if excuse := self._excuse(came=came):
             raise InvalidTrial(self._say(f"INVALID: {excuse}; {text}"), self._course.replay)

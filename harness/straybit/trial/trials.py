@@ -6,9 +6,11 @@ import shlex
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass
 
+from straybit.journal.records import Recovery
 from straybit.target import System
 from straybit.trial.budgets import options_of
 from straybit.trial.errors import TrialFailed
+from straybit.trial.flips import require_flips
 from straybit.trial.trial import Trial
 from straybit_faults.flip import Flip
 
@@ -26,13 +28,20 @@ class Trials:
     """Every trial, in order. A trial that was ended by an exception has no record."""
     unnamed: dict[Trial, TrialFailed] | None = None
     """Failures to raise at the end of the test if it has not named these outcomes; None if they are raised at once."""
+    recoveries: tuple[Recovery, ...] = ()
+    """Every recovery that the test measured, in order."""
 
-    def __call__(self, *flips: Flip, title: str = "", aftershock: bool = False) -> Trial:
-        """Return a trial of these flips. Raises FlipIdError for an impossible flip, and says what is possible."""
-        replay = replay_command(self.system, flips, self.budgets or {}, aftershock=aftershock)
+    def __call__(self, *flips: Flip, title: str = "", aftershock: bool = False, on: System | None = None) -> Trial:
+        """Return a trial of these flips. `on` is a variant of the system, for example with other traffic.
+
+        Raises FlipIdError for an impossible flip, and says what is possible.
+        """
+        require_flips(flips)
+        system = on or self.system
+        replay = replay_command(system, flips, self.budgets or {}, aftershock=aftershock)
         self.on_trial(replay)
         trial = Trial(
-            self.system,
+            system,
             *flips,
             id=f"t{len(self.made) + 1}",
             budgets=self.budgets,

@@ -17,6 +17,7 @@ import threading
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
+import google_crc32c
 import msgspec
 
 from straybit.workload.old_botocore import emulate_checksum_settings, has_checksum_settings
@@ -66,6 +67,31 @@ MODES: dict[str, Mode] = {
     )
 }
 """Every mode in which the workload can write, by name."""
+
+
+def _crc32c(body: bytes) -> dict[str, Any]:
+    """Return the argument with the CRC32C of a body. botocore can only compute it if awscrt is installed."""
+    return {"ChecksumCRC32C": base64.b64encode(google_crc32c.value(body).to_bytes(4, "big")).decode()}
+
+
+DEFAULT_CHECKSUM = "default"
+CHECKSUMS: dict[str, Mode] = {
+    "md5": MODES["2008-md5"],
+    "crc32": MODES["today-crc32"],
+    "crc32c": Mode("today-crc32c", "today", "x-amz-checksum-crc32c", arguments=_crc32c),
+    "sha256": MODES["today-sha256"],
+    "none": MODES["2008-plain"],
+    DEFAULT_CHECKSUM: MODES["today-default"],
+}
+"""The mode of a client that sends only this checksum. By default, boto3 sends a CRC32 and signs a SHA-256."""
+
+
+def checksum_name(checksum: str | None) -> str:
+    """Return the key in `CHECKSUMS` for a name in any case; None means no checksum. Raises ValueError."""
+    name = "none" if checksum is None else str(checksum).lower().replace("-", "")
+    if name not in CHECKSUMS:
+        raise ValueError(f"unknown checksum {checksum!r}; choose from {', '.join(CHECKSUMS)}")
+    return name
 
 
 class Reply(msgspec.Struct, frozen=True):

@@ -40,7 +40,7 @@ class BalancerNode:
         self._config = config
         self._edges = edges
         self._member = member
-        region = StorageRegion(config, edges, member.place)
+        region = self._region = StorageRegion(config, edges, member.place)
         self._router = Router(region)
         self._relay = Relay(region, deadline_s=config.rules.deadline_s)
         self.listener = S3Listener(self._handle, edges.log, limits)
@@ -74,7 +74,7 @@ class BalancerNode:
 
     def view(self) -> dict[str, Any]:
         """See Node."""
-        return {**self._member.view(), "inflight": self.listener.inflight}
+        return {**self._member.view(), "inflight": self.listener.inflight, "suspected": self._region.suspected()}
 
     async def stop(self) -> None:
         """See Node. Requests in progress are completed first; each has a deadline."""

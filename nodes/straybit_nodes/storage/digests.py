@@ -50,7 +50,7 @@ def check(body: bytes, headers: Mapping[str, str], trailers: Mapping[str, str]) 
     md5, payload = headers.get("content-md5"), headers.get("x-amz-content-sha256", "")
     malformed = Refused("InvalidDigest", "The Content-MD5 you specified is not valid.")
     if md5 is not None and _differs(md5, _md5_of(body), malformed):
-        raise Refused("BadDigest", "The Content-MD5 you specified did not match what we received.")
+        raise Refused("BadDigest", "The Content-MD5 you specified did not match what we received.", algorithm="md5")
     sent = [(name, headers[name]) for name in _checksum_headers(headers)]
     if trailer := headers.get("x-amz-trailer", "").strip().lower():
         sent.append((trailer, trailers.get(trailer, "")))
@@ -61,7 +61,8 @@ def check(body: bytes, headers: Mapping[str, str], trailers: Mapping[str, str]) 
         if not _SHA256.fullmatch(payload):
             raise Refused("InvalidArgument", "x-amz-content-sha256 must be UNSIGNED-PAYLOAD, STREAMING-..., or a hash.")
         if payload != hashlib.sha256(body).hexdigest():
-            raise Refused("XAmzContentSHA256Mismatch", "The x-amz-content-sha256 you specified did not match the body.")
+            message = "The x-amz-content-sha256 you specified did not match the body."
+            raise Refused("XAmzContentSHA256Mismatch", message, algorithm="sha256")
     return checksums
 
 
@@ -103,7 +104,8 @@ def _verify_checksum(header: str, value: str, body: bytes) -> str:
     if not value:
         raise Refused("MalformedTrailerError", f"The trailer {header} was announced but did not come.")
     if _differs(value, _COMPUTE[algorithm](body), Refused("InvalidRequest", f"Value for {header} header is invalid.")):
-        raise Refused("BadDigest", f"The {algorithm.upper()} you specified did not match the calculated checksum.")
+        message = f"The {algorithm.upper()} you specified did not match the calculated checksum."
+        raise Refused("BadDigest", message, algorithm=algorithm)
     return value.strip()
 
 

@@ -38,7 +38,14 @@ class S3Error(Exception):
 
 
 class Refused(S3Error):
-    """Raised if `content-checksum` refuses a request, because its body or its digests were damaged."""
+    """Raised if `content-checksum` refuses a request, because its body or its digests were damaged.
+
+    `algorithm` names the checksum that did not match, such as `md5`. It is empty if none could be compared.
+    """
+
+    def __init__(self, code: str, message: str, *, algorithm: str = "") -> None:
+        super().__init__(code, message)
+        self.algorithm = algorithm
 
 
 class Outdated(S3Error):

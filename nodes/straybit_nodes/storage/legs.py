@@ -144,7 +144,8 @@ class LegService:
         record, span = headers.get(RECORD_HEADER, ""), headers.get("range", "")
         subject = f"{method} {request.raw_path}{span}"
         if self.checksums and headers.get(CRC_HEADER) != leg_crc(subject, record, body):
-            raise Refused("BadDigest", "The request from the other node does not match its checksum.")
+            message = "The request from the other node does not match its checksum."
+            raise Refused("BadDigest", message, algorithm="crc32c")
         named, key, query = parse_target(request.raw_path)
         bucket, key = stored_name(named, key, query)
         try:

@@ -40,6 +40,11 @@ class StorageRegion:
         self._suspect_until[node] = machine.monotonic() + _SUSPECT_S
         self._log.write("leg", peer=node, why=why)
 
+    def suspected(self) -> list[str]:
+        """Return the storage nodes that are asked last, because they failed recently."""
+        now = machine.monotonic()
+        return sorted(node for node, until in self._suspect_until.items() if until > now)
+
     def order(self, nodes: Sequence[str]) -> list[str]:
         """Return `nodes` in order, but those that failed recently last."""
         now = machine.monotonic()

@@ -49,9 +49,9 @@ class StorageNode:
         self._store = ObjectStore(Path(config.data_dir))
         name, now_ns = config.service.name, self._store.host.now_ns
         checksums = "content-checksum" in config.defences
-        region = StorageRegion(config, edges, sibling.place)
+        region = self._region = StorageRegion(config, edges, sibling.place)
         local = LocalReplica(self._store, "read-verify" in config.defences, partial(self._on_damage, "read-verify"))
-        on_bad_reply = partial(self._report, "content-checksum")
+        on_bad_reply = partial(self._report, "content-checksum", algorithm="crc32c")
         remote = {node: RemoteReplica(node, region, config.token, checksums, on_bad_reply) for node in region.members}
         self._coordinator = Coordinator(
             name,
@@ -100,6 +100,7 @@ class StorageNode:
             "entries": self._sibling.entries(),
             "busy": len(self._coordinator.legs.tasks),
             "inflight": self.listener.inflight,
+            "suspected": self._region.suspected(),
             "changed": self._store.host.list_faults(),
             "unwritten": self._edges.log.lost,
         }
@@ -136,7 +137,8 @@ class StorageNode:
             response = web.Response(status=answer.status, body=answer.body, headers={**own_headers(), **answer.headers})
         except Exception as error:  # an error in one request must not stop the node
             if isinstance(error, Refused):
-                self._report("content-checksum", request.method, request.raw_path, str(error), code=error.code)
+                details = {"code": error.code, "algorithm": error.algorithm}
+                self._report("content-checksum", request.method, request.raw_path, str(error), **details)
             response = self.listener.refusal(request, error)
         self._edges.metrics.count("requests", str(response.status))
         return response
@@ -152,15 +154,19 @@ class StorageNode:
             raise S3Error("AccessDenied", "Access Denied")
         return await self._legs.answer(request, hold)
 
-    def _report(self, defence: str, method: str, target: str, why: str, *, code: str = "") -> None:
-        """Log and count that `defence` refused a request or found damage; `code` is the resulting S3 error."""
+    def _report(self, defence: str, method: str, target: str, why: str, *, code: str = "", algorithm: str = "") -> None:
+        """Log and count that `defence` refused a request or found damage.
+
+        `code` is the resulting S3 error, and `algorithm` the checksum that did not match.
+        """
         self._edges.metrics.count("detections", defence)
-        self._edges.log.write("refused", defence=defence, method=method, target=target, code=code, why=why)
+        request = {"method": method, "target": target}
+        self._edges.log.write("refused", defence=defence, **request, code=code, algorithm=algorithm, why=why)
 
     def _on_damage(self, defence: str, bucket: str, key: str, why: str) -> None:
         """Report a file that `read-verify` or `scrub` moved to quarantine, and queue its key for repair."""
         self._edges.metrics.count("quarantined")
-        self._report(defence, "GET", target_of(bucket, key), why)
+        self._report(defence, "GET", target_of(bucket, key), why, algorithm="crc32c")
         self._mender.note(bucket, key)
 
     def _on_mended(self, bucket: str, key: str) -> None:

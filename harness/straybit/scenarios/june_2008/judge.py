@@ -12,7 +12,7 @@ from straybit.journal.records import Detection, Local, TrialKind
 from straybit.outcome import Evidence, Outcome
 from straybit.scenarios.june_2008.plan import JunePlan, PlannedWrite
 from straybit.scenarios.scenario import comparison_table
-from straybit.targets.reference.receivers import identity, request_felt
+from straybit.targets.reference.receivers import algorithm_of, identity, request_felt
 from straybit.trial.record import Course, trial_record
 from straybit.workload.checked_client import Stored
 from straybit.workload.ledger import digest
@@ -148,7 +148,7 @@ def _trial(seen: Seen, write: PlannedWrite, stored: Stored | None) -> records.Tr
     own = [receipt for receipt in seen.receipts if receipt.identity == write.identity]
     receipts = [msgspec.structs.replace(receipt, felt=request_felt(receipt, seen.lines)) for receipt in own]
     refusals = [line for line in seen.lines if line.kind == "refused" and identity(line) == write.identity]
-    noticed = [Detection(by=r.fields["defence"], service=r.source, at_s=r.t, detail=r.fields["why"]) for r in refusals]
+    noticed = [_detection(line) for line in refusals]
     by_client = {s.reply.noticed_by for s in (*seen.reads, *seen.scan) if s.key == write.key and s.reply.noticed_by}
     evidence = Evidence(
         delivered=any(r.delivered is not None for r in receipts),
@@ -177,6 +177,16 @@ def _trial(seen: Seen, write: PlannedWrite, stored: Stored | None) -> records.Tr
         why=_why(evidence, seen, seen.replies[write.key], stored),
         flips=tuple(receipt.flip for receipt in receipts),
         local=_local(evidence, noticed),
+    )
+
+
+def _detection(refusal: Observation) -> Detection:
+    return Detection(
+        by=refusal.fields["defence"],
+        service=refusal.source,
+        at_s=refusal.t,
+        detail=refusal.fields["why"],
+        algorithm=algorithm_of(refusal),
     )
 
 

@@ -37,6 +37,18 @@ class BadDigestMonitor:
         self._lock = threading.Lock()
         self.alarms: list[Alarm] = []
         self.errors: list[str] = []
+        self._ignored: dict[str, tuple[int, int]] = {}
+
+    def ignore_past(self) -> None:
+        """Compare only the requests that come from now on."""
+        if NAME in self._cluster.defences:
+            self._ignored = self._counts()
+
+    def _counts(self) -> dict[str, tuple[int, int]]:
+        """Return requests and rejections of each balancer that answers."""
+        answers = self._cluster.each(_read_counts, self._balancers)
+        counts = {name: pair for name, pair in answers.items() if not isinstance(pair, ControlError)}
+        return {name: _subtract(pair, self._ignored.get(name, (0, 0))) for name, pair in counts.items()}
 
     @contextmanager
     def watch(self) -> Iterator[Self]:
@@ -50,8 +62,7 @@ class BadDigestMonitor:
         if NAME not in self._cluster.defences:
             return
         try:
-            counts = self._cluster.each(_read_counts, self._balancers)
-            found = culprits({name: pair for name, pair in counts.items() if not isinstance(pair, ControlError)})
+            found = culprits(self._counts())
             with self._lock:
                 named = {alarm.culprit for alarm in self.alarms}
                 at_s = round(self._clock(), 3)
@@ -61,6 +72,12 @@ class BadDigestMonitor:
             with self._lock:
                 if text not in self.errors and len(self.errors) < ERRORS:
                     self.errors.append(text)
+
+
+def _subtract(now: tuple[int, int], before: tuple[int, int]) -> tuple[int, int]:
+    """Return the requests and rejections since `before`. A balancer that was restarted has counted from 0."""
+    requests, rejected = now[0] - before[0], now[1] - before[1]
+    return (requests, rejected) if 0 <= rejected <= requests else now
 
 
 def _read_counts(control: Control) -> tuple[int, int]:

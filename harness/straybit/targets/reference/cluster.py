@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 import threading
+from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
@@ -23,8 +24,8 @@ from straybit.targets.reference.beliefs import Oracle, Originated, Wrong, disagr
 from straybit.targets.reference.control import Control, ControlError, View
 from straybit.targets.reference.host_faults import HostFault, HostReceipt, StorageFault, struck
 from straybit.targets.reference.network_toxics import Shown, network_toxic
-from straybit.targets.reference.partition import cut_links
-from straybit.workload.s3_clients import MODES, S3
+from straybit.targets.reference.partition import Partition, cut_links
+from straybit.workload.s3_clients import CHECKSUMS, DEFAULT_CHECKSUM, MODES, S3, checksum_name
 from straybit_faults.client import ProxyError, ProxyServer, Stream
 from straybit_faults.flip import FlipIdError
 from straybit_faults.names import what_there_is
@@ -33,6 +34,7 @@ from straybit_nodes.gossip.rules import Rules
 from straybit_nodes.topology import Service, ServiceKind, Topology
 
 if TYPE_CHECKING:
+    from straybit.targets.reference.faulty_balancer import FaultyBalancer
     from straybit.trial.trial import Trial
     from straybit_faults.flip import Flip
 
@@ -65,6 +67,28 @@ T = TypeVar("T")
 C = TypeVar("C", bound=Closeable)
 
 
+class OperatedSystem(System, ABC):
+    """The system of a cluster. It does for the cluster whatever needs probes, traffic or budgets."""
+
+    @abstractmethod
+    def trial(
+        self,
+        *flips: Flip | FaultyBalancer,
+        title: str = "",
+        aftershock: bool = False,
+        checksum: str | None = DEFAULT_CHECKSUM,
+    ) -> Trial:
+        """See `Cluster.trial`."""
+
+    @abstractmethod
+    def restore(self, *, batch: int, within_s: float) -> None:
+        """See `Cluster.restore`."""
+
+    @abstractmethod
+    def expect_recovery(self, *, within_s: float | None, budget: str) -> AbstractContextManager[None]:
+        """See `Cluster.expect_recovery`."""
+
+
 class Cluster(ClusterMethods):
     """A running cluster. Every link passes through `proxy`, and every service has a control port.
 
@@ -76,7 +100,7 @@ class Cluster(ClusterMethods):
     Usable from several threads; close it, or use it as a context manager.
     """
 
-    system: System
+    system: OperatedSystem
     """The system that trials run on; set by the code that started the cluster."""
     s3_network: Callable[..., Any] | None = None
     """What answers the requests of S3 clients instead of the machine's own network; see `S3`."""
@@ -113,6 +137,7 @@ class Cluster(ClusterMethods):
         self._services = services
         self._controls = dict(controls)
         self._endpoints = dict(endpoints)
+        self._taken_out: set[str] = set()
         self._oracle = Oracle(spec.rules.heartbeat_interval_s)
         self._frozen: dict[str, View] = {}
         self._workers = clock.workers(WORKERS, "straybit-control")
@@ -126,10 +151,50 @@ class Cluster(ClusterMethods):
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def trial(self, *flips: Flip, title: str = "", aftershock: bool = False) -> Trial:
-        """Return a trial of these flips, for use in a `with` block; see `System.trial`."""
-        trial: Trial = self.system.trial(*flips, title=title, aftershock=aftershock)
-        return trial
+    def trial(
+        self,
+        *flips: Flip | FaultyBalancer,
+        title: str = "",
+        aftershock: bool = False,
+        checksum: str | None = DEFAULT_CHECKSUM,
+    ) -> Trial:
+        """Return a trial of these faults, for use in a `with` block.
+
+        `checksum` is what the trial's own S3 clients send with their uploads, as for `s3`.
+        With `aftershock`, the trial ends by restarting every service, which reveals latent damage.
+        Raises FlipIdError for an impossible fault, and ValueError for an unknown checksum.
+        """
+        return self.system.trial(*flips, title=title, aftershock=aftershock, checksum=checksum)
+
+    def expect_recovery(
+        self, *, within_s: float | None = None, budget: str = "recovered"
+    ) -> AbstractContextManager[None]:
+        """Return a context manager that times the repair in its block, and compares the time with a budget.
+
+        On entry, it waits until something is wrong with the cluster, and raises InvalidTrial if nothing is.
+        On exit, it waits until requests succeed, all views agree and no server is marked as failed.
+        It raises TrialFailed if that took longer than `within_s` seconds, by default the budget called `budget`.
+        """
+        return self.system.expect_recovery(within_s=within_s, budget=budget)
+
+    def restore(self, *, batch: int = 2, within_s: float = 60.0) -> None:
+        """Stop all services, clear what they know about each other, and start them again, `batch` servers at a time.
+
+        Objects are kept. Raises TrialFailed if a stage fails, or if all stages take longer than `within_s` seconds.
+        """
+        self.system.restore(batch=batch, within_s=within_s)
+
+    def take_out(self, balancer: str) -> None:
+        """Take a load balancer out of `endpoints`, as out of DNS: trials and probes send it no more uploads.
+
+        Raises ValueError for an unknown balancer, and for the last one of its region.
+        """
+        self.endpoint(balancer)
+        region = self.topology.service(balancer).region
+        others = [name for name in self.endpoints() if name != balancer]
+        if not any(self.topology.service(name).region == region for name in others):
+            raise ValueError(f"{balancer} is the last load balancer of the region {region}, so it cannot be taken out")
+        self._taken_out.add(balancer)
 
     @contextmanager
     def fault(self, fault: HostFault) -> Iterator[HostReceipt]:
@@ -152,11 +217,13 @@ class Cluster(ClusterMethods):
         """Return a context manager that adds a toxic to links: `toxic("latency", "lb-1:storage-1", latency=200)`."""
         return network_toxic(self.network, kind, attributes, links, stream=stream)
 
-    def partition(self, *links: str) -> AbstractContextManager[None]:
+    def partition(self, *links: str) -> AbstractContextManager[Partition]:
         """Return a context manager that cuts links: `partition("gossip-1:gossip-2", "gossip-2:gossip-1")`.
 
         Their proxies on `network` are disabled on entry, which closes their connections, and enabled again on exit.
         The simulator resets each connection instead. A link is directed: cut both to separate two services.
+        The name of a region, such as `eu`, stands for all links between that region and the others.
+        The context manager returns an object whose `heal()` ends the partition early.
         Raises ValueError for an unknown link, before anything is cut.
         """
         return cut_links(self.network, self.topology, links, is_simulated=self.backend == "sim")
@@ -201,18 +268,28 @@ class Cluster(ClusterMethods):
             raise ValueError(f"{balancer!r} is no balancer of this cluster; it has {names}")
         return self._endpoints[balancer]
 
-    def s3(self, balancer: str, mode: str = "today-default") -> S3:
-        """Return a new S3 client for a balancer, with the timeout of the cluster's rules. Raises ValueError."""
+    def s3(self, balancer: str, mode: str = "today-default", *, checksum: str | None = DEFAULT_CHECKSUM) -> S3:
+        """Return a new boto3 client for a balancer, with the timeout of the cluster's rules. Raises ValueError.
+
+        `checksum` is the only checksum that it sends with uploads: `md5`, `crc32`, `crc32c`, `sha256`, or None.
+        By default, it sends what boto3 does today: a CRC32 and a signed SHA-256.
+        Instead of that, `mode` can name one of the clients of the scenario `june-2008`.
+        """
+        name = checksum_name(checksum)
+        if mode not in MODES:
+            raise ValueError(f"unknown mode {mode!r}; pass a checksum such as checksum='md5'")
+        kind = MODES[mode] if name == DEFAULT_CHECKSUM else CHECKSUMS[name]
         url, deadline_s = self.endpoint(balancer), self.spec.rules.deadline_s
-        return S3(url, MODES[mode], deadline_s=deadline_s, keys=self.spec.keys, answer=self.s3_network)
+        return S3(url, kind, deadline_s=deadline_s, keys=self.spec.keys, answer=self.s3_network)
 
     def watch_host(self) -> HostWatch:
         """Return a watch on the machine, with a limit that depends on the cluster's timeouts."""
         return self.clock.watch_host(STALL * self.spec.rules.connect_timeout_s)
 
     def endpoints(self) -> dict[str, str]:
-        """Return the endpoint of every balancer in service."""
-        return {name: url for name, url in self._endpoints.items() if self.in_service(name)}
+        """Return the endpoint of every balancer that is in service and was not taken out."""
+        usable = (name for name in self._endpoints if self.in_service(name) and name not in self._taken_out)
+        return {name: self._endpoints[name] for name in usable}
 
     def services(self) -> tuple[Service, ...]:
         """Return the services that have not ended and are not paused."""
@@ -318,9 +395,12 @@ class Cluster(ClusterMethods):
                 lines += server.doubts()
         except ProxyError as error:
             return (*lines, str(error))
+        return (*lines, *self.marks(), *self.disagreements())
+
+    def marks(self) -> tuple[str, ...]:
+        """Return a line for each member that another one has marked as failed."""
         views = [view for view in self.views().values() if isinstance(view, View)]
-        lines += [f"{view.name} has marked {peer} as failed" for view in views for peer in view.marked]
-        return (*lines, *self.disagreements())
+        return tuple(f"{view.name} has marked {peer} as failed" for view in views for peer in view.marked)
 
     def traces(self) -> Iterator[str]:
         """Yield a line for each change that an earlier test left behind, and for each service that does not answer."""
@@ -329,6 +409,7 @@ class Cluster(ClusterMethods):
         yield from (str(answer) for answer in (*views.values(), *stored.values()) if isinstance(answer, ControlError))
         yield from (f"{v.name}: {change}" for v in views.values() if isinstance(v, View) for change in v.changed)
         yield from (f"{name} announces status {s.status}" for name, s in self.said.items() if s.status != UP)
+        yield from (f"{name} was taken out" for name in sorted(self._taken_out))
         for name, objects in stored.items():
             buckets = set() if isinstance(objects, ControlError) else {each.bucket for each in objects}
             yield from (f"{name} keeps the bucket {b}" for b in sorted(buckets) if not b.startswith(OWN_BUCKETS))

@@ -47,6 +47,7 @@ class View(msgspec.Struct, frozen=True):
 
     `busy` and `queued` count exchanges that run and wait, `inflight` requests being served, `exchanges` ok and failed.
     `changed` lists settings that a test or a fault changed; `unwritten` counts log lines that could not be written.
+    `suspected` lists the storage nodes that the node asks last, because they failed recently.
     """
 
     name: str
@@ -61,6 +62,7 @@ class View(msgspec.Struct, frozen=True):
     inflight: int = 0
     changed: tuple[str, ...] = ()
     unwritten: int = 0
+    suspected: tuple[str, ...] = ()
 
 
 class Frame(msgspec.Struct, frozen=True):

@@ -8,16 +8,40 @@ from difflib import get_close_matches
 
 from straybit.targets.reference.network_toxics import network_toxic
 from straybit_faults.client import STREAMS, ProxyServer
-from straybit_nodes.topology import Topology
+from straybit_nodes.topology import CLIENT, Topology
+
+
+class Partition:
+    """Links that are cut until `heal` is called, or until the end of the `with` block."""
+
+    def __init__(self, links: Sequence[str], undo: ExitStack) -> None:
+        self.links = tuple(links)
+        self._undo = undo
+
+    def heal(self) -> None:
+        """Let the links carry traffic again; safe to call twice."""
+        self._undo.close()
 
 
 @contextmanager
-def cut_links(server: ProxyServer, topology: Topology, links: Sequence[str], *, is_simulated: bool) -> Iterator[None]:
-    """Cut `links` during the block; see `Cluster.partition`."""
+def cut_links(
+    network: ProxyServer, topology: Topology, names: Sequence[str], *, is_simulated: bool
+) -> Iterator[Partition]:
+    """Cut links, or cut off regions, during the block; see `Cluster.partition`."""
+    links = [link for name in names for link in _links_at_border(topology, name) or [name]]
     _check_links(links, topology.wires())
+    links = list(dict.fromkeys(links))
     cut = _reset_connections if is_simulated else _disable_proxies
-    with cut(server, list(dict.fromkeys(links))):
-        yield
+    with ExitStack() as undo:
+        undo.enter_context(cut(network, links))
+        yield Partition(links, undo)
+
+
+def _links_at_border(topology: Topology, region: str) -> list[str]:
+    """Return the links between a region and all others; none if there is no such region."""
+    inside = {service.name for service in topology.services() if service.region == region}
+    between_services = (link for link in topology.links() if link.caller != CLIENT)
+    return [link.name for link in between_services if (link.caller in inside) != (link.callee in inside)]
 
 
 def _check_links(links: Sequence[str], known: Collection[str]) -> None:

@@ -50,4 +50,19 @@ def notice_of(line: Observation, *, is_sure: bool = False) -> Notice | None:
     by = "parse" if line.kind == "parse-error" else str(line.fields["defence"])
     crc = line.fields.get("crc")
     about = str(line.fields.get("target")) if crc is None else f"crc {crc:08x}"
-    return Notice(by=by, service=line.source, at=line.t, about=about, is_damage=by in BYTE_CHECKS, is_sure=is_sure)
+    return Notice(
+        by=by,
+        service=line.source,
+        at=line.t,
+        about=about,
+        is_damage=by in BYTE_CHECKS,
+        is_sure=is_sure,
+        algorithm=algorithm_of(line),
+    )
+
+
+def algorithm_of(line: Observation) -> str:
+    """Return the checksum that did not match, according to a log line about a rejection; empty if there is none."""
+    if line.fields.get("defence") == "gossip-crc":
+        return "crc32c"
+    return str(line.fields.get("algorithm", ""))

@@ -11,6 +11,7 @@ import msgspec
 
 from straybit.targets.reference.restore import Recovery
 from straybit.trial.budgets import options_of
+from straybit.workload.s3_clients import DEFAULT_CHECKSUM
 from straybit_nodes.defences import DEFENCES, GROUPS
 from straybit_nodes.topology import ServiceKind, Topology
 
@@ -58,6 +59,7 @@ class Settings(msgspec.Struct, frozen=True, kw_only=True):
     """What a run or a set of flips is played with, except for the scenario or the flips.
 
     With `pace` 2, everything takes twice as long, including budgets: slow motion, for hosts that stall at times.
+    `checksum` is what the S3 clients of a single trial send.
     """
 
     defences: frozenset[str] = frozenset()
@@ -67,6 +69,7 @@ class Settings(msgspec.Struct, frozen=True, kw_only=True):
     topology: Topology = Topology()
     budgets: dict[str, float] = {}
     pace: float = 1.0
+    checksum: str = DEFAULT_CHECKSUM
 
     def run_command(self, source: str) -> str:
         """Return the command that runs this scenario, given by name or by file; empty if no command can."""
@@ -74,7 +77,8 @@ class Settings(msgspec.Struct, frozen=True, kw_only=True):
 
     def replay_command(self, flips: Iterable[object]) -> str:
         """Return the command that injects these flips together; empty if no command can."""
-        return self._command("replay", *map(str, flips))
+        checksum = () if self.checksum == DEFAULT_CHECKSUM else ("--checksum", self.checksum)
+        return self._command("replay", *map(str, flips), *checksum)
 
     def _command(self, *words: str) -> str:
         with suppress(ValueError):

@@ -6,37 +6,49 @@ import math
 import sys
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
+from contextlib import AbstractContextManager, suppress
 from copy import copy
 from functools import partial
 
+from straybit.journal.records import Recovery
 from straybit.outcome import LUCK
 from straybit.released.traffic import today
-from straybit.target import Answer, Notice, State, Step, System
+from straybit.target import Answer, Notice, State, Step
+from straybit.targets.reference.alarms import BadDigestMonitor
 from straybit.targets.reference.beliefs import wrong_state
-from straybit.targets.reference.cluster import Cluster
+from straybit.targets.reference.cluster import Cluster, OperatedSystem
 from straybit.targets.reference.control import ControlError, NodeSilentError, View
+from straybit.targets.reference.faulty_balancer import FaultyBalancer, expand, is_faulty_balancer
 from straybit.targets.reference.host_faults import BitRot, HostReceipt
 from straybit.targets.reference.probe import probe_steady
 from straybit.targets.reference.receivers import felt, notice_of, request_felt
+from straybit.targets.reference.restore import RestoreError, restore
 from straybit.targets.reference.settings import Settings
-from straybit.targets.reference.traffic import Traffic, traffic_for
+from straybit.targets.reference.traffic import CustomerTraffic, Traffic, traffic_for
 from straybit.trial.attribution import receiver_of
+from straybit.trial.budgets import budgets_with
+from straybit.trial.errors import TrialFailed, UnknownCheckError
+from straybit.trial.recovery import expect_recovery
+from straybit.trial.trial import Trial
 from straybit.trial.trials import Trials
+from straybit.workload.s3_clients import CHECKSUMS, DEFAULT_CHECKSUM, checksum_name
 from straybit_faults.flip import Flip, Link
 from straybit_faults.receipt import Receipt
 from straybit_nodes.defences import DEFENCES
+from straybit_nodes.storage.digests import ALGORITHMS
 from straybit_nodes.topology import CLIENT
 
 
-class ClusterSystem(System):
+class ClusterSystem(OperatedSystem):
     """The `System` of a reference cluster.
 
     `traffic` replaces the default traffic for the flipped link, and `steady` the probe of the cluster.
+    `checksum` is what the clients of the default traffic send.
     `keys` is the prefix of the keys that trials write, which decide where objects are stored.
     By default, each trial has a new prefix.
     """
 
+    trials: Trials
     is_own = True
     steady_s = 0.0  # a probe compares what all servers hold, so a few in a row are enough
 
@@ -45,6 +57,7 @@ class ClusterSystem(System):
         cluster: Cluster,
         *,
         traffic: Traffic | None = None,
+        checksum: str = DEFAULT_CHECKSUM,
         steady: Callable[[Cluster], Iterable[str]] | None = None,
         keys: str = "",
     ) -> None:
@@ -52,12 +65,54 @@ class ClusterSystem(System):
         self._wires = cluster.topology.wires()
         self._own_traffic = self._traffic = today(traffic)
         self._own_steady = steady
-        self.checks = () if traffic else (*DEFENCES, *LUCK, "client:checksum")
+        self.checks = () if traffic else (*DEFENCES, *LUCK, "client:checksum", "md5", *ALGORITHMS)
         self._keys = keys
+        self._checksum = checksum
+        self._monitor: BadDigestMonitor | None = None
         self._frames: dict[str, int] = {}
         self._unwritten: Mapping[str, int] = {}
         self._first_line = self._first_unread = self._first_fault = 0
         self.trials = Trials(self)
+
+    def trial(
+        self,
+        *flips: Flip | FaultyBalancer,
+        title: str = "",
+        aftershock: bool = False,
+        checksum: str | None = DEFAULT_CHECKSUM,
+    ) -> Trial:
+        """See `Cluster.trial`."""
+        variant = copy(self)
+        variant._checksum = checksum_name(checksum)
+        if self._own_traffic and variant._checksum != DEFAULT_CHECKSUM:
+            raise ValueError("checksum= is for the default traffic; in straybit_workload, pass it to cluster.s3")
+        expanded = expand(flips, self._cluster.topology)
+        return self.trials(*expanded, title=title, aftershock=aftershock, on=variant)
+
+    def restore(self, *, batch: int, within_s: float) -> None:
+        """See `Cluster.restore`."""
+        try:
+            restore(self._cluster, "staged", budget_s=within_s, batch=batch)
+        except RestoreError as error:
+            raise TrialFailed(f"the restore failed at the stage {error.stages[-1].name!r}: {error}") from None
+
+    def expect_recovery(self, *, within_s: float | None, budget: str) -> AbstractContextManager[None]:
+        """See `Cluster.expect_recovery`."""
+        budgets = budgets_with(self.trials.budgets or {})
+        if budget not in budgets:
+            raise UnknownCheckError(f"there is no budget {budget!r}; choose from {', '.join(budgets)}")
+
+        def keep(recovery: Recovery) -> None:
+            self.trials.recoveries += (recovery,)
+
+        budget_s = budgets[budget] if within_s is None else within_s
+        return expect_recovery(self._cluster, self._problems, test=self.trials.id, budget_s=budget_s, on_measured=keep)
+
+    def _problems(self) -> tuple[str, ...]:
+        """Return what keeps the cluster from having recovered. Unlike in a trial, a missing service counts."""
+        if self._own_steady:
+            return tuple(self._own_steady(self._cluster))
+        return (*probe_steady(self._cluster), *self._cluster.marks())
 
     def apart(self) -> ClusterSystem:
         """Return a copy for one trial, because `prepare` changes the object."""
@@ -69,7 +124,12 @@ class ClusterSystem(System):
             return ""
         spec, backend = self._cluster.spec, self._cluster.backend
         played = Settings(
-            defences=spec.defences, backend=backend, seed=spec.seed, topology=spec.topology, budgets=dict(budgets)
+            defences=spec.defences,
+            backend=backend,
+            seed=spec.seed,
+            topology=spec.topology,
+            budgets=dict(budgets),
+            checksum=self._checksum,
         )
         return played.replay_command(flips)
 
@@ -82,14 +142,54 @@ class ClusterSystem(System):
             doubts = self._cluster.doubts()
         else:  # existing damage would count as this trial's
             doubts = (*self._own_steady(self._cluster), *map(str, self._cluster.wrong()))
+        is_about_objects = any(self._wires[str(flip.link)] == "http1" for flip in flips)
+        if is_about_objects and not doubts:
+            doubts = self._detours()
         if self._own_traffic is None and not doubts:
-            name = self._keys or f"t{next(self._cluster.serials):05}"
-            self._traffic = traffic_for(self._cluster, flips[0].link, name=name)
+            self._traffic = self._default_traffic(flips)
+        if is_about_objects:
+            self._monitor = BadDigestMonitor(self._cluster, clock=self._cluster.clock.now)
+            self._monitor.ignore_past()
         self._frames = {name: self._next_frame(name) for name in {flip.receiver for flip in flips} - {CLIENT}}
         self._unwritten = self._count_unwritten()
         self._first_line = self._first_unread = self._cluster.observers.mark()
         self._first_fault = len(self._cluster.struck)
         return doubts
+
+    def _detours(self) -> tuple[str, ...]:
+        """Return a line for each storage node that requests still avoid because of an earlier fault."""
+        views = [view for view in self._cluster.views().values() if isinstance(view, View)]
+        avoided = ((view.name, node) for view in views for node in view.suspected)
+        return tuple(f"{name} still avoids {node}" for name, node in avoided if self._cluster.in_service(node))
+
+    def _default_traffic(self, flips: Sequence[Flip]) -> Traffic:
+        name = self._keys or f"t{next(self._cluster.serials):05}"
+        link = flips[0].link
+        if is_faulty_balancer(flips, self._cluster.topology) and link.caller in self._cluster.endpoints():
+            return CustomerTraffic(self._cluster, link.caller, name=name, checksum=self._checksum)
+        return traffic_for(self._cluster, link, name=name, checksum=self._checksum)
+
+    def alarms(self) -> Iterator[tuple[str, str]]:
+        """Yield the alarms about balancers, then those that gossip nodes raised."""
+        if self._monitor is not None:
+            self._monitor.look()
+            yield from ((alarm.name, alarm.culprit) for alarm in self._monitor.alarms)
+        for line in self._cluster.observers.seen("alarm", since=self._first_line):
+            yield str(line.fields["defence"]), str(line.fields["culprit"])
+
+    def why_blind(self, check: str) -> str:
+        """Return why a check cannot have noticed: its defence is off, or the trial's clients do not send it."""
+        defences = self._cluster.defences
+        if check in DEFENCES:
+            return "" if check in defences else f"The defence {check} is off."
+        if check not in CHECKSUMS or self._monitor is None:  # no checksum of an upload
+            return ""
+        if "content-checksum" not in defences:
+            return "The defence content-checksum is off, so storage nodes ignore checksums."
+        sent = ("crc32", "sha256") if self._checksum == DEFAULT_CHECKSUM else (self._checksum,)
+        if self._own_traffic or check in sent:
+            return ""
+        return f'The clients of this trial send no {check}: pass checksum="{check}" to cluster.trial.'
 
     def steady(self) -> Iterable[str]:
         """Return what is wrong, ignoring services that a test paused or stopped."""

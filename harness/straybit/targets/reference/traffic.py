@@ -11,7 +11,7 @@ from straybit.target import Answer
 from straybit.targets.reference.cluster import Cluster
 from straybit.workload.checked_client import LedgerClient
 from straybit.workload.ledger import Ledger
-from straybit.workload.s3_clients import Reply
+from straybit.workload.s3_clients import DEFAULT_CHECKSUM, Reply
 from straybit_faults.flip import Link
 from straybit_nodes.storage.errors import INTEGRITY_CODES
 from straybit_nodes.topology import CLIENT, ServiceKind
@@ -20,6 +20,8 @@ BUCKET = "straybit-trial"
 """A bucket of its own, because a trial may run beside a workload."""
 SIZE = 512
 """Size of the objects that a trial writes, in bytes: enough bits to flip, and still short as a hexdump."""
+CLIENTS_PER_BALANCER = 3
+"""`bad-digest-alarm` ignores the rejections of the worst client, so it needs more than one."""
 NO_ANSWER = frozenset({"ServiceUnavailable", "SlowDown", "400"})
 """Codes of replies that are no answer to the request. boto3 returns `400` if a node could not even read it."""
 WRONG = {"wrong": "was answered with other bytes than were written", "lost": "was answered as if it were not there"}
@@ -58,13 +60,23 @@ class S3Traffic:
 
     `name` is the prefix of every key, and must be used only once in a cluster's life. The written bytes do not
     depend on it, so a replay on another cluster flips the same bit of the same body.
+    The clients send `checksum`. Traffic with another `client` number uses other connections.
     """
 
-    def __init__(self, cluster: Cluster, balancers: Iterable[str], *, name: str) -> None:
+    def __init__(
+        self,
+        cluster: Cluster,
+        balancers: Iterable[str],
+        *,
+        name: str,
+        checksum: str = DEFAULT_CHECKSUM,
+        client: int = 0,
+    ) -> None:
         self._ledger = Ledger(cluster.spec.seed)
         self._clients: dict[str, LedgerClient] = {}
         for balancer in balancers:
-            s3 = cluster.keep(f"trial:{balancer}", partial(cluster.s3, balancer))
+            connect = partial(cluster.s3, balancer, checksum=checksum)
+            s3 = cluster.keep(f"trial:{balancer}:{checksum}:{client}", connect)
             self._clients[balancer] = LedgerClient(s3, self._ledger, bucket=BUCKET)
         self._turns = itertools.cycle(self._clients)
         self._numbers = itertools.count()
@@ -100,12 +112,45 @@ class S3Traffic:
         )
 
 
-def traffic_for(cluster: Cluster, link: Link, *, name: str) -> Traffic:
-    """Return traffic that sends messages over `link`."""
+class CustomerTraffic:
+    """Writes and reads of several clients through `balancer` and others, so that the balancers can be compared.
+
+    The others are those of its region, or all if it has none.
+    Each step uses the next client of each balancer that was not taken out. `name` is as for `S3Traffic`.
+    """
+
+    def __init__(self, cluster: Cluster, balancer: str, *, name: str, checksum: str) -> None:
+        self._cluster = cluster
+        region = cluster.topology.service(balancer).region
+        near = [other for other in cluster.endpoints() if cluster.topology.service(other).region == region]
+        self._clients = {
+            (other, number): S3Traffic(
+                cluster, [other], name=f"{name}/{other}/{number}", checksum=checksum, client=number
+            )
+            for other in (near if len(near) > 1 else cluster.endpoints())
+            for number in range(CLIENTS_PER_BALANCER)
+        }
+        self._turns = itertools.cycle(range(CLIENTS_PER_BALANCER))
+
+    def step(self) -> Iterator[Answer]:
+        """Write one object through each balancer, and read it."""
+        turn = next(self._turns)
+        for balancer in self._cluster.endpoints():
+            if (balancer, turn) in self._clients:
+                yield from self._clients[balancer, turn].step()
+
+    def reread(self) -> Iterator[Answer]:
+        """Read every key that was written."""
+        for client in self._clients.values():
+            yield from client.reread()
+
+
+def traffic_for(cluster: Cluster, link: Link, *, name: str, checksum: str = DEFAULT_CHECKSUM) -> Traffic:
+    """Return traffic that sends messages over `link`. Its S3 clients send `checksum`."""
     services = {service.name: service for service in cluster.topology.services()}
     caller, callee = services.get(link.caller), services[link.callee]
     if caller is not None and caller.kind is not ServiceKind.STORAGE and callee.kind is not ServiceKind.STORAGE:
         return GossipTraffic(cluster, link)
     hit = next((s.name for s in (caller, callee) if s is not None and s.kind is ServiceKind.BALANCER), None)
     near = [s.name for s in services.values() if s.kind is ServiceKind.BALANCER and s.region == callee.region]
-    return S3Traffic(cluster, [hit] if hit else near, name=name)
+    return S3Traffic(cluster, [hit] if hit else near, name=name, checksum=checksum)

@@ -1,0 +1,48 @@
+"""The fault of June 2008: a load balancer that changes one byte of each upload that it forwards."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+import msgspec
+
+from straybit.trial.flips import Toxic
+from straybit_faults.flip import Flip, FlipIdError
+from straybit_faults.names import what_there_is
+from straybit_nodes.topology import ServiceKind, Topology
+
+
+class FaultyBalancer(msgspec.Struct, frozen=True):
+    """A load balancer, such as `lb-2`, that changes one random byte in the body of every upload.
+
+    In a trial, it stands for one toxic on each link from the balancer to a storage node.
+    """
+
+    name: str
+
+    def flips(self, topology: Topology) -> tuple[Flip, ...]:
+        """Return the toxics. Raises FlipIdError if the cluster has no such balancer."""
+        balancers = [service.name for service in topology.services() if service.kind is ServiceKind.BALANCER]
+        if self.name not in balancers:
+            hint = what_there_is(self.name, balancers, "there are") if balancers else "the cluster has none"
+            raise FlipIdError(f"there is no load balancer {self.name!r}; {hint}")
+        links = [link.name for link in topology.links(self.name) if link.wire == "http1"]
+        aim = {"message": "request", "identity": "PUT /*/*", "field": "body", "every": 1}
+        return tuple(Toxic("setbyte", link, direction="up", **aim) for link in links)
+
+
+def expand(faults: Iterable[Flip | FaultyBalancer], topology: Topology) -> Iterator[Flip]:
+    """Yield the faults, with each faulty balancer replaced by its toxics."""
+    for fault in faults:
+        if isinstance(fault, FaultyBalancer):
+            yield from fault.flips(topology)
+        else:
+            yield fault
+
+
+def is_faulty_balancer(flips: Iterable[Flip], topology: Topology) -> bool:
+    """Return whether the flips include all toxics of a faulty balancer, as those of a replay command may."""
+    given = set(flips)
+    callers = {flip.link.caller for flip in given}
+    balancers = [s.name for s in topology.services() if s.kind is ServiceKind.BALANCER and s.name in callers]
+    return any(given.issuperset(FaultyBalancer(name).flips(topology)) for name in balancers)

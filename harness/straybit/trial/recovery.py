@@ -1,0 +1,79 @@
+"""Measure how long a broken system takes to work again, and compare that time with a budget."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
+
+from straybit.environment import Backend, Watch
+from straybit.journal.records import Recovery
+from straybit.trial.budgets import BUDGETS
+from straybit.trial.errors import InvalidTrial, TrialFailed
+from straybit.trial.steady import EVERY_S, NotSteadyError, await_steady
+
+Probe = Callable[[], Iterable[str]]
+"""Returns a line for each thing that is wrong."""
+
+BREAKS_WITHIN_S = 10.0
+"""How long to wait for a fault to show. Gossip notices a silent peer only after several heartbeats."""
+MAX_SLOWDOWN = 4
+"""How many times as long a busy machine may make a recovery. Beyond that, it is no excuse."""
+
+
+@contextmanager
+def expect_recovery(
+    backend: Backend, probe: Probe, *, test: str, budget_s: float, on_measured: Callable[[Recovery], None]
+) -> Iterator[None]:
+    """Time the repair in the `with` block, until `probe` steadily finds nothing wrong.
+
+    The time ends when the first of the good probes has finished, because only then is the system known to work.
+    Raises InvalidTrial if nothing is wrong before the block, or if the machine may have caused the delay.
+    Raises TrialFailed if the system recovers too late or not at all.
+    """
+    problem = _await_problem(backend, probe)
+    with backend.watch_host() as host:
+        began = backend.clock.now()
+        yield
+        # Wait beyond the budget, so that a failure can say how long the recovery really took.
+        wait_s = 2 * max(budget_s, BUDGETS["recovered"])
+        try:
+            steady = await_steady(probe, backend.clock, budget_s=wait_s)
+        except NotSteadyError as error:
+            took_s = None
+            failure = f"did not recover within {wait_s:g} s; the budget is {budget_s:g} s: {error.missing[0]}"
+        else:
+            took_s = round(steady.first_ended - began, 6)
+            failure = f"recovery took {took_s:.3g} s; the budget is {budget_s:g} s"
+    recovery = Recovery(test=test, problem=problem, took_s=took_s, budget_s=budget_s)
+    if excuse := _excuse(recovery, host):
+        raise InvalidTrial(f"INVALID: {excuse}; {failure}")
+    on_measured(recovery)
+    if not recovery.is_in_time:
+        raise TrialFailed(failure)
+
+
+def _await_problem(backend: Backend, probe: Probe) -> str:
+    """Return the first thing that is wrong. Raises InvalidTrial if nothing is, since any budget would then be met."""
+    problems: list[str] = []
+
+    def is_broken() -> bool:
+        problems.extend(probe())
+        return bool(problems)
+
+    if not backend.clock.wait_until(is_broken, BREAKS_WITHIN_S, every_s=EVERY_S):
+        raise InvalidTrial(
+            f"INVALID: nothing went wrong within {BREAKS_WITHIN_S:g} s, so there is no recovery to measure; "
+            "apply the fault before `expect_recovery`, and repair it inside the block"
+        )
+    return problems[0]
+
+
+def _excuse(recovery: Recovery, host: Watch) -> str:
+    """Return why the machine may have caused a missed budget; empty if the budget was met, or it cannot have."""
+    if recovery.is_in_time:
+        return ""
+    if recovery.took_s is None:
+        return host.excuse
+    if recovery.took_s > MAX_SLOWDOWN * recovery.budget_s + host.late_s:
+        return ""
+    return host.excuse or host.overload
