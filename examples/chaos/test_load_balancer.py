@@ -29,7 +29,7 @@ def test_the_rate_of_crc32c_errors_names_the_balancer(cluster):
 
 def test_a_client_without_a_checksum_gets_wrong_data(cluster):
     s3 = cluster.s3("lb-2", checksum=None)
-    s3.create_bucket("invoices")
+    assert s3.create_bucket("invoices").ok
     with cluster.trial(FaultyBalancer("lb-2"), checksum=None) as trial:
         assert s3.put("invoices", "7", b"total: 19.99").ok
         trial.expect_outcome("SILENT")

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import ast
 import shlex
+from collections import Counter
 from collections.abc import Generator
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -204,11 +205,20 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: p
             path = config.rootpath / setting(config, "replay-file")
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_text("".join(f"{line}\n" for line in lines))
-        if tests := [getattr(report, SUMMARY) for report in ended if hasattr(report, SUMMARY)]:
+        if tests := _summaries(ended):
             _print_measurements(terminalreporter, tests)
             terminalreporter.write_line(f"straybit: report: {_write_report(config, tests)}")
     except OSError as error:
         terminalreporter.write_line(f"straybit: no report: {error}; choose another folder with --straybit-report")
+
+
+def _summaries(reports: list[pytest.TestReport]) -> list[dict[str, Any]]:
+    """Return what each test did. Of a test that pytest-rerunfailures repeated, only the last attempt counts."""
+    summarised = [report for report in reports if hasattr(report, SUMMARY)]
+    last_attempt: Counter[str] = Counter()
+    for report in summarised:
+        last_attempt[report.nodeid] = max(last_attempt[report.nodeid], getattr(report, "rerun", 0))
+    return [getattr(r, SUMMARY) for r in summarised if getattr(r, "rerun", 0) == last_attempt[r.nodeid]]
 
 
 def _print_measurements(terminal: pytest.TerminalReporter, tests: list[dict[str, Any]]) -> None:

@@ -1,5 +1,6 @@
 """The README, the tutorial and the guides are run as they stand."""
 
+import re
 import subprocess
 import sys
 from contextlib import ExitStack, contextmanager
@@ -44,6 +45,7 @@ SERVERS = {"127.0.0.1:6379": valkey, "127.0.0.1:5432": database, "127.0.0.1:8474
 MAKE = f"make -C {ROOT} VENV={sys.prefix}"
 IN_CHECKOUT = {
     "make demo BACKEND=sim": f'{MAKE} demo BACKEND=sim DEMO="--out $PWD/demo"',
+    "make chaos ": f"{MAKE} --dry-run chaos-on ",  # CI begins with it; tests/plugin/test_chaos.py runs it, too
     "make demo ": f"{MAKE} --dry-run demo ",  # the same on processes, which tests/cluster/test_demo.py plays
     "make test ": f"{MAKE} test PYTEST_ARGS='-n0 tests/unit/test_outcome.py' ",  # one file stands for all
     "pip install .": f"pip install --no-build-isolation --no-deps --no-compile --target installed {ROOT}",
@@ -89,8 +91,11 @@ def test_every_block_of_the_readme_is_run():
     assert all(block.runs for blocks in sections(README).values() for block in blocks)
 
 
-def test_the_readmes_example_is_short_and_the_one_in_examples():
-    """The README's example has at most ten lines and matches the one in examples/, which CI runs in containers."""
-    (example,) = (block.code for block in sections(README)["Test it with pytest"] if block.language == "python")
-    assert len(example.splitlines()) <= 10
-    assert example.split("def ")[1] in (ROOT / "examples" / "test_gossip.py").read_text()
+@pytest.mark.parametrize("page", [README, ROOT / "docs" / "chaos.md"], ids=lambda page: page.stem)
+def test_the_chaos_tests_on_a_page_are_those_of_the_suite(page):
+    """The pages show tests of examples/chaos, which CI runs in containers."""
+    suite = "".join(path.read_text() for path in (ROOT / "examples" / "chaos").glob("test_*.py"))
+    code = "".join(block.code for blocks in sections(page).values() for block in blocks if block.language == "python")
+    tests = re.findall(r"^def test_.*\n(?: .*\n)+", code, re.MULTILINE)
+    assert len(tests) >= 2
+    assert [test for test in tests if test not in suite] == []

@@ -33,7 +33,12 @@ def expect_recovery(
     problem = _await_problem(backend, probe)
     with backend.watch_host() as host:
         began = backend.clock.now()
-        yield
+        try:
+            yield
+        except TrialFailed as failed:
+            if host.excuse:
+                raise InvalidTrial(f"INVALID: {host.excuse}; {failed}") from None
+            raise
         # Wait beyond the budget, so that a failure can say how long the recovery really took.
         wait_s = 2 * max(budget_s, BUDGETS["recovered"])
         try:

@@ -71,7 +71,8 @@ def test_flips_are_classed_by_what_they_change(flip, words):
 def test_the_sentence_says_what_happened_to_the_messages():
     """The sentence needs no table of outcomes, and says so if the scenario expected a bad outcome."""
     assert facts.sentence(fold(SAMPLES["june-2008-2008"]())) == (
-        "12 of 24 corrupted uploads were rejected. Another 4 did damage before they were noticed, as expected. "
+        "12 of 24 corrupted uploads were rejected by content-checksum. "
+        "Another 4 did damage before they were noticed, as expected. "
         "The other 8 were stored: their clients sent no checksum."
     )
     assert facts.sentence(fold(SAMPLES["july-2008-none"]())) == (
@@ -248,3 +249,14 @@ def test_flips_that_may_not_have_been_read_are_named_as_untested():
     unread = msgspec.structs.replace(shown, id="t2", unread=("storage-1",))
     result = fold([started("july-2008"), shown, unread, RunEnded()])
     assert "flips in 1 of 2 trials: they were acknowledged, but may not have been read" in facts.not_tested(result)
+
+
+def test_two_flips_in_one_message_count_once():
+    """The sentence counts messages: toxics can share one, and one toxic can hit many."""
+    trial = july_trial(0, defended=True)
+    first = msgspec.structs.replace(trial.receipts[0], toxic="a", crc="11111111")
+    same_message = msgspec.structs.replace(first, toxic="b")
+    shared = msgspec.structs.replace(trial, flips=trial.flips[:1] * 2, receipts=(first, same_message))
+    repeated = msgspec.structs.replace(trial, flips=trial.flips[:1], receipts=(first, first, first))
+    assert facts.sentence(fold([started("x"), shared, RunEnded()])).startswith("The corrupted message was rejected")
+    assert facts.sentence(fold([started("x"), repeated, RunEnded()])).startswith("All 3 corrupted messages were")

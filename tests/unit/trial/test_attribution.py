@@ -2,6 +2,7 @@
 
 from types import SimpleNamespace
 
+import msgspec
 import pytest
 
 from straybit.backends.observers import Observation
@@ -106,5 +107,5 @@ def test_requests_are_named_by_their_target():
 def test_frames_are_named_by_their_checksum():
     """Refusals and parse errors name the frame by its checksum, as receipts do, along with the defence."""
     refused = notice_of(Observation(10.5, "b", "refused", {"defence": "gossip-crc", "crc": 7}))
-    assert refused == notice(*names_of(receipt()))
+    assert refused == msgspec.structs.replace(notice(*names_of(receipt())), algorithm="crc32c")
     assert notice_of(Observation(10.5, "b", "parse-error", {"crc": 7})) == notice("crc 00000007", by="parse")

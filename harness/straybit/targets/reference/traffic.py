@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import itertools
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from functools import partial
 from typing import Protocol
 
@@ -14,6 +14,7 @@ from straybit.workload.ledger import Ledger
 from straybit.workload.s3_clients import DEFAULT_CHECKSUM, Reply
 from straybit_faults.flip import Link
 from straybit_nodes.storage.errors import INTEGRITY_CODES
+from straybit_nodes.storage.placement import holders
 from straybit_nodes.topology import CLIENT, ServiceKind
 
 BUCKET = "straybit-trial"
@@ -85,7 +86,14 @@ class S3Traffic:
 
     def step(self) -> Iterator[Answer]:
         """Write one object and read it."""
-        number = next(self._numbers)
+        return self._write_and_read(next(self._numbers))
+
+    def step_via(self, coordinator: str, nodes: Collection[str]) -> Iterator[Answer]:
+        """Write and read an object with a key for which balancers ask `coordinator` before the other `nodes`."""
+        fitting = (n for n in self._numbers if holders(nodes, BUCKET, f"{self._name}/{n}")[0] == coordinator)
+        return self._write_and_read(next(fitting))
+
+    def _write_and_read(self, number: int) -> Iterator[Answer]:
         key = f"{self._name}/{number}"
         balancer = next(self._turns)
         reply = self._clients[balancer].put(key, self._ledger.payload("", SIZE, number))
@@ -115,33 +123,34 @@ class S3Traffic:
 class CustomerTraffic:
     """Writes and reads of several clients through `balancer` and others, so that the balancers can be compared.
 
-    The others are those of its region, or all if it has none.
-    Each step uses the next client of each balancer that was not taken out. `name` is as for `S3Traffic`.
+    The others are those of its region, or all if it is alone there. `name` is as for `S3Traffic`.
+    Each step uses the next client and the next storage node, so that a few steps use every link of a balancer.
     """
 
     def __init__(self, cluster: Cluster, balancer: str, *, name: str, checksum: str) -> None:
         self._cluster = cluster
-        region = cluster.topology.service(balancer).region
-        near = [other for other in cluster.endpoints() if cluster.topology.service(other).region == region]
-        self._clients = {
-            (other, number): S3Traffic(
-                cluster, [other], name=f"{name}/{other}/{number}", checksum=checksum, client=number
-            )
-            for other in (near if len(near) > 1 else cluster.endpoints())
-            for number in range(CLIENTS_PER_BALANCER)
-        }
-        self._turns = itertools.cycle(range(CLIENTS_PER_BALANCER))
+        topology = cluster.topology
+        region = topology.service(balancer).region
+        near = [other for other in cluster.endpoints() if topology.service(other).region == region]
+        self._steps = itertools.count()
+        self._clients: dict[str, list[S3Traffic]] = {}
+        for other in near if len(near) > 1 else cluster.endpoints():
+            self._clients[other] = [
+                S3Traffic(cluster, [other], name=f"{name}/{other}/{number}", checksum=checksum, client=number)
+                for number in range(CLIENTS_PER_BALANCER)
+            ]
 
     def step(self) -> Iterator[Answer]:
-        """Write one object through each balancer, and read it."""
-        turn = next(self._turns)
-        for balancer in self._cluster.endpoints():
-            if (balancer, turn) in self._clients:
-                yield from self._clients[balancer, turn].step()
+        """Write one object through each balancer that was not taken out, and read it."""
+        step = next(self._steps)
+        for balancer, clients in self._clients.items():
+            if balancer in self._cluster.endpoints():
+                nodes = [link.callee for link in self._cluster.topology.links(balancer) if link.wire == "http1"]
+                yield from clients[step % len(clients)].step_via(nodes[step % len(nodes)], nodes)
 
     def reread(self) -> Iterator[Answer]:
         """Read every key that was written."""
-        for client in self._clients.values():
+        for client in itertools.chain(*self._clients.values()):
             yield from client.reread()
 
 

@@ -1,0 +1,28 @@
+# Runs the chaos suite in containers behind Toxiproxy on every push. Copy this file to .github/workflows/chaos.yml.
+# It expects the suite in chaos-tests/, where `straybit init` writes it.
+name: Chaos
+
+on: [push]
+
+permissions:
+  contents: read
+
+jobs:
+  chaos:
+    runs-on: ubuntu-latest
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-python@v5
+        with:
+          python-version: "3.13"
+      - run: pip install straybit
+      - run: straybit image
+      - run: pytest chaos-tests --straybit-backend=docker --straybit-report="$PWD/straybit-out/chaos"
+      - run: cat straybit-out/chaos/summary.md >> "$GITHUB_STEP_SUMMARY"
+        if: always()
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with:
+          name: chaos
+          path: straybit-out

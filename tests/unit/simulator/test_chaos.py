@@ -1,0 +1,119 @@
+"""What a chaos suite asks of the cluster: checksums by name, a faulty balancer, alarms and measured recovery."""
+
+import pytest
+
+from straybit import BitFlip, FaultyBalancer, InvalidTrial, Kill, Toxic, TrialFailed
+from straybit_faults.flip import FlipIdError
+from straybit_nodes.defences import parse_defences
+from straybit_nodes.topology import Topology
+
+ALL = parse_defences("all")
+TWO_BALANCERS = Topology.sized(eu=(3, 1), us=(3, 2))
+UPLOAD = BitFlip("lb-1:storage-1", message="request", field="body", bit=3)
+VERSION = BitFlip("gossip-1:gossip-2", message="state", field="version", bit=62)
+
+
+@pytest.mark.parametrize(("checksum", "algorithm"), [("MD5", "md5"), ("crc32c", "crc32c"), ("sha-256", "sha256")])
+def test_a_detection_names_the_checksum_that_the_client_sent(cluster, checksum, algorithm):
+    """The algorithm and the defence both count as having noticed, and the replay command sends the same checksum."""
+    with cluster(defences=ALL).trial(UPLOAD, checksum=checksum) as trial:
+        trial.expect_detected(by=algorithm)
+        trial.expect_detected(by="content-checksum")
+    assert {detection.algorithm for detection in trial.record.detections} == {algorithm}
+    assert f"--checksum {algorithm}" in trial.record.replay
+
+
+def test_md5_did_not_notice_what_a_crc_noticed(cluster):
+    """The failure names the algorithm that did notice, and says how to send an MD5."""
+    with pytest.raises(TrialFailed, match=r'(?s)content-checksum \(crc32\) did.*pass checksum="md5"'):
+        with cluster(defences=ALL).trial(UPLOAD) as trial:
+            trial.expect_detected(by="md5", within_s=0.2)
+
+
+def test_a_faulty_balancer_changes_uploads_to_every_storage_node(cluster):
+    """Clients get BadDigest from it, and other balancers are not affected."""
+    running = cluster(TWO_BALANCERS, defences=ALL)
+    faulty, healthy = (running.s3(name, checksum="md5") for name in ("lb-2", "lb-3"))
+    assert healthy.create_bucket("photos").ok
+    with running.trial(FaultyBalancer("lb-2"), checksum="md5") as trial:
+        assert faulty.put("photos", "cat", b"meow").code == "BadDigest"
+        assert healthy.get("photos", "cat").status == 404
+        assert healthy.put("photos", "cat", b"meow").ok
+    assert {receipt.link for receipt in trial.record.receipts} == {f"lb-2:storage-{number}" for number in (4, 5, 6)}
+
+
+def test_an_alarm_is_about_its_own_trial(cluster):
+    """Rejections in an earlier trial raise no alarm in a later one."""
+    running = cluster(TWO_BALANCERS, defences=ALL)
+    with running.trial(FaultyBalancer("lb-1"), checksum="md5") as trial:
+        assert trial.expect_alarm().culprit == "lb-1"
+    with pytest.raises(TrialFailed, match="no alarm"):
+        with running.trial(UPLOAD) as trial:
+            trial.expect_alarm(within_s=0.3)
+
+
+def test_there_is_no_recovery_without_damage(cluster):
+    """A budget cannot be met by a cluster that never stopped working."""
+    with pytest.raises(InvalidTrial, match="no recovery to measure"):
+        with cluster(Topology.gossip_only(2)).expect_recovery():
+            pass
+
+
+def test_a_recovery_is_measured_beyond_its_budget(cluster):
+    """The failure has the measured time and the budget."""
+    running = cluster(defences=ALL)
+    with pytest.raises(TrialFailed, match=r"recovery took 0\.\d+ s; the budget is 0.01 s"):
+        with running.partition("eu") as partition, running.expect_recovery(within_s=0.01):
+            partition.heal()
+    (recovery,) = running.system.trials.recoveries
+    assert recovery.took_s > 0.01
+    assert "as failed" in recovery.problem
+
+
+def test_only_the_restore_repairs_a_poisoned_cluster(cluster):
+    """A block that repairs nothing fails, and says what is still wrong."""
+    running = cluster(Topology.gossip_only(3), recovered_s=0.2)
+    with running.trial(VERSION) as trial:
+        trial.expect_outcome("SPREAD")
+    with pytest.raises(TrialFailed, match=r"did not recover within 10 s; the budget is 0\.2 s: .*version"):
+        with running.expect_recovery():
+            pass
+    with running.expect_recovery(budget="staged"):
+        running.restore()
+    assert running.wrong() == ()
+
+
+def test_a_balancer_that_was_taken_out_is_a_trace(cluster):
+    """The next test gets another cluster, and a region keeps its last balancer."""
+    running = cluster(TWO_BALANCERS)
+    running.take_out("lb-2")
+    assert [*running.endpoints()] == ["lb-1", "lb-3"]
+    assert [*running.traces()] == ["lb-2 was taken out"]
+    with pytest.raises(ValueError, match="last load balancer of the region us"):
+        running.take_out("lb-3")
+
+
+def test_a_trial_waits_until_an_earlier_fault_no_longer_diverts_requests(cluster):
+    """Otherwise, the first message on the link could be a GET, which has no body to flip."""
+    running = cluster(defences=ALL)
+    with running.trial(Toxic("timeout", "lb-1:storage-1", timeout=0)):
+        pass
+    assert running.control("lb-1").view().suspected == ("storage-1",)
+    with running.trial(UPLOAD) as trial:
+        assert running.control("lb-1").view().suspected == ()
+        trial.expect_detected(by="content-checksum")
+
+
+@pytest.mark.parametrize(
+    ("fault", "options", "error", "message"),
+    [
+        (Kill("gossip-3"), {}, FlipIdError, r"use `with cluster.fault\(Kill\(host='gossip-3'\)\):`"),
+        ("lb-1", {}, FlipIdError, "such as BitFlip"),
+        (FaultyBalancer("lb-9"), {}, FlipIdError, "no load balancer 'lb-9'"),
+        (UPLOAD, {"checksum": "md4"}, ValueError, "choose from md5, crc32"),
+    ],
+)
+def test_a_natural_mistake_gets_one_sentence(cluster, fault, options, error, message):
+    """The message says what to write instead."""
+    with pytest.raises(error, match=message):
+        cluster().trial(fault, **options)
