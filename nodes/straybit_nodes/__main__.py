@@ -32,7 +32,7 @@ def main(arguments: list[str]) -> int:
             from straybit_nodes.serve import run_node  # noqa: PLC0415 - slow, and the proxy waits for `links`
 
             run_node(_config(what))
-    except (OSError, ValueError) as error:  # includes the errors of msgspec
+    except (OSError, ValueError, msgspec.DecodeError) as error:
         sys.stderr.write(f"straybit_nodes: cannot start from {what}: {error}\n")
         return 2
     return 0

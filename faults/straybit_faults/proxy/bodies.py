@@ -103,7 +103,7 @@ def read_body(text: bytes, kind: type[T]) -> T:
         if value is None:
             value = [] if get_origin(kind) is list else {}
         return msgspec.convert(value, kind)
-    except (ValueError, RecursionError) as error:
+    except (ValueError, msgspec.DecodeError, RecursionError) as error:
         raise ApiError.bad_body(error) from error
 
 

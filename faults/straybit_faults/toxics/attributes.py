@@ -24,7 +24,10 @@ def read_attributes(kind: str, values: dict[str, Any], direction: Direction) -> 
                 raise ValueError(f"{name} must fit in 64 bits")
         elif issubclass(record, Content):
             raise ValueError(f"{kind} has no attribute {name!r}; {what_there_is(name, record.__struct_fields__)}")
-    toxic = msgspec.convert(values, record)  # raises ValidationError, a ValueError
+    try:
+        toxic = msgspec.convert(values, record)
+    except msgspec.ValidationError as error:  # no ValueError in old versions of msgspec
+        raise ValueError(str(error)) from None
     toxic.check(direction)
     return toxic
 

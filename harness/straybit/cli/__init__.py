@@ -40,9 +40,17 @@ COMMANDS = {
     "report": "regenerate a run's report from its journal",
 }
 """Each command is in the module of the same name; `straybit --help` reads this table and imports none of them."""
+_NO_ARGUMENTS = getattr(click.exceptions, "NoArgsIsHelpError", ())
+"""What a group raises if no command is given. Before version 8.2, click prints the help itself and exits with 0."""
 
 
 class _Lazy(click.Group):
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        if not args and not ctx.resilient_parsing:  # wrong usage, with every version of click
+            click.echo(ctx.get_help(), err=True)
+            ctx.exit(NO_VERDICT)
+        return super().parse_args(ctx, args)
+
     def list_commands(self, ctx: click.Context) -> list[str]:
         return [*COMMANDS]  # the submodule `list` shadows the builtin
 
@@ -87,7 +95,7 @@ def main() -> None:
 def _run(raised: list[Terminated]) -> int:
     try:
         code = cli.main(standalone_mode=False)
-    except click.exceptions.NoArgsIsHelpError as help_:
+    except _NO_ARGUMENTS as help_:
         help_.show()
         return NO_VERDICT
     except BrokenPipeError:

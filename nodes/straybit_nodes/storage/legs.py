@@ -122,7 +122,7 @@ class RemoteReplica:
             raise self._report_failure(why)
         try:
             yield reply
-        except ValueError as error:
+        except (ValueError, msgspec.DecodeError) as error:
             raise self._report_failure(f"the reply cannot be read: {error}") from error
 
     def _report_failure(self, why: str) -> ReplicaError:
@@ -215,7 +215,10 @@ def pack_record(record: Record) -> str:
 
 def unpack_record(text: str, bucket: str, key: str) -> Record:
     """Decode the record of an object from a header's value. Raises ValueError if it is invalid or another object's."""
-    record = decode_record(base64.b64decode(text, validate=True))
+    try:
+        record = decode_record(base64.b64decode(text, validate=True))
+    except msgspec.DecodeError as error:  # no ValueError in old versions of msgspec
+        raise ValueError(str(error)) from None
     if (record.bucket, record.key) != (bucket, key):
         raise ValueError("it names another object than the request")
     if len(record.stamp) < 21 or not record.stamp[:20].isdigit():

@@ -131,5 +131,5 @@ def _make_token(after: str, listed: str) -> str:
 def _read_token(token: str) -> tuple[str, str]:
     try:
         return _TOKEN.decode(base64.b64decode(token, altchars=b"-_", validate=True))
-    except ValueError:
+    except (ValueError, msgspec.DecodeError):
         raise S3Error("InvalidArgument", "The continuation token provided is incorrect") from None

@@ -102,7 +102,7 @@ def parse_footer(tail: bytes, *, verify: bool = True) -> Record:
         raise Damaged("the record does not have its checksum")
     try:
         return decode_record(text)
-    except ValueError as error:
+    except (ValueError, msgspec.DecodeError) as error:
         raise Damaged(f"not a record: {error}") from None
 
 

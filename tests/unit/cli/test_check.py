@@ -33,6 +33,8 @@ with socket.create_connection((sys.argv[1], int(sys.argv[2])), 1) as client:
     client.sendall(b"*2\r\n$3\r\nGET\r\n$5\r\nprice\r\n")
     print(client.recv(1000), *eval(sys.argv[3]))
 """
+SEPARATE_STREAMS = {"mix_stderr": False} if hasattr(CliRunner(), "mix_stderr") else {}
+"""Before version 8.2, click's runner mixes standard error into the output unless told otherwise."""
 
 
 @pytest.fixture(scope="module")
@@ -77,7 +79,7 @@ def run_here(words, *, prints_the_time=False):
         patch("straybit.cli.check.ProxyProcess", LocalProxy),
         nullcontext() if prints_the_time else patch("straybit.check.command.time", clock),
     ):
-        done = CliRunner().invoke(cli_check.command, words, catch_exceptions=False)
+        done = CliRunner(**SEPARATE_STREAMS).invoke(cli_check.command, words, catch_exceptions=False)
     return subprocess.CompletedProcess(words, done.exit_code, done.stdout, done.stderr)
 
 

@@ -41,6 +41,13 @@ def test_help_names_every_command_and_the_exit_codes(straybit):
         assert word in done.stdout
 
 
+def test_without_a_command_the_help_is_an_error(straybit):
+    """The help goes to standard error and the exit code is 2, with every version of click."""
+    done = straybit()
+    assert (done.returncode, done.stdout) == (2, "")
+    assert done.stderr.startswith("Usage: ")
+
+
 @pytest.mark.parametrize("command", ["demo", "run", "list", "replay", "proxy", "report"])
 def test_every_command_has_a_help_text(straybit, command):
     """Each command explains itself."""

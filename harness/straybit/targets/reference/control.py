@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from typing import Any, TypeVar
 
 import msgspec
@@ -274,9 +275,14 @@ class Control:
 
     def _send(self, method: str, path: str, body: dict[str, Any] | None = None, wait_s: float | None = None) -> bytes:
         timeout = urllib3.Timeout(connect=CONNECT_S, read=wait_s or self._answer_s)
+        headers = dict(self._pool.headers)
+        content = None
+        if body is not None:  # urllib3 1.26 has no argument `json`
+            headers["Content-Type"] = "application/json"
+            content = json.dumps(body).encode()
         try:
-            reply = self._pool.request(method, path, json=body, timeout=timeout)
-            data = reply.data
+            reply = self._pool.urlopen(method, path, body=content, headers=headers, timeout=timeout)
+            data: bytes = reply.data
         except urllib3.exceptions.HTTPError as error:
             raise NodeSilentError(f"{self.name}: no answer to {method} {path}: {_reason(error)}") from None
         if reply.status >= 400:
