@@ -1,7 +1,6 @@
 """A typed client for the API of straybit's proxy and of Toxiproxy.
 
-toxiproxy-python stores host and port on a class, opens a connection for each call, has no timeouts and ignores a 500.
-Here each server has its own session, each call has a timeout, and a refused call raises ProxyError.
+Each server has its own session, each call has a timeout, and a refused call raises ProxyError.
 Loopback addresses are always called directly, even if HTTP_PROXY is set.
 """
 
@@ -9,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
-from types import SimpleNamespace
 from typing import Any, Literal, NamedTuple, TypeVar
 from urllib.parse import quote
 from urllib.request import getproxies, proxy_bypass
@@ -33,6 +31,8 @@ TIMEOUT_S = 2.0
 _ONCE = urllib3.Retry(0, read=False)
 LOOPBACK = frozenset({"127.0.0.1", "::1", "localhost"})
 """Hosts that are always called directly; for all others, the environment's proxy settings apply."""
+REFUSALS = frozenset({400, 404, 409})
+"""The statuses that Toxiproxy's API defines for a refused call; an error names any other status."""
 
 
 class ProxyError(RuntimeError):
@@ -149,11 +149,11 @@ class ProxyServer:
 
     def delete(self, proxy: str) -> None:
         """Remove a proxy and its connections."""
-        self._call("delete", f"/proxies/{_quote(proxy)}", None)
+        self._call("delete", f"/proxies/{quote_name(proxy)}", None)
 
     def enable(self, proxy: str, enabled: bool = True) -> ProxyInfo:
         """Open a proxy's listener, or close it and every live connection."""
-        return self._call("post", f"/proxies/{_quote(proxy)}", _PROXY, json={"enabled": enabled})
+        return self._call("post", f"/proxies/{quote_name(proxy)}", _PROXY, json={"enabled": enabled})
 
     def cut(self, proxy: str) -> None:
         """Close every live connection of a proxy; new ones are accepted."""
@@ -173,7 +173,7 @@ class ProxyServer:
 
     def lead(self, proxy: str, upstream: str) -> ProxyInfo:
         """Change a proxy's upstream. Its connections are closed; its toxics and its address stay."""
-        return self._call("post", f"/proxies/{_quote(proxy)}", _PROXY, json={"upstream": upstream})
+        return self._call("post", f"/proxies/{quote_name(proxy)}", _PROXY, json={"upstream": upstream})
 
     def add_toxic(
         self,
@@ -190,15 +190,15 @@ class ProxyServer:
         body = {"type": kind, "stream": stream, "toxicity": toxicity, "attributes": dict(attributes), **options}
         if name is not None:
             body["name"] = name
-        return self._call("post", f"/proxies/{_quote(proxy)}/toxics", _TOXIC, json=body)
+        return self._call("post", f"/proxies/{quote_name(proxy)}/toxics", _TOXIC, json=body)
 
     def update_toxic(self, proxy: str, name: str, **changes: object) -> ToxicInfo:
         """Change `attributes` (key by key) or `toxicity` of a toxic; any update renews its lease."""
-        return self._call("post", f"/proxies/{_quote(proxy)}/toxics/{_quote(name)}", _TOXIC, json=changes)
+        return self._call("post", f"/proxies/{quote_name(proxy)}/toxics/{quote_name(name)}", _TOXIC, json=changes)
 
     def remove_toxic(self, proxy: str, name: str) -> None:
         """Remove a toxic and release the data it holds back."""
-        self._call("delete", f"/proxies/{_quote(proxy)}/toxics/{_quote(name)}", None)
+        self._call("delete", f"/proxies/{quote_name(proxy)}/toxics/{quote_name(name)}", None)
 
     def reset(self) -> None:
         """Enable every proxy and remove every toxic; connections stay open."""
@@ -229,7 +229,8 @@ class ProxyServer:
         asked = {"since": since, "receipts": receipts}
         if remove is None:
             return self._call("get", "/traffic", _TRAFFIC, fields=asked)
-        return self._call("delete", "/proxies/{}/toxics/{}".format(*map(_quote, remove)), _TRAFFIC, fields=asked)
+        proxy, toxic = map(quote_name, remove)
+        return self._call("delete", f"/proxies/{proxy}/toxics/{toxic}", _TRAFFIC, fields=asked)
 
     def _call(
         self,
@@ -248,29 +249,21 @@ class ProxyServer:
         except urllib3.exceptions.HTTPError as error:
             raise ProxyError(f"{where}: cannot be reached ({error}); is it running?") from error
         if response.status >= 400:
-            raise ProxyError(f"{where}: {_explain_refusal(response.status, response.data)}")
+            status = "" if response.status in REFUSALS else f"{response.status} "
+            raise ProxyError(f"{where}: {status}{error_text(response.data)}")
         try:
             return answer(response.data) if answer is not None else None  # type: ignore[return-value]
         except msgspec.MsgspecError as error:
             raise ProxyError(f"{where}: the answer does not match Toxiproxy's API ({error})") from error
 
 
-def _quote(name: str) -> str:
+def quote_name(name: str) -> str:
+    """Return the name of a proxy or a toxic as a segment of a path."""
     return quote(name, safe=":")
 
 
-def _explain_refusal(status: int, content: bytes) -> str:
-    """Return the server's reason for refusing a call, preceded by the status unless Toxiproxy's API defines it."""
-    from toxiproxy import api, exceptions  # noqa: PLC0415 - it imports requests, which would slow down every start
-
-    try:
-        api.validate_response(SimpleNamespace(status_code=status, content=content))
-    except (exceptions.ProxyExists, exceptions.NotFound, exceptions.InvalidToxic):
-        return _text(content)
-    return f"{status} {_text(content)}"
-
-
-def _text(content: bytes) -> str:
+def error_text(content: bytes) -> str:
+    """Return the reason in the body of an error response."""
     try:
         return str(_JSON(content)["error"])
     except (msgspec.MsgspecError, KeyError, TypeError):

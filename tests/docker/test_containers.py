@@ -7,9 +7,11 @@ import pytest
 from straybit import BitFlip
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.owner import RUN
+from straybit.backends.containers.toxiproxy_client import ToxiproxyServer
 from straybit.outcome import Outcome
 from straybit.targets.reference.system import ClusterSystem
 from straybit.trial.trial import Trial
+from straybit_faults.client import ProxyError
 from straybit_nodes.defences import parse_defences
 from straybit_nodes.topology import Topology
 
@@ -141,3 +143,21 @@ def test_a_restarted_container_is_reached_where_it_is_now(gossip, until):
     gossip.restart("gossip-3")
     assert control.healthz().state == "running"
     until(gossip.prove_clean)
+
+
+def test_each_cluster_drives_its_own_toxiproxy(gossip, backend):
+    """With two clusters in one process, toxiproxy-python cuts a link in one, and creates a proxy in the other."""
+    assert isinstance(gossip.network, ToxiproxyServer)
+    with backend.start(Topology.gossip_only(2)) as other:
+        with gossip.partition(LINK):
+            created = other.network.create(
+                "extra", other.network.proxies()[LINK].upstream, toxics=[{"type": "timeout"}]
+            )
+            assert created.enabled
+            assert created.address[1] > 0
+            assert gossip.network.doubts() == (f"proxy {LINK} is off",)
+            assert other.network.doubts() == ("proxy extra has the toxic timeout_downstream",)
+        assert gossip.network.doubts() == ()
+        taken = other.network.proxies()[LINK]
+        with pytest.raises(ProxyError, match="500 .*address already in use"):
+            other.network.populate([("twin", taken.listen, taken.upstream)])

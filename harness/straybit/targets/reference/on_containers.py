@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import secrets
 import threading
+from collections.abc import Callable, Mapping
 from functools import partial
 from pathlib import Path
 
@@ -14,8 +15,10 @@ from straybit.backends import BackendError, clean_up_on_error
 from straybit.backends.containers.engine import Engine, compose_version, find_engine
 from straybit.backends.containers.guardian import Guardian
 from straybit.backends.containers.images import require_images
+from straybit.backends.containers.toxiproxy_client import ToxiproxyServer
 from straybit.backends.folders import cluster_folder
 from straybit.backends.readiness import await_proxy
+from straybit.backends.services import Services
 from straybit.targets.reference.backends import ClusterBackend
 from straybit.targets.reference.cluster import Cluster, Spec
 from straybit.targets.reference.compose_file import compose_yaml
@@ -101,23 +104,32 @@ def _environment(spec: Spec, token: str) -> dict[str, str]:
 
 def _connect(spec: Spec, containers: ClusterContainers, token: str) -> Cluster:
     """Return the cluster in containers that were started, and follow their logs and events."""
-    names, ports = [service.name for service in spec.topology.services()], Layout(spec.topology).ports
+    names = [service.name for service in spec.topology.services()]
     containers.controls = {name: Control(name, (HOST, containers.port(name, CONTROL)), token) for name in names}
+    cluster = connect_cluster(
+        spec, containers.home, services=containers, controls=containers.controls, port=containers.port
+    )
+    cluster.run = containers.run
+    containers.follow(cluster.observers.exited)
+    return cluster
+
+
+def connect_cluster(
+    spec: Spec, folder: Path, *, services: Services, controls: Mapping[str, Control], port: Callable[[str, int], int]
+) -> Cluster:
+    """Return a cluster that runs in containers. `port(name, inner)` is where a container's port is published."""
+    link_ports = Layout(spec.topology).ports
     cluster = Cluster(
         spec,
-        containers.home,
+        folder,
         backend=DockerBackend.name,
-        services=containers,
-        controls=containers.controls,
-        proxy=ProxyServer(HOST, containers.port(BACK, API)),
-        network=ProxyServer(HOST, containers.port(FRONT, API)),
-        run=containers.run,
+        services=services,
+        controls=controls,
+        proxy=ProxyServer(HOST, port(BACK, API)),
+        network=ToxiproxyServer(HOST, port(FRONT, API)),
         endpoints={
-            link.callee: f"http://{HOST}:{containers.port(FRONT, ports[link.name])}"
-            for link in spec.topology.links()
-            if link.caller == CLIENT
+            link.callee: f"http://{HOST}:{port(FRONT, link_ports[link.name])}" for link in spec.topology.links(CLIENT)
         },
     )
     cluster.restart_s = RESTART_S
-    containers.follow(cluster.observers.exited)
     return cluster

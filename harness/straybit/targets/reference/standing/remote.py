@@ -140,7 +140,7 @@ def attach(folder: Path) -> Cluster:
         services=Remote(card, controls),
         controls=controls,
         proxy=ProxyServer(*card.proxy),
-        network=ProxyServer(*card.network) if card.network else None,
+        network=_connect_toxiproxy(*card.network) if card.network else None,
         run=card.run,
         endpoints=card.endpoints,
         observers=Observers(Follower(logs, news=True)),
@@ -149,6 +149,12 @@ def attach(folder: Path) -> Cluster:
     cluster.restart_s = card.restart_s
     cluster.serials = itertools.count(time.monotonic_ns())  # earlier callers have left their receipts
     return cluster
+
+
+def _connect_toxiproxy(host: str, port: int) -> ProxyServer:
+    from straybit.backends.containers.toxiproxy_client import ToxiproxyServer  # noqa: PLC0415 - requests is slow
+
+    return ToxiproxyServer(host, port)
 
 
 class Remote:
