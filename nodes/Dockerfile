@@ -1,5 +1,6 @@
 # A node or proxy of straybit, from wheels that were fetched outside: the build needs no network, and there is no compiler in it.
-#   make image
+#   make image       in a checkout
+#   straybit image   from an installation
 ARG BASE=python:3.11-slim-bookworm
 
 FROM ${BASE} AS installed

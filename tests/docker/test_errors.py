@@ -94,7 +94,9 @@ def test_an_image_that_is_missing_is_named(straybit, things):
     before = things()
     ran = straybit("run", "july-2008", "--backend", "docker", env={"STRAYBIT_IMAGE": "straybit:none"})
     assert ran.returncode == 2
-    assert "there is no image straybit:none: make it with `make image`" in " ".join((ran.stdout + ran.stderr).split())
+    assert "there is no image straybit:none: make it with `straybit image`" in " ".join(
+        (ran.stdout + ran.stderr).split()
+    )
     assert things() == before
 
 

@@ -35,6 +35,7 @@ COMMANDS = {
     "restore": "restore a running cluster whose state is corrupted",
     "proxy": "run only the proxy, with Toxiproxy's API and bit flips",
     "compose": "write the reference cluster's compose file",
+    "image": "build the image that the reference cluster needs in containers",
     "doctor": "check what this machine can run, and say what is missing",
     "sweep": "remove containers that a killed run left behind",
     "report": "regenerate a run's report from its journal",

@@ -80,7 +80,7 @@ def test_no_client_is_one_line(monkeypatch, tmp_path):
     [
         ("Error response from daemon: Bind for 127.0.0.1:2008 failed: port is already allocated", "name another port"),
         ("write /var/lib/docker/x: no space left on device", "the disk is full"),
-        ("Error response from daemon: No such image: straybit:0.1.0", "make it with `make image`"),
+        ("Error response from daemon: No such image: straybit:0.1.0", "make it with `straybit image`"),
         (
             "Cannot connect to the Docker daemon at unix:///x. Is the docker daemon running?",
             "start it, or name another",

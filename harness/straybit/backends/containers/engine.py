@@ -32,8 +32,8 @@ USUAL = "unix:///var/run/docker.sock"
 
 
 _HINTS = (
-    ("no such image", "make it with `make image`"),
-    ("pull access denied", "make it with `make image`, or name one in STRAYBIT_IMAGE or STRAYBIT_TOXIPROXY_IMAGE"),
+    ("no such image", "make it with `straybit image`"),
+    ("pull access denied", "make it with `straybit image`, or name one in STRAYBIT_IMAGE or STRAYBIT_TOXIPROXY_IMAGE"),
     ("manifest unknown", "name one that exists in STRAYBIT_IMAGE or STRAYBIT_TOXIPROXY_IMAGE"),
     ("no configuration file provided", "go to the folder of the compose file, or name it with --file"),
     ("is unhealthy", "see `docker compose logs`"),

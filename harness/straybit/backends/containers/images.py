@@ -26,10 +26,10 @@ def image_doubts(engine: Engine) -> dict[str, str]:
     doubts: dict[str, str] = {}
     labels = _labels(engine, ours)
     if labels is None:
-        doubts[ours] = f"there is no image {ours}: make it with `make image`, or name another in STRAYBIT_IMAGE"
+        doubts[ours] = f"there is no image {ours}: make it with `straybit image`, or name another in STRAYBIT_IMAGE"
     elif labels.get(VERSION_LABEL) != version("straybit"):
         holds = labels.get(VERSION_LABEL, "something else")
-        doubts[ours] = f"the image {ours} holds {holds}, and this is straybit {version('straybit')}: `make image`"
+        doubts[ours] = f"the image {ours} holds {holds}, and this is straybit {version('straybit')}: `straybit image`"
     if _labels(engine, toxiproxy) is None:
         doubts[toxiproxy] = (
             f"there is no image {toxiproxy}: `docker pull {toxiproxy}`, or name another in STRAYBIT_TOXIPROXY_IMAGE"

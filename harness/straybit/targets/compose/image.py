@@ -2,16 +2,13 @@
 
 from __future__ import annotations
 
-import io
 import os
-import tarfile
 from collections.abc import Callable
 from importlib.metadata import distribution
-from importlib.resources import files
-from pathlib import Path
 from zlib import crc32
 
-from straybit.backends.containers.engine import Engine, EngineError
+from straybit.backends.containers.building import build_image, metadata_files, pack_context, package_files, requirements
+from straybit.backends.containers.engine import Engine
 
 BASE = "python:3.12-slim"
 NEEDED = ("aiohttp", "google-crc32c", "hpack", "msgspec", "prometheus-client")
@@ -40,35 +37,14 @@ def proxy_image(engine: Engine, say: Callable[[str], None]) -> str:
     name = f"straybit-proxy:{distribution('straybit').version}-{crc32(context):08x}"
     if not engine.ask(lambda api: api.images(name), "images cannot be listed"):
         say(f"building the image {name}, once")
-        steps = engine.ask(
-            lambda api: [*api.build(fileobj=io.BytesIO(context), custom_context=True, tag=name, rm=True, decode=True)],
-            f"the image {name} cannot be built",
-        )
-        errors = [step["error"] for step in steps if "error" in step]
-        if errors:
-            raise EngineError(f"the image {name} cannot be built: {errors[0]}")
+        build_image(engine, name, context)
     return name
 
 
 def build_context() -> bytes:
     """Return the Dockerfile and the proxy's code as a tar archive; the same installation gives the same bytes."""
-    straybit = distribution("straybit")
-    needed = [text for text in straybit.requires or () if text.startswith(NEEDED) and "extra ==" not in text]
-    entries = "".join(
-        f"{entry.name} = {entry.value}\n" for entry in straybit.entry_points if entry.group == "straybit.wires"
-    )
-    information = f"straybit/straybit-{straybit.version}.dist-info"
-    content = {
-        "Dockerfile": DOCKERFILE.format(base=BASE, needed=" ".join(f"'{text}'" for text in needed)).encode(),
-        f"{information}/METADATA": f"Name: straybit\nVersion: {straybit.version}\n".encode(),
-        f"{information}/entry_points.txt": f"[straybit.wires]\n{entries}".encode(),
-    }
-    top = Path(str(files("straybit_faults")))
-    content |= {f"straybit/{path.relative_to(top.parent)}": path.read_bytes() for path in sorted(top.rglob("*.py"))}
-    output = io.BytesIO()
-    with tarfile.open(fileobj=output, mode="w") as archive:
-        for name, data in content.items():
-            member = tarfile.TarInfo(name)
-            member.size = len(data)
-            archive.addfile(member, io.BytesIO(data))
-    return output.getvalue()
+    needed = " ".join(f"'{text}'" for text in requirements(NEEDED))
+    content = {"Dockerfile": DOCKERFILE.format(base=BASE, needed=needed).encode()}
+    for path, data in (metadata_files() | package_files("straybit_faults")).items():
+        content[f"straybit/{path}"] = data
+    return pack_context(content)

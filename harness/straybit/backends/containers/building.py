@@ -1,0 +1,81 @@
+"""Build images from this installation of straybit, which needs no checkout."""
+
+from __future__ import annotations
+
+import io
+import tarfile
+from collections.abc import Mapping
+from importlib.metadata import distribution
+from importlib.resources import files
+from pathlib import Path
+
+from straybit.backends.containers.engine import Engine, EngineError
+
+SHOWN_LINES = 3
+"""Lines of a failed build's output to include in the error."""
+
+
+def requirements(names: tuple[str, ...]) -> list[str]:
+    """Return straybit's requirements for these packages, with their version ranges."""
+    declared = distribution("straybit").requires or ()
+    return [text for text in declared if text.startswith(names) and "extra ==" not in text]
+
+
+def package_files(package: str) -> dict[str, bytes]:
+    """Return the modules of an installed package, by their paths in a wheel."""
+    top = Path(str(files(package)))
+    return {str(path.relative_to(top.parent)): path.read_bytes() for path in sorted(top.rglob("*.py"))}
+
+
+def metadata_folder() -> str:
+    """Return the name of straybit's `.dist-info` folder."""
+    return f"straybit-{distribution('straybit').version}.dist-info"
+
+
+def metadata_files() -> dict[str, bytes]:
+    """Return straybit's name, version and wires, by their paths in a wheel."""
+    straybit = distribution("straybit")
+    wires = "".join(f"{entry.name} = {entry.value}\n" for entry in straybit.entry_points.select(group="straybit.wires"))
+    description = f"Metadata-Version: 2.1\nName: straybit\nVersion: {straybit.version}\n"
+    return {
+        f"{metadata_folder()}/METADATA": description.encode(),
+        f"{metadata_folder()}/entry_points.txt": f"[straybit.wires]\n{wires}".encode(),
+    }
+
+
+def pack_context(content: Mapping[str, bytes]) -> bytes:
+    """Return these files as a tar archive; the same files give the same bytes."""
+    output = io.BytesIO()
+    with tarfile.open(fileobj=output, mode="w") as archive:
+        for name, data in content.items():
+            member = tarfile.TarInfo(name)
+            member.size = len(data)
+            archive.addfile(member, io.BytesIO(data))
+    return output.getvalue()
+
+
+def build_image(
+    engine: Engine, name: str, context: bytes, *, arguments: Mapping[str, str] = {}, network: str | None = None
+) -> None:
+    """Build the image `name` from a tar archive, with these build arguments. Raises EngineError."""
+    what = f"the image {name} cannot be built"
+    steps = engine.ask(
+        lambda api: list(
+            api.build(
+                fileobj=io.BytesIO(context),
+                custom_context=True,
+                tag=name,
+                buildargs=dict(arguments),
+                network_mode=network,
+                rm=True,
+                forcerm=True,
+                decode=True,
+            )
+        ),
+        what,
+    )
+    errors = [step["error"] for step in steps if "error" in step]
+    if errors:
+        output = "".join(step.get("stream", "") for step in steps)
+        complaints = [line[line.index("ERROR") :] for line in output.splitlines() if "ERROR" in line]
+        raise EngineError("; ".join([f"{what}: {errors[0]}", *complaints[-SHOWN_LINES:]]))

@@ -1,0 +1,91 @@
+"""The image of the reference cluster's nodes, built from this installation with the Dockerfile of `make image`."""
+
+from __future__ import annotations
+
+import io
+import platform
+import shutil
+import subprocess
+import sys
+import zipfile
+from importlib.metadata import version
+from importlib.util import find_spec
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from straybit.backends import BackendError
+from straybit.backends.bundled import bundled_path
+from straybit.backends.containers.building import (
+    build_image,
+    metadata_files,
+    metadata_folder,
+    pack_context,
+    package_files,
+    requirements,
+)
+from straybit.backends.containers.engine import Engine
+
+BASE = "python:3.11-slim-bookworm"
+BASE_PYTHON = "3.11"
+PLATFORMS = ("manylinux_2_28", "manylinux_2_17", "manylinux2014")
+DOWNLOAD_S = 600.0
+"""Time limit for downloading the nodes' dependencies, or Toxiproxy's image."""
+
+
+def build_node_image(engine: Engine, name: str, *, base: str = BASE, python: str = BASE_PYTHON) -> None:
+    """Build the image `name` on `base`, whose Python has the version `python`. Raises BackendError.
+
+    pip downloads the dependencies on this machine, with the user's settings; the build itself has no network.
+    """
+    content = {"Dockerfile": bundled_path("nodes/Dockerfile").read_bytes()}
+    for file, data in _download_dependencies(python).items():
+        content[f"build/wheels/needed/{file}"] = data
+    content[f"build/wheels/own/straybit-{version('straybit')}-py3-none-any.whl"] = _pack_wheel()
+    arguments = {"BASE": base, "VERSION": version("straybit")}
+    build_image(engine, name, pack_context(content), arguments=arguments, network="none")
+
+
+def node_requirements() -> list[str]:
+    """Return the packages that nodes and proxy import, with their version ranges."""
+    lines = bundled_path("nodes/requirements.txt").read_text().splitlines()
+    return requirements(tuple(line for line in lines if line and not line.startswith("#")))
+
+
+def _download_dependencies(python: str) -> dict[str, bytes]:
+    """Return the wheels of the nodes' dependencies for that version of Python, by file name."""
+    what = "the nodes' dependencies cannot be downloaded"
+    command = [*_find_pip(), "download", "--quiet", "--disable-pip-version-check", "--no-input", "--only-binary=:all:"]
+    command += [f"--python-version={python}", *(f"--platform={tag}_{platform.machine()}" for tag in PLATFORMS)]
+    with TemporaryDirectory(prefix="straybit-") as folder:
+        command += [f"--dest={folder}", *node_requirements()]
+        try:
+            done = subprocess.run(command, capture_output=True, text=True, timeout=DOWNLOAD_S, check=False)
+        except subprocess.TimeoutExpired:
+            raise BackendError(f"{what}: pip did not finish within {DOWNLOAD_S:g} s") from None
+        if done.returncode:
+            last_line = done.stderr.strip().rpartition("\n")[2]
+            raise BackendError(f"{what}: {last_line}")
+        return {wheel.name: wheel.read_bytes() for wheel in sorted(Path(folder).glob("*.whl"))}
+
+
+def _find_pip() -> list[str]:
+    """Return the command that runs pip. Environments made by uv have none, and any other pip can download too."""
+    if find_spec("pip") is not None:
+        return [sys.executable, "-P", "-m", "pip"]
+    program = shutil.which("pip3") or shutil.which("pip")
+    if program is None:
+        raise BackendError("pip is needed to download the nodes' dependencies; `uv pip install pip` installs it")
+    return [program]
+
+
+def _pack_wheel() -> bytes:
+    """Return a wheel of the installed nodes and proxy; the same installation gives the same bytes."""
+    content = package_files("straybit_faults") | package_files("straybit_nodes") | metadata_files()
+    content[f"{metadata_folder()}/WHEEL"] = b"Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n"
+    record = f"{metadata_folder()}/RECORD"
+    content[record] = "".join(f"{path},,\n" for path in (*content, record)).encode()
+    output = io.BytesIO()
+    with zipfile.ZipFile(output, "w") as wheel:
+        for path, data in content.items():
+            wheel.writestr(zipfile.ZipInfo(path), data)
+    return output.getvalue()
