@@ -1,10 +1,16 @@
 # The reference cluster in containers: each directed link through real Toxiproxy, and straybit's own proxy behind it.
 # Written by `straybit compose` from nodes/straybit_nodes/topology.py; change that, and write it again.
 #
-#   make image
+# After `straybit image` (or `make image`), start it, flip one bit on the way to a load balancer, and upload "hello":
+#
 #   docker compose up --wait
-#   aws --endpoint-url http://127.0.0.1:2008 s3 mb s3://bucket     (any key and secret will do)
-#   docker compose down -v
+#   curl -s "$(docker compose port proxy 8474)/proxies/client:lb-1/toxics" \
+#     -d '{"type": "bitflip", "stream": "upstream", "attributes": {"text": "hello", "bit": 0, "once": true}}'
+#   curl -s -X PUT 127.0.0.1:2008/photos \
+#     --next -X PUT 127.0.0.1:2008/photos/greeting -H 'Content-MD5: XUFAKrxLKna5cZ2REBfFkg==' -d hello
+#
+# The bytes no longer match their MD5, so the answer is BadDigest. Any S3 client works too, with any key and secret.
+# `straybit cluster status` and `straybit restore` find this cluster, and `docker compose down -v` removes it.
 #
 # Nothing is published beyond 127.0.0.1. Every service talks on the network `cluster` alone, which leads nowhere else;
 # `control` is there to publish ports: an engine does not publish those of an internal network.
@@ -29,7 +35,7 @@ x-bounds: &bounds
 x-ours: &ours
   <<: *bounds
   image: ${STRAYBIT_IMAGE:-straybit:0.4.0}
-  pull_policy: never # it is made here, by `make image`
+  pull_policy: never # it is made here, by `straybit image` or `make image`
   read_only: true
   tmpfs: [/tmp]
   mem_limit: 512m

@@ -49,7 +49,10 @@ def commands_in(home):
     """Return a function that runs commands in this folder. Any cluster left there is stopped at the end."""
 
     def run(*args, code=0):
-        done = subprocess.run([*COMMAND, *args], capture_output=True, text=True, timeout=120, check=False, cwd=home)
+        env = {**os.environ, "COMPOSE_PROJECT_NAME": "straybit-test-none"}  # never a developer's own compose cluster
+        done = subprocess.run(
+            [*COMMAND, *args], capture_output=True, text=True, timeout=120, check=False, cwd=home, env=env
+        )
         assert done.returncode == code, (done.stdout, done.stderr)
         return done.stdout or done.stderr
 

@@ -6,6 +6,8 @@ import json
 import sys
 from collections import Counter
 from collections.abc import Iterator
+from contextlib import AbstractContextManager
+from functools import partial
 from pathlib import Path
 
 import click
@@ -16,9 +18,11 @@ from straybit.cli._options import emit, emit_or_print, json_option, option, seed
 from straybit.cli._screen import busy
 from straybit.cli._settings import as_settings, defences_option, size_options
 from straybit.targets.reference.backends import BACKENDS
+from straybit.targets.reference.cluster import Cluster
 from straybit.targets.reference.settings import Settings
-from straybit.targets.reference.standing import attach, end, start
+from straybit.targets.reference.standing import end, start
 from straybit.targets.reference.standing.cluster_file import FOLDER, Card
+from straybit.targets.reference.standing.lookup import find_cluster
 from straybit.targets.reference.standing.status import Status, read_status
 
 STANDING = [name for name in BACKENDS if name != "sim"]
@@ -37,6 +41,11 @@ _FLIP = json.dumps(
 cluster_option = option(
     "--cluster", "folder", type=click.Path(path_type=Path), default=FOLDER, help="Folder of the cluster."
 )
+
+
+def open_cluster(folder: Path) -> AbstractContextManager[Cluster]:
+    """Connect to the cluster that `--cluster` stands for; see `find_cluster`."""
+    return find_cluster(folder, say=partial(click.echo, err=True))
 
 
 @click.group("cluster")
@@ -76,9 +85,10 @@ def down(folder: Path, as_json: bool) -> None:
 def status(folder: Path, as_json: bool) -> None:
     """Print every node, wrong values, and alarms.
 
+    If `straybit cluster up` has started no cluster here, use the one that `docker compose up` started.
     The exit code is 0 if all is well, 1 if not, and 2 if there is no cluster.
     """
-    with attach(folder) as cluster:
+    with open_cluster(folder) as cluster:
         found = read_status(cluster)
     if as_json:
         emit(found)

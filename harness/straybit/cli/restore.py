@@ -9,10 +9,11 @@ from pathlib import Path
 import click
 
 from straybit.cli._options import emit, emit_or_print, json_option, option
-from straybit.cli.cluster import cluster_option
+from straybit.cli.cluster import cluster_option, open_cluster
 from straybit.targets.reference.restore import RestoreError, StageResult, restore
 from straybit.targets.reference.restore_plan import RestoreStep, staged_plan
-from straybit.targets.reference.standing import attach, read_card
+from straybit.targets.reference.standing import NoClusterError, read_card
+from straybit_nodes.topology import Topology
 
 
 @click.command("restore")
@@ -28,14 +29,14 @@ from straybit.targets.reference.standing import attach, read_card
 )
 @json_option
 def command(folder: Path, only_plan: bool, batch: int, budget_s: float, as_json: bool) -> None:
-    """Restore the cluster that `straybit cluster up` started, after its state was corrupted.
+    """Restore the cluster that `straybit cluster up` or `docker compose up` started, after its state was corrupted.
 
     All nodes are stopped and cleared, and start again a few at a time, the smaller region first.
     Each stage ends when its check succeeds. You can interrupt the command at any time and run it again.
     The exit code is 0 if every check succeeded, 1 if one did not, and 2 if there is no cluster.
     """
-    plan = staged_plan(read_card(folder).wanted.topology, batch)
     if only_plan:
+        plan = staged_plan(_read_topology(folder), batch)
         emit_or_print({"plan": plan}, _describe_plan(plan), as_json=as_json)
         return
     stages: list[StageResult] = []
@@ -46,7 +47,8 @@ def command(folder: Path, only_plan: bool, batch: int, budget_s: float, as_json:
         stages.append(stage)
         click.echo(_describe_stage(stage, len(stages), len(plan)), err=as_json)
 
-    with attach(folder) as cluster:
+    with open_cluster(folder) as cluster:
+        plan = staged_plan(cluster.topology, batch)
         try:
             restore(cluster, "staged", budget_s=budget_s, batch=batch, on_stage=on_stage)
         except RestoreError as stopped:
@@ -62,6 +64,14 @@ def command(folder: Path, only_plan: bool, batch: int, budget_s: float, as_json:
     else:
         click.echo(f"Restored in {stages[-1].ended - stages[0].began:.1f} s.")
     sys.exit(1 if error else 0)
+
+
+def _read_topology(folder: Path) -> Topology:
+    try:
+        return read_card(folder).wanted.topology
+    except NoClusterError:
+        with open_cluster(folder) as cluster:
+            return cluster.topology
 
 
 def _describe_stage(stage: StageResult, number: int, of: int) -> str:

@@ -1,0 +1,153 @@
+"""A cluster that plain `docker compose up` started. It has no keeper and no card: the engine knows all about it."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Mapping
+from contextlib import ExitStack, closing, contextmanager
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from straybit.backends import BackendError
+from straybit.backends.containers.containers import SERVICE, Containers
+from straybit.backends.containers.engine import Engine, EngineError, explain_other_clock, find_engine
+from straybit.backends.containers.owner import RUN
+from straybit.backends.readiness import await_call
+from straybit.targets.reference.cluster import Cluster, Spec
+from straybit.targets.reference.containers import RESTART_S
+from straybit.targets.reference.control import Control, NodeSilentError
+from straybit.targets.reference.on_containers import HOST, LOOK_EVERY_S, connect_cluster
+from straybit.targets.reference.standing.cluster_file import NoClusterError
+from straybit_nodes.contained import BACK, CONTROL, DATA, FRONT, layout_from, node_config
+
+DEFAULT_PROJECT = "straybit"
+"""The `name` in compose.yaml."""
+PROJECT_LABEL = "com.docker.compose.project"
+NO_PORT = 0
+"""Stands for the control port of a container that has stopped, until it is started again."""
+
+
+def project_name() -> str:
+    """Return the name of the project that `docker compose up` starts from straybit's compose.yaml."""
+    return os.environ.get("COMPOSE_PROJECT_NAME") or DEFAULT_PROJECT
+
+
+@contextmanager
+def attach_project(project: str) -> Iterator[Cluster]:
+    """Connect to the cluster of a compose project for the duration of the block; it keeps running afterwards.
+
+    Its logs are a copy of their last lines, so it serves for a status and a restore, but not for trials.
+    Raises NoClusterError if there is no engine or no such cluster, and BackendError if it cannot be used.
+    """
+    with ExitStack() as stack:
+        engine = stack.enter_context(closing(_find_engine_of(project)))
+        containers = stack.enter_context(closing(ProjectContainers(engine, project)))
+        containers.find()
+        containers.watch()
+        folder = Path(stack.enter_context(TemporaryDirectory(prefix="straybit-")))
+        yield stack.enter_context(_connect(containers, folder))
+
+
+def _find_engine_of(project: str) -> Engine:
+    """Return the engine, if it runs a reference cluster as this project. The caller closes it."""
+    try:
+        engine = find_engine(any_clock=True)
+    except EngineError:
+        raise NoClusterError("no Docker engine answers") from None
+    with ExitStack() as on_error:
+        on_error.callback(engine.close)
+        summaries = engine.containers(f"{PROJECT_LABEL}={project}")
+        states = {each["Labels"].get(SERVICE): each["State"] for each in summaries if RUN in each["Labels"]}
+        if not {FRONT, BACK} <= states.keys() or "running" not in states.values():
+            raise NoClusterError(f"the compose project {project} runs no cluster")
+        if doubt := explain_other_clock(engine.info()):
+            raise EngineError(doubt)
+        for proxy in (FRONT, BACK):
+            if states[proxy] != "running":
+                why = f"{proxy} of the compose project {project} is {states[proxy]}"
+                raise BackendError(f"{why}; `docker compose restart {proxy}` starts it again")
+        on_error.pop_all()
+    return engine
+
+
+class ProjectContainers(Containers):
+    """Implements Services for containers that belong to the user's compose project."""
+
+    def __init__(self, engine: Engine, project: str) -> None:
+        super().__init__(engine, f"{PROJECT_LABEL}={project}", harness=(FRONT, BACK))
+        self.project = project
+        self.controls: dict[str, Control] = {}
+
+    def find(self) -> None:
+        """Find the containers, and which of them are paused. Raises EngineError."""
+        super().find()
+        for name in self:
+            self.set_paused(name, self.inspect(name)["State"]["Paused"])
+
+    def environment(self) -> dict[str, str]:
+        """Return the variables that describe the cluster. All nodes have the same ones as straybit's proxy."""
+        pairs = (variable.partition("=") for variable in self.inspect(BACK)["Config"]["Env"])
+        return {name: value for name, _, value in pairs}
+
+    def control_address(self, name: str) -> tuple[str, int]:
+        """Return the address of a node's control port."""
+        return HOST, self._ports[name].get(CONTROL, NO_PORT)
+
+    def start(self, name: str) -> None:
+        """See Services.start. Unless compose was told otherwise, a node does not wait to be resumed."""
+        super().start(name)
+        control = self.controls[name]
+        control.move(self.control_address(name))
+        await_call(control.healthz, name, self, RESTART_S, LOOK_EVERY_S, NodeSilentError)
+        control.resume()
+
+    def end(self) -> None:
+        """Do nothing: the user owns the cluster."""
+
+    def clean(self, keep: bool) -> None:
+        """Do nothing: the user owns the cluster."""
+
+
+def _connect(containers: ProjectContainers, folder: Path) -> Cluster:
+    environment = containers.environment()
+    spec = _read_spec(environment)
+    names = [service.name for service in spec.topology.services()]
+    if missing := [name for name in names if name not in set(containers)]:
+        why = f"the compose project {containers.project} has no container for {', '.join(missing)}"
+        raise BackendError(f"{why}; `docker compose up --wait` creates what is missing")
+    token = environment.get("STRAYBIT_TOKEN") or _read_shared_token(containers, names)
+    containers.controls = {name: Control(name, containers.control_address(name), token) for name in names}
+    _copy_logs(containers, names, folder / "logs")
+    return connect_cluster(spec, folder, services=containers, controls=containers.controls, port=containers.port)
+
+
+def _read_spec(environment: Mapping[str, str]) -> Spec:
+    try:
+        topology = layout_from(environment).topology
+        node = node_config(topology.services()[0].name, environment, token="")
+    except ValueError as error:
+        raise BackendError(f"the settings of the cluster cannot be read: {error}") from None
+    return Spec(
+        topology=topology,
+        defences=frozenset(node.defences),
+        rules=node.rules,
+        seed=node.seed,
+        ticks=node.ticks,
+        keys=(node.access_key, node.secret_key),
+    )
+
+
+def _read_shared_token(containers: ProjectContainers, names: list[str]) -> str:
+    """Return the token that the nodes have agreed on, from their volume."""
+    running = [name for name in names if containers.running(name)]
+    if not running:
+        why = f"no node of the compose project {containers.project} is running"
+        raise BackendError(f"{why}; `docker compose up --wait` starts them")
+    return containers.execute(running[0], ["cat", f"{DATA}/token"])
+
+
+def _copy_logs(containers: ProjectContainers, names: list[str], logs: Path) -> None:
+    logs.mkdir()
+    for name in names:
+        events = [f"{line}\n" for _, line in containers.log(name) if line.startswith("{")]
+        (logs / f"{name}.ndjson").write_text("".join(events))

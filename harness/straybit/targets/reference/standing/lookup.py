@@ -1,0 +1,34 @@
+"""Find the cluster that a command means: that of `straybit cluster up`, or else that of `docker compose up`."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+
+from straybit.targets.reference.cluster import Cluster
+from straybit.targets.reference.standing.cluster_file import FOLDER, NoClusterError
+from straybit.targets.reference.standing.remote import attach
+
+
+@contextmanager
+def find_cluster(folder: Path, say: Callable[[str], None]) -> Iterator[Cluster]:
+    """Connect to the cluster in `folder` for the duration of the block. Raises NoClusterError and BackendError.
+
+    If that is the default folder and has no cluster, connect to the compose project instead, and `say` so.
+    """
+    with ExitStack() as stack:
+        try:
+            cluster = stack.enter_context(attach(folder))
+        except NoClusterError as not_in_folder:
+            if folder != FOLDER:
+                raise
+            from straybit.targets.reference.standing import compose_project  # noqa: PLC0415 - the Docker SDK is slow
+
+            project = compose_project.project_name()
+            try:
+                cluster = stack.enter_context(compose_project.attach_project(project))
+            except NoClusterError as not_in_compose:
+                raise NoClusterError(f"{not_in_folder} (and {not_in_compose})") from None
+            say(f"Using the cluster of the compose project {project}.")
+        yield cluster
