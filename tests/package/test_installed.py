@@ -72,6 +72,24 @@ def test_the_plugin_works(installed, tmp_path):
         call(installed / "pytest", f"--straybit-backend={backend}", folder=tmp_path)
 
 
+def test_the_suite_is_written_and_passes(installed, tmp_path):
+    """`straybit init` writes the files of examples/chaos, and they pass far from the checkout."""
+    call(installed / "straybit", "init", "chaos-tests", folder=tmp_path)
+    written = {path.name: path.read_bytes() for path in (tmp_path / "chaos-tests").iterdir()}
+    suite = [path for path in (ROOT / "examples" / "chaos").iterdir() if path.is_file()]
+    assert written == {path.name: path.read_bytes() for path in suite}
+    assert " passed" in call(installed / "pytest", "chaos-tests", "--straybit-backend=sim", folder=tmp_path)
+
+
+@pytest.mark.parametrize("path", ["nodes/Dockerfile", "nodes/requirements.txt"])
+def test_the_files_for_the_image_are_there(installed, tmp_path, path):
+    """The installation has its own copy of each file that `straybit image` reads."""
+    program = f"from straybit.backends.bundled import bundled_path; print(bundled_path({path!r}))"
+    found = Path(call(installed / "python", "-c", program, folder=tmp_path).strip())
+    assert found.is_relative_to(installed.parent)
+    assert found.read_bytes() == (ROOT / path).read_bytes()
+
+
 def test_the_types_are_found(installed):
     """Each installed package has a `py.typed` marker."""
     (site,) = (installed.parent / "lib").glob("python*/site-packages")

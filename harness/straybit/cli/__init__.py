@@ -22,6 +22,7 @@ NO_VERDICT = 2
 COMMANDS = {
     "demo": "replay both S3 incidents of 2008, without defences and with them",
     "run": "run one scenario",
+    "init": "write a suite of chaos tests to a folder, to run and to adapt",
     "list": "list the names that other commands take",
     "replay": "repeat one trial, by its id or its flip id",
     "campaign": "flip every bit of a message, and draw a map of the dangerous ones",

@@ -1,0 +1,50 @@
+"""`straybit init`."""
+
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+
+from straybit.cli import cli
+
+SUITE = Path(__file__).parents[3] / "examples" / "chaos"
+
+
+def init(folder):
+    return CliRunner().invoke(cli, ["init", str(folder)])
+
+
+def read_files(folder):
+    return {path.name: path.read_bytes() for path in folder.iterdir() if path.is_file()}
+
+
+def test_the_suite_is_copied(tmp_path):
+    """A new folder gets every file of examples/chaos, and the output says how to run them."""
+    folder = tmp_path / "tests" / "chaos"
+    done = init(folder)
+    assert done.exit_code == 0, done.output
+    assert read_files(folder) == read_files(SUITE)
+    assert any(name.startswith("test_") for name in read_files(folder))
+    assert f"pytest {folder} --straybit-backend=docker" in done.output
+
+
+def test_other_files_may_be_there(tmp_path):
+    """The suite is added to a folder that has unrelated files."""
+    (tmp_path / "notes.txt").write_text("mine")
+    assert init(tmp_path).exit_code == 0
+    assert read_files(tmp_path) == read_files(SUITE) | {"notes.txt": b"mine"}
+
+
+@pytest.mark.parametrize("is_link", [False, True])
+def test_nothing_is_overwritten(tmp_path, is_link):
+    """If one file of the suite exists, even as a dangling link, it is named and nothing is written."""
+    taken = tmp_path / max(path.name for path in SUITE.glob("test_*.py"))
+    if is_link:
+        taken.symlink_to("elsewhere")
+    else:
+        taken.write_text("mine")
+    done = init(tmp_path)
+    assert done.exit_code == 2
+    assert f"already has {taken.name}; nothing was written" in done.output
+    assert list(tmp_path.iterdir()) == [taken]
+    assert is_link or taken.read_text() == "mine"
