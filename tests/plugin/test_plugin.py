@@ -93,6 +93,7 @@ def test_an_undefended_cluster_fails_with_one_replay_line(run, pytester):
     line = f"{REPLAY} --backend sim --seed 7 --gossip-only 3"
     said = [
         "gossip-crc did not notice within 2 s; nobody did",
+        "The defence gossip-crc is off.",
         "",
         "*.py:*: trial.expect_detected(*",
         f"repeat: {line}",

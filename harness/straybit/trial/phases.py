@@ -172,7 +172,7 @@ class Phases:
     def recover(self, *, since_s: float | None = None, budget: str = "recovered") -> None:
         """Wait until the system is steady and undamaged, then read again what was written. What remains is sticky.
 
-        An undamaged system gets twice the budget, so that a slow recovery can still be measured.
+        An undamaged system gets at least twice the budget, so that a slow recovery can still be measured.
         `since_s` is the time, in seconds of the run, from which recovery counts; by default the time of the revert.
         """
         course = self._course
@@ -350,7 +350,7 @@ class Phases:
             return f"{describe_stall(self._host.late_s)}, {doubt}"
         is_late = (course.recovered_s or 0.0) > self.budgets[course.recovery]
         is_slow = is_late or (bool(course.hung or (course.missing and not course.away)) and not course.sticky)
-        excuse = self._excuse(came=is_late) if is_slow else ""
+        excuse = self._excuse(came=is_late and self._is_within_twice_the_budget) if is_slow else ""
         return f"{excuse}, which may have delayed the recovery" if excuse else ""
 
     def _excuse(self, *, came: bool) -> str:
@@ -359,6 +359,12 @@ class Phases:
         `came` means that the awaited event happened, but late. Busy processors can only explain that case.
         """
         return self._host.excuse or (self._host.overload if came else "")
+
+    @property
+    def _is_within_twice_the_budget(self) -> bool:
+        """Whether the system recovered soon enough for busy processors to explain a delay."""
+        took_s = self._course.recovered_s
+        return took_s is not None and took_s <= 2 * self.budgets[self._course.recovery]
 
     @property
     def _is_damaged(self) -> bool:

@@ -11,7 +11,7 @@ from straybit.trial.budgets import BUDGETS
 from straybit.trial.errors import InvalidTrial, TrialFailed
 from straybit.trial.steady import EVERY_S, NotSteadyError, await_steady
 
-Probe = Callable[[], Iterable[str]]
+HealthCheck = Callable[[], Iterable[str]]
 """Returns a line for each thing that is wrong."""
 
 BREAKS_WITHIN_S = 10.0
@@ -22,7 +22,7 @@ MAX_SLOWDOWN = 4
 
 @contextmanager
 def expect_recovery(
-    backend: Backend, probe: Probe, *, test: str, budget_s: float, on_measured: Callable[[Recovery], None]
+    backend: Backend, probe: HealthCheck, *, test: str, budget_s: float, on_measured: Callable[[Recovery], None]
 ) -> Iterator[None]:
     """Time the repair in the `with` block, until `probe` steadily finds nothing wrong.
 
@@ -57,7 +57,7 @@ def expect_recovery(
         raise TrialFailed(failure)
 
 
-def _await_problem(backend: Backend, probe: Probe) -> str:
+def _await_problem(backend: Backend, probe: HealthCheck) -> str:
     """Return the first thing that is wrong. Raises InvalidTrial if nothing is, since any budget would then be met."""
     problems: list[str] = []
 

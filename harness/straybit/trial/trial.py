@@ -149,7 +149,7 @@ class Trial(Phases):
             while_s = f" for {self._system.steady_s:g} s" if self._system.steady_s else ""
             seen = f"never steady again{while_s} ({missing})"
             seen = seen if took_s is None else f"steady again after {took_s:.2f} s"
-            self._fail_late(f"{seen}, expected within {within_s:g} s", came=took_s is not None)
+            self._fail_late(f"{seen}, expected within {within_s:g} s", came=self._is_within_twice_the_budget)
 
     def expect_outcome(self, *outcomes: Outcome | str) -> None:
         """Check that the trial has one of these outcomes.

@@ -91,7 +91,9 @@ def test_the_record_is_whole():
     assert (receipt.flip, receipt.field, receipt.before, receipt.after) == (flip, "gossip-3.address", 1, 17)
     flip = STATE + "gossip-3.version/62"
     trial = stepped(flip, defences="2008")
-    noticed = Detection(by="gossip-crc", service="gossip-2", at_s=0.005, detail=f"crc {trial.receipts[0].crc}")
+    noticed = Detection(
+        by="gossip-crc", service="gossip-2", at_s=0.005, detail=f"crc {trial.receipts[0].crc}", algorithm="crc32c"
+    )
     assert trial == Trial(
         id="t1",
         outcome=Outcome.DETECTED,

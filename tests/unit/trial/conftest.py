@@ -151,6 +151,7 @@ class FakeCluster:
         self.proxy = FakeProxy(self.clock)
         self.serials = itertools.count()
         self.struck = []
+        self.defences = frozenset({"gossip-crc", "value-bounds"})
         self.dead = set()
         self.flows = True
         self.doubt = ()

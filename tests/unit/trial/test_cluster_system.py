@@ -186,7 +186,7 @@ def objects(cluster):
     """The objects of a cluster with two balancers, by bucket and key."""
     stored = {}
     cluster.topology, cluster.spec = Topology.sized(eu=(3, 2)), SimpleNamespace(seed=0)
-    cluster.s3, cluster.keep = lambda _: FakeS3(stored), lambda _, make: make()
+    cluster.s3, cluster.keep = lambda _, **__: FakeS3(stored), lambda _, make: make()
     cluster.endpoints = lambda: dict.fromkeys(("lb-1", "lb-2"))
     cluster.views = dict
     return stored

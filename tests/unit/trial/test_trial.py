@@ -222,7 +222,7 @@ def test_a_cluster_in_doubt_is_invalid(cluster):
 def test_every_flip_of_a_trial_must_be_noticed(cluster):
     """One of two detections is not enough."""
     refuse(cluster, 0)
-    with pytest.raises(TrialFailed, match="gossip-crc did not notice within 0.1 s; gossip-crc did"):
+    with pytest.raises(TrialFailed, match="gossip-crc did not notice within 0.1 s; gossip-crc .crc32c. did"):
         with trial(cluster, FLIP, OTHER) as one:
             one.expect_detected(by="gossip-crc", within_s=0.1)
     assert one.noticed_after("gossip-crc")[1] is None
@@ -507,13 +507,14 @@ def test_a_receiver_that_freezes_is_a_hang(cluster):
     [
         (False, 0.9, "MASKED", "nobody noticed, nothing differs"),
         (False, 1.9, "DEGRADED", r"steady again after 1\.9\d s, over the budget of 1 s"),
-        (False, 2.3, "DEGRADED", "never steady again: not yet"),
+        (False, 2.3, "DEGRADED", r"steady again after 2\.3\d s, over the budget of 1 s"),
+        (False, 10.3, "DEGRADED", "never steady again: not yet"),
         (True, 0.9, "SILENT", "gossip-2 holds .*"),
         (True, 1.3, "SILENT", "gossip-2 holds .*"),
     ],
 )
 def test_a_recovery_is_timed(cluster, believes, takes_s, outcome, why):
-    """Recovery is timed from the revert, for twice the budget unless there is damage; over budget is DEGRADED."""
+    """Recovery is timed from the revert, also beyond a tight budget unless there is damage; over budget is DEGRADED."""
     if believes:
         cluster.after_flow = lambda: cluster.believe("gossip-2")
     one = trial(cluster, budgets={"recovered": 1})
@@ -537,7 +538,7 @@ def test_a_recovery_is_timed(cluster, believes, takes_s, outcome, why):
     with one:
         one.expect_outcome(outcome)
     assert re.fullmatch(why, one.record.why)
-    if takes_s < (1 if believes else 2):
+    if takes_s < (1 if believes else 10):
         assert one.record.phases.recovered_s == pytest.approx(takes_s, abs=0.1)
         one.expect_recovered(within_s=one.record.phases.recovered_s)
         with pytest.raises(TrialFailed, match=r"steady again after \d\.\d\d s, expected within 0.1 s"):
@@ -814,5 +815,5 @@ def test_only_what_comes_in_the_end_can_be_late_because_of_full_processors(clust
             one.expect_recovered(within_s=1)
     else:
         assert one.record.outcome == "DEGRADED"
-        with pytest.raises(TrialFailed, match="never steady again"):
+        with pytest.raises(TrialFailed, match="steady again after 2.3"):
             one.expect_recovered(within_s=1)
