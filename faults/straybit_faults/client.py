@@ -6,8 +6,10 @@ Loopback addresses are always called directly, even if HTTP_PROXY is set.
 
 from __future__ import annotations
 
+import weakref
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
+from json import dumps
 from typing import Any, Literal, NamedTuple, TypeVar
 from urllib.parse import quote
 from urllib.request import getproxies, proxy_bypass
@@ -119,6 +121,7 @@ class ProxyServer:
         self.port = port
         between = None if host in LOOPBACK or proxy_bypass(host) else getproxies().get("http")
         self._http = urllib3.PoolManager() if between is None else urllib3.ProxyManager(between)
+        weakref.finalize(self, self._http.clear)  # urllib3 1.26 would leave the sockets open
 
     def version(self) -> str:
         """Return the server's version, such as 2.12.0."""
@@ -237,8 +240,12 @@ class ProxyServer:
         method: Literal["get", "post", "delete"],
         path: str,
         answer: Callable[[bytes], T] | None,
-        **rest: Any,  # noqa: ANN401 - `fields` of a query, or `json`, as urllib3 has them
+        json: object = None,
+        **rest: Any,  # noqa: ANN401 - `fields` of a query, as urllib3 has them
     ) -> T:
+        if json is not None:  # urllib3 1.26 has no argument `json`
+            rest["body"] = dumps(json).encode()
+            rest["headers"] = {"Content-Type": "application/json"}
         address = format_address(self.host.strip("[]"), self.port)
         where = f"proxy server {address}: {method.upper()} {path}"
         try:

@@ -183,6 +183,6 @@ def _attributes(flip: Flip, aim: ToxicAim, wire: str) -> dict[str, Any]:
     try:
         checked = msgspec.convert(given, toxic, strict=False)
         checked.check(flip.direction)
-    except ValueError as error:
+    except (ValueError, msgspec.ValidationError) as error:
         raise FlipIdError(f"toxic {aim.toxic}: {error}") from None
     return {name: getattr(checked, name) for name in given}

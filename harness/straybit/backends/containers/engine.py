@@ -258,6 +258,8 @@ def _kill(client: subprocess.Popen[str]) -> None:
 
 
 def _absent(host: str, said: str) -> str:
+    if "Not supported URL scheme http+docker" in said:
+        return "the Python package docker is too old for requests 2.32 and newer; run `pip install 'docker>=7.1'`"
     if host.startswith("unix://") and "permission denied" in said.lower():
         why = f"there is a Docker engine at {host}, and this user may not talk to it: "
         return why + "add yourself to the group that owns the socket (usually `docker`) and log in again"
