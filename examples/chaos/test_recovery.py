@@ -15,11 +15,13 @@ def test_a_poisoned_cluster_is_restored_in_stages(cluster):
 
 
 def test_a_partition_heals(cluster):
-    with cluster.partition("eu") as partition, cluster.expect_recovery():
-        partition.heal()
+    with cluster.partition("eu") as partition:
+        with cluster.expect_recovery():
+            partition.heal()
 
 
 def test_a_faulty_balancer_is_taken_out(cluster):
-    with cluster.trial(FaultyBalancer("lb-2"), checksum="md5") as trial, cluster.expect_recovery():
-        alarm = trial.expect_alarm()
-        cluster.take_out(alarm.culprit)
+    with cluster.trial(FaultyBalancer("lb-2"), checksum="md5") as trial:
+        with cluster.expect_recovery():
+            alarm = trial.expect_alarm()
+            cluster.take_out(alarm.culprit)

@@ -71,7 +71,8 @@ def sections_of_guides():
                 marks.append(pytest.mark.fetched)
             if any(block.runs for block in blocks):
                 yield pytest.param(page, [*files, *blocks], id=f"{page.stem}: {heading}", marks=marks)
-            files += [block for block in blocks if block.file]
+            if page != README:  # its sections are independent
+                files += [block for block in blocks if block.file]
 
 
 @pytest.mark.parametrize(("page", "blocks"), [*sections_of_guides()])
