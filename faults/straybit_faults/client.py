@@ -240,11 +240,10 @@ class ProxyServer:
         method: Literal["get", "post", "delete"],
         path: str,
         answer: Callable[[bytes], T] | None,
-        json: object = None,
-        **rest: Any,  # noqa: ANN401 - `fields` of a query, as urllib3 has them
+        **rest: Any,  # noqa: ANN401 - `fields` of a query, or `json`, as urllib3 has them
     ) -> T:
-        if json is not None:  # urllib3 1.26 has no argument `json`
-            rest["body"] = dumps(json).encode()
+        if (document := rest.pop("json", None)) is not None:  # urllib3 1.26 has no such argument
+            rest["body"] = dumps(document).encode()
             rest["headers"] = {"Content-Type": "application/json"}
         address = format_address(self.host.strip("[]"), self.port)
         where = f"proxy server {address}: {method.upper()} {path}"
