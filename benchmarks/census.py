@@ -15,18 +15,18 @@ import msgspec
 from straybit.campaign.conduct import conduct, play_golden_runs
 from straybit.campaign.executors import Here, Lanes, ProcessLanes
 from straybit.campaign.map import draw_map
+from straybit.campaign.map_page import write_map
+from straybit.campaign.reference.player import Player
+from straybit.campaign.reference.record import record_message
 from straybit.campaign.space import census
-from straybit.campaign.spec import Aimed, Setup, TrialSpec
+from straybit.campaign.spec import MessageSelector, Setup, TrialSpec
 from straybit.campaign.store import Store
 from straybit.journal.head import machine
 from straybit.outcome import Outcome
-from straybit.report.map_page import write_map
-from straybit.targets.reference.campaigns import Player
-from straybit.targets.reference.stepped.record import record_message
 from straybit_faults.flip import Flip
 from straybit_nodes.defences import parse_defences
 
-AIMED = Aimed.parse("gossip-1:gossip-2/state")
+AIMED = MessageSelector.parse("gossip-1:gossip-2/state")
 SETTINGS = (("none", False), ("2008", False), ("gossip-crc", True), ("gossip-crc,entry-digest", True))
 
 

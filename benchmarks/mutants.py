@@ -25,7 +25,7 @@ import msgspec
 from defects import Defect
 from noticed import Project, Runner
 
-REFERENCE = ("agreement", "alarms", "beliefs", "campaigns", "cluster", "control", "probe", "receivers")
+REFERENCE = ("alarms", "beliefs", "cluster", "control", "probe", "receivers")
 REFERENCE += ("restore", "restore_plan", "system", "traffic")
 STRAYBIT = Project(
     root=Path(__file__).parents[1],
@@ -34,9 +34,9 @@ STRAYBIT = Project(
         *("harness/straybit/workload/*.py", "harness/straybit/campaign/*.py"),
         *("harness/straybit/scenarios/*.py", "harness/straybit/scenarios/*/*.py"),
         *(f"harness/straybit/targets/reference/{name}.py" for name in REFERENCE),
-        "harness/straybit/targets/campaigns.py",
+        *(f"harness/straybit/campaign/reference/{name}.py" for name in ("agreement", "player")),
     ),
-    leaves_out=r"/(__init__|pytest_plugin|pytest_reports|testing|executors|worker)\.py$",
+    leaves_out=r"/(__init__|map_page|map_words|testing|executors|worker)\.py$",
     tests=(
         *(f"tests/unit/test_{name}.py" for name in ("outcome", "passwords", "stats")),
         "tests/unit/journal",

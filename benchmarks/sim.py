@@ -12,16 +12,16 @@ import sys
 import time
 from collections import Counter
 
+from straybit.campaign.reference.player import play_steps
+from straybit.campaign.reference.record import record_message
 from straybit.campaign.space import census
-from straybit.campaign.spec import Aimed, Setup, TrialSpec
+from straybit.campaign.spec import MessageSelector, Setup, TrialSpec
 from straybit.journal.records import Trial
 from straybit.outcome import Outcome
-from straybit.targets.reference.campaigns import play_steps
 from straybit.targets.reference.cluster import Spec
 from straybit.targets.reference.stepped.cores import Cores
 from straybit.targets.reference.stepped.on_cluster import ClusterMembers
 from straybit.targets.reference.stepped.on_cores import CoreMembers
-from straybit.targets.reference.stepped.record import record_message
 from straybit.targets.reference.stepped.script import STEPPED
 from straybit.targets.reference.virtual.backend import SimBackend
 from straybit_faults.wire import Direction
@@ -29,7 +29,7 @@ from straybit_nodes.defences import GROUPS
 from straybit_nodes.gossip.rules import Rules
 from straybit_nodes.topology import Topology
 
-MESSAGE = Aimed("gossip-1:gossip-2", Direction.UP, "state")
+MESSAGE = MessageSelector("gossip-1:gossip-2", Direction.UP, "state")
 
 
 class Rows:

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 
 from straybit import pytest_plugin
-from straybit.check.options import CHECK_OPTIONS
+from straybit.check.pytest.options import CHECK_OPTIONS
 from straybit.outcome import DANGEROUS, TABLE
 from straybit_faults.wires import find_wire, wire_names
 

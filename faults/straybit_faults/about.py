@@ -64,7 +64,7 @@ def by_kind(message: WholeMessage) -> str:
     return "error" if message.kind == "error" else ""
 
 
-class About(msgspec.Struct, frozen=True, kw_only=True):
+class ProtocolInfo(msgspec.Struct, frozen=True, kw_only=True):
     """What is known about a protocol apart from the layout of its messages. Every part is optional.
 
     `values` yields the data in a message, but no status, statement, option or name of a column:
@@ -88,3 +88,7 @@ class About(msgspec.Struct, frozen=True, kw_only=True):
     state: str = ""
     readable: str = "connect without TLS"
     remedy: str = "use TLS, or send a checksum with each message"
+
+
+About = ProtocolInfo
+"""The name in version 0.3."""

@@ -6,7 +6,7 @@ import re
 from collections.abc import Collection, Iterator
 from functools import lru_cache
 
-from straybit_faults.names import what_there_is
+from straybit_faults.names import suggest_alternatives
 from straybit_faults.wire import Direction, FieldClass, Wire
 
 
@@ -43,7 +43,7 @@ def check_aim(
     `owners` are the names that the OWNER placeholder of a field can stand for; if there are none, any name is accepted.
     """
     if kind not in wire.kinds:
-        raise ValueError(f"{wire.name} has no message {kind!r}; {what_there_is(kind, wire.kinds)}")
+        raise ValueError(f"{wire.name} has no message {kind!r}; {suggest_alternatives(kind, wire.kinds)}")
     if wire.kinds[kind] not in (None, direction):
         there = ", ".join(name for name, only in wire.kinds.items() if only in (None, direction))
         raise ValueError(f"{wire.name} sends {kind!r} {wire.kinds[kind]}stream only; {direction}stream it has {there}")
@@ -69,7 +69,7 @@ def _size(wire: Wire, kind: str, name: str, owners: Collection[str]) -> int | No
         if any(_stands_for(spelling, name, tuple(owners)) for spelling in (declared, declared.removeprefix("OWNER."))):
             return size
     there = known if "." in name else [declared.removeprefix("OWNER.") for declared in known]
-    raise ValueError(f"message {kind} of {wire.name} has no field {name!r}; {what_there_is(name, there)}")
+    raise ValueError(f"message {kind} of {wire.name} has no field {name!r}; {suggest_alternatives(name, there)}")
 
 
 @lru_cache(1000)  # every trial of a campaign repeats the same calls

@@ -6,7 +6,7 @@ from collections.abc import Collection
 from difflib import SequenceMatcher, get_close_matches
 
 
-def what_there_is(name: str, known: Collection[str], verb: str = "it has") -> str:
+def suggest_alternatives(name: str, known: Collection[str], verb: str = "it has") -> str:
     """Return the end of an error message: the closest known name, and all known names."""
     near, names = get_close_matches(name, known), ", ".join(known)
     near.sort(key=lambda one: (-SequenceMatcher(None, one, name).ratio(), one))  # `http1` before `http2`

@@ -12,7 +12,7 @@ from straybit_faults.wire import Direction
 PassageKind = Literal["open", "data", "end", "gone"]
 
 
-class Passage(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+class TrafficEvent(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """One thing that happened on a connection of an observed link.
 
     `open`: a client connected. `data`: these bytes arrived from the sender of `direction`.
@@ -34,5 +34,5 @@ class Passage(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 class ObservedTraffic(msgspec.Struct, frozen=True):
     """The traffic of the observed links and the receipts of all toxics, oldest first."""
 
-    passages: list[Passage]
+    passages: list[TrafficEvent]
     receipts: list[Receipt]

@@ -7,7 +7,7 @@ from collections.abc import Generator, Iterator
 from functools import cache
 from unicodedata import category
 
-from straybit_faults.about import About, Value, WholeMessage
+from straybit_faults.about import ProtocolInfo, Value, WholeMessage
 from straybit_faults.numbers import plausible_bits_of
 from straybit_faults.wires.registry import find_wire, load_wires
 
@@ -33,9 +33,9 @@ _CONTROL = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f]")
 _KINDS = (b"0123456789", b"abcdefghijklmnopqrstuvwxyz", b"ABCDEFGHIJKLMNOPQRSTUVWXYZ")
 
 
-def about_wire(name: str) -> About:
+def about_wire(name: str) -> ProtocolInfo:
     """Return what is known about the protocol that a wire describes. Raises UnknownWireError."""
-    about: About = getattr(find_wire(name), "about", None) or About()
+    about: ProtocolInfo = getattr(find_wire(name), "about", None) or ProtocolInfo()
     return about
 
 

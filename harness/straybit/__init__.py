@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from straybit.released.modules import install
+from straybit.compat.modules import install
 
 if TYPE_CHECKING:
+    from straybit.campaign.reference.player import stepped
     from straybit.outcome import DANGEROUS, Outcome
     from straybit.scenarios.run import Run
     from straybit.scenarios.scenario import scenario
     from straybit.targets.compose.target import Compose
-    from straybit.targets.reference.campaigns import stepped
     from straybit.targets.reference.faulty_balancer import FaultyBalancer
     from straybit.targets.reference.host_faults import BitRot, FullDisk, Kill, Pause, Restart, SlowDisk, WrongClock
     from straybit.trial.errors import InvalidTrial, TrialFailed
@@ -55,7 +55,7 @@ _HOMES = {
     "Trial": "straybit.trial.trial",
     "TrialFailed": "straybit.trial.errors",
     "scenario": "straybit.scenarios.scenario",
-    "stepped": "straybit.targets.reference.campaigns",
+    "stepped": "straybit.campaign.reference.player",
 } | dict.fromkeys(
     ("BitRot", "FullDisk", "Kill", "Pause", "Restart", "SlowDisk", "WrongClock"),
     "straybit.targets.reference.host_faults",

@@ -51,7 +51,7 @@ _DID = {
 }
 
 
-def did(outcome: Outcome, count: int = 1) -> str:
+def describe_outcome(outcome: Outcome, count: int = 1) -> str:
     """Return the end of a sentence that says what `count` corrupted messages did."""
     they, were = ("it", "was") if count == 1 else ("they", "were")
     return _DID[outcome].format(they=they, were=were)

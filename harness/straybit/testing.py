@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator
 
 import msgspec
 
-from straybit.released.modules import finder_of
+from straybit.compat.modules import finder_of
 from straybit.target import Answer, System, Target
 from straybit.targets.effects import find_unreported
 from straybit.targets.start import start_fork_server, start_target

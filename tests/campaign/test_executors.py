@@ -13,8 +13,8 @@ from lanes_samples import Deadly, Idle
 from straybit.backends.clock import LIVE
 from straybit.campaign import executors
 from straybit.campaign.executors import Dask, ExecutorError, Here, ProcessLanes
+from straybit.campaign.reference.player import Player
 from straybit.campaign.spec import Setup, TrialSpec
-from straybit.targets.reference.campaigns import Player
 
 STARTED_S = 30.0
 FLIP = "1/gossip-1:gossip-2/up/state/0/gossip-3.version/{bit}"

@@ -2,11 +2,11 @@
 
 import pytest
 
-from straybit.campaign.spec import Aimed, Setup, TrialSpec
-from straybit.targets.reference.agreement import agreement, choose_trials
-from straybit.targets.reference.campaigns import ATTEMPTS, Player
+from straybit.campaign.reference.agreement import agreement, choose_trials
+from straybit.campaign.reference.player import ATTEMPTS, Player
+from straybit.campaign.reference.record import record_message
+from straybit.campaign.spec import MessageSelector, Setup, TrialSpec
 from straybit.targets.reference.stepped.on_cluster import ClusterMembers
-from straybit.targets.reference.stepped.record import record_message
 from straybit.targets.reference.stepped.script import STEPPED
 from straybit.targets.reference.stepped.system import SteppedSystem
 from straybit.trial.flips import BitFlip
@@ -27,7 +27,7 @@ def player():
 
 def test_the_message_is_the_one_that_was_recorded(player):
     """Nodes send the same bytes as the simulator: the receipt has the same crc, also after a poisoned trial."""
-    message = record_message(Aimed.parse("gossip-1:gossip-2/state"), Setup())
+    message = record_message(MessageSelector.parse("gossip-1:gossip-2/state"), Setup())
     control = TrialSpec(id="t1", flips=(STATE + "gossip-3.version/62/control",))
     poison = TrialSpec(id="t2", flips=(STATE + "gossip-3.generation/40",))
     for spec in (control, poison, control):

@@ -14,8 +14,8 @@ from xml.etree import ElementTree as ET
 import pytest
 import redis
 
-from straybit.check.address import address_in
-from straybit.check.names import link_names
+from straybit.capture.addresses import address_in
+from straybit.capture.link_names import link_names
 
 SHOP = """
     import json, os
@@ -600,6 +600,6 @@ def test_without_the_option_the_check_is_not_imported(pytester, run_pytest):
         import sys
 
         def test_modules():
-            assert [name for name in sys.modules if name.startswith("straybit.check.")] == ["straybit.check.options"]
+            assert [name for name in sys.modules if name.startswith("straybit.check.")] == ["straybit.check.pytest", "straybit.check.pytest.options"]
     """)
     run_pytest(fresh=True).assert_outcomes(passed=1)

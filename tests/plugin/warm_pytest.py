@@ -26,7 +26,7 @@ from _pytest.config import default_plugins
 SLOW_IMPORTS = (
     *(f"_pytest.{name}" for name in default_plugins),
     "redis",
-    "straybit.check.plugin",
+    "straybit.check.pytest.plugin",
     "straybit.pytest_plugin",
     "straybit.report.pytest_run",
     "straybit.targets.reference.clusters",
@@ -37,7 +37,7 @@ SLOW_IMPORTS = (
     "xdist.looponfail",
     "xdist.plugin",
 )
-TEMPLATES = (("check.html.j2", "straybit.check"), ("junit.xml.j2",), ("run.html.j2",), ("summary.md.j2",))
+TEMPLATES = (("check.html.j2", "straybit.check.report"), ("junit.xml.j2",), ("run.html.j2",), ("summary.md.j2",))
 FEW_PLUGINS = {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "PYTEST_PLUGINS": "straybit.pytest_plugin,xdist.plugin"}
 
 
@@ -123,7 +123,7 @@ class ForkedProxy:
 
 def _warm_up():
     """Do once what most runs would do."""
-    from straybit.check import network
+    from straybit.check.pytest import network
     from straybit.report.template import template
     from straybit_faults.wires.registry import load_wires
 

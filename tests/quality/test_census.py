@@ -4,18 +4,18 @@ import pytest
 import weak_nodes as weak
 
 from straybit.campaign.map import draw_map
+from straybit.campaign.reference.player import play_steps
+from straybit.campaign.reference.record import record_message
 from straybit.campaign.space import census
-from straybit.campaign.spec import Aimed, Setup, TrialSpec
+from straybit.campaign.spec import MessageSelector, Setup, TrialSpec
 from straybit.journal.records import TrialKind
 from straybit.outcome import Outcome
-from straybit.targets.reference.campaigns import play_steps
 from straybit.targets.reference.stepped.on_cores import CoreMembers
-from straybit.targets.reference.stepped.record import record_message
 from straybit_faults.flip import Flip
 
 pytestmark = pytest.mark.proof
 
-AIMED = Aimed.parse("gossip-1:gossip-2/state")
+AIMED = MessageSelector.parse("gossip-1:gossip-2/state")
 EVERY = 4
 """Every fourth bit of wide payload fields is tried, and every bit of guard fields."""
 VALUES = frozenset({"owner", "address", "status", "generation", "version"})

@@ -4,15 +4,15 @@ import pytest
 
 from straybit.campaign.diff import compare
 from straybit.campaign.map import draw_map
+from straybit.campaign.reference.player import play_steps
+from straybit.campaign.reference.record import record_message
 from straybit.campaign.space import census
-from straybit.campaign.spec import Aimed, Setup
+from straybit.campaign.spec import MessageSelector, Setup
 from straybit.outcome import DANGEROUS, Outcome
-from straybit.targets.reference.campaigns import play_steps
 from straybit.targets.reference.stepped.on_cores import CoreMembers
-from straybit.targets.reference.stepped.record import record_message
 from straybit_nodes.defences import parse_defences
 
-AIMED = Aimed.parse("gossip-1:gossip-2/state")
+AIMED = MessageSelector.parse("gossip-1:gossip-2/state")
 FIELDS = ("version", "generation", "address")
 
 
@@ -76,7 +76,7 @@ def test_damage_from_before_the_checksum_gets_through_and_the_owners_digest_stop
 
 def test_the_map_shows_it_at_a_glance(undefended):
     """The dangerous fields come first, and the highest bits are the worst."""
-    from straybit.report.map_words import danger_first, ranges
+    from straybit.campaign.map_words import danger_first, ranges
 
     first = danger_first(undefended)[0]
     assert first.bare == "version"

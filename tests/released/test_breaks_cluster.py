@@ -2,7 +2,7 @@
 
 import pytest
 
-from straybit.released.traffic import Answer, today
+from straybit.compat.traffic import Answer, today
 from straybit.workload.s3_clients import Reply
 
 

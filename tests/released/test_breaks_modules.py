@@ -6,7 +6,7 @@ from importlib import import_module
 
 import pytest
 
-from straybit.released.modules import MOVED
+from straybit.compat.modules import MOVED
 
 NAMES = {
     "straybit.backends": "BackendError",

@@ -13,7 +13,7 @@ import psutil
 import pytest
 
 from straybit.backends.clock import LIVE
-from straybit.check.address import address_in
+from straybit.capture.addresses import address_in
 from straybit.cli import main
 
 pytestmark = [pytest.mark.fetched, pytest.mark.timeout(400)]

@@ -12,10 +12,10 @@ import psutil
 import pytest
 
 from straybit import BitFlip
-from straybit.campaign.spec import Aimed, Setup, TrialSpec
+from straybit.campaign.reference.player import Player
+from straybit.campaign.spec import MessageSelector, Setup, TrialSpec
+from straybit.campaign.target_player import TargetPlayer, record_message
 from straybit.cli import main
-from straybit.targets.campaigns import TargetPlayer, record_message
-from straybit.targets.reference.campaigns import Player
 from straybit.targets.start import find_target, start_reusable
 
 
@@ -62,7 +62,7 @@ def test_a_recording_begins_with_new_connections_and_leaves_no_toxic(start_targe
     with start_target(find_target("price:PRICE")) as system:
         host, _, port = system.backend.proxy.proxies()["client:server"].listen.rpartition(":")
         old = socket.create_connection((host, int(port)), timeout=5)
-        message = record_message(system, Aimed.parse("client:server/command"))
+        message = record_message(system, MessageSelector.parse("client:server/command"))
         assert [field.name for field in message.fields][-1] == "arg2"
         with old:
             assert old.recv(1) == b""
@@ -74,7 +74,7 @@ def test_a_recording_sends_traffic_until_the_message_has_come(start_target, monk
     with start_target(find_target("price:PRICE")) as system:
         rounds, drive = iter([False, False, True]), system.drive
         monkeypatch.setattr(system, "drive", lambda link: drive(link) if next(rounds) else ())
-        record_message(system, Aimed.parse("client:server/command"))
+        record_message(system, MessageSelector.parse("client:server/command"))
         assert next(rounds, None) is None
 
 
@@ -86,7 +86,7 @@ def test_a_recording_ignores_other_links_that_are_observed(start_target):
         with socket.create_connection(address, timeout=5) as client, server.accept()[0] as other:
             client.sendall(b"*1\r\n$4\r\nPING\r\n")
             assert other.recv(1) == b"*"
-            message = record_message(system, Aimed.parse("client:server/command"))
+            message = record_message(system, MessageSelector.parse("client:server/command"))
         assert [field.name for field in message.fields][-1] == "arg2"
 
 
@@ -114,7 +114,7 @@ def test_late_damage_is_blamed_on_the_flip_that_did_it(monkeypatch):
     """
     started = []
     monkeypatch.setattr(
-        "straybit.targets.campaigns.start_reusable",
+        "straybit.campaign.target_player.start_reusable",
         lambda *target, **how: started.append(how) or start_reusable(*target, **how),
     )
 

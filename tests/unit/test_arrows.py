@@ -47,20 +47,20 @@ def test_every_module_keeps_to_the_arrows():
     assert {path: names for path, names in found.items() if names} == {}
 
 
+FRONT_DOORS = ("campaign", "check", "follow", "scenarios", "systems")
+"""The features behind the commands. Only the command line and the plugin import them."""
 LAYERS = (
     ("target", "environment", "outcome", "stats", "passwords"),
-    ("workload", "journal", "released"),
+    ("workload", "journal", "compat"),
     ("backends",),
     ("trial",),
-    ("campaign", "state"),
+    ("state",),
     ("report",),
-    ("targets", "check"),
-    (
-        "follow",
-        "systems",
-    ),
-    ("scenarios",),
-    ("cli", "pytest_plugin", "pytest_reports", "testing", "straybit"),
+    ("capture",),
+    ("experiment",),
+    ("targets",),
+    FRONT_DOORS,
+    ("cli", "pytest_plugin", "testing", "straybit"),
 )
 """Folders and modules of `harness/straybit`, the lowest first: imports point downwards, or stay on one layer."""
 
@@ -72,15 +72,25 @@ def modules_of(package: str) -> dict[str, Path]:
     return {name.removesuffix(".__init__"): path for name, path in paths.items()}
 
 
+def is_other_front_door(module: str, imported: str) -> bool:
+    """Whether one front door imports another."""
+    doors = {".".join(name.split(".")[1:2]) for name in (module, imported)}
+    return len(doors) == 2 and doors <= set(FRONT_DOORS)
+
+
 def upwards(module: str, source: str, modules: Collection[str]) -> set[str]:
     """Imports of `module` that point to a higher layer, or to the reference cluster's programs from outside it."""
     ranks = {name: rank for rank, names in enumerate(LAYERS) for name in names}
     rank = ranks[(module.split(".")[1:] or ["straybit"])[0]]
-    knows_nodes = module.startswith(("straybit.scenarios", "straybit.cli", "straybit.targets.reference"))
+    knows_nodes = module.startswith(
+        ("straybit.scenarios", "straybit.cli", "straybit.campaign.reference", "straybit.targets.reference")
+    )
     found = set()
     for name in imports(source):
         imported = name if name in modules else name.rpartition(".")[0]
         if imported in modules and ranks[(imported.split(".")[1:] or ["straybit"])[0]] > rank:
+            found.add(f"{module} {imported}")
+        if imported in modules and is_other_front_door(module, imported):
             found.add(f"{module} {imported}")
         if name.startswith("straybit_nodes") and not knows_nodes:
             found.add(f"{module} {imported}")
@@ -102,6 +112,13 @@ def test_an_import_upwards_is_found():
         "straybit.trial.trial straybit.targets.reference.cluster",
         "straybit.trial.trial straybit_nodes.topology",
     }
+
+
+def test_a_front_door_that_imports_another_is_found():
+    """What two features share belongs to a lower layer."""
+    source = "from straybit.check.session import CheckSession"
+    found = upwards("straybit.follow.tracer", source, modules_of("straybit"))
+    assert found == {"straybit.follow.tracer straybit.check.session"}
 
 
 def test_a_stray_import_is_found():

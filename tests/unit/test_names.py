@@ -14,7 +14,7 @@ def shared_names(root):
     homes = defaultdict(list)
     for path in sorted(path for top in ("faults", "harness", "nodes") for path in (root / top).rglob("*.py")):
         module = path.relative_to(root).with_suffix("")
-        if "released" not in module.parts:
+        if "compat" not in module.parts:
             for name in re.findall(
                 r"^(?:class (?=[A-Z])|def (?=judge\b)|(?=TABLE\b))(\w+)", path.read_text(), re.MULTILINE
             ):

@@ -5,7 +5,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from straybit.outcome import DANGEROUS, TABLE, Evidence, Outcome, by_luck, did, judge
+from straybit.outcome import DANGEROUS, TABLE, Evidence, Outcome, by_luck, describe_outcome, judge
 
 OK = Evidence(delivered=True)
 
@@ -119,5 +119,5 @@ def test_luck_is_no_catch():
 
 
 def test_one_message_and_several_have_words_of_their_own():
-    assert did(Outcome.NOTICED) == "did damage before it was noticed"
-    assert did(Outcome.NOTICED, 2) == "did damage before they were noticed"
+    assert describe_outcome(Outcome.NOTICED) == "did damage before it was noticed"
+    assert describe_outcome(Outcome.NOTICED, 2) == "did damage before they were noticed"

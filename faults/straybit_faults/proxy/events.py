@@ -10,7 +10,7 @@ from typing import ClassVar, Generic, TypeVar
 
 import msgspec
 
-from straybit_faults.traffic import Passage, PassageKind
+from straybit_faults.traffic import PassageKind, TrafficEvent
 from straybit_faults.wire import Direction
 
 T = TypeVar("T")
@@ -74,7 +74,7 @@ class EventLog(Log[Event]):
             listener(event)
 
 
-class TrafficLog(Log[Passage]):
+class TrafficLog(Log[TrafficEvent]):
     """The passages that the toxic `observe` has recorded on all links, in order; GET /traffic reads them."""
 
     most = None  # limited by size in bytes instead
@@ -104,7 +104,7 @@ class TrafficLog(Log[Passage]):
                 self.records[-1] = msgspec.structs.replace(last, omitted=last.omitted + omitted)
                 return
         self.add(
-            Passage(
+            TrafficEvent(
                 seq=self.next,
                 t=time.monotonic() if t is None else t,
                 proxy=proxy,
@@ -119,7 +119,7 @@ class TrafficLog(Log[Passage]):
         while self.size > MAX_TRAFFIC:
             self.size -= len(self.records.popleft().data) + OVERHEAD
 
-    def since(self, seq: int) -> list[Passage]:
+    def since(self, seq: int) -> list[TrafficEvent]:
         """Return the passages numbered `seq` and later, oldest first. They don't change any more."""
         self._read = self.next
         return super().since(seq)

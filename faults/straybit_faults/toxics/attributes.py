@@ -6,7 +6,7 @@ from typing import Any
 
 import msgspec
 
-from straybit_faults.names import what_there_is
+from straybit_faults.names import suggest_alternatives
 from straybit_faults.toxics import TOXICS, Content, Toxic
 from straybit_faults.wire import Direction
 
@@ -23,7 +23,9 @@ def read_attributes(kind: str, values: dict[str, Any], direction: Direction) -> 
             if not _fits(value):
                 raise ValueError(f"{name} must fit in 64 bits")
         elif issubclass(record, Content):
-            raise ValueError(f"{kind} has no attribute {name!r}; {what_there_is(name, record.__struct_fields__)}")
+            raise ValueError(
+                f"{kind} has no attribute {name!r}; {suggest_alternatives(name, record.__struct_fields__)}"
+            )
     try:
         toxic = msgspec.convert(values, record)
     except msgspec.ValidationError as error:  # no ValueError in old versions of msgspec

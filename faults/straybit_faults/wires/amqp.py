@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator
 
 import msgspec
 
-from straybit_faults.about import About
+from straybit_faults.about import ProtocolInfo
 from straybit_faults.numbers import Form
 from straybit_faults.wire import Direction, Field, Message
 from straybit_faults.wire import FieldClass as C
@@ -178,7 +178,7 @@ WIRE = Framed(
     session=_Session,
     identity="publish shop order.7",
     renamed={"properties": (*_PROPERTIES, "headers.NAME")},
-    about=About(
+    about=ProtocolInfo(
         schemes={"amqp": 5672, "amqps": 5671},
         usual=("body", "body"),
         readable="connect without TLS, on port 5672",

@@ -22,7 +22,7 @@ from typing import Any, Literal
 
 import google_crc32c
 
-from straybit_faults.about import About
+from straybit_faults.about import ProtocolInfo
 from straybit_faults.numbers import MAX_VARINT, Form, read_number, size_of
 from straybit_faults.released import FixedFrames
 from straybit_faults.wire import Conversation, Direction, Field, FieldClass, Message
@@ -74,7 +74,7 @@ class Framed:
     session: Callable[[], Session] | None = None
     identity: str | None = None
     renamed: Mapping[str, str | Sequence[str]] = field(default_factory=dict)
-    about: About = field(default_factory=About)
+    about: ProtocolInfo = field(default_factory=ProtocolInfo)
     greeting: bytes = b""
 
     def __new__(cls, /, *args: Any, **options: Any) -> Any:  # noqa: ANN401, D102 - see `FixedFrames`

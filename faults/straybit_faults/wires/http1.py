@@ -19,7 +19,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import ClassVar
 
-from straybit_faults.about import About, Value, WholeMessage, whole
+from straybit_faults.about import ProtocolInfo, Value, WholeMessage, whole
 from straybit_faults.wire import Conversation, Direction, Field, FieldClass, Message, Part, Wire
 from straybit_faults.wires.bounded import Pending
 from straybit_faults.wires.header_names import header_class
@@ -318,7 +318,7 @@ class Http1Wire(Wire):
     kinds: ClassVar = {"request": Direction.UP, "reply": Direction.DOWN, "continue": Direction.DOWN}
     identity = "PUT /bucket/key"
     opening = rb"(?:\r?\n)?[A-Z]+ (?:[^ \r\n]+ HTTP/1\.[01]\r?\n|(?:/|https?://)[^ \r\n]*\Z)"  # or a long target
-    about = About(
+    about = ProtocolInfo(
         values=_data,
         error=_error,
         schemes={"http": 80, "https": 443},

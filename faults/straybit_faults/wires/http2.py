@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable, Iterator
 from hpack import Decoder, HPACKError
 from hpack.hpack import decode_integer
 
-from straybit_faults.about import About, payload
+from straybit_faults.about import ProtocolInfo, payload
 from straybit_faults.wire import Direction, Field, Message
 from straybit_faults.wire import FieldClass as C
 from straybit_faults.wires.bounded import Recent
@@ -174,7 +174,7 @@ WIRE = Framed(
     session=_Session,
     identity="/shop.Orders/Place",
     renamed={"content": "header.NAME", "body": "field.N"},
-    about=About(
+    about=ProtocolInfo(
         values=lambda message: (one for one in payload(message) if not one.field.startswith("header.")),
         schemes={"grpc": 50051},
         usual=("data", "data"),

@@ -15,7 +15,7 @@ from functools import partial
 
 import msgspec
 
-from straybit_faults.about import About
+from straybit_faults.about import ProtocolInfo
 from straybit_faults.wire import Conversation, Direction, Field, FieldClass, Message, Parser, Part
 from straybit_faults.wires.framed import MoreError, Session, text_of
 from straybit_faults.wires.tls import OPAQUE, SETUP
@@ -63,7 +63,7 @@ class Lines:
     greeting: bytes = b""
     setup: Collection[str] = ()
     classes: Mapping[str, FieldClass] = field(default_factory=dict)
-    about: About = field(default_factory=About)
+    about: ProtocolInfo = field(default_factory=ProtocolInfo)
 
     def __post_init__(self) -> None:
         self.setup = frozenset({*self.setup, *SETUP})

@@ -12,7 +12,7 @@ from collections.abc import Callable
 
 import msgspec
 
-from straybit_faults.about import About
+from straybit_faults.about import ProtocolInfo
 from straybit_faults.wire import Field, FieldClass, Message
 from straybit_faults.wires.bounded import Pending
 from straybit_faults.wires.lines import LineKind, Lines
@@ -97,7 +97,7 @@ WIRE = Lines(
     rb"(version|stats|flush_all|verbosity|mn)\b[^\r\n]*\r\n",
     setup=("login", "version", "verbosity", "stats", "quit"),
     classes={"flags": FieldClass.FLAGS, **_PROTOCOL},
-    about=About(
+    about=ProtocolInfo(
         schemes={"memcached": 11211},
         remedy="memcached has no checksum on the wire: use TLS, or store a checksum with each value",
     ),

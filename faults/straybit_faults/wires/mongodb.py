@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator
 
 import msgspec
 
-from straybit_faults.about import COUNT, About, Value, WholeMessage, payload
+from straybit_faults.about import COUNT, ProtocolInfo, Value, WholeMessage, payload
 from straybit_faults.numbers import read_number
 from straybit_faults.wire import Field, Message
 from straybit_faults.wire import FieldClass as C
@@ -133,7 +133,7 @@ WIRE = Framed(
     session=_Session,
     identity="insert shop.orders",
     renamed={"sections": "PATH", "query": "PATH", "reply": "PATH"},
-    about=About(
+    about=ProtocolInfo(
         values=_data,
         schemes={"mongodb": 27017},
         usual=("message", "message"),

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import msgspec
 
-from straybit_faults.about import COUNT, About
+from straybit_faults.about import COUNT, ProtocolInfo
 from straybit_faults.numbers import Form
 from straybit_faults.wire import FieldClass as C
 from straybit_faults.wires.framed import Expected, Framed, Frames, Kind, Kinds, Part, Repeat, number
@@ -90,7 +90,7 @@ WIRE = Framed(
         "column{}.length": "column.NAME.length",
         "values": ("column.NAME", "columnN", "paramN"),
     },
-    about=About(
+    about=ProtocolInfo(
         values=data_in_sql,
         is_setup=lambda message: "@@" in message.identity or "information_schema" in message.identity.lower(),
         opaque=OPAQUE,

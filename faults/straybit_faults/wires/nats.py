@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 
 import msgspec
 
-from straybit_faults.about import About, Value, WholeMessage, payload
+from straybit_faults.about import ProtocolInfo, Value, WholeMessage, payload
 from straybit_faults.wire import Field, FieldClass, Message
 from straybit_faults.wires.bounded import Recent
 from straybit_faults.wires.header_names import header_class
@@ -102,7 +102,7 @@ WIRE = Lines(
     greeting=rb"INFO\s+\{",
     setup=("connect", "info", "subscribe", "unsubscribe", "ping", "pong", "ok"),
     classes=dict.fromkeys(("options", "sid", "reply_to", "text"), FieldClass.PROTOCOL),
-    about=About(
+    about=ProtocolInfo(
         values=_data,
         is_setup=lambda message: _API.search(message.identity) is not None,
         schemes={"nats": 4222},

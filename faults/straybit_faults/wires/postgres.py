@@ -17,7 +17,7 @@ from functools import partial
 
 import msgspec
 
-from straybit_faults.about import About, WholeMessage
+from straybit_faults.about import ProtocolInfo, WholeMessage
 from straybit_faults.wire import Field, Message
 from straybit_faults.wire import FieldClass as C
 from straybit_faults.wires.bounded import Pending, Recent
@@ -349,7 +349,7 @@ WIRE = Framed(
         "column{}.length": "column.NAME.length",
         "rows": ("column.NAME", "column.NAME.length", "columnN", "old.NAME", "old.NAME.length", "oldN"),
     },
-    about=About(
+    about=ProtocolInfo(
         values=partial(data_in_sql, standard=True),
         error=_error,
         is_setup=_is_setup,

@@ -10,7 +10,7 @@ import re
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
-from straybit_faults.about import About, Value, WholeMessage
+from straybit_faults.about import ProtocolInfo, Value, WholeMessage
 from straybit_faults.wire import Conversation, Direction, Field, FieldClass, Message, Part
 
 _PAYLOAD = (Field("payload", 0, None),)
@@ -72,7 +72,7 @@ class RawWire:
     open: Callable[[], Conversation]
     identity = None
     anywhere = True
-    about = About(values=_data)
+    about = ProtocolInfo(values=_data)
 
     def reseal(self, message: bytearray) -> bool:
         """Return False, since there is no checksum."""

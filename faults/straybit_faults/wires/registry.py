@@ -8,7 +8,7 @@ from contextlib import suppress
 from functools import cache
 from importlib.metadata import EntryPoint, entry_points
 
-from straybit_faults.names import what_there_is
+from straybit_faults.names import suggest_alternatives
 from straybit_faults.released import adapt_wire
 from straybit_faults.wire import Wire
 
@@ -57,7 +57,9 @@ def find_wire(name: str) -> Wire:
         return _given[name]
     entry = _installed().get(name)
     if entry is None:
-        raise UnknownWireError(f"there is no wire {name!r}; {what_there_is(name, wire_names(), 'installed are')}")
+        raise UnknownWireError(
+            f"there is no wire {name!r}; {suggest_alternatives(name, wire_names(), 'installed are')}"
+        )
     return _load(entry)
 
 

@@ -18,7 +18,7 @@ import re
 from collections.abc import Iterator
 from typing import ClassVar
 
-from straybit_faults.about import COUNT, About, Value, WholeMessage, whole
+from straybit_faults.about import COUNT, ProtocolInfo, Value, WholeMessage, whole
 from straybit_faults.wire import Conversation, Direction, Field, FieldClass, Message, Part, Wire
 from straybit_faults.wires.bounded import Pending
 from straybit_faults.wires.snapshot import values_at
@@ -320,7 +320,7 @@ def _error(message: WholeMessage) -> str:
     return line.lstrip(b"-").split(b" ")[0].decode("latin-1")
 
 
-_ABOUT = About(
+_ABOUT = ProtocolInfo(
     values=_data,
     error=_error,
     schemes={"redis": 6379, "rediss": 6379, "valkey": 6379, "valkeys": 6379},

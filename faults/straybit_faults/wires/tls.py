@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from straybit_faults.about import About
+from straybit_faults.about import ProtocolInfo
 from straybit_faults.wire import FieldClass
 from straybit_faults.wires.framed import Framed, Frames, Kind, Kinds, Part, number
 
@@ -37,5 +37,5 @@ WIRE = Framed(
     RECORDS,
     opening=rb"\x16\x03[\x00-\x04]..\x01",
     setup=SETUP,
-    about=About(error=lambda message: "alert" if message.kind == "alert" else "", opaque=OPAQUE),
+    about=ProtocolInfo(error=lambda message: "alert" if message.kind == "alert" else "", opaque=OPAQUE),
 )

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from typing import Self
 
 from straybit.backends.processor_time import measure_time
-from straybit.released.clusters import WatchAttributes
+from straybit.compat.clusters import WatchAttributes
 
 TICK_S = 0.02
 STALL = 0.6

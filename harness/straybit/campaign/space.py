@@ -8,7 +8,7 @@ from random import Random
 
 import msgspec
 
-from straybit.campaign.spec import Aimed, Setup, TrialSpec, setup_word
+from straybit.campaign.spec import MessageSelector, Setup, TrialSpec, setup_word
 from straybit.stats import sample_size
 from straybit_faults import wire
 from straybit_faults.flip import FieldAim, Flip, Link
@@ -54,7 +54,7 @@ class RecordedField(MessageField, frozen=True, kw_only=True):
 class Recorded(msgspec.Struct, frozen=True, kw_only=True):
     """A message as recorded: link, length and fields, in order. `crc` is the CRC32C of the whole message."""
 
-    aimed: Aimed
+    aimed: MessageSelector
     length: int
     fields: tuple[RecordedField, ...]
     crc: str = ""
@@ -87,7 +87,7 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
         return tuple(TrialSpec(id=f"{word}-{n}", flips=(flip,), setup=self.setup) for n, flip in enumerate(self.flips))
 
 
-def describe_message(aimed: Aimed, message: wire.Message, frame: bytes, crc: str = "") -> Recorded:
+def describe_message(aimed: MessageSelector, message: wire.Message, frame: bytes, crc: str = "") -> Recorded:
     """Return what a wire parsed from `frame`, without fields of unknown length: their bits cannot be counted."""
     fields = tuple(
         RecordedField(

@@ -41,7 +41,7 @@ class TrialSpec(msgspec.Struct, frozen=True, kw_only=True):
         return tuple(map(Flip.parse, self.flips))
 
 
-class Aimed(msgspec.Struct, frozen=True):
+class MessageSelector(msgspec.Struct, frozen=True):
     """The message to flip: number `ordinal` of `kind` on `link` in that direction, counted from arming."""
 
     link: str
@@ -53,7 +53,7 @@ class Aimed(msgspec.Struct, frozen=True):
         return f"{self.link}/{self.direction}/{self.kind}/{self.ordinal}"
 
     @classmethod
-    def parse(cls, text: str) -> Aimed:
+    def parse(cls, text: str) -> MessageSelector:
         """Parse `LINK/[up|down/]KIND[/ORDINAL]`. Raises ValueError, or FlipIdError for the link."""
         link, *rest = text.split("/")
         Link.parse(link)

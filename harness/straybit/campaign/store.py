@@ -12,10 +12,10 @@ import msgspec
 
 from straybit.campaign.space import Plan
 from straybit.campaign.spec import TrialSpec
+from straybit.compat.campaigns import records_of
 from straybit.journal.file import intact_records
 from straybit.journal.records import Campaign, Trial, TrialKind
 from straybit.outcome import Outcome
-from straybit.released.campaigns import records_of
 
 DATABASE = "campaign.sqlite"
 _TABLE = """

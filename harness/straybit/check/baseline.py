@@ -7,10 +7,10 @@ from pathlib import Path
 
 import msgspec
 
-from straybit.check.plan import Candidate, ValueKey, value_at
+from straybit.capture.candidates import Candidate, ValueKey, value_at
 from straybit.check.values import JudgedValue, Protection
-from straybit.released.verdicts import Kept as KeptFlip
-from straybit.released.verdicts import read_flips
+from straybit.compat.verdicts import Kept as KeptFlip
+from straybit.compat.verdicts import read_flips
 from straybit_faults.wire import Direction
 
 SCHEMA = 2

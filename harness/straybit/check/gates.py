@@ -7,9 +7,9 @@ from pathlib import Path
 
 import msgspec
 
+from straybit.capture.candidates import ValueKey
 from straybit.check.baseline import BaselineReader, BaselineValue, compare, write_baseline
-from straybit.check.coverage import MessageCoverage, coverage_of, row_name
-from straybit.check.plan import ValueKey
+from straybit.check.report.coverage import MessageCoverage, coverage_of, row_name
 from straybit.check.result import MORE_TIME, Repetition, Result
 from straybit.check.session import CheckSession
 from straybit.check.values import ENOUGH, MAX_FLIPS, JudgedValue, Protection, is_telling, judge_values, lets_through

@@ -6,10 +6,11 @@ from enum import StrEnum
 
 import msgspec
 
+from straybit.experiment.runner import Failure
 from straybit.outcome import Evidence, Outcome, judge
 
 
-class Ending(StrEnum):
+class FlipResult(StrEnum):
     """What became of one flipped bit."""
 
     INVALID = "invalid"
@@ -18,20 +19,6 @@ class Ending(StrEnum):
     RETURNED = "returned wrong data"
     STORED = "stored wrong data"
     PASSED = "pass"
-
-
-class Failure(msgspec.Struct, frozen=True, kw_only=True):
-    """Why a test, or a command, did not pass.
-
-    `notices` tells whether this counts as noticing the corruption. A test's failure doesn't: it knows the right values.
-    `by_check` means that a checksum or a signature complained, and not luck.
-    `silent` means that the subject reported success, and only a comparison with other runs shows the failure.
-    """
-
-    what: str
-    notices: bool = False
-    by_check: bool = False
-    silent: bool = False
 
 
 class FlipEvidence(msgspec.Struct, frozen=True, kw_only=True):
@@ -104,13 +91,13 @@ def outcome_of(evidence: FlipEvidence) -> Outcome:
     return judge(Evidence(delivered=evidence.delivered, detected_by=by, adopted=evidence.state_differs, served=served))
 
 
-def ending_of(evidence: FlipEvidence) -> Ending:
+def ending_of(evidence: FlipEvidence) -> FlipResult:
     """Return the outcome in the words of a check."""
     return {
-        Outcome.INVALID: Ending.INVALID,
-        Outcome.SILENT: Ending.STORED if evidence.failure is None else Ending.RETURNED,
-        Outcome.NOTICED: Ending.NOTICED,
-        Outcome.HANG: Ending.HUNG,
-        Outcome.DETECTED: Ending.NOTICED,
-        Outcome.MASKED: Ending.PASSED,
+        Outcome.INVALID: FlipResult.INVALID,
+        Outcome.SILENT: FlipResult.STORED if evidence.failure is None else FlipResult.RETURNED,
+        Outcome.NOTICED: FlipResult.NOTICED,
+        Outcome.HANG: FlipResult.HUNG,
+        Outcome.DETECTED: FlipResult.NOTICED,
+        Outcome.MASKED: FlipResult.PASSED,
     }[outcome_of(evidence)]

@@ -9,8 +9,8 @@ from itertools import islice
 
 import msgspec
 
-from straybit.check.judge import Ending, FlipEvidence
-from straybit.check.plan import Candidate, Shot, ValueKey
+from straybit.capture.candidates import Candidate, PlannedFlip, ValueKey
+from straybit.check.judge import FlipEvidence, FlipResult
 from straybit.report.values import ChangedValue
 from straybit_faults.receipt import Receipt
 from straybit_faults.values import plausible_bits
@@ -26,8 +26,8 @@ class Repetition(msgspec.Struct, frozen=True, kw_only=True):
     `confirmed` is False for a finding that the same flip did not produce again, or could not.
     """
 
-    shot: Shot
-    ending: Ending
+    shot: PlannedFlip
+    ending: FlipResult
     evidence: FlipEvidence
     receipt: Receipt | None = None
     change: ChangedValue | None = None
@@ -78,7 +78,7 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
         tried = {one.shot.value_key for one in self.repetitions if one.evidence.delivered}
         return [key for key in self.values(1) if key not in tried]
 
-    def repeat_command(self, shot: Shot) -> str:
+    def repeat_command(self, shot: PlannedFlip) -> str:
         """Return the command that repeats one flip."""
         if self.command:
             return shlex.join(["straybit", "check", f"--repeat={shot.flip}", *self.command])

@@ -8,8 +8,8 @@ from enum import StrEnum
 
 import msgspec
 
-from straybit.check.judge import Ending
-from straybit.check.plan import Shot
+from straybit.capture.candidates import PlannedFlip
+from straybit.check.judge import FlipResult
 from straybit.check.result import Repetition
 
 ENOUGH = 5
@@ -33,7 +33,7 @@ class Protection(StrEnum):
 class JudgedValue(msgspec.Struct, frozen=True, kw_only=True):
     """One value in one kind of message, with its flips; `example` is the one that decides."""
 
-    shot: Shot
+    shot: PlannedFlip
     verdict: Protection
     flips: int
     example: Repetition
@@ -57,11 +57,11 @@ def lets_through(one: Repetition) -> bool:
     """Return whether damage passed: nothing noticed it, or only the test did, because it knows the right value."""
     if not one.confirmed or one.shot.control or one.evidence.is_harmless or one.evidence.is_unread:
         return False
-    return one.ending in (Ending.PASSED, Ending.RETURNED, Ending.STORED) or one.evidence.is_wrong
+    return one.ending in (FlipResult.PASSED, FlipResult.RETURNED, FlipResult.STORED) or one.evidence.is_wrong
 
 
 def judge_values(
-    repetitions: Iterable[Repetition], key: Callable[[Shot], object] = lambda shot: shot.value_key
+    repetitions: Iterable[Repetition], key: Callable[[PlannedFlip], object] = lambda shot: shot.value_key
 ) -> tuple[JudgedValue, ...]:
     """Judge each value that matters for the result, in the order in which values were first flipped.
 
@@ -69,7 +69,7 @@ def judge_values(
     """
     found: dict[object, list[Repetition]] = defaultdict(list)
     for one in repetitions:
-        is_void = one.ending is Ending.INVALID or one.shot.control or one.evidence.is_harmless
+        is_void = one.ending is FlipResult.INVALID or one.shot.control or one.evidence.is_harmless
         if one.shot.value and not is_void:
             found[key(one.shot)].append(one)
     return tuple(_judge_value(flips) for flips in found.values())
@@ -93,7 +93,7 @@ def _is_short(one: Repetition) -> bool:
 
 def _is_check(one: Repetition, flips: int) -> bool:
     """Return whether a check noticed. If a subject knows no right values, whatever refuses every flip is one."""
-    return one.evidence.by_check or (one.evidence.is_impartial and one.ending is Ending.NOTICED and flips >= ENOUGH)
+    return one.evidence.by_check or (one.evidence.is_impartial and one.ending is FlipResult.NOTICED and flips >= ENOUGH)
 
 
 def _judge_value(flips: Sequence[Repetition]) -> JudgedValue:

@@ -14,7 +14,7 @@ import click
 from straybit.backends import BackendError
 from straybit.backends.signals import Terminated, chain, interruption, raise_on_termination
 from straybit.cli._pipe import ignore_closed_output
-from straybit_faults.names import what_there_is
+from straybit_faults.names import suggest_alternatives
 
 __all__ = ["main"]
 
@@ -58,7 +58,7 @@ class _Lazy(click.Group):
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command:
         if cmd_name not in COMMANDS:
-            there_is = what_there_is(cmd_name, COMMANDS, "choose from")
+            there_is = suggest_alternatives(cmd_name, COMMANDS, "choose from")
             raise click.UsageError(f"there is no command {cmd_name!r}; {there_is}")
         command: click.Command = import_module(f"straybit.cli.{cmd_name}").command
         return command

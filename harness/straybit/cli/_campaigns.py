@@ -11,6 +11,7 @@ from pathlib import Path
 import click
 
 from straybit.campaign.executors import Dask, Here, Lanes, ProcessLanes
+from straybit.campaign.reference.player import Player
 from straybit.campaign.spec import Setup, TrialSpec
 from straybit.campaign.store import DATABASE, StoreError, read_campaign
 from straybit.cli._errors import one_line
@@ -20,7 +21,6 @@ from straybit.cli._settings import defences_option
 from straybit.journal.records import Trial
 from straybit.outcome import DANGEROUS, Outcome
 from straybit.targets.reference.backends import BACKENDS
-from straybit.targets.reference.campaigns import Player
 from straybit.trial.flips import check_flip
 from straybit_nodes.topology import Topology
 

@@ -13,7 +13,7 @@ import msgspec
 from rich.console import Console
 from rich.progress import track
 
-from straybit.check.safety import Permit
+from straybit.capture.allowlist import HostAllowlist
 from straybit.cli._errors import one_line
 from straybit.cli._options import fresh_folder, is_given, refuse_options
 from straybit.cli._runs import record_run
@@ -22,7 +22,7 @@ from straybit.journal.records import Table, Trial
 from straybit.journal.result import exit_code
 from straybit.report.write import write_reports
 from straybit.systems.findings import conclude, describe_fields, tabulate_fields
-from straybit.systems.lane import Wanted
+from straybit.systems.lane import SystemConfig
 from straybit.systems.s3 import describe_clients, open_endpoint, plan_objects, tabulate_clients
 from straybit.systems.survey import S3, Survey, find_system
 from straybit_faults.flip import Flip
@@ -64,7 +64,7 @@ def check_system(given: dict[str, Any]) -> int:
 
 @contextmanager
 def _prepare_servers(options: _Options, repeat: Flip | None) -> Iterator[_Check]:
-    with closing(Survey(Wanted(find_system(options.words[0]), dict(options.settings)), options.lanes)) as survey:
+    with closing(Survey(SystemConfig(find_system(options.words[0]), dict(options.settings)), options.lanes)) as survey:
         click.echo(f"starting {survey.version}, and recording its messages", err=True)
         flips = survey.plan(bits=options.bits, seed=options.seed, only=options.only, repeat=repeat)
         yield _Check(survey.version, len(flips), survey.play(flips), tabulate_fields, describe_fields, survey.notes)
@@ -76,7 +76,7 @@ def _prepare_s3(options: _Options, repeat: Flip | None) -> Iterator[_Check]:
     if repeat is not None and str(repeat).rpartition("/")[0] not in {str(one).rpartition("/")[0] for one in flips}:
         raise ValueError(f"{repeat} is not in the content of an object; take a flip from the report")
     flips = flips if repeat is None else [repeat]
-    endpoint = open_endpoint(options.words[1:], dict(options.settings), Permit(options.may_damage), options.seed)
+    endpoint = open_endpoint(options.words[1:], dict(options.settings), HostAllowlist(options.may_damage), options.seed)
     with endpoint as (name, s3):
         trials = (s3.play(f"t{number:03}", flip) for number, flip in enumerate(flips, 1))
         yield _Check(name, len(flips), trials, tabulate_clients, describe_clients)

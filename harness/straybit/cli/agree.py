@@ -11,6 +11,7 @@ import click
 import msgspec
 
 from straybit.campaign.executors import Lanes
+from straybit.campaign.reference.agreement import Agreement, agreement, choose_trials
 from straybit.campaign.spec import TrialSpec
 from straybit.cli._campaigns import INVALID_SHARE, lanes_option, open_executor
 from straybit.cli._errors import one_line
@@ -19,7 +20,6 @@ from straybit.cli._screen import busy
 from straybit.journal.file import JOURNAL, Journal
 from straybit.journal.head import command_line, describe_run, run_id
 from straybit.journal.records import RunEnded, Trial
-from straybit.targets.reference.agreement import Agreement, agreement, choose_trials
 from straybit.targets.reference.backends import BACKENDS
 from straybit.targets.reference.settings import defences_word, describe_cluster
 from straybit_nodes.topology import Topology

@@ -14,30 +14,40 @@ from rich.console import Console
 from straybit.campaign.conduct import Tally, conduct, play_golden_runs
 from straybit.campaign.diff import check_comparable, newly_dangerous, read_map
 from straybit.campaign.map import Map, draw_map
+from straybit.campaign.map_page import write_map
+from straybit.campaign.map_words import map_text
+from straybit.campaign.reference.record import record_message
 from straybit.campaign.space import Margin, Plan, census, sample
-from straybit.campaign.spec import Aimed, Setup
+from straybit.campaign.spec import MessageSelector, Setup
 from straybit.campaign.stop import Stop, read_stop
 from straybit.campaign.store import Store, StoreError, journal_paths, read_campaign
+from straybit.campaign.target_player import TargetPlayer
+from straybit.campaign.target_player import record_message as record_on_target
 from straybit.cli._campaigns import INVALID_SHARE, backend_option, lanes_option, open_executor, stepped_options
 from straybit.cli._errors import one_line
 from straybit.cli._options import convert, emit, json_option, option, out_option, read_share
+from straybit.compat.commands import rebuild_option
 from straybit.journal.head import command_line, run_id
-from straybit.released.commands import rebuild_option
-from straybit.report.map_page import write_map
-from straybit.report.map_words import map_text
-from straybit.targets.campaigns import TargetPlayer
-from straybit.targets.campaigns import record_message as record_on_target
 from straybit.targets.compose.target import Compose
 from straybit.targets.reference.settings import defences_word, describe_defences
-from straybit.targets.reference.stepped.record import record_message
 from straybit.targets.start import find_target
 
 
 @click.command("campaign")
 @click.argument("target", default="reference")
-@option("--census", "every", metavar="LINK/KIND", callback=convert(Aimed.parse), help="Flip every bit of this message.")
 @option(
-    "--sample", "some", metavar="LINK/KIND", callback=convert(Aimed.parse), help="Flip a random selection of its bits."
+    "--census",
+    "every",
+    metavar="LINK/KIND",
+    callback=convert(MessageSelector.parse),
+    help="Flip every bit of this message.",
+)
+@option(
+    "--sample",
+    "some",
+    metavar="LINK/KIND",
+    callback=convert(MessageSelector.parse),
+    help="Flip a random selection of its bits.",
 )
 @option("--margin", default="5%", callback=convert(read_share), help="Margin of error of a sample.")
 @option("--confidence", default="95%", callback=convert(read_share), help="Confidence level of a sample.")
@@ -67,8 +77,8 @@ from straybit.targets.start import find_target
 @json_option
 def command(
     target: str,
-    every: Aimed | None,
-    some: Aimed | None,
+    every: MessageSelector | None,
+    some: MessageSelector | None,
     margin: float,
     confidence: float,
     fields: tuple[str, ...],
@@ -135,7 +145,7 @@ def command(
     sys.exit(int(worse))
 
 
-def _make_folder(out: Path | None, aimed: Aimed, plan: Plan) -> Path:
+def _make_folder(out: Path | None, aimed: MessageSelector, plan: Plan) -> Path:
     """Create a folder for the campaign and return it. Raises OSError, and StoreError if it has a campaign already."""
     link = aimed.link.replace(":", "+")
     name = run_id(f"campaign-{link}-{aimed.kind}", plan.setup.seed, defences_word(plan.setup.defences))

@@ -18,24 +18,24 @@ import msgspec
 from rich.console import Console
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeRemainingColumn
 
-from straybit.check.address import address_in, addresses_of, with_address
-from straybit.check.command import PATIENCE_S, CommandRunner, require_program
-from straybit.check.coverage import coverage_of
-from straybit.check.files import remove_files, write_files
-from straybit.check.findings import confirm
+from straybit.capture.addresses import address_in, addresses_of, with_address
+from straybit.capture.allowlist import HostAllowlist
+from straybit.capture.candidates import shots_of
+from straybit.capture.link_names import is_down
+from straybit.capture.proxy_links import ProxyLinks, ProxyProcess
+from straybit.check.command.ignore import suggest_patterns
+from straybit.check.command.passed_on import as_a_whole, passed_on
 from straybit.check.gates import judge_gates
-from straybit.check.ignore import suggest_patterns
-from straybit.check.links import ProxyLinks, ProxyProcess
-from straybit.check.names import is_down
-from straybit.check.passed_on import as_a_whole, passed_on
-from straybit.check.plan import shots_of
+from straybit.check.report.coverage import coverage_of
+from straybit.check.report.files import remove_files, write_files
+from straybit.check.report.terminal import result_lines
 from straybit.check.result import Repetition, Result
-from straybit.check.safety import Permit
 from straybit.check.session import CheckSession
-from straybit.check.terminal import result_lines
+from straybit.check.worst_findings import confirm
 from straybit.cli._errors import one_line
 from straybit.cli._options import convert
 from straybit.cli._systems import or_system
+from straybit.experiment.command import PATIENCE_S, CommandRunner, require_program
 from straybit.journal.head import describe_run
 from straybit.passwords import without_passwords
 from straybit.state.facts import StateError, Template, UsualFacts
@@ -139,7 +139,7 @@ def command(
     straybit check s3 http://127.0.0.1:9000
     """  # noqa: D301 - click looks for the character \b, after which it wraps no lines
     with one_line():
-        server, variables = _servers(words, to, through, Permit(may_damage))
+        server, variables = _servers(words, to, through, HostAllowlist(may_damage))
         flip = None if repeat is None else Flip.parse(repeat)
         out = out if flip is None else out / "repeat"
         remove_files(out)
@@ -192,7 +192,7 @@ def _arguments() -> tuple[str, ...]:
 
 
 def _servers(
-    words: Sequence[str], to: str | None, through: Iterable[str], permit: Permit
+    words: Sequence[str], to: str | None, through: Iterable[str], permit: HostAllowlist
 ) -> tuple[Address | None, dict[str, Address]]:
     """Return the servers that `--to` and the variables name. Raises ValueError if the command cannot be checked."""
     server = None if to is None else address_in(to)

@@ -14,18 +14,18 @@ import msgspec
 from rich.console import Console
 from rich.text import Text
 
-from straybit.check.command import require_program
-from straybit.check.safety import Permit
+from straybit.capture.allowlist import HostAllowlist
 from straybit.cli._errors import one_line
 from straybit.cli._options import F, convert, emit_or_print
-from straybit.follow.hops import HopVerdict, Way, format_way, headline, lost_protection, words_for
+from straybit.experiment.command import require_program
+from straybit.follow.hops import HopVerdict, Route, format_way, headline, lost_protection, words_for
 from straybit.follow.page import way_html, way_svg
-from straybit.follow.search import MOST, SearchError
 from straybit.follow.subjects import through_containers, through_servers
+from straybit.follow.tracer import MOST, TraceError
 from straybit.targets.compose.hints import Hints
 from straybit_faults.client import ProxyError
 
-_WAY = msgspec.json.Decoder(Way)
+_WAY = msgspec.json.Decoder(Route)
 
 
 def _pair(text: str) -> tuple[str, str]:
@@ -95,17 +95,17 @@ def command(
             raise ValueError("--file, --reset, --state and --notices are for containers; leave them out with --through")
         before = None if baseline is None else _read(baseline)
         if through:
-            subject = through_servers(words, through, Permit(may_damage), _say)
+            subject = through_servers(words, through, HostAllowlist(may_damage), _say)
         else:
             subject = through_containers(words, files, Hints(dict(reset), dict(state), dict(notices), may_damage), _say)
         with subject as search, Console(stderr=True).status("") as status:
             values = search.values(value)
             if not values:
-                raise SearchError("no value of the test is in more than one message; name one with --follow VALUE")
+                raise TraceError("no value of the test is in more than one message; name one with --follow VALUE")
             search.on_hop = lambda hop: status.update(Text(f"{hop.sender} -> {hop.receiver}: {words_for(hop)}"))
-            way = Way(str(values[0]), tuple(search.follow(values[0])))
+            way = Route(str(values[0]), tuple(search.follow(values[0])))
         if all(hop.verdict is HopVerdict.UNSEEN for hop in way.hops):
-            raise SearchError(headline(way))
+            raise TraceError(headline(way))
         out.mkdir(parents=True, exist_ok=True)
     (out / "way.json").write_bytes(msgspec.json.format(msgspec.json.encode(way)))
     (out / "way.svg").write_text(way_svg(way))
@@ -122,10 +122,10 @@ def _advise_on_proxy_errors() -> Iterator[None]:
     try:
         yield
     except ProxyError as error:
-        raise SearchError(f"{error}; try again when the machine is less busy") from error
+        raise TraceError(f"{error}; try again when the machine is less busy") from error
 
 
-def _read(baseline: Path) -> Way:
+def _read(baseline: Path) -> Route:
     try:
         return _WAY.decode(baseline.read_bytes())
     except msgspec.DecodeError as error:
@@ -142,7 +142,7 @@ def _say(text: str) -> None:
     click.echo(text, err=True)
 
 
-def _describe(way: Way, others: Sequence[str], out: Path) -> Iterator[str]:
+def _describe(way: Route, others: Sequence[str], out: Path) -> Iterator[str]:
     yield from format_way(way)
     if others:
         yield "\nOther values: " + ", ".join(f"--follow {shlex.quote(other)}" for other in others[:3])

@@ -18,12 +18,12 @@ from straybit.cli._flips import replay_on_cluster, replay_on_target
 from straybit.cli._options import bad_parameter, fresh_folder, is_given, option, refuse_options
 from straybit.cli._screen import Screen
 from straybit.cli._settings import as_settings, defences_option, run_options, size_options
+from straybit.compat.commands import own_target, scenario_option
 from straybit.journal.file import JOURNAL
 from straybit.journal.head import run_id
 from straybit.journal.records import Trial
 from straybit.journal.result import RunResult
 from straybit.outcome import Outcome
-from straybit.released.commands import own_target, scenario_option
 from straybit.report.facts import replay_command
 from straybit.report.write import load_result
 from straybit.targets.reference.settings import Settings

@@ -7,13 +7,13 @@ from pathlib import Path
 
 import click
 
+from straybit.campaign.reference.player import Player
+from straybit.campaign.reference.shrink import paste, shrink
 from straybit.campaign.spec import Setup
 from straybit.cli._campaigns import backend_option, find_spec, stepped_options
 from straybit.cli._errors import one_line
 from straybit.cli._options import emit, json_option
 from straybit.cli._screen import busy
-from straybit.targets.reference.campaigns import Player
-from straybit.targets.reference.shrink import paste, shrink
 
 
 @click.command("shrink")

@@ -8,7 +8,7 @@ from enum import StrEnum
 
 import msgspec
 
-from straybit.follow.way import Kind
+from straybit.follow.route import Kind
 from straybit.targets.compose.traffic import link_ends
 
 
@@ -63,14 +63,14 @@ class Hop(msgspec.Struct, frozen=True, kw_only=True):
     spelling: str = "text"
 
 
-class Way(msgspec.Struct, frozen=True):
+class Route(msgspec.Struct, frozen=True):
     """The hops of a value, in the order in which it takes them."""
 
     value: str
     hops: tuple[Hop, ...]
 
 
-def lost_protection(before: Way, now: Way) -> list[Hop]:
+def lost_protection(before: Route, now: Route) -> list[Hop]:
     """Return the hops of `before` on which damage was noticed, and is not known to be noticed now.
 
     If a message has another name now, all new messages between the same services stand for it.
@@ -126,7 +126,7 @@ def weigh_flips(counts: Counter[HopVerdict]) -> HopVerdict:
     return most if counts[most] >= PROOF and not missed else HopVerdict.UNSEEN
 
 
-def headline(way: Way) -> str:
+def headline(way: Route) -> str:
     """Return the answer in one sentence."""
     value = way.value
     seen = [hop for hop in way.hops if hop.verdict is not HopVerdict.UNSEEN]
@@ -148,7 +148,7 @@ def headline(way: Way) -> str:
     return f"{value} could change on {where} without anybody noticing."
 
 
-def format_way(way: Way) -> Iterator[str]:
+def format_way(way: Route) -> Iterator[str]:
     """Yield the report for a terminal."""
     yield headline(way)
     yield ""

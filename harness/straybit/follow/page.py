@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import msgspec
 from markupsafe import Markup
 
-from straybit.follow.hops import OPEN, Hop, HopVerdict, Way, headline, label_of, words_for
+from straybit.follow.hops import OPEN, Hop, HopVerdict, Route, headline, label_of, words_for
 from straybit.report.template import template
 
 STEP = 76
@@ -26,7 +26,7 @@ class _Stop(msgspec.Struct, frozen=True):
     said: str = ""
 
 
-def way_svg(way: Way) -> str:
+def way_svg(way: Route) -> str:
     """Return the picture: a line with a station for each service, and the verdict between them."""
     words = f"{headline(way)} " + "; ".join(f"{hop.sender} to {hop.receiver}: {words_for(hop)}" for hop in way.hops)
     stops = [*_stops(way)]
@@ -35,7 +35,7 @@ def way_svg(way: Way) -> str:
     )
 
 
-def way_html(way: Way, command: str, most: int) -> str:
+def way_html(way: Route, command: str, most: int) -> str:
     """Return the page. `command` is the test, and `most` is the number of flips that protect a hop."""
     verdicts = {hop.verdict for hop in way.hops}
     return template("follow.html.j2", "straybit.follow").render(
@@ -49,7 +49,7 @@ def way_html(way: Way, command: str, most: int) -> str:
     )
 
 
-def _stops(way: Way) -> Iterator[_Stop]:
+def _stops(way: Route) -> Iterator[_Stop]:
     """Yield the stations; a hop that does not begin where the last one ended gets one more."""
     y, last = STEP // 3, ""
     for hop in way.hops:

@@ -8,11 +8,11 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
 
 from straybit.backends.containers.engine import find_engine
-from straybit.check.address import addresses_of, with_address
-from straybit.check.command import CommandRunner
-from straybit.check.links import ProxyProcess
-from straybit.check.safety import Permit
-from straybit.follow.search import Search, SearchError
+from straybit.capture.addresses import addresses_of, with_address
+from straybit.capture.allowlist import HostAllowlist
+from straybit.capture.proxy_links import ProxyProcess
+from straybit.experiment.command import CommandRunner
+from straybit.follow.tracer import TraceError, ValueTracer
 from straybit.targets.compose.application import Application
 from straybit.targets.compose.hints import Hints, hints_in
 from straybit.targets.compose.services import ComposeServices
@@ -26,10 +26,10 @@ _ADDRESS = ("url", "uri", "dsn", "host", "addr", "address")
 @contextmanager
 def through_containers(
     test: Sequence[str], files: Sequence[str], hints: Hints, say: Callable[[str], None], *, control: bool = False
-) -> Iterator[Search]:
+) -> Iterator[ValueTracer]:
     """Follow values through a compose application, which is put back afterwards.
 
-    Raises EngineError, SearchError and TargetError.
+    Raises EngineError, TraceError and TargetError.
     """
     with closing(find_engine(any_clock=True)) as engine:
         application = Application(engine, files)
@@ -38,14 +38,14 @@ def through_containers(
             application.behind_proxies(hints.may_damage, say) as proxies,
             closing(ComposeServices(application, hints)) as services,
         ):
-            search = Search(CommandRunner(test, is_test=True), ComposeTraffic(proxies), services, control=control)
+            search = ValueTracer(CommandRunner(test, is_test=True), ComposeTraffic(proxies), services, control=control)
             search.record()
             search.bypasses = application.check_connections()
             links = {(link.caller, link.callee) for link in application.links() if link.caller in services.names}
             used = {link_ends(sent.link) for run in search.runs for sent in run.messages}
             if silent := ", ".join(map(" -> ".join, sorted(links - used))):
                 if all(caller == TEST for caller, _ in used):
-                    raise SearchError(f"no traffic on {silent}; use a test that needs them, and names for addresses")
+                    raise TraceError(f"no traffic on {silent}; use a test that needs them, and names for addresses")
                 say(f"no traffic on {silent}")
             say(_warning(application.volumes()))
             yield search
@@ -61,8 +61,8 @@ def _warning(running: Mapping[str, Sequence[str]]) -> str:
 
 @contextmanager
 def through_servers(
-    test: Sequence[str], variables: Sequence[str], permit: Permit, say: Callable[[str], None]
-) -> Iterator[Search]:
+    test: Sequence[str], variables: Sequence[str], permit: HostAllowlist, say: Callable[[str], None]
+) -> Iterator[ValueTracer]:
     """Follow values between a command and the servers whose addresses it reads from `variables`. Raises ValueError."""
     servers = addresses_of(variables, os.environ)
     permit.require(host for host, _ in servers.values())
@@ -72,7 +72,7 @@ def through_servers(
         names = {server: _name(name) for name, server in servers.items() if not os.environ[name].isdecimal()}
         listens = {server: traffic.through(server, name) for server, name in names.items()}
         environment = {name: with_address(os.environ[name], listens[server]) for name, server in servers.items()}
-        search = Search(CommandRunner(test, environment=environment, is_test=True), traffic)
+        search = ValueTracer(CommandRunner(test, environment=environment, is_test=True), traffic)
         search.record()
         yield search
 

@@ -8,6 +8,7 @@ from typing import TypeVar
 
 import msgspec
 
+from straybit.compat.verdicts import as_judged
 from straybit.journal.records import (
     SCHEMA,
     Alarm,
@@ -29,7 +30,6 @@ from straybit.journal.records import (
     Verdict,
 )
 from straybit.outcome import Outcome
-from straybit.released.verdicts import as_judged
 
 R = TypeVar("R")
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from typing import Protocol
 
-from straybit.campaign.map import Map
 from straybit.journal.records import Local, Recovery, Table, Trial, Verdict
 from straybit.journal.result import RunResult
-from straybit.outcome import DANGEROUS, Outcome, did
+from straybit.outcome import DANGEROUS, Outcome, describe_outcome
 from straybit.report.figures import counted, down_after, outage, timings
 from straybit_faults.flip import Aim, DataAim, FieldAim, Flip, FlipIdError, OffsetAim, ToxicAim
 
@@ -37,7 +37,19 @@ def runs_of(result: RunResult) -> tuple[RunResult, ...]:
     return result.runs or (result,)
 
 
-def defences_text(of: RunResult | Map) -> str:
+class Defended(Protocol):
+    """A run or a map: anything that was made with some defences."""
+
+    @property
+    def defences(self) -> Sequence[str]:
+        """The names of the defences that were on."""
+
+    @property
+    def defended(self) -> str:
+        """The same in words, if the target has any."""
+
+
+def defences_text(of: Defended) -> str:
     """Return the defences of a run or a map, in the target's own words if it has any for them."""
     return of.defended or ", ".join(of.defences) or "no defences"
 
@@ -196,11 +208,11 @@ def _describe_effect(result: RunResult, outcome: Outcome, trials: Sequence[Trial
         by = " and ".join(names) if len(names) < 3 else f"{len(names)} defences and checks"
         if names == ["content-checksum"]:
             by = _name_algorithms(trials) or by
-        return f"{did(outcome, count)} by {by}"
+        return f"{describe_outcome(outcome, count)} by {by}"
     if outcome is Outcome.SILENT and all(trial.local is Local.STORED for trial in trials):
         bare = _stored_without_checksum(result) == len(trials)
         return f"{were} stored{': their clients sent no checksum' if bare else expected}"
-    return did(outcome, count) + (expected if outcome in DANGEROUS | {Outcome.NOTICED} else "")
+    return describe_outcome(outcome, count) + (expected if outcome in DANGEROUS | {Outcome.NOTICED} else "")
 
 
 def _name_algorithms(trials: Sequence[Trial]) -> str:

@@ -7,7 +7,7 @@ from pkgutil import resolve_name
 import msgspec
 
 from straybit.scenarios.scenario import COMPARISON, Scenario
-from straybit_faults.names import what_there_is
+from straybit_faults.names import suggest_alternatives
 
 __all__ = ["COMPARISON", "SCENARIOS", "Scenario", "find_scenario", "load_scenario"]
 
@@ -25,7 +25,7 @@ SCENARIOS = {
 def find_scenario(name: str) -> Scenario:
     """Return the scenario of that name. Raises ValueError, which lists the known names."""
     if name not in SCENARIOS:
-        raise ValueError(f"there is no scenario {name!r}; {what_there_is(name, SCENARIOS, 'choose from')}")
+        raise ValueError(f"there is no scenario {name!r}; {suggest_alternatives(name, SCENARIOS, 'choose from')}")
     scenario: Scenario = resolve_name(SCENARIOS[name])
     return scenario
 

@@ -14,10 +14,10 @@ from functools import partial
 from typing import TypeVar
 
 from straybit.backends.stalls import HostWatch
+from straybit.compat.clusters import RunAttributes
 from straybit.journal import records
 from straybit.journal.file import Journal
 from straybit.outcome import DANGEROUS
-from straybit.released.clusters import RunAttributes
 from straybit.targets.reference.cluster import Cluster
 from straybit.targets.reference.restore import Recovery, RestoreError, StageResult, restore
 from straybit.trial.trial import Trial

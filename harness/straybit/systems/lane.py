@@ -22,7 +22,7 @@ from straybit.backends.processes.fork_server import ForkServer
 from straybit.backends.processes.host import STALL_S, ProcessHost
 from straybit.backends.signals import STOP_SIGNALS
 from straybit.backends.stalls import HostWatch
-from straybit.check.reading import Sent, TrafficReader
+from straybit.capture.messages import CapturedMessage, TrafficReader
 from straybit.journal.records import Trial as Record
 from straybit.journal.records import TrialKind
 from straybit.outcome import Outcome
@@ -45,7 +45,7 @@ _FATAL = re.compile(
 )
 
 
-class Wanted(NamedTuple):
+class SystemConfig(NamedTuple):
     """A kind of system, and the user's settings for its servers."""
 
     system: type[Replicated]
@@ -89,7 +89,7 @@ class _ObservedHost(ProcessHost):
 
 
 @contextmanager
-def _start(wanted: Wanted, kind: type[ProcessHost] = _LaneHost) -> Iterator[Replicated]:
+def _start(wanted: SystemConfig, kind: type[ProcessHost] = _LaneHost) -> Iterator[Replicated]:
     with (
         closing(kind(_fork_server(), wires=wanted.system.wires)) as host,
         closing(wanted.system(wanted.settings)) as system,
@@ -103,7 +103,7 @@ def _start(wanted: Wanted, kind: type[ProcessHost] = _LaneHost) -> Iterator[Repl
         yield system
 
 
-def record_traffic(wanted: Wanted) -> tuple[Sent, ...]:
+def record_traffic(wanted: SystemConfig) -> tuple[CapturedMessage, ...]:
     """Return what the servers send each other once they are running. Raises BackendError, ProxyError and OSError."""
     with _start(wanted, _ObservedHost) as system:
         host = system.backend
@@ -118,7 +118,7 @@ def record_traffic(wanted: Wanted) -> tuple[Sent, ...]:
         return TrafficReader(host.links.wires()).read(host.proxy.traffic().passages, since=since).messages
 
 
-def play_flip(wanted: Wanted, id: str, flip: Flip) -> Record:
+def play_flip(wanted: SystemConfig, id: str, flip: Flip) -> Record:
     """Play one trial that ends with a restart. It is INVALID if the system does not start."""
     budgets = {"detected": READ_S, "recovered": wanted.system.recovery_s}
     try:

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 
 import msgspec
 
-from straybit.check.reading import Sent
+from straybit.capture.messages import CapturedMessage
 from straybit_faults.flip import FieldAim, Flip
 from straybit_faults.identity import matches
 from straybit_faults.wire import Field, FieldClass, Form
@@ -32,7 +32,9 @@ class FieldPlan(msgspec.Struct, frozen=True):
     addresses: tuple[str, ...]
 
 
-def plan_flips(messages: Sequence[str], seen: Sequence[Sent], *, bits: int, seed: int, is_isolated: bool) -> FieldPlan:
+def plan_flips(
+    messages: Sequence[str], seen: Sequence[CapturedMessage], *, bits: int, seed: int, is_isolated: bool
+) -> FieldPlan:
     """Plan `bits` flips in each field of `messages`, which are written as in `Replicated.usual`.
 
     A field gets half as many if it is always zero, or if an earlier message uses it too.
@@ -71,11 +73,11 @@ def name_message(flip: Flip) -> str:
     return f"{aim.kind} {(aim.identity or '').strip('*. ')}".strip()
 
 
-def _name_kind(sent: Sent) -> str:
+def _name_kind(sent: CapturedMessage) -> str:
     return " ".join(dict.fromkeys((sent.kind, sent.identity.partition(" ")[0])))
 
 
-def _common_fields(samples: Sequence[Sent]) -> Iterator[tuple[Field, bool]]:
+def _common_fields(samples: Sequence[CapturedMessage]) -> Iterator[tuple[Field, bool]]:
     """Yield the fields that most samples have, with their smallest size, and whether they are ever other than zero.
 
     A field that contains others is left out.

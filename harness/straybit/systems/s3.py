@@ -12,7 +12,7 @@ from contextlib import ExitStack, closing, contextmanager
 
 from straybit.backends.processes.fork_server import ForkServer
 from straybit.backends.processes.host import ProcessHost
-from straybit.check.safety import Permit
+from straybit.capture.allowlist import HostAllowlist
 from straybit.journal.records import Table
 from straybit.journal.records import Trial as Record
 from straybit.outcome import Outcome
@@ -112,7 +112,7 @@ def tabulate_clients(trials: Sequence[Record]) -> Table:
 
 @contextmanager
 def open_endpoint(
-    words: Sequence[str], settings: Mapping[str, str], permit: Permit, seed: int
+    words: Sequence[str], settings: Mapping[str, str], permit: HostAllowlist, seed: int
 ) -> Iterator[tuple[str, Endpoint]]:
     """Yield the name of an endpoint, and the system with a new bucket there. Raises ValueError and BackendError.
 

@@ -10,7 +10,7 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from straybit.backends import BackendError
-from straybit.check.safety import Permit
+from straybit.capture.allowlist import HostAllowlist
 from straybit.target import Address
 from straybit.workload.s3_clients import MODES, S3, Reply
 
@@ -23,7 +23,7 @@ def find_keys() -> tuple[str, str]:
     return os.environ.get(VARIABLES[0], "straybit"), os.environ.get(VARIABLES[1], "straybit-secret")
 
 
-def parse_endpoint(url: str, permit: Permit) -> tuple[Address, str]:
+def parse_endpoint(url: str, permit: HostAllowlist) -> tuple[Address, str]:
     """Return the address in a URL, and the bucket if it names one. Raises ValueError."""
     parts = urlsplit(url if "://" in url else f"http://{url}")
     if parts.scheme != "http" or not parts.hostname:

@@ -15,12 +15,12 @@ import msgspec
 from straybit.journal.records import Trial
 from straybit.systems.findings import settle
 from straybit.systems.isolation import can_isolate
-from straybit.systems.lane import Wanted, enter_lane, play_flip, record_traffic
+from straybit.systems.lane import SystemConfig, enter_lane, play_flip, record_traffic
 from straybit.systems.plan import aim_of, name_message, plan_flips
 from straybit.systems.replicated import Replicated
 from straybit.targets.start import find_target
 from straybit_faults.flip import Flip
-from straybit_faults.names import what_there_is
+from straybit_faults.names import suggest_alternatives
 
 MOST_LANES = 16
 """Limit of the default: each lane runs three Python processes and a whole cluster."""
@@ -37,7 +37,7 @@ SYSTEMS = {
 class Survey:
     """The processes that play the trials of one check. `notes` says what is left out."""
 
-    def __init__(self, wanted: Wanted, lanes: int | None = None) -> None:
+    def __init__(self, wanted: SystemConfig, lanes: int | None = None) -> None:
         self.version = str(wanted.system.program)
         self.notes: list[str] = []
         self._wanted = wanted
@@ -117,7 +117,7 @@ def find_system(name: str) -> type[Replicated]:
     if name not in SYSTEMS and ":" not in name:
         raise ValueError(
             "name the server: --to HOST:PORT, or --through VARIABLE if COMMAND reads it from there. "
-            f"Or name a system; {what_there_is(name, sorted([*SYSTEMS, S3]), 'there are')}"
+            f"Or name a system; {suggest_alternatives(name, sorted([*SYSTEMS, S3]), 'there are')}"
         )
     found = type(find_target(SYSTEMS.get(name, name)))
     if issubclass(found, Replicated):

@@ -12,7 +12,7 @@ from contextlib import suppress
 
 import msgspec
 
-from straybit.check.logins import UNKNOWN
+from straybit.capture.logins import UNKNOWN
 from straybit.state.lines import number_lines
 from straybit.target import Address, Answer, Host, State, System
 from straybit_faults.flip import Flip

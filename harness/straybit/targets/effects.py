@@ -11,8 +11,8 @@ from collections.abc import Iterable, Iterator
 from itertools import takewhile
 
 from straybit.backends.processes.fork_server import ForkServer
-from straybit.check.change import changed_value
-from straybit.check.reading import Sent, TrafficReader
+from straybit.capture.change import changed_value
+from straybit.capture.messages import CapturedMessage, TrafficReader
 from straybit.outcome import Outcome
 from straybit.target import System, Target
 from straybit.targets.start import start_target
@@ -61,7 +61,7 @@ def _try_change(target: Target, fork_server: ForkServer, flip: Flip, change: str
     return f"{change}, and the target reported nothing: {advice}"
 
 
-def _messages_on(system: System, link: str) -> tuple[Sent, ...]:
+def _messages_on(system: System, link: str) -> tuple[CapturedMessage, ...]:
     """Return the messages that one call of `drive` sends over new connections of `link`, and their replies."""
     proxy = system.backend.proxy
     with proxy.observe(link):
@@ -71,7 +71,7 @@ def _messages_on(system: System, link: str) -> tuple[Sent, ...]:
     return TrafficReader(system.backend.links.wires()).read(passages).messages
 
 
-def _changes_in(messages: Iterable[Sent]) -> Iterator[tuple[Flip, str]]:
+def _changes_in(messages: Iterable[CapturedMessage]) -> Iterator[tuple[Flip, str]]:
     """Yield the changes of all messages that do not set up a connection."""
     numbers = Counter[tuple[str, str]]()
     for sent in messages:
@@ -80,7 +80,7 @@ def _changes_in(messages: Iterable[Sent]) -> Iterator[tuple[Flip, str]]:
         numbers[sent.link, sent.kind] += 1
 
 
-def _changes_of(sent: Sent, number: int) -> Iterator[tuple[Flip, str]]:
+def _changes_of(sent: CapturedMessage, number: int) -> Iterator[tuple[Flip, str]]:
     """Yield a flip for each value that can stay plausible, and what it does. `number` counts messages of the kind."""
     message = f"the reply to {sent.identity}" if sent.direction is Direction.DOWN else sent.identity
     for value in values_in(sent.wire, sent):

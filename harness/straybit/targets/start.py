@@ -24,7 +24,7 @@ from straybit.trial.spread import Spread
 from straybit.trial.steady import await_nothing_wrong
 from straybit.trial.trials import Trials
 from straybit_faults.client import ProxyError
-from straybit_faults.names import what_there_is
+from straybit_faults.names import suggest_alternatives
 
 START_S = 60.0
 """Default time limit for a target to start its services. The system then has the same time to become steady."""
@@ -45,7 +45,7 @@ def find_target(name: str) -> Target | Compose:
         return Compose(name)
     installed = {entry.name: entry for entry in entry_points(group=GROUP)}
     if ":" not in name and name not in installed:
-        there = f"; {what_there_is(name, installed, 'installed are')}" if installed else ""
+        there = f"; {suggest_alternatives(name, installed, 'installed are')}" if installed else ""
         raise TargetError(f"there is no target {name!r}{there}; give MODULE:ATTR, such as shop:Shop")
     if str(Path.cwd()) not in sys.path:
         sys.path.insert(0, str(Path.cwd()))  # as `python -m` does

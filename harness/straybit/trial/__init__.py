@@ -1,5 +1,5 @@
 """One flip on a running system, from steady state back to steady state."""
 
-from straybit.released.modules import finder_of
+from straybit.compat.modules import finder_of
 
 __getattr__ = finder_of(__name__)

@@ -12,7 +12,7 @@ from straybit.target import Links
 from straybit_faults.aim import check_aim
 from straybit_faults.client import STREAMS, ProxyServer, Stream
 from straybit_faults.flip import Aim, DataAim, FieldAim, Flip, FlipIdError, Link, OffsetAim, ToxicAim
-from straybit_faults.names import what_there_is
+from straybit_faults.names import suggest_alternatives
 from straybit_faults.toxics import TOXICS, Content
 from straybit_faults.wire import Direction
 from straybit_faults.wires import find_wire
@@ -171,12 +171,12 @@ def _attributes(flip: Flip, aim: ToxicAim, wire: str) -> dict[str, Any]:
     """Return a toxic's attributes with their types. Raises FlipIdError for a toxic that could never act."""
     toxic = TOXICS.get(aim.toxic)
     if toxic is None:
-        raise FlipIdError(f"there is no toxic {aim.toxic!r}; {what_there_is(aim.toxic, TOXICS, 'there are')}")
+        raise FlipIdError(f"there is no toxic {aim.toxic!r}; {suggest_alternatives(aim.toxic, TOXICS, 'there are')}")
     if flip.control and not issubclass(toxic, Content):
         raise FlipIdError(f"toxic {aim.toxic} cannot be a control: it changes no message")
     given = dict(aim.attributes)
     for name in given.keys() - {*toxic.__struct_fields__}:  # a toxic without its attributes would prove nothing
-        known = what_there_is(name, toxic.__struct_fields__)
+        known = suggest_alternatives(name, toxic.__struct_fields__)
         raise FlipIdError(f"toxic {aim.toxic} has no attribute {name!r}; {known}")
     if "message" in given:
         given.setdefault("wire", wire)

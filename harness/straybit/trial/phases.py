@@ -6,15 +6,15 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 
 from straybit.backends.stalls import describe_stall
+from straybit.compat.clusters import accepts_cluster
 from straybit.journal import records
-from straybit.released.clusters import accepts_cluster
 from straybit.target import QUIET_S, Answer, System
 from straybit.trial.budgets import budgets_with, wait_for
 from straybit.trial.errors import InvalidTrial
 from straybit.trial.evidence import Collector, damage_in
 from straybit.trial.flips import check_flip, require_flips, toxic_of
 from straybit.trial.guard import Guard
-from straybit.trial.record import Course, is_misled, make_record
+from straybit.trial.record import TrialState, is_misled, make_record
 from straybit.trial.spread import Damage
 from straybit.trial.steady import EVERY_S, PROBES, NotSteadyError, await_nothing_wrong, await_steady
 from straybit_faults.client import ProxyError
@@ -70,7 +70,7 @@ class Phases:
         self._receivers = tuple(sorted({flip.receiver for flip in flips}))
         self._seen = Collector(self._system, self._toxics, self._receivers)
         self._host = self._backend.watch_host()
-        self._course = Course(budgets=self.budgets, title=title, replay=replay)
+        self._course = TrialState(budgets=self.budgets, title=title, replay=replay)
 
     @contextmanager
     def phases(self) -> Iterator[None]:

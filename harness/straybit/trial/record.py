@@ -18,7 +18,7 @@ from straybit_faults.receipt import Receipt
 NO_STATE = "the system has no state() to compare"
 
 
-class Course(msgspec.Struct, kw_only=True):
+class TrialState(msgspec.Struct, kw_only=True):
     """The course of a trial, apart from its evidence. Times are monotonic seconds.
 
     `start` is the zero point of the times in the record.
@@ -49,7 +49,7 @@ class Course(msgspec.Struct, kw_only=True):
     recovery: str = "recovered"
 
 
-def make_record(id_: str, flips: Sequence[Flip], course: Course, seen: Collector) -> records.Trial:
+def make_record(id_: str, flips: Sequence[Flip], course: TrialState, seen: Collector) -> records.Trial:
     """Judge a finished trial and return its record."""
     detections = seen.detections()
     evidence = _evidence(course, seen, detections)
@@ -81,7 +81,7 @@ def make_record(id_: str, flips: Sequence[Flip], course: Course, seen: Collector
 def trial_record(
     id_: str,
     evidence: Evidence,
-    course: Course,
+    course: TrialState,
     receipts: Sequence[Receipt],
     detections: Sequence[Detection],
     **more: Any,  # noqa: ANN401 - other members of the record
@@ -114,7 +114,7 @@ def _answers(seen: Collector) -> tuple[Answer, ...]:
     return (*seen.answers, *seen.reread)
 
 
-def _evidence(course: Course, seen: Collector, detections: Sequence[Detection]) -> Evidence:
+def _evidence(course: TrialState, seen: Collector, detections: Sequence[Detection]) -> Evidence:
     limit_s = course.budgets[course.recovery]
     late = course.recovered_s is not None and course.recovered_s > limit_s
     return Evidence(
@@ -141,7 +141,7 @@ def _served(seen: Collector) -> tuple[str, ...]:
     return tuple(sorted({a.link for a in wrong if a.request and (a.link, a.request) not in flipped}))
 
 
-def _why(course: Course, seen: Collector, evidence: Evidence) -> Iterator[str]:
+def _why(course: TrialState, seen: Collector, evidence: Evidence) -> Iterator[str]:
     """Yield the reasons for the outcome, in order of precedence; the first one is the reason to report."""
     if not (evidence.delivered and evidence.golden_ok and evidence.host_ok):
         yield "; ".join(seen.host_troubles()) or course.doubt or "the flip was not delivered"
@@ -166,7 +166,7 @@ def _why(course: Course, seen: Collector, evidence: Evidence) -> Iterator[str]:
     yield f"nobody noticed, {'nothing differs' if seen.spread.golden else NO_STATE}{unread}"
 
 
-def _local(course: Course, seen: Collector, evidence: Evidence) -> Local:
+def _local(course: TrialState, seen: Collector, evidence: Evidence) -> Local:
     if any(map(seen.spread.is_receiver, evidence.crashed)):
         return Local.CRASHED
     if any(map(seen.spread.is_receiver, course.hung)):
@@ -178,7 +178,9 @@ def _local(course: Course, seen: Collector, evidence: Evidence) -> Local:
     return Local.REFUSED if evidence.detected_by else Local.IGNORED
 
 
-def _phases(sent: float, course: Course, receipts: Sequence[Receipt], detections: Sequence[Detection]) -> TrialPhases:
+def _phases(
+    sent: float, course: TrialState, receipts: Sequence[Receipt], detections: Sequence[Detection]
+) -> TrialPhases:
     felt = max((receipt.felt for receipt in receipts if receipt.felt is not None), default=None)
     noticed = min((each.at_s for each in detections if each.at_s is not None), default=None)
     return TrialPhases(

@@ -9,12 +9,12 @@ from typing import NoReturn, Self
 import msgspec
 
 from straybit.journal import records
-from straybit.outcome import DANGEROUS, Outcome, did
+from straybit.outcome import DANGEROUS, Outcome, describe_outcome
 from straybit.trial.errors import InvalidTrial, TrialFailed, UnknownCheckError
 from straybit.trial.phases import LOOK_EVERY_S, Phases
 from straybit.trial.record import NO_STATE
 from straybit_faults.flip import ToxicAim
-from straybit_faults.names import what_there_is
+from straybit_faults.names import suggest_alternatives
 
 HARMLESS = frozenset(Outcome) - DANGEROUS - {Outcome.INVALID}
 """Outcomes that pass without `expect_outcome`."""
@@ -80,7 +80,9 @@ class Trial(Phases):
         Raises UnknownCheckError if the system has no check of that name.
         """
         if by is not None and self._system.checks and by not in self._system.checks:
-            raise UnknownCheckError(f"there is no check {by!r}; {what_there_is(by, sorted(self._system.checks))}")
+            raise UnknownCheckError(
+                f"there is no check {by!r}; {suggest_alternatives(by, sorted(self._system.checks))}"
+            )
         wait_s = self._wait_s("detected") if within_s is None else within_s
         within_s = self.budgets["detected"] if within_s is None else within_s
         if self.record is None and self.wait_delivered(self._system.sent_within_s):
@@ -161,7 +163,7 @@ class Trial(Phases):
         """
         known = [*map(str, Outcome)]
         for name in (name for name in outcomes if name not in known):
-            raise UnknownCheckError(f"there is no outcome {name!r}; {what_there_is(name, known, 'there are')}")
+            raise UnknownCheckError(f"there is no outcome {name!r}; {suggest_alternatives(name, known, 'there are')}")
         self._expected = frozenset(map(Outcome, outcomes))
         if self.record is not None:
             (self._unnamed() or {}).pop(self, None)
@@ -199,7 +201,9 @@ class Trial(Phases):
             hint = f'If the test is about this, call trial.expect_outcome("{record.outcome}").'
         if record.outcome in DANGEROUS and self._seen.suspects:
             hint += f"\nAn earlier flip in the same system may be the cause: nobody noticed {self._seen.suspects[-1]}."
-        self._fail(f"{subject} {did(record.outcome, len(self.flips))} ({record.outcome}).\n{record.why}\n{hint}")
+        self._fail(
+            f"{subject} {describe_outcome(record.outcome, len(self.flips))} ({record.outcome}).\n{record.why}\n{hint}"
+        )
 
     def _require_ended(self) -> records.Trial:
         if self.record is None:

@@ -19,8 +19,8 @@ from straybit_nodes.gossip import effects as fx
 from straybit_nodes.gossip.codec import Bad, ValidFrame, encode
 from straybit_nodes.gossip.connection import FrameRing, GossipConnection
 from straybit_nodes.gossip.core import Core, Origin
-from straybit_nodes.gossip.kept import Kept
 from straybit_nodes.gossip.messages import KIND_OF, Message
+from straybit_nodes.gossip.persistence import Kept
 from straybit_nodes.gossip.seal import key_of
 from straybit_nodes.gossip.tickets import Tickets
 from straybit_nodes.gossip.view import format_entry

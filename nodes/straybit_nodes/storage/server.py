@@ -20,12 +20,12 @@ from straybit_nodes.storage.answers import S3Reply
 from straybit_nodes.storage.coordinator import Coordinator
 from straybit_nodes.storage.errors import Refused, S3Error
 from straybit_nodes.storage.front import Front
-from straybit_nodes.storage.legs import TOKEN_HEADER, LegService, RemoteReplica, target_of
 from straybit_nodes.storage.listener import Limits, S3Listener, own_headers
-from straybit_nodes.storage.mender import Mender
 from straybit_nodes.storage.parts import is_parts
 from straybit_nodes.storage.region import StorageRegion
+from straybit_nodes.storage.repair import Mender
 from straybit_nodes.storage.replica import LocalReplica
+from straybit_nodes.storage.replica_rpc import TOKEN_HEADER, LegService, RemoteReplica, target_of
 from straybit_nodes.storage.scrub import Scrubber
 from straybit_nodes.storage.service import S3Service
 from straybit_nodes.storage.signatures import Credentials

@@ -2,7 +2,7 @@
 
 import pytest
 
-from straybit.backends.lives import ended_from_outside
+from straybit.backends.exit_tracker import ended_from_outside
 
 
 @pytest.mark.parametrize(

@@ -3,13 +3,13 @@
 import msgspec
 
 from straybit.campaign.space import Recorded, RecordedField, census
-from straybit.campaign.spec import Aimed, Setup
+from straybit.campaign.spec import MessageSelector, Setup
 from straybit.journal.records import Trial, TrialKind
 from straybit.outcome import Outcome
 from straybit_faults.flip import Flip
 from straybit_faults.wire import FieldClass
 
-AIMED = Aimed.parse("gossip-1:gossip-2/state")
+AIMED = MessageSelector.parse("gossip-1:gossip-2/state")
 
 
 def field(name, at, length, cls="payload", number=True):

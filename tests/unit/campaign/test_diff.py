@@ -6,9 +6,9 @@ from campaign_samples import AIMED, MESSAGE, PLAN, SETUP, field, played, replace
 
 from straybit.campaign.diff import FieldChange, MapError, compare, newly_dangerous, read_map
 from straybit.campaign.map import draw_map
+from straybit.campaign.map_page import write_map
 from straybit.campaign.space import Margin, census, sample
-from straybit.campaign.spec import Aimed
-from straybit.report.map_page import write_map
+from straybit.campaign.spec import MessageSelector
 
 
 def drawn(ends, plan=PLAN):
@@ -74,7 +74,7 @@ def test_a_field_that_is_new_counts_in_full():
 
 def test_maps_of_different_kinds_are_not_compared():
     """The map of a digest message cannot be compared with that of a state message."""
-    other = replace(MESSAGE, aimed=Aimed.parse("gossip-1:gossip-2/digest"))
+    other = replace(MESSAGE, aimed=MessageSelector.parse("gossip-1:gossip-2/digest"))
     with pytest.raises(MapError, match="different kinds of message"):
         compare(drawn({}), drawn({}, census(other, SETUP)))
     assert AIMED.kind == "state"

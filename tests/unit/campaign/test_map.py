@@ -9,11 +9,11 @@ import pytest
 from campaign_samples import FIELDS, MESSAGE, PLAN, SETUP, one, played, replace
 
 from straybit.campaign.map import BitCell, Map, draw_map
+from straybit.campaign.map_page import map_html, write_map
+from straybit.campaign.map_words import headline, map_text, ranges
 from straybit.campaign.space import Margin, census, sample
 from straybit.journal.records import TrialKind
 from straybit.outcome import Outcome
-from straybit.report.map_page import map_html, write_map
-from straybit.report.map_words import headline, map_text, ranges
 
 CAMPAIGNS = 150
 ENDS = {"gossip-1.version": "SPREAD", "type": "DETECTED", ("gossip-1.version", 0): "MASKED"}

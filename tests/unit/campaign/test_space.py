@@ -5,10 +5,10 @@ from campaign_samples import AIMED, MESSAGE, PLAN, SETUP, field, replace
 from hypothesis import given
 from hypothesis import strategies as st
 
+from straybit.campaign.reference.record import record_message
 from straybit.campaign.space import Margin, allocate, census, describe_message, sample
-from straybit.campaign.spec import Aimed, Setup, setup_word
+from straybit.campaign.spec import MessageSelector, Setup, setup_word
 from straybit.stats import sample_size
-from straybit.targets.reference.stepped.record import record_message
 from straybit.trial.flips import check_flip
 from straybit_faults.flip import Flip
 from straybit_faults.wire import Direction, Field, FieldClass, Message
@@ -84,7 +84,7 @@ def test_repair_is_in_every_flip_of_the_plan():
 def test_every_flip_of_a_repaired_census_can_be_armed():
     """A repair would undo a flip in the checksum itself, which the proxy refuses: these are left unrepaired."""
     setup = Setup(nodes=2)
-    plan = census(record_message(Aimed.parse("gossip-1:gossip-2/state"), setup), setup, repair=True)
+    plan = census(record_message(MessageSelector.parse("gossip-1:gossip-2/state"), setup), setup, repair=True)
     for flip in faults(plan):
         check_flip(flip, Topology.gossip_only(2))
     assert {flip.aim.field for flip in faults(plan) if not flip.aim.repair} == {"checksum", "guard"}
@@ -179,8 +179,12 @@ def test_a_trials_id_is_the_same_in_every_version():
 
 def test_a_message_is_said_by_link_direction_kind_and_ordinal():
     """Direction and ordinal are optional; the error for invalid text shows the right form."""
-    assert Aimed.parse("gossip-1:gossip-2/state") == AIMED == Aimed("gossip-1:gossip-2", Direction.UP, "state")
-    assert str(Aimed.parse("gossip-1:gossip-2/down/state/2")) == "gossip-1:gossip-2/down/state/2"
+    assert (
+        MessageSelector.parse("gossip-1:gossip-2/state")
+        == AIMED
+        == MessageSelector("gossip-1:gossip-2", Direction.UP, "state")
+    )
+    assert str(MessageSelector.parse("gossip-1:gossip-2/down/state/2")) == "gossip-1:gossip-2/down/state/2"
     for wrong in ("gossip-1:gossip-2", "gossip-1/state", "gossip-1:gossip-2/state/x", "gossip-1:gossip-2/up/state/1/2"):
         with pytest.raises(ValueError, match=r"such as gossip-1:gossip-2"):
-            Aimed.parse(wrong)
+            MessageSelector.parse(wrong)

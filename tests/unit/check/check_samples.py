@@ -1,8 +1,8 @@
 """Messages, runs and repetitions as a check sees them, in one line each."""
 
-from straybit.check.judge import Ending, FlipEvidence
-from straybit.check.plan import Shot
-from straybit.check.reading import Closed, Exchange, Sent
+from straybit.capture.candidates import PlannedFlip
+from straybit.capture.messages import Capture, CapturedMessage, Closed
+from straybit.check.judge import FlipEvidence, FlipResult
 from straybit.check.result import Repetition
 from straybit.report.values import ChangedValue
 from straybit_faults.wire import Direction, Field
@@ -12,7 +12,7 @@ LINK = "127.0.0.1:6379"
 
 def sent(identity, data=b"19.99", *, direction=Direction.UP, connection=0, wire="resp", at=0.0):
     """One message whose only field is all of it, over Redis' protocol or another."""
-    return Sent(
+    return CapturedMessage(
         link=LINK,
         wire=wire,
         direction=direction,
@@ -32,7 +32,7 @@ def reply(identity, data=b"19.99", **rest):
 
 def exchange(*messages, closed=()):
     """What a run sent; `closed` are pairs of a connection and who closed it."""
-    return Exchange(
+    return Capture(
         messages,
         tuple(Closed(LINK, number, by) for number, by in closed),
     )
@@ -49,7 +49,7 @@ def shot(
     value="price",
 ):
     """A flip in one of those messages."""
-    return Shot(
+    return PlannedFlip(
         test=test,
         link=LINK,
         direction=direction,
@@ -63,11 +63,11 @@ def shot(
     )
 
 
-def repetition(ending=Ending.PASSED, *, of=None, change=None, **evidence):
+def repetition(ending=FlipResult.PASSED, *, of=None, change=None, **evidence):
     """A flip and its end."""
     return Repetition(
         shot=of or shot(),
         ending=ending,
-        evidence=FlipEvidence(delivered=ending is not Ending.INVALID, **evidence),
+        evidence=FlipEvidence(delivered=ending is not FlipResult.INVALID, **evidence),
         change=change or ChangedValue(about="GET order:7", before="19.99", after="39.99"),
     )

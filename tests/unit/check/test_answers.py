@@ -2,8 +2,8 @@
 
 from check_samples import exchange, reply, sent
 
-from straybit.check.answers import answers_in, without_logins
-from straybit.check.recording import record
+from straybit.capture.recording import record
+from straybit.check.pytest.answers import answers_in, without_logins
 
 
 def conversation(*texts):

@@ -6,12 +6,12 @@ import msgspec
 import pytest
 from check_samples import repetition, reply, shot
 
+from straybit.capture.messages import Capture
+from straybit.capture.recording import record
 from straybit.check.baseline import compare, read_baseline, write_baseline
-from straybit.check.files import write_files
 from straybit.check.gates import judge_gates
-from straybit.check.judge import Ending
-from straybit.check.reading import Exchange
-from straybit.check.recording import record
+from straybit.check.judge import FlipResult
+from straybit.check.report.files import write_files
 from straybit.check.result import Result, Skipped
 from straybit.check.values import judge_values
 from straybit.journal.head import describe_run
@@ -19,7 +19,7 @@ from straybit.journal.head import describe_run
 
 def judged(*names, kind="GET order:*", check="a checksum", link="127.0.0.1:6379"):
     """Return values in which a check noticed every flip, or with `check=""` none."""
-    ending = Ending.NOTICED if check else Ending.PASSED
+    ending = FlipResult.NOTICED if check else FlipResult.PASSED
     shots = [msgspec.structs.replace(shot(kind=kind, value=name), link=link) for name in names]
     return judge_values([repetition(ending, of=one, check=check) for one in shots])
 
@@ -52,7 +52,7 @@ def test_a_value_that_nobody_sends_is_missing(kept):
 def test_a_file_that_keeps_flips_is_read_as_the_values_that_hold_them(tmp_path):
     """A baseline of flips is read as the values they hit, ignoring bits of names and of the checksum."""
     data = b'0badc0de {"price": 19.99, "item": "apples"}'
-    targets = record("t", [(Exchange((reply("GET order:1", data),)), 0.1)] * 3, [bytes.fromhex("0badc0de")]).targets
+    targets = record("t", [(Capture((reply("GET order:1", data),)), 0.1)] * 3, [bytes.fromhex("0badc0de")]).targets
     place = {"kind": "GET order:*", "direction": "down", "field": "value", "link": "127.0.0.1:6379", "test": "t"}
     flips = [
         {"shot": {**place, "bit": 8 * data.index(text) + 1}, "noticed_by": "Torn"}
@@ -73,7 +73,7 @@ def test_any_other_file_is_one_clear_error(tmp_path):
 def test_a_value_that_was_not_flipped_in_time_is_named_and_gives_no_verdict(kept, tmp_path):
     """A baseline value that was never flipped may have lost its checksum, so CI files report no verdict."""
     sent = reply("GET order:1", b'{"price": 19.99, "item": "apples"}')
-    targets = record("t", [(Exchange((sent,)), 0.1)] * 3).targets
+    targets = record("t", [(Capture((sent,)), 0.1)] * 3).targets
     result = Result(seed=0, targets=targets, repetitions=(judged("item")[0].example,))
     trouble = judge_gates(result, baseline=lambda _: kept).trouble
     assert "were not flipped" in trouble
@@ -86,7 +86,7 @@ def test_a_value_that_was_not_flipped_in_time_is_named_and_gives_no_verdict(kept
 @pytest.mark.parametrize("is_recorded", [True, False])
 def test_a_value_for_which_there_was_no_time_neither_passes_nor_fails(kept, others, is_recorded):
     """If time ran out before a kept value or its test, other values of the same name do not take its place."""
-    targets = record("t", [(Exchange((reply("GET order:1", b'{"price": 19.99, "item": "apples"}'),)), 0.1)] * 3).targets
+    targets = record("t", [(Capture((reply("GET order:1", b'{"price": 19.99, "item": "apples"}'),)), 0.1)] * 3).targets
     late = Skipped("1 slow tests", "there was no time to repeat them; allow more with --straybit-time")
     result = Result(
         seed=0,
@@ -99,6 +99,6 @@ def test_a_value_for_which_there_was_no_time_neither_passes_nor_fails(kept, othe
 
 def test_a_limit_is_met_if_no_flip_changed_the_result():
     """A command that repairs all damage silently has no value to judge, and does not fail with 0 of 0."""
-    targets = record("t", [(Exchange((reply("GET order:1", b'{"price": 19.99}'),)), 0.1)] * 3).targets
+    targets = record("t", [(Capture((reply("GET order:1", b'{"price": 19.99}'),)), 0.1)] * 3).targets
     result = Result(seed=0, targets=targets, repetitions=(repetition(is_harmless=True),))
     assert [gate.met for gate in judge_gates(result, fail_under=1).expectations] == [True]

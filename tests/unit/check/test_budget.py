@@ -1,6 +1,6 @@
 """A check keeps its time limit, also with slow tests."""
 
-from straybit.check.budget import affordable
+from straybit.check.pytest.time_budget import affordable
 
 
 def test_the_quickest_tests_are_recorded_in_half_of_the_time():

@@ -9,9 +9,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from straybit.check.address import address_in, addresses_of, with_address
-from straybit.check.command import CommandRunner, Output, UsualOutput, compare
-from straybit.check.ignore import suggest_patterns
+from straybit.capture.addresses import address_in, addresses_of, with_address
+from straybit.check.command.ignore import suggest_patterns
+from straybit.experiment.command import CommandRunner, Output, UsualOutput, compare
 
 TABLE = " id | name\n----+-----\n  1 | ann\n"
 MODEL = UsualOutput.of([Output(0, TABLE)])
@@ -22,7 +22,7 @@ PROGRESS = UsualOutput.of([Output(0, TABLE, ("12% done",)), Output(0, TABLE, ("7
 def no_wait_for_the_next_second(monkeypatch):
     """No command here prints the time."""
     clock = SimpleNamespace(time=time.time, monotonic=time.monotonic, sleep=lambda _: None)
-    monkeypatch.setattr("straybit.check.command.time", clock)
+    monkeypatch.setattr("straybit.experiment.command.time", clock)
 
 
 def runner(code, **options):

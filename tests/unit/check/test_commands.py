@@ -15,12 +15,13 @@ import msgspec
 import pytest
 import servers
 
-from straybit.check.command import GRACE_S, PATIENCE_S, CommandRunner
-from straybit.check.judge import Ending
-from straybit.check.links import ProxyLinks, ProxyProcess
-from straybit.check.notes import notes
-from straybit.check.plan import Candidate, draw
+from straybit.capture.candidates import Candidate, draw
+from straybit.capture.proxy_links import ProxyLinks, ProxyProcess
+from straybit.check.flip_judge import FlipJudge
+from straybit.check.judge import FlipResult
+from straybit.check.report.notes import notes
 from straybit.check.session import CheckSession
+from straybit.experiment.command import GRACE_S, PATIENCE_S, CommandRunner
 from straybit_faults.wire import Direction
 
 pytestmark = [pytest.mark.fetched, pytest.mark.timeout(900)]
@@ -28,7 +29,7 @@ pytestmark = [pytest.mark.fetched, pytest.mark.timeout(900)]
 FLIPS = int(os.environ.get("STRAYBIT_FLIPS", "10"))
 STOPS_EARLY = "STRAYBIT_FLIPS" not in os.environ
 """Whether flipping ends as soon as a test has its answer. The table in docs/backups.md needs all flips."""
-WRONG = (Ending.RETURNED, Ending.STORED)
+WRONG = (FlipResult.RETURNED, FlipResult.STORED)
 CLOSE_NOTIFY_BYTES = 24
 """The size of a server's last record in TLS 1.3. It may arrive before psql closes, but psql never reads it."""
 TEXT = "".join(f"{number} bottles of beer on the wall\n" for number in range(99, 0, -1))
@@ -46,8 +47,9 @@ class Answers(CheckSession):
     def targets(self) -> tuple[Candidate, ...]:
         return tuple(target for target in super().targets() if target.sent.direction is Direction.DOWN)
 
-    def _happens_again(self, *_: object) -> bool:
-        return True
+    def __init__(self, links, runner, **options):
+        super().__init__(links, runner, **options)
+        self.judge = FlipJudge(self.driver, confirms=False)
 
 
 @pytest.fixture
@@ -82,7 +84,7 @@ def wrong(capsys: pytest.CaptureFixture[str]) -> Callable[..., list[str]]:
                 break
         assert not session.skipped
         counts = Counter(one.ending for one in session.repetitions)
-        assert counts.total() > counts[Ending.INVALID]
+        assert counts.total() > counts[FlipResult.INVALID]
         (name,) = session.recordings
         silent = [one for one in session.repetitions if one.ending in WRONG]
         found = [one.differences[0] if one.differences else one.evidence.failure.what for one in silent]
@@ -126,7 +128,7 @@ def test_tls_notices_flips_also_when_psql_then_goes_on_without_it(start, wrong):
     assert any("TLS" in note for note in notes(session.result()))
     unread = {target.key for target in session.targets() if len(target.sent.data) == CLOSE_NOTIFY_BYTES}
     endings = {one.ending for one in session.repetitions if one.shot.message_key not in unread}
-    assert endings <= {Ending.NOTICED, Ending.HUNG, Ending.INVALID}
+    assert endings <= {FlipResult.NOTICED, FlipResult.HUNG, FlipResult.INVALID}
     assert any(one.evidence.by_check and one.evidence.failure is None for one in session.repetitions)
 
 
@@ -138,7 +140,7 @@ def test_a_control_has_no_effect(start, files, tmp_path):
         for server, words in ((one, git), (other, rsync)):
             session = start(server, words, control=True)
             session.run(FLIPS // 4)
-            quiet = {Ending.PASSED, Ending.INVALID}
+            quiet = {FlipResult.PASSED, FlipResult.INVALID}
             assert [one.evidence for one in session.repetitions if one.ending not in quiet] == []
 
 
@@ -167,6 +169,6 @@ def test_git_clone_never_delivers_wrong_content_but_wrong_branches(start, wrong,
         bit = 8 * target.sent.data.index(b"other")
         shot = next(draw([target], 0))
         renamed = session.repeat(msgspec.structs.replace(shot, bit=bit))
-        assert renamed.ending is Ending.STORED
+        assert renamed.ending is FlipResult.STORED
         assert any("refs/remotes/origin/nther" in words for words in renamed.differences)
         assert not [words for words in wrong(session) if words.startswith("clone/song.txt:")]

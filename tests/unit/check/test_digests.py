@@ -8,8 +8,8 @@ from contextlib import contextmanager
 import google_crc32c
 import pytest
 
-from straybit.check import digests
-from straybit.check.digests import WATCH, damage_in, find_damage
+from straybit.check.tracing import digests
+from straybit.check.tracing.digests import WATCH, damage_in, find_damage
 
 MESSAGE = b'{"id": 4021, "price": 19.99, "note": "ring twice"}'
 AT = MESSAGE.index(b"9.99")

@@ -4,7 +4,7 @@ import msgspec
 import pytest
 from check_samples import LINK, exchange, reply, sent, shot
 
-from straybit.check.evidence import locate, wire_evidence
+from straybit.experiment.wire_evidence import locate, wire_evidence
 from straybit_faults.wire import Direction
 
 ASKED = (sent("GET order:7", b"*2"), reply("GET order:7", b"$5\r\n19.99\r\n"))

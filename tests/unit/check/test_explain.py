@@ -6,15 +6,19 @@ import json
 import pickle
 import zlib
 from base64 import b64encode
+from types import SimpleNamespace
 
 import pytest
-from check_samples import exchange, reply
+from check_samples import exchange, reply, shot
 
-from straybit.check import digests
-from straybit.check.digests import ChecksumWatch, Digests, damage_in, find_damage
-from straybit.check.explain import CHECKSUM, LISTED, SERVER, explain
-from straybit.check.judge import Failure, FlipEvidence
-from straybit.check.runner import CallTrace, SubjectRun
+from straybit.check.judge import FlipEvidence
+from straybit.check.observation import CallTrace, SubjectRun
+from straybit.check.tracing import digests
+from straybit.check.tracing.digests import ChecksumWatch, Digests, damage_in, find_damage
+from straybit.check.tracing.explain import CHECKSUM, LISTED, SERVER, TracedFlip, explain
+from straybit.experiment.loop import run_attempts
+from straybit.experiment.model import Probe
+from straybit.experiment.runner import Failure
 
 DATA = b'0badc0de {"id": 4021, "item": "apples", "price": 19.99}'
 PRICE = DATA.index(b"19.99")
@@ -92,6 +96,7 @@ CRC = bytes.fromhex("0badc0de")
 def observed(*, wire=(), failure=FAILED, answer=DATA, noted=None, **seen):
     """One run with a flip."""
     return SubjectRun(
+        was_watched=True,
         evidence=FlipEvidence(delivered=True, wire=wire, failure=failure),
         exchange=exchange(reply("GET a", answer)),
         seen=CallTrace(noted=noted or Digests(of_damage=(b"else",), by_product=True), **seen),
@@ -101,7 +106,8 @@ def observed(*, wire=(), failure=FAILED, answer=DATA, noted=None, **seen):
 def told(first, *others):
     """Return the conclusion from these runs, given in the order in which the flip is repeated."""
     rest = iter(others)
-    return explain(first, lambda _: next(rest), listed=0, usual=lambda: ())
+    driver = SimpleNamespace(run=lambda _: next(rest) or SubjectRun(evidence=FlipEvidence(delivered=False)))
+    return run_attempts(driver, explain(Probe("test", TracedFlip(shot())), first, listed=0, usual=lambda: ()))
 
 
 REFUSED = observed(errors=("Torn shop.py:7",), is_own=False, raised=("Torn shop.py:7",))

@@ -7,12 +7,12 @@ import msgspec
 import pytest
 from check_samples import LINK, exchange, reply, sent
 
-from straybit.check import plugin, steps
-from straybit.check.digests import ChecksumWatch
-from straybit.check.judge import Failure
-from straybit.check.network import NETWORK
-from straybit.check.options import CHECK_OPTIONS, SEED, dest
-from straybit.check.runner import CallTrace
+from straybit.check.observation import CallTrace
+from straybit.check.pytest import plugin, steps
+from straybit.check.pytest.network import NETWORK
+from straybit.check.pytest.options import CHECK_OPTIONS, SEED, dest
+from straybit.check.tracing.digests import ChecksumWatch
+from straybit.experiment.runner import Failure
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction, Field
 
@@ -109,7 +109,7 @@ def test_a_single_integrity_error_needs_no_tuple(request, monkeypatch):
     class TornError(Exception):
         """A checksum did not match."""
 
-    monkeypatch.setattr("straybit.check.insight.WATCH", ChecksumWatch())
+    monkeypatch.setattr("straybit.check.tracing.insight.WATCH", ChecksumWatch())
     config = SimpleNamespace(pluginmanager=SimpleNamespace(register=nothing))
     test = steps.TestSteps(SimpleNamespace(items=[], config=config))
     fixtures = SimpleNamespace(getfixturevalue=lambda _: TornError)

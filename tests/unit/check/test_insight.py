@@ -2,7 +2,7 @@
 
 import pytest
 
-from straybit.check.insight import Insight, TestCode
+from straybit.check.tracing.insight import Insight, TestCode
 
 HELPER = """
 def must_be(found, wanted):

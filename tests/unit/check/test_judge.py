@@ -2,7 +2,8 @@
 
 import pytest
 
-from straybit.check.judge import Ending, Failure, FlipEvidence, ending_of, outcome_of
+from straybit.check.judge import FlipEvidence, FlipResult, ending_of, outcome_of
+from straybit.experiment.runner import Failure
 from straybit.outcome import Outcome
 
 WRONG = Failure(what="AssertionError: assert 39.99 == 19.99")
@@ -11,16 +12,19 @@ WRONG = Failure(what="AssertionError: assert 39.99 == 19.99")
 @pytest.mark.parametrize(
     ("evidence", "ending"),
     [
-        ({"delivered": False, "check": "TLS", "hung": True, "wire": ("an error",), "failure": WRONG}, Ending.INVALID),
-        ({"check": "a checksum", "hung": True, "failure": WRONG}, Ending.NOTICED),
-        ({"hung": True, "wire": ("an error",), "failure": WRONG}, Ending.HUNG),
-        ({"wire": ("an error",), "failure": WRONG, "state_differs": True}, Ending.NOTICED),
-        ({"raised": ("SoldOut",), "failure": WRONG}, Ending.NOTICED),
-        ({"wire": ("an error",), "failure": WRONG, "is_wrong": True}, Ending.RETURNED),
-        ({"wire": ("the client asked again",), "is_wrong": True}, Ending.PASSED),
-        ({"failure": WRONG, "state_differs": True}, Ending.RETURNED),
-        ({"state_differs": True}, Ending.STORED),
-        ({}, Ending.PASSED),
+        (
+            {"delivered": False, "check": "TLS", "hung": True, "wire": ("an error",), "failure": WRONG},
+            FlipResult.INVALID,
+        ),
+        ({"check": "a checksum", "hung": True, "failure": WRONG}, FlipResult.NOTICED),
+        ({"hung": True, "wire": ("an error",), "failure": WRONG}, FlipResult.HUNG),
+        ({"wire": ("an error",), "failure": WRONG, "state_differs": True}, FlipResult.NOTICED),
+        ({"raised": ("SoldOut",), "failure": WRONG}, FlipResult.NOTICED),
+        ({"wire": ("an error",), "failure": WRONG, "is_wrong": True}, FlipResult.RETURNED),
+        ({"wire": ("the client asked again",), "is_wrong": True}, FlipResult.PASSED),
+        ({"failure": WRONG, "state_differs": True}, FlipResult.RETURNED),
+        ({"state_differs": True}, FlipResult.STORED),
+        ({}, FlipResult.PASSED),
     ],
 )
 def test_the_first_line_that_applies_decides(evidence, ending):

@@ -7,7 +7,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 
-from straybit.check.links import ProxyLinks, ProxyProcess
+from straybit.capture.proxy_links import ProxyLinks, ProxyProcess
 
 SIZE = 20_000_000
 

@@ -3,7 +3,7 @@
 import msgspec
 from check_samples import exchange, reply, sent
 
-from straybit.check.recording import record
+from straybit.capture.recording import record
 
 
 def conversation(*texts, first=0, connection=0):

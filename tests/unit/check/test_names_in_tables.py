@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from straybit.check.terminal import NAME, shorten
+from straybit.check.report.terminal import NAME, shorten
 
 
 def test_shortened_names_stay_distinguishable():

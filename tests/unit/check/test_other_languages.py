@@ -10,9 +10,9 @@ from contextlib import closing
 import pytest
 import servers
 
-from straybit.check.command import Output, UsualOutput, compare
-from straybit.check.fixture import OwnLink
-from straybit.check.links import ProxyLinks, ProxyProcess
+from straybit.capture.proxy_links import ProxyLinks, ProxyProcess
+from straybit.check.pytest.fixture import OwnLink
+from straybit.experiment.command import Output, UsualOutput, compare
 
 pytestmark = [pytest.mark.fetched, pytest.mark.timeout(1800)]
 

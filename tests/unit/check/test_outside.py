@@ -6,10 +6,11 @@ import msgspec
 import pytest
 from check_samples import repetition
 
-from straybit.check.explain import explain_from_outside
-from straybit.check.findings import worst
-from straybit.check.judge import Ending, Failure, FlipEvidence, ending_of
+from straybit.check.judge import FlipEvidence, FlipResult, ending_of
+from straybit.check.report.findings import worst
+from straybit.check.tracing.explain import explain_from_outside
 from straybit.check.values import is_settled, judge_values
+from straybit.experiment.runner import Failure
 from straybit.report.values import ChangedValue
 
 WRONG = ChangedValue(about="GET /backup", before="19.99", after="39.99")
@@ -24,11 +25,14 @@ def ending(*, is_test=False, **evidence):
 @pytest.mark.parametrize(
     ("evidence", "expected"),
     [
-        ({"wire": ERROR_PAGE, "state_differs": True}, Ending.STORED),  # curl without --fail saves the error page
-        ({"wire": ERROR_PAGE, "failure": Failure(what="printed 'Error' instead of '1'", silent=True)}, Ending.RETURNED),
-        ({"wire": ERROR_PAGE}, Ending.NOTICED),  # it asked again, and has the right result
-        ({"wire": ERROR_PAGE, "failure": Failure(what="ended with exit code 22", notices=True)}, Ending.NOTICED),
-        ({"failure": Failure(what="ended with exit code 1", notices=True), "state_differs": True}, Ending.NOTICED),
+        ({"wire": ERROR_PAGE, "state_differs": True}, FlipResult.STORED),  # curl without --fail saves the error page
+        (
+            {"wire": ERROR_PAGE, "failure": Failure(what="printed 'Error' instead of '1'", silent=True)},
+            FlipResult.RETURNED,
+        ),
+        ({"wire": ERROR_PAGE}, FlipResult.NOTICED),  # it asked again, and has the right result
+        ({"wire": ERROR_PAGE, "failure": Failure(what="ended with exit code 22", notices=True)}, FlipResult.NOTICED),
+        ({"failure": Failure(what="ended with exit code 1", notices=True), "state_differs": True}, FlipResult.NOTICED),
     ],
 )
 def test_a_command_that_reports_success_has_not_noticed_a_wrong_result(evidence, expected):
@@ -39,9 +43,9 @@ def test_a_command_that_reports_success_has_not_noticed_a_wrong_result(evidence,
 @pytest.mark.parametrize(
     ("failure", "expected"),
     [
-        (Failure(what="TestPrice failed: price is 39.99, not 19.99", notices=True), Ending.RETURNED),
-        (Failure(what="TestPrice failed: assertion failed"), Ending.RETURNED),
-        (Failure(what="TestPrice failed: invalid reply: 39.99", notices=True), Ending.NOTICED),
+        (Failure(what="TestPrice failed: price is 39.99, not 19.99", notices=True), FlipResult.RETURNED),
+        (Failure(what="TestPrice failed: assertion failed"), FlipResult.RETURNED),
+        (Failure(what="TestPrice failed: invalid reply: 39.99", notices=True), FlipResult.NOTICED),
     ],
 )
 def test_a_test_that_knows_the_right_value_notices_nothing_for_the_product(failure, expected):

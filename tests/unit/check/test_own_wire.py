@@ -8,14 +8,14 @@ from typing import ClassVar
 
 import pytest
 
-from straybit.check.address import address_in
-from straybit.check.evidence import error_in
-from straybit.check.fixture import OwnLink
-from straybit.check.plan import data_in
-from straybit.check.reading import Exchange, Sent, TrafficReader, is_setup
+from straybit.capture.addresses import address_in
+from straybit.capture.candidates import data_in
+from straybit.capture.messages import Capture, CapturedMessage, TrafficReader, is_setup
+from straybit.check.pytest.fixture import OwnLink
+from straybit.experiment.wire_evidence import error_in
 from straybit.state.sources import source_of
 from straybit.trial.errors import InvalidTrial
-from straybit_faults.traffic import Passage
+from straybit_faults.traffic import TrafficEvent
 from straybit_faults.values import about_wire
 from straybit_faults.wire import Direction
 from straybit_faults.wires import add_wire, registry
@@ -71,7 +71,9 @@ def till(tmp_path, monkeypatch):
 
 def passage(number, direction, data):
     """What a proxy saw."""
-    return Passage(seq=number, t=float(number), proxy="a:b", connection=0, event="data", direction=direction, data=data)
+    return TrafficEvent(
+        seq=number, t=float(number), proxy="a:b", connection=0, event="data", direction=direction, data=data
+    )
 
 
 def test_messages_errors_and_logins(till):
@@ -99,7 +101,7 @@ def test_urls_state_and_advice(till):
 
 def test_a_link_knows_the_usual_messages(till, monkeypatch):
     """A link finds the wire and the usual kind of message by itself."""
-    monkeypatch.setattr("straybit.check.fixture.is_down", lambda *_: False)
+    monkeypatch.setattr("straybit.check.pytest.fixture.is_down", lambda *_: False)
 
     link = OwnLink(Sealed(), "till://127.0.0.1/", [], wire=None, seed=1)
     assert (link.wire, link.flip(field="price").aim["message"]) == ("till", "sale")
@@ -123,16 +125,16 @@ class Sealed:
     def receipt(self) -> None:
         """Return none: nothing could be flipped."""
 
-    def exchange(self, _: float) -> Exchange:
-        one = Sent(
+    def exchange(self, _: float) -> Capture:
+        one = CapturedMessage(
             link="a", wire="mysql", direction="up", connection=0, kind="application_data", identity="x", data=b""
         )
-        return Exchange((one,))
+        return Capture((one,))
 
 
 def test_an_encrypted_connection_says_how_to_avoid_that(monkeypatch):
     """PyMySQL uses TLS without being asked, if the server offers it."""
-    monkeypatch.setattr("straybit.check.fixture.is_down", lambda *_: False)
+    monkeypatch.setattr("straybit.check.pytest.fixture.is_down", lambda *_: False)
     link = OwnLink(Sealed(), "mysql://127.0.0.1/", [], wire=None, seed=1)
     with pytest.raises(InvalidTrial, match="ssl_disabled=True"), link.flip("SELECT *"):
         """Nothing is sent."""

@@ -6,8 +6,8 @@ import msgspec
 import pytest
 from check_samples import exchange, reply, sent
 
-from straybit.check.passed_on import MOST, as_a_whole, passed_on
-from straybit.check.recording import record
+from straybit.capture.recording import record
+from straybit.check.command.passed_on import MOST, as_a_whole, passed_on
 from straybit.state.facts import expect
 
 

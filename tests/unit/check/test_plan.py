@@ -5,16 +5,16 @@ from itertools import islice
 
 from check_samples import reply
 
-from straybit.check.plan import Candidate, draw
-from straybit.check.reading import Exchange
-from straybit.check.recording import record
+from straybit.capture.candidates import Candidate, draw
+from straybit.capture.messages import Capture
+from straybit.capture.recording import record
 
 DATA = b'{"price": 19.99, "item": "apples", "n": 1}'
 
 
 def targets(*sents):
     """What a test that sends these messages offers."""
-    return record("test", [(Exchange(sents), 0.1)] * 3).targets
+    return record("test", [(Capture(sents), 0.1)] * 3).targets
 
 
 ORDERS = targets(reply("GET order:1", DATA), reply("GET name", b"ann"))
@@ -39,7 +39,7 @@ def test_a_settled_value_is_left_alone():
 
 def test_what_differs_between_runs_is_no_value():
     """A value that differs between runs is not flipped, since it has no known correct value."""
-    runs = [(Exchange((reply("GET now", b'{"at": %d, "n": 17}' % at),)), 0.1) for at in (11, 12, 13)]
+    runs = [(Capture((reply("GET now", b'{"at": %d, "n": 17}' % at),)), 0.1) for at in (11, 12, 13)]
     (target,) = record("test", runs).targets
     assert [value.name for value in target.values] == ["n"]
 
@@ -47,7 +47,7 @@ def test_what_differs_between_runs_is_no_value():
 def test_a_checksum_is_no_value():
     """A checksum is not treated as a value, in any encoding."""
     data = b'3f6d2e11 {"price": 19.99, "crc": 1064119825, "sum": "ES5tPw=="}'
-    runs = [(Exchange((reply("GET order:1", data),)), 0.1)] * 3
+    runs = [(Capture((reply("GET order:1", data),)), 0.1)] * 3
     (target,) = record("test", runs, [bytes.fromhex("3f6d2e11")]).targets
     assert [value.name for value in target.values] == ["price"]
 

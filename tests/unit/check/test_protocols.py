@@ -16,11 +16,11 @@ import pytest
 import servers
 
 from straybit.backends.clock import LIVE
-from straybit.check.evidence import error_in
-from straybit.check.fixture import OwnLink
-from straybit.check.links import ProxyLinks, ProxyProcess
-from straybit.check.plan import data_in
-from straybit.check.reading import Sent, is_setup
+from straybit.capture.candidates import data_in
+from straybit.capture.messages import CapturedMessage, is_setup
+from straybit.capture.proxy_links import ProxyLinks, ProxyProcess
+from straybit.check.pytest.fixture import OwnLink
+from straybit.experiment.wire_evidence import error_in
 
 pytestmark = [pytest.mark.fetched, pytest.mark.timeout(300)]
 
@@ -33,7 +33,7 @@ class Watched(OwnLink):
         self._began = time.monotonic()
         super().__init__(links, url, self.flipped, wire=None, seed=1)
 
-    def messages(self) -> list[Sent]:
+    def messages(self) -> list[CapturedMessage]:
         """Everything since the link was made. No flip is allowed before."""
         return [*self._links.exchange(self._began).messages]
 
@@ -45,17 +45,17 @@ def links() -> Iterator[ProxyLinks]:
         yield ProxyLinks(proxy.address)
 
 
-def names(messages: list[Sent]) -> set[str]:
+def names(messages: list[CapturedMessage]) -> set[str]:
     """The identities of all messages that do not set up a connection."""
     return {one.identity for one in messages if not is_setup(one)}
 
 
-def errors(messages: list[Sent]) -> list[str]:
+def errors(messages: list[CapturedMessage]) -> list[str]:
     """The codes of all errors."""
     return [code for one in messages if not is_setup(one) and (code := error_in(one))]
 
 
-def values(messages: list[Sent]) -> set[str]:
+def values(messages: list[CapturedMessage]) -> set[str]:
     """The names of everything that a check would flip."""
     return {value.name for one in messages if not is_setup(one) for value in data_in(one)}
 

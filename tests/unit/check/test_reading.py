@@ -1,7 +1,7 @@
 """Messages are read from the bytes that links carried."""
 
-from straybit.check.reading import Closed, TrafficReader
-from straybit_faults.traffic import Passage
+from straybit.capture.messages import Closed, TrafficReader
+from straybit_faults.traffic import TrafficEvent
 from straybit_faults.wire import Direction
 
 
@@ -9,7 +9,7 @@ def passages(proxy, at):
     """A connection on which one command was sent."""
     events = ("open", b""), ("data", b"PING\r\n"), ("end", b""), ("gone", b"")
     for number, (event, data) in enumerate(events):
-        yield Passage(
+        yield TrafficEvent(
             seq=number, t=at + number, proxy=proxy, connection=0, event=event, direction=Direction.UP, data=data
         )
 
@@ -32,7 +32,7 @@ def test_only_rows_of_the_catalogue_are_read_briefly():
     talk = [frame(b"Q", b"TABLE pg_type\0"), answer, frame(b"Q", b"TABLE account\0"), answer]
     sides = (Direction.UP, Direction.DOWN)
     seen = [
-        Passage(seq=at, t=at, proxy="db", connection=0, event="data", direction=sides[at % 2], data=data)
+        TrafficEvent(seq=at, t=at, proxy="db", connection=0, event="data", direction=sides[at % 2], data=data)
         for at, data in enumerate(talk)
     ]
     for brief in (True, False):

@@ -2,7 +2,7 @@
 
 from check_samples import exchange, reply, sent
 
-from straybit.check.recording import generalise, merge, record
+from straybit.capture.recording import generalise, merge, record
 
 
 def kinds(*runs):

@@ -4,7 +4,7 @@ import socket
 
 import pytest
 
-from straybit.check.redirect import Redirect
+from straybit.capture.redirect import Redirect
 
 USUAL = socket.socket.connect
 

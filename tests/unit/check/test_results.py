@@ -6,39 +6,41 @@ import msgspec
 import pytest
 from check_samples import repetition, reply, shot
 
-from straybit.check.change import changed_value
-from straybit.check.coverage import coverage_of, headline, names_of
-from straybit.check.files import run_result
-from straybit.check.findings import confirm, sentence, worst
-from straybit.check.judge import Ending, Failure
-from straybit.check.notes import notes
-from straybit.check.page import check_html
-from straybit.check.plan import Candidate
-from straybit.check.reading import TrafficReader
+from straybit.capture.candidates import Candidate
+from straybit.capture.change import changed_value
+from straybit.capture.messages import TrafficReader
+from straybit.check.judge import FlipResult
+from straybit.check.report.coverage import coverage_of, headline, names_of
+from straybit.check.report.files import run_result
+from straybit.check.report.findings import sentence, worst
+from straybit.check.report.notes import notes
+from straybit.check.report.page import check_html
 from straybit.check.result import Result, merge
 from straybit.check.values import Protection, is_settled
+from straybit.check.worst_findings import confirm
+from straybit.experiment.runner import Failure
 from straybit.journal.head import describe_run
 from straybit.report.ci import junit_xml
 from straybit.report.values import ChangedValue
 from straybit_faults.receipt import Receipt
-from straybit_faults.traffic import Passage
+from straybit_faults.traffic import TrafficEvent
 from straybit_faults.wire import Direction, FieldClass
 
 
 def noticed(value="price", *, check="a checksum", **which):
     """A flip in that value, refused by a check or, with `raised`, by something else."""
-    return repetition(Ending.NOTICED, of=shot(value=value, **which), check=check)
+    return repetition(FlipResult.NOTICED, of=shot(value=value, **which), check=check)
 
 
 def lucky(value="price", **which):
     """A flip in that value, refused by somebody."""
-    return repetition(Ending.NOTICED, of=shot(value=value, **which), raised=("SoldOut",))
+    return repetition(FlipResult.NOTICED, of=shot(value=value, **which), raised=("SoldOut",))
 
 
 def test_coverage_is_the_share_of_protected_values():
     """One flip proves that a value lets damage through; what luck refuses is unclear; invalid flips never count."""
     flips = [noticed("id")] * 9 + [noticed("price"), repetition(of=shot(value="price")), lucky("item")]
-    found = coverage_of([*flips, repetition(Ending.INVALID, of=shot(value="note"))])
+    found = coverage_of([*flips, repetition(FlipResult.INVALID, of=shot(value="note"))])
     assert {one.name: one.verdict.value for one in found.values} == {
         "id": "protected",
         "price": "through",
@@ -59,7 +61,7 @@ def test_a_value_is_the_same_whichever_test_sends_it():
 
 def test_a_value_is_protected_if_a_command_refuses_every_flip():
     """A value is protected if a command, which knows no right values, refuses five flips; four may be chance."""
-    refused = repetition(Ending.NOTICED, failure=Failure(what="exit code 1", notices=True), is_impartial=True)
+    refused = repetition(FlipResult.NOTICED, failure=Failure(what="exit code 1", notices=True), is_impartial=True)
     assert [coverage_of([refused] * count).total.count(Protection.PROTECTED) for count in (4, 5)] == [0, 1]
 
 
@@ -73,7 +75,7 @@ def test_one_value_that_lets_damage_through_is_not_rounded_away():
 def test_a_control_reports_no_findings():
     """A control changes no bit, so it reports no findings."""
     control = msgspec.structs.replace(shot(), control=True)
-    found = [repetition(of=control), repetition(Ending.RETURNED, of=control, failure=Failure(what="flaky"))]
+    found = [repetition(of=control), repetition(FlipResult.RETURNED, of=control, failure=Failure(what="flaky"))]
     assert worst(found) == ()
     assert coverage_of(found).values == ()
     result = Result(seed=0, targets=(), repetitions=tuple(found))
@@ -89,7 +91,7 @@ def test_with_several_servers_each_row_names_its_own():
 
 def test_kinds_that_go_unnoticed_most_come_first():
     """Kinds with the most unnoticed flips come first, as in a coverage report sorted by misses."""
-    silent, masked = repetition(Ending.RETURNED, of=shot("GET z")), repetition(of=shot("GET m"))
+    silent, masked = repetition(FlipResult.RETURNED, of=shot("GET z")), repetition(of=shot("GET m"))
     rows = coverage_of([noticed(kind="GET a"), silent, masked, silent]).rows
     assert [row.name for row in rows] == ["GET z (reply)", "GET m (reply)", "GET a (reply)"]
 
@@ -135,7 +137,7 @@ def test_findings_read_as_one_would_tell_a_colleague():
     assert sentence(repetition()) == "GET order:7 returned 39.99 instead of 19.99, and test_invoice passed"
     kind = ChangedValue(about="GET order:7", before="$", after=",", cls=FieldClass.TYPE)
     assert sentence(repetition(change=kind)).startswith("GET order:7 returned value ',' instead of '$', and")
-    failed = repetition(Ending.RETURNED, failure=Failure(what="AssertionError: assert 39.99 == 19.99"))
+    failed = repetition(FlipResult.RETURNED, failure=Failure(what="AssertionError: assert 39.99 == 19.99"))
     assert sentence(failed).endswith("and only test_invoice noticed: AssertionError: assert 39.99 == 19.99")
 
 
@@ -156,7 +158,7 @@ def test_a_finding_without_effect_is_tried_again():
         recordings: ClassVar = {first.shot.test: None}
 
         def repeat(self, again):
-            return first if again == first.shot else repetition(Ending.NOTICED)
+            return first if again == first.shot else repetition(FlipResult.NOTICED)
 
     confirm(Session())
     assert worst(Session.repetitions) == (first,)
@@ -164,8 +166,8 @@ def test_a_finding_without_effect_is_tried_again():
 
 def test_the_worst_findings_are_of_different_values_and_confirmed():
     """The worst findings are confirmed and of distinct values, with stored damage first."""
-    stored = repetition(Ending.STORED, of=shot("SET order:*"))
-    doubtful = repetition(Ending.RETURNED, of=shot("GET name"))
+    stored = repetition(FlipResult.STORED, of=shot("SET order:*"))
+    doubtful = repetition(FlipResult.RETURNED, of=shot("GET name"))
     doubtful = msgspec.structs.replace(doubtful, confirmed=False)
     assert worst([repetition(), repetition(), doubtful, stored]) == (stored, repetition())
 
@@ -182,7 +184,7 @@ def test_the_times_of_a_result_count_from_the_start_of_the_check():
 
 def test_a_finding_is_no_failure_in_the_files():
     """A check fails only because of a limit or a baseline, and the files agree with its exit code."""
-    result = Result(seed=0, targets=(), repetitions=(repetition(Ending.RETURNED, failure=Failure(what="wrong")),))
+    result = Result(seed=0, targets=(), repetitions=(repetition(FlipResult.RETURNED, failure=Failure(what="wrong")),))
     run = run_result(result, describe_run("check", command="", id="", backend="", seed=0, target="pytest"))
     assert run.verdict == "met"
     assert b'failures="0"' in junit_xml(run)
@@ -190,7 +192,7 @@ def test_a_finding_is_no_failure_in_the_files():
 
 def test_flips_that_did_not_arrive_do_not_settle_a_value():
     """Five flips must arrive before a value is settled, unless very many were tried."""
-    lost = repetition(Ending.INVALID)
+    lost = repetition(FlipResult.INVALID)
     assert not is_settled([noticed(), *[lost] * 4])
     assert is_settled([*[noticed()] * 5, lost])
     assert is_settled([lost] * 20)
@@ -199,7 +201,9 @@ def test_flips_that_did_not_arrive_do_not_settle_a_value():
 def test_the_page_shows_no_credentials_of_a_message():
     """The report is uploaded in CI, so the headers with credentials are hidden."""
     data = b"PUT /a HTTP/1.1\r\nAuthorization: Basic s3cret\r\nCookie: s3cret\r\nContent-Length: 5\r\n\r\n19.99"
-    passage = Passage(seq=0, t=0.0, proxy=shot().link, connection=0, direction=Direction.UP, event="data", data=data)
+    passage = TrafficEvent(
+        seq=0, t=0.0, proxy=shot().link, connection=0, direction=Direction.UP, event="data", data=data
+    )
     (sent,) = TrafficReader().read([passage]).messages
     flip = msgspec.structs.replace(shot("PUT /a", direction=Direction.UP, field="body"), message=sent.kind)
     target = Candidate(test=flip.test, kind=flip.kind, ordinal=0, sent=sent)

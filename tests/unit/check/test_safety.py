@@ -11,11 +11,12 @@ from types import SimpleNamespace
 
 import pytest
 
-from straybit.check import names, safety
-from straybit.check.links import ProxyProcess
-from straybit.check.names import EPHEMERAL, display_name, is_down, is_gone, is_open, link_names
-from straybit.check.network import RedirectedNetwork
-from straybit.check.safety import Permit
+from straybit.capture import allowlist as safety
+from straybit.capture import link_names as names
+from straybit.capture.allowlist import HostAllowlist
+from straybit.capture.link_names import EPHEMERAL, display_name, is_down, is_gone, is_open, link_names
+from straybit.capture.proxy_links import ProxyProcess
+from straybit.check.pytest.network import RedirectedNetwork
 
 
 @pytest.fixture
@@ -54,8 +55,8 @@ def proxy():
 @pytest.fixture
 def network(proxy, monkeypatch):
     """All connections of this process lead through it. It has no links at first."""
-    monkeypatch.setattr("straybit.check.network.ProxyProcess", lambda: proxy)
-    with closing(RedirectedNetwork(Permit())) as network:
+    monkeypatch.setattr("straybit.check.pytest.network.ProxyProcess", lambda: proxy)
+    with closing(RedirectedNetwork(HostAllowlist())) as network:
         yield network
     for link in network.links.server.proxies():
         network.links.server.delete(link)
@@ -70,7 +71,7 @@ def connect(server):
 def test_only_this_machine_its_own_containers_and_named_hosts_are_allowed(monkeypatch):
     """An address of the same network is somebody else's database."""
     monkeypatch.setattr(safety, "_containers", lambda since: {"172.17.0.2"})
-    permit = Permit(["10.0.0.7"])
+    permit = HostAllowlist(["10.0.0.7"])
     assert all(map(permit.allows, ["127.0.0.1", "127.0.0.2", "::1", "localhost", "172.17.0.2", "10.0.0.7"]))
     assert not any(map(permit.allows, ["10.0.0.8", "172.17.0.3", "192.168.1.1"]))
 
@@ -110,7 +111,7 @@ def engine(monkeypatch):
 
 def test_containers_that_the_test_run_started_are_its_own(engine):
     """A container that ran before it belongs to somebody else."""
-    permit = Permit()
+    permit = HostAllowlist()
     assert permit.allows("172.17.0.3")
     assert not permit.allows("172.17.0.2")
 

@@ -6,14 +6,15 @@ import msgspec
 import pytest
 from check_samples import exchange, reply, shot
 
-from straybit.check.coverage import coverage_of
-from straybit.check.judge import Ending, Failure
-from straybit.check.plan import Candidate
-from straybit.check.reading import Exchange
-from straybit.check.recording import Recording, record
-from straybit.check.runner import CallTrace, OutOfTimeError
+from straybit.capture.candidates import Candidate
+from straybit.capture.messages import Capture
+from straybit.capture.recording import Recording, record
+from straybit.check.judge import FlipResult
+from straybit.check.observation import CallTrace
+from straybit.check.report.coverage import coverage_of
 from straybit.check.session import CheckSession
 from straybit.check.values import Protection
+from straybit.experiment.runner import Failure, OutOfTimeError
 from straybit.state.facts import StateError, expect
 
 TEST = shot().test
@@ -26,7 +27,7 @@ class Links:
         self.armed = shot
 
     def exchange(self, since):
-        return Exchange()
+        return Capture()
 
     def receipt(self):
         return "delivered"
@@ -120,9 +121,9 @@ def test_an_effect_of_an_earlier_flip_is_not_taken_for_the_next_ones():
     """An effect that only shows in the next run is not blamed on that run's flip."""
     bad, innocent = shot("GET a"), shot("GET b")
     session = recorded(Runner, bad)
-    assert session.repeat(bad).ending is Ending.PASSED
+    assert session.repeat(bad).ending is FlipResult.PASSED
     again = session.repeat(innocent)
-    assert again.ending is Ending.PASSED
+    assert again.ending is FlipResult.PASSED
     assert again.confirmed
 
 
@@ -130,9 +131,9 @@ def test_lasting_damage_is_not_blamed_on_the_next_flip():
     """The test is dropped, so the same flip cannot show its effect twice."""
     bad, innocent = shot("GET a"), shot("GET b")
     session = recorded(Damaged, bad)
-    assert session.repeat(bad).ending is Ending.PASSED
+    assert session.repeat(bad).ending is FlipResult.PASSED
     blamed = session.repeat(innocent)
-    assert blamed.ending is Ending.RETURNED
+    assert blamed.ending is FlipResult.RETURNED
     assert not blamed.confirmed
     assert [one.subject for one in session.skipped] == [TEST]
 
@@ -141,7 +142,7 @@ def test_data_that_stays_unreadable_after_a_flip_ends_only_that_test():
     """Data that stays unreadable after a flip counts as damage, and ends only that test."""
     bad = shot("SET order:7")
     session = recorded(Unreadable, bad, {"order:7": "19.99"})
-    assert session.repeat(bad).ending is Ending.STORED
+    assert session.repeat(bad).ending is FlipResult.STORED
     assert [one.subject for one in session.skipped] == [TEST]
 
 
@@ -149,7 +150,7 @@ def test_data_that_stays_unreadable_after_a_flip_ends_only_that_test():
 def test_a_time_among_the_data_is_not_taken_for_damage(monkeypatch, takes_s, ends):
     """A stored time is recognised as varying. The check waits only if unharmed runs fall within one second."""
     links, clock = Links(), Clock()
-    monkeypatch.setattr("straybit.check.session.time", clock)
+    monkeypatch.setattr("straybit.check.driver.time", clock)
     session = CheckSession(links, Dated(links, shot()))
     session.runner.clock, session.runner.takes_s = clock, takes_s
     session.record([TEST])
@@ -213,7 +214,7 @@ def sending(*messages):
 def test_one_flaky_failure_does_not_hide_later_findings():
     """A failure that happened only once says nothing about the next flip in the same value."""
     session = sending(reply("GET order:7"))
-    session.inside, session.runner.fails = session.runner, iter([True, False, *[True] * 3])
+    session.driver.inside, session.runner.fails = session.runner, iter([True, False, *[True] * 3])
     assert [session.repeat(shot(bit=bit)).confirmed for bit in (1, 3)] == [False, True]
 
 

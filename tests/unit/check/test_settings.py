@@ -4,8 +4,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from straybit.check.options import CHECK_OPTIONS, SEED, dest
-from straybit.check.settings import CheckSettings
+from straybit.check.pytest.options import CHECK_OPTIONS, SEED, dest
+from straybit.check.pytest.settings import CheckSettings
 
 
 @pytest.fixture

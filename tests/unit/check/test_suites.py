@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from straybit.check.suites import FailedTest, failed_tests, first_failure
+from straybit.experiment.failed_tests import FailedTest, failed_tests, first_failure
 
 GO = """\
 --- FAIL: TestPrice (0.00s)

@@ -77,7 +77,7 @@ def run_here(words, *, prints_the_time=False):
     with (
         patch("sys.argv", ["straybit", "check", *words]),
         patch("straybit.cli.check.ProxyProcess", LocalProxy),
-        nullcontext() if prints_the_time else patch("straybit.check.command.time", clock),
+        nullcontext() if prints_the_time else patch("straybit.experiment.command.time", clock),
     ):
         done = CliRunner(**SEPARATE_STREAMS).invoke(cli_check.command, words, catch_exceptions=False)
     return subprocess.CompletedProcess(words, done.exit_code, done.stdout, done.stderr)

@@ -9,7 +9,7 @@ import msgspec
 import pytest
 from talks import heard
 
-from straybit_faults.about import About
+from straybit_faults.about import ProtocolInfo
 from straybit_faults.values import LARGEST, about_wire, plausible_bits, values_in
 from straybit_faults.wire import Direction, Field
 from straybit_faults.wires import find_wire, wire_names
@@ -184,7 +184,7 @@ def test_the_payload_is_data_by_default():
     """If a wire does not describe its values, its payload is data."""
 
     line = Whole("line", "line", Direction.UP, b"SET 19.99", (Field("value", 4, 5),))
-    assert [one.name for one in About().values(line)] == ["value"]
+    assert [one.name for one in ProtocolInfo().values(line)] == ["value"]
 
 
 def test_every_reader_of_stored_state_exists():

@@ -14,11 +14,11 @@ from unittest.mock import Mock, patch
 import pytest
 from click.testing import CliRunner
 
-from straybit.check.safety import Permit
+from straybit.capture.allowlist import HostAllowlist
 from straybit.cli.follow import command as follow_command
 from straybit.follow.hops import Hop, HopVerdict
-from straybit.follow.search import Search
 from straybit.follow.subjects import through_servers
+from straybit.follow.tracer import ValueTracer
 from straybit.passwords import Secrets
 from straybit.targets.compose.traffic import link_ends
 
@@ -90,7 +90,7 @@ def in_a_new_process(arguments, environment):
 def in_this_process(arguments, environment):
     """Run the command and its proxy, without watching for messages that the servers here never send on their own."""
     with (
-        patch("straybit.follow.subjects.Search", partial(Search, idle_s=0.0)),
+        patch("straybit.follow.subjects.Search", partial(ValueTracer, idle_s=0.0)),
         patch("straybit.follow.subjects.ProxyProcess", LocalProxy),
     ):
         done = CliRunner().invoke(follow_command, arguments, env=environment, catch_exceptions=False)
@@ -223,7 +223,7 @@ def test_a_server_is_named_after_the_variable_with_its_host(monkeypatch, variabl
     monkeypatch.setattr("straybit.follow.subjects.Search", Mock())
     for name, value in variables.items():
         monkeypatch.setenv(name, value)
-    with through_servers(["true"], [*variables], Permit(()), print):
+    with through_servers(["true"], [*variables], HostAllowlist(()), print):
         created = {call.args[0] for call in server.create.call_args_list}
     assert [link_ends(link)[1] for link in created] == names
 

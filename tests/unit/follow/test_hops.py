@@ -7,7 +7,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from straybit.follow.hops import Hop, HopVerdict, Way, format_way, headline, lost_protection, weigh_flips
+from straybit.follow.hops import Hop, HopVerdict, Route, format_way, headline, lost_protection, weigh_flips
 from straybit.follow.page import way_html, way_svg
 
 DOCS = Path(__file__).parents[3] / "docs"
@@ -56,13 +56,13 @@ def test_two_flips_prove_a_hole(hits, verdict):
 )
 def test_the_first_line_is_the_answer(verdicts, answer):
     """The headline counts the hops on which production would miss a change."""
-    assert headline(Way("19.99", tuple(map(hop, verdicts)))) == answer
+    assert headline(Route("19.99", tuple(map(hop, verdicts)))) == answer
 
 
 def test_a_hop_that_lost_its_check_is_found_by_its_ends_and_message():
     """Only hops that lost their protection are reported, not new hops or those that never had any."""
-    before = Way("19.99", (hop(NOTICED), hop(UNNOTICED, "queue", "worker")))
-    now = Way("20.99", (hop(TEST), hop(UNNOTICED, "queue", "worker"), hop(UNNOTICED, "worker", "db")))
+    before = Route("19.99", (hop(NOTICED), hop(UNNOTICED, "queue", "worker")))
+    now = Route("20.99", (hop(TEST), hop(UNNOTICED, "queue", "worker"), hop(UNNOTICED, "worker", "db")))
     assert lost_protection(before, now) == [before.hops[0]]
     assert lost_protection(before, before) == []
 
@@ -73,18 +73,18 @@ def test_a_hop_that_lost_its_check_is_found_by_its_ends_and_message():
 )
 def test_protection_must_be_seen_again(now, is_lost):
     """A hop that has vanished, or is open under another name, does not pass."""
-    assert bool(lost_protection(Way("19.99", (hop(NOTICED),)), Way("19.99", tuple(now)))) is is_lost
+    assert bool(lost_protection(Route("19.99", (hop(NOTICED),)), Route("19.99", tuple(now)))) is is_lost
 
 
 def test_a_way_without_a_verdict_has_its_own_reason():
     """A way without a verdict reports its actual reason, which need not be encryption."""
-    way = Way("19.99", (hop(UNSEEN, noticed_by="the message was not sent again"),))
+    way = Route("19.99", (hop(UNSEEN, noticed_by="the message was not sent again"),))
     assert headline(way) == "No verdict on the way of 19.99: the message was not sent again."
 
 
 def test_text_of_the_application_stays_text():
     """Text from the application is escaped in the picture and on the page."""
-    way = Way("<b>&", (hop(NOTICED, "a<i>", message="GET /<script>", noticed_by="web: <img src=x>"),))
+    way = Route("<b>&", (hop(NOTICED, "a<i>", message="GET /<script>", noticed_by="web: <img src=x>"),))
     for page in (way_svg(way), way_html(way, "straybit follow -- '<u>'", 12)):
         assert re.findall("<(b|i|u|img|script)>", page) == []
         assert "&lt;script&gt;" in page
@@ -92,6 +92,6 @@ def test_text_of_the_application_stays_text():
 
 def test_the_picture_in_the_documentation_is_what_straybit_draws():
     """The documentation's picture is what straybit draws from the way it found in examples/shop."""
-    way = msgspec.json.decode((Path(__file__).parent / "shop.json").read_bytes(), type=Way)
+    way = msgspec.json.decode((Path(__file__).parent / "shop.json").read_bytes(), type=Route)
     assert way_svg(way) == (DOCS / "follow.svg").read_text()
     assert "4 of its 6 hops" in next(format_way(way))

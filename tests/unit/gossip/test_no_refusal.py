@@ -16,7 +16,7 @@ from straybit_nodes.gossip.bounds import Bounds
 from straybit_nodes.gossip.codec import Bad, Framer, encode
 from straybit_nodes.gossip.core import Core, Origin
 from straybit_nodes.gossip.effects import Keep
-from straybit_nodes.gossip.kept import Kept
+from straybit_nodes.gossip.persistence import Kept
 from straybit_nodes.gossip.rules import Rules
 from straybit_nodes.gossip.seal import key_of
 from straybit_nodes.topology import GENERATION

@@ -10,12 +10,13 @@ from check_samples import repetition, reply, shot
 from report_samples import july_trial, started, write_demo, write_journal
 
 from straybit.campaign.map import draw_map
-from straybit.check.files import write_files
-from straybit.check.judge import Ending, Failure
-from straybit.check.plan import Candidate
+from straybit.campaign.map_page import write_map
+from straybit.capture.candidates import Candidate
+from straybit.check.judge import FlipResult
+from straybit.check.report.files import write_files
 from straybit.check.result import Result, Skipped
+from straybit.experiment.runner import Failure
 from straybit.journal.records import Alarm, Detection, Error, Expectation, LogLine, Phase, RunEnded, Sample, Table
-from straybit.report.map_page import write_map
 from straybit.report.values import ChangedValue
 from straybit.report.write import write_reports
 
@@ -81,12 +82,12 @@ def checked():
     of = shot(HOSTILE)
     sent = reply("GET order:7", HOSTILE.encode("utf-8", "surrogateescape"))
     wrong = repetition(
-        Ending.RETURNED,
+        FlipResult.RETURNED,
         of=of,
         failure=Failure(what=HOSTILE),
         change=ChangedValue(about=HOSTILE, before=HOSTILE, after=HOSTILE),
     )
-    noticed = repetition(Ending.NOTICED, of=msgspec.structs.replace(of, bit=80), wire=(HOSTILE,))
+    noticed = repetition(FlipResult.NOTICED, of=msgspec.structs.replace(of, bit=80), wire=(HOSTILE,))
     return Result(
         seed=1,
         targets=(Candidate(test=of.test, kind=HOSTILE, ordinal=0, sent=sent),),

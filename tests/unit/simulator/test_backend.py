@@ -17,7 +17,7 @@ from straybit.scenarios import COMPARISON
 from straybit.scenarios.july_2008.play import GOLDEN_S
 from straybit.scenarios.scenario import Scenario
 from straybit.targets.reference.control import NodeRefusedError, NodeSilentError
-from straybit.targets.reference.host_faults import FullDisk, SlowDisk, struck
+from straybit.targets.reference.host_faults import FullDisk, SlowDisk, inject_host_fault
 from straybit.targets.reference.probe import _put_and_get as put_and_get
 from straybit.targets.reference.probe import wait_steady
 from straybit.targets.reference.restore import RestoreError, restore
@@ -296,12 +296,12 @@ def test_a_full_disk_and_a_wrong_clock_are_faults_here_too(cluster):
     assert client.create_bucket("box").ok
     with ExitStack() as faults:
         for number in (1, 2):
-            faults.enter_context(struck(here, FullDisk(f"storage-{number}")))
+            faults.enter_context(inject_host_fault(here, FullDisk(f"storage-{number}")))
         assert client.put("box", "key", b"value").code == "ServiceUnavailable"
     began = here.clock.now()
     with ExitStack() as faults:
         for number in (1, 2, 3):
-            faults.enter_context(struck(here, SlowDisk(f"storage-{number}", delay_ms=100)))
+            faults.enter_context(inject_host_fault(here, SlowDisk(f"storage-{number}", delay_ms=100)))
         assert client.put("box", "key", b"value").ok
     assert 0.1 <= here.clock.now() - began < 1.0
 

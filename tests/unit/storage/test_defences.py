@@ -7,8 +7,15 @@ import zlib
 import google_crc32c
 import pytest
 
-from straybit_nodes.storage.legs import CRC_HEADER, RECORD_HEADER, TOKEN_HEADER, leg_crc, pack_record, unpack_record
 from straybit_nodes.storage.record import Record, make_stamp
+from straybit_nodes.storage.replica_rpc import (
+    CRC_HEADER,
+    RECORD_HEADER,
+    TOKEN_HEADER,
+    leg_crc,
+    pack_record,
+    unpack_record,
+)
 
 BODY = b"what the client sent"
 DAMAGED = b"what the client senu"

@@ -15,8 +15,8 @@ from straybit.targets.reference.host_faults import (
     SlowDisk,
     WrongClock,
     heal,
+    inject_host_fault,
     strike,
-    struck,
 )
 
 from .conftest import TOKEN
@@ -53,7 +53,7 @@ def hosts(lone):
 
 def test_a_full_disk_refuses_writes_and_keeps_what_it_has(s3, hosts):
     """A write that does not fit fails without a trace, reads continue, and writes work again once there is room."""
-    with struck(hosts, FullDisk("storage-1", free=3)) as receipt:
+    with inject_host_fault(hosts, FullDisk("storage-1", free=3)) as receipt:
         assert (receipt.before, receipt.after) == (
             {"delay_ms": 0, "free": None},
             {"delay_ms": 0, "free": 3},
@@ -69,7 +69,7 @@ def test_a_full_disk_refuses_writes_and_keeps_what_it_has(s3, hosts):
 
 def test_a_slow_disk_holds_up_whoever_needs_it_and_nobody_else(s3, hosts):
     """Reading a file is delayed; concurrent requests that need no file are not."""
-    with struck(hosts, SlowDisk("storage-1", DELAY_MS)) as receipt:
+    with inject_host_fault(hosts, SlowDisk("storage-1", DELAY_MS)) as receipt:
         assert receipt.after["delay_ms"] == DELAY_MS
         began = time.monotonic()
         assert s3.get_object(Bucket="photos", Key="k")["Body"].read() == b"data"
@@ -80,7 +80,7 @@ def test_a_slow_disk_holds_up_whoever_needs_it_and_nobody_else(s3, hosts):
 @pytest.mark.parametrize("offset_s", [-3600, 3600])
 def test_a_wrong_clock_does_not_lose_the_newest_version(s3, hosts, offset_s):
     """A version is newer than the previous one, regardless of the clock."""
-    with struck(hosts, WrongClock("storage-1", offset_s)) as receipt:
+    with inject_host_fault(hosts, WrongClock("storage-1", offset_s)) as receipt:
         assert (receipt.before, receipt.after) == (0.0, float(offset_s))
         s3.put_object(Bucket="photos", Key="k", Body=b"second")
         assert s3.get_object(Bucket="photos", Key="k")["Body"].read() == b"second"

@@ -24,8 +24,8 @@ from straybit_nodes.machine import MACHINE, Machine
 from straybit_nodes.storage.answers import error_xml
 from straybit_nodes.storage.coordinator import Coordinator
 from straybit_nodes.storage.errors import Outdated, S3Error, error_code
-from straybit_nodes.storage.mender import Mender
 from straybit_nodes.storage.record import STAMP_HEADER, Record, Stamps, make_stamp, seal_stamp, unseal_stamp
+from straybit_nodes.storage.repair import Mender
 from straybit_nodes.storage.replica import ReplicaError
 from straybit_nodes.storage.request import parse_request
 from straybit_nodes.storage.service import S3Service

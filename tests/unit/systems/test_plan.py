@@ -2,7 +2,7 @@
 
 import pytest
 
-from straybit.check.reading import Sent
+from straybit.capture.messages import CapturedMessage
 from straybit.journal.records import Error, Trial, TrialKind
 from straybit.outcome import Outcome
 from straybit.systems.findings import conclude, describe_fields, tabulate_fields
@@ -21,7 +21,7 @@ FIELDS = (
 def plan(value=1, **options):
     data = bytes([value] * 10 + [0, 0])
     same = {"link": "a:b", "wire": "", "direction": Direction.UP, "connection": 0, "data": data, "fields": FIELDS}
-    seen = [Sent(kind=kind, identity=kind, **same) for kind in ("ping", "meet")]
+    seen = [CapturedMessage(kind=kind, identity=kind, **same) for kind in ("ping", "meet")]
     return plan_flips(["a:b/up/ping", "a:b/up/fail"], seen, **{"bits": 2, "seed": 0, "is_isolated": True, **options})
 
 

@@ -4,11 +4,11 @@ from collections import Counter
 
 import pytest
 
+from straybit.campaign.reference.agreement import MIX, SERVED_MIX, agreement, choose_trials
+from straybit.campaign.reference.player import SERVED, is_served
 from straybit.campaign.spec import Setup, TrialSpec
 from straybit.journal.records import Trial
 from straybit.outcome import Outcome
-from straybit.targets.reference.agreement import MIX, SERVED_MIX, agreement, choose_trials
-from straybit.targets.reference.campaigns import SERVED, is_served
 from straybit.trial.flips import check_flip
 from straybit_nodes.defences import GROUPS
 

@@ -8,16 +8,16 @@ import pytest
 
 from straybit import stepped
 from straybit.backends import BackendError
-from straybit.campaign.spec import Aimed, NeverCameError, Setup, TrialSpec
+from straybit.campaign.reference.player import Player, is_served, play_steps
+from straybit.campaign.reference.record import record_message as record_gossip
+from straybit.campaign.spec import MessageSelector, NeverCameError, Setup, TrialSpec
+from straybit.campaign.target_player import PlayedTrial, attribute_effect, record_message
 from straybit.journal.records import Trial, TrialKind
 from straybit.outcome import Outcome
 from straybit.target import Answer, System
-from straybit.targets.campaigns import PlayedTrial, attribute_effect, record_message
-from straybit.targets.reference.campaigns import Player, is_served, play_steps
 from straybit.targets.reference.stepped.on_cores import CoreMembers
-from straybit.targets.reference.stepped.record import record_message as record_gossip
 from straybit.targets.start import ReusableSystem
-from straybit_faults.traffic import ObservedTraffic, Passage
+from straybit_faults.traffic import ObservedTraffic, TrafficEvent
 from straybit_faults.wire import Direction
 from straybit_nodes.topology import Topology
 
@@ -151,8 +151,8 @@ def shops(monkeypatch):
         yield ReusableSystem(shop)
         shop.is_running = False
 
-    monkeypatch.setattr("straybit.targets.campaigns.find_target", lambda _: Shop)
-    monkeypatch.setattr("straybit.targets.campaigns.start_reusable", start)
+    monkeypatch.setattr("straybit.campaign.target_player.find_target", lambda _: Shop)
+    monkeypatch.setattr("straybit.campaign.target_player.start_reusable", start)
     monkeypatch.setattr("straybit.trial.guard.call_guarded", lambda owner, method, call, _: call())  # threads are slow
     return shops
 
@@ -190,7 +190,7 @@ def test_a_system_sets_the_budgets_of_its_campaign(shops, monkeypatch, budgets, 
         def steady(self):
             return ["busy"] if self.backend.clock.now() < self.well_at else []
 
-    monkeypatch.setattr("straybit.targets.campaigns.find_target", lambda _: Slow)
+    monkeypatch.setattr("straybit.campaign.target_player.find_target", lambda _: Slow)
     trial = campaign(HARMLESS)[-1]
     assert (trial.outcome, "--budget recovered=20s" in trial.replay) == (outcome, bool(budgets))
 
@@ -239,7 +239,7 @@ def test_the_reference_cluster_is_restarted_if_the_setup_says_so(monkeypatch, af
     """Only the aftershock finds latent damage from a flip in a request."""
     shop = Shop()
     monkeypatch.setattr("straybit.targets.reference.clusters.Clusters.cluster", lambda *_: shop.backend)
-    monkeypatch.setattr("straybit.targets.reference.campaigns.ClusterSystem", lambda *_, **__: shop)
+    monkeypatch.setattr("straybit.campaign.reference.player.ClusterSystem", lambda *_, **__: shop)
     assert [trial.outcome for trial in campaign(WRONG_AFTER_RESTART, target="", aftershock=aftershock)] == [outcome]
 
 
@@ -255,7 +255,7 @@ def test_only_flips_in_requests_are_played_with_storage_nodes(flips, served):
 def test_a_stepped_trial_carries_the_message_of_its_setup():
     """The number of nodes, the defences and the seed decide the bytes of the message."""
     setup = Setup(nodes=2, defences=("entry-digest",), seed=5)
-    message = record_gossip(Aimed.parse("gossip-1:gossip-2/state"), setup)
+    message = record_gossip(MessageSelector.parse("gossip-1:gossip-2/state"), setup)
     trial = stepped(STATE + "magic/0/control", nodes=2, defences="entry-digest", seed=5, rounds=0, aftershock=False)
     assert trial.receipts[0].crc == message.crc
     assert "--gossip-only 2 --defences entry-digest --backend sim --seed 5" in trial.replay
@@ -308,7 +308,9 @@ class Talk(System):
     def drive(self, link):
         for way, data in self.rounds.pop(0) if self.rounds else ():
             where = {"proxy": link, "connection": 0, "direction": Direction(way)}
-            self.passages.append(Passage(seq=len(self.passages), t=self.clock.now(), event="data", data=data, **where))
+            self.passages.append(
+                TrafficEvent(seq=len(self.passages), t=self.clock.now(), event="data", data=data, **where)
+            )
         return ()
 
     def traffic(self, since):
@@ -329,7 +331,7 @@ ROUNDS = (
 @pytest.mark.parametrize(("ordinal", "body"), [(0, b"19.98"), (1, b"24.50")])
 def test_the_recorded_message_is_the_one_that_will_be_flipped(ordinal, body):
     """Traffic is sent until the message with that ordinal is complete, and each piece is read once."""
-    message = record_message(Talk(*ROUNDS), Aimed.parse(f"{LINK}/request/{ordinal}"))
+    message = record_message(Talk(*ROUNDS), MessageSelector.parse(f"{LINK}/request/{ordinal}"))
     assert [bytes.fromhex(field.value) for field in message.fields if field.name == "body"] == [body]
 
 
@@ -340,7 +342,7 @@ def test_the_recorded_message_is_the_one_that_will_be_flipped(ordinal, body):
 def test_a_recording_says_what_came_instead(rounds, aim, came):
     """The error counts the messages of each kind that came in the same direction."""
     with pytest.raises(NeverCameError) as error:
-        record_message(Talk(*rounds), Aimed.parse(f"{LINK}/{aim}"))
+        record_message(Talk(*rounds), MessageSelector.parse(f"{LINK}/{aim}"))
     assert str(error.value).endswith(f"never came; what came on that link, in that direction: {came}")
 
 
@@ -349,5 +351,5 @@ def test_a_recording_waits_twice_as_long_as_a_trial():
     talk = Talk()
     talk.sent_within_s, began = 30.0, talk.clock.now()
     with pytest.raises(NeverCameError):
-        record_message(talk, Aimed.parse(f"{LINK}/request"))
+        record_message(talk, MessageSelector.parse(f"{LINK}/request"))
     assert talk.clock.now() - began == pytest.approx(60, abs=1)

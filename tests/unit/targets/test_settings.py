@@ -7,11 +7,11 @@ from types import SimpleNamespace
 import click
 import pytest
 
+from straybit.campaign.reference import player as campaigns
 from straybit.campaign.spec import Setup, TrialSpec
 from straybit.cli import cli
 from straybit.journal.records import Trial
 from straybit.outcome import Outcome
-from straybit.targets.reference import campaigns
 from straybit.targets.reference.settings import Settings, defences_word, sizes_of
 from straybit.trial.budgets import BUDGETS
 from straybit_nodes.defences import GROUPS

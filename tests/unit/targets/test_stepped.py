@@ -7,19 +7,19 @@ from straybit import DANGEROUS, stepped
 from straybit.backends import BackendError
 from straybit.campaign.conduct import play_golden_runs
 from straybit.campaign.executors import Here
+from straybit.campaign.reference.agreement import MIX, agreement, choose_trials
+from straybit.campaign.reference.player import ATTEMPTS, Player, play_steps, play_until_valid
+from straybit.campaign.reference.record import record_message
+from straybit.campaign.reference.shrink import paste, shrink
 from straybit.campaign.space import census
-from straybit.campaign.spec import Aimed, NeverCameError, Setup, TrialSpec
+from straybit.campaign.spec import MessageSelector, NeverCameError, Setup, TrialSpec
 from straybit.journal.records import Detection, Local, Trial, TrialPhases
 from straybit.outcome import Outcome
 from straybit.target import Exit
-from straybit.targets.reference.agreement import MIX, agreement, choose_trials
-from straybit.targets.reference.campaigns import ATTEMPTS, Player, play_steps, play_until_valid
 from straybit.targets.reference.cluster import Spec
 from straybit.targets.reference.clusters import wanted_cluster
-from straybit.targets.reference.shrink import paste, shrink
 from straybit.targets.reference.stepped import script
 from straybit.targets.reference.stepped.on_cores import CoreMembers
-from straybit.targets.reference.stepped.record import record_message
 from straybit.targets.reference.stepped.script import STEPPED
 from straybit.targets.reference.virtual.backend import SimBackend
 from straybit.trial.budgets import BUDGETS
@@ -206,7 +206,7 @@ def test_a_cluster_without_timers_plays_like_its_model(monkeypatch):
 @pytest.mark.slow
 def test_cores_and_whole_node_programs_agree(monkeypatch):
     """Campaigns leave out the programs around the cores. That changes no outcome, also of toxics that flip no bit."""
-    specs = [*census(record_message(Aimed.parse("gossip-1:gossip-2/state"), Setup()), Setup()).trials()[::97]]
+    specs = [*census(record_message(MessageSelector.parse("gossip-1:gossip-2/state"), Setup()), Setup()).trials()[::97]]
     for toxic in ("latency/latency=20", "limit_data/bytes=30", "reset_peer/timeout=0", "slicer/average_size=9"):
         specs.append(TrialSpec(id="t1", flips=(f"3/gossip-1:gossip-2/up/toxic/{toxic}",)))
     player = Player()
@@ -353,7 +353,7 @@ def test_every_trial_plays_the_same_steps(flip, end):
 
 def test_a_recording_is_what_a_trial_carries():
     """The same bytes: a control's receipt has the recording's crc."""
-    message = record_message(Aimed.parse("gossip-1:gossip-2/state"), Setup())
+    message = record_message(MessageSelector.parse("gossip-1:gossip-2/state"), Setup())
     assert {field.name for field in message.fields if field.name.startswith("gossip-")} >= {"gossip-1.version"}
     assert stepped(STATE + "magic/0/control").receipts[0].crc == message.crc
 
@@ -361,14 +361,14 @@ def test_a_recording_is_what_a_trial_carries():
 def test_a_recording_of_what_never_comes_says_what_does():
     """Recording a message that never comes fails before the campaign starts, and lists what does come."""
     with pytest.raises(NeverCameError, match="what came on that link, in that direction: digest/0, state/0"):
-        record_message(Aimed.parse("gossip-1:gossip-2/place"), Setup())
+        record_message(MessageSelector.parse("gossip-1:gossip-2/place"), Setup())
     with pytest.raises(FlipIdError, match="there is no link gossip-1:gossip-9"):
-        record_message(Aimed.parse("gossip-1:gossip-9/state"), Setup())
+        record_message(MessageSelector.parse("gossip-1:gossip-9/state"), Setup())
 
 
 def test_a_golden_run_that_is_not_steady_stops_a_campaign(monkeypatch):
     """A plan whose message is another than the one recorded proves nothing."""
-    message = record_message(Aimed.parse("gossip-1:gossip-2/state"), Setup())
+    message = record_message(MessageSelector.parse("gossip-1:gossip-2/state"), Setup())
     plan = census(message, Setup(), fields=("load",))
     play_golden_runs(plan, Here(Player), "sim")
     other = type(message)(aimed=message.aimed, length=message.length, fields=message.fields, crc="00000000")

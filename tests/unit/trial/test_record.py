@@ -9,7 +9,7 @@ from straybit import BitFlip
 from straybit.journal.records import Detection, TrialPhases
 from straybit.target import Answer
 from straybit.trial.budgets import budgets_with
-from straybit.trial.record import Course, make_record
+from straybit.trial.record import TrialState, make_record
 from straybit.trial.spread import Spread
 
 from .conftest import receipt_of
@@ -40,7 +40,7 @@ def record(*flips, believes=(), detections=(), course=None, **seen):
     return make_record(
         "t1",
         flips or (FLIP,),
-        Course(**went),
+        TrialState(**went),
         SimpleNamespace(spread=spread, last_words=str, **found, **{**facts, **seen}),
     )
 

@@ -15,7 +15,7 @@ from docker.types import CancellableStream
 
 from straybit.backends import BackendError
 from straybit.backends.containers.engine import Engine, EngineError
-from straybit.backends.lives import Lives
+from straybit.backends.exit_tracker import ExitTracker
 
 GRACE_S = 3
 """Time from SIGTERM to SIGKILL."""
@@ -35,7 +35,7 @@ def service_of(name: str) -> str:
     return name.partition("#")[0]
 
 
-class Containers(Lives):
+class Containers(ExitTracker):
     """Controls the containers with `label`. Usable from several threads.
 
     If the engine dies, every service counts as ended, and the host is blamed.

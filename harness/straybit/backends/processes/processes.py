@@ -10,8 +10,8 @@ from collections.abc import Callable
 from pathlib import Path
 
 from straybit.backends import BackendError, clean_up_on_error
+from straybit.backends.exit_tracker import ExitTracker
 from straybit.backends.folders import cluster_folder, data_folder
-from straybit.backends.lives import Lives
 from straybit.backends.processes.fork_server import ForkServer, ForkServerError
 from straybit.backends.services import PROXY
 
@@ -22,7 +22,7 @@ GONE_S = 5.0
 """Time limit from SIGKILL to the exit, which takes longer only if a disk hangs."""
 
 
-class Processes(Lives):
+class Processes(ExitTracker):
     """Controls the services of one system, as `Services` describes. Usable from several threads.
 
     `home` is the folder of the system, by default a temporary one, with its logs in `logs`.

@@ -13,7 +13,7 @@ from straybit.outcome import Evidence, Outcome
 from straybit.scenarios.june_2008.plan import JunePlan, PlannedWrite
 from straybit.scenarios.scenario import comparison_table
 from straybit.targets.reference.receivers import algorithm_of, identity, request_felt
-from straybit.trial.record import Course, trial_record
+from straybit.trial.record import TrialState, trial_record
 from straybit.workload.checked_client import Stored
 from straybit.workload.ledger import digest
 from straybit.workload.s3_clients import MODES, Reply
@@ -161,7 +161,7 @@ def _trial(seen: Seen, write: PlannedWrite, stored: Stored | None) -> records.Tr
     return trial_record(
         write.key,
         evidence,
-        Course(
+        TrialState(
             budgets=seen.budgets,
             start=seen.started,
             title=f"PUT {write.key}, {checksum or 'no checksum'}",

@@ -20,7 +20,7 @@ from straybit.backends.containers.engine import Engine, EngineError, ask_docker,
 from straybit.backends.containers.guardian import ComposeCall, DockerCall, Guardian, Removal
 from straybit.backends.containers.owner import OWNER, RUN, this_owner
 from straybit.backends.readiness import await_proxy
-from straybit.check.safety import Permit
+from straybit.capture.allowlist import HostAllowlist
 from straybit.passwords import Secrets
 from straybit.targets.compose.image import proxy_image
 from straybit.targets.compose.links import ComposeLink, Model, connections_in, find_links, outside_hosts, settings_of
@@ -183,7 +183,7 @@ class Application:
         If no service runs, the application is started. Otherwise, the services that run are used.
         It is refused if it names other servers than its own and `may_damage`. Also raises TargetError.
         """
-        self._permit = Permit(may_damage)
+        self._permit = HostAllowlist(may_damage)
         self._check()
         image = proxy_image(self.engine, say)
         say(f"putting proxies between the services of {self.project}")

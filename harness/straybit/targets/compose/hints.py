@@ -9,7 +9,7 @@ import msgspec
 
 from straybit.targets.compose.links import Model
 from straybit.trial.errors import TargetError
-from straybit_faults.names import what_there_is
+from straybit_faults.names import suggest_alternatives
 
 KEY = "x-straybit"
 
@@ -42,5 +42,5 @@ def hints_in(model: Model, more: Hints) -> Hints:
     except re.error as error:
         raise TargetError(f"notices: {error.pattern!r} is not a regular expression: {error}") from error
     for name in {*reset, *state, *notices} - model["services"].keys():
-        raise TargetError(f"there is no service {name!r}; {what_there_is(name, model['services'], 'there are')}")
+        raise TargetError(f"there is no service {name!r}; {suggest_alternatives(name, model['services'], 'there are')}")
     return Hints(reset, state, notices, own.may_damage + more.may_damage, more.traffic or own.traffic)

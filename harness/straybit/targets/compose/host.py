@@ -12,13 +12,13 @@ from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.backends.processes.host import STALL_S
 from straybit.backends.stalls import HostWatch
-from straybit.check.logins import UNKNOWN
-from straybit.check.reading import TrafficReader
+from straybit.capture.logins import UNKNOWN
+from straybit.capture.messages import TrafficReader
 from straybit.target import Exit
 from straybit.targets.compose.services import ComposeServices
 from straybit.targets.compose.traffic import Proxies
 from straybit_faults.flip import FlipIdError
-from straybit_faults.names import what_there_is
+from straybit_faults.names import suggest_alternatives
 from straybit_faults.values import known_schemes
 
 
@@ -104,5 +104,5 @@ class ComposeHost:
     def _containers(self, service: str) -> list[str]:
         names = self.services.names
         if service not in names:
-            raise FlipIdError(f"no service {service!r} runs; {what_there_is(service, names, 'there are')}")
+            raise FlipIdError(f"no service {service!r} runs; {suggest_alternatives(service, names, 'there are')}")
         return [name for name in names if service in (name, service_of(name))]

@@ -12,7 +12,7 @@ from typing import Any
 
 import msgspec
 
-from straybit.check.address import find_ports, hosts_in
+from straybit.capture.addresses import find_ports, hosts_in
 from straybit_faults.values import known_schemes
 
 Model = Mapping[str, Any]

@@ -16,7 +16,7 @@ from typing import Any
 
 import msgspec
 
-from straybit.check.links import OBSERVE
+from straybit.capture.proxy_links import OBSERVE
 from straybit.targets.compose.links import ComposeLink, Model, names_of, networks_of, owner_of, ports_of
 from straybit.targets.compose.traffic import TEST, link_name
 from straybit.trial.errors import TargetError

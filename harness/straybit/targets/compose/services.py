@@ -29,7 +29,7 @@ _COMPLAINT = re.compile(
 )
 
 
-class Said(msgspec.Struct, frozen=True):
+class Complaint(msgspec.Struct, frozen=True):
     """A complaint of a service, at a time of the engine's wall clock; `code` is that of an error in an answer."""
 
     service: str
@@ -77,14 +77,14 @@ class ComposeServices(Containers):
         super()._event(kind, name, attributes, t)
 
     def cause(self, name: str, status: int) -> str:
-        """See Lives. A service may also give up with status 0; the engine tells whether somebody has stopped it."""
+        """See ExitTracker. A service may also give up with status 0; the engine tells whether somebody has stopped it."""
         return "somebody else stopped it" if name in self._signalled else super().cause(name, status or 1)
 
     def forget_finished(self) -> None:
         """Ignore the containers that have ended before the first fault, such as a migration."""
         self.names = [name for name in self.names if self.ended(name) is None]
 
-    def complaints(self) -> Iterator[Said]:
+    def complaints(self) -> Iterator[Complaint]:
         """Yield the lines since the last call that match the service's `notices`, or else speak of an error."""
         for name in self.names:
             service = service_of(name)
@@ -92,7 +92,7 @@ class ComposeServices(Containers):
             for at, line in self.log(name, after=self._read[name]):
                 self._read[name] = max(at, self._read[name])
                 if re.search(pattern, line) if pattern else _COMPLAINT.search(line) and not line[0].isspace():
-                    yield Said(service, self.application.secrets.mask(line.strip()), at)
+                    yield Complaint(service, self.application.secrets.mask(line.strip()), at)
 
     def last_line(self, exit: Exit) -> str:
         """Return the last line that a container wrote before it ended; it may have been started again since."""

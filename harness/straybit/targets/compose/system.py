@@ -13,16 +13,16 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, suppress
 
 from straybit.backends import BackendError
-from straybit.check.session import UNHARMED_RUNS
+from straybit.experiment.runner import BASELINE_RUNS
 from straybit.target import Answer, Notice, State, Step, System
 from straybit.targets.compose.host import ComposeHost
-from straybit.targets.reference.host_faults import HostFault, HostReceipt, struck
+from straybit.targets.reference.host_faults import HostFault, HostReceipt, inject_host_fault
 from straybit.targets.reference.network_toxics import Shown, network_toxic
 from straybit.trial.errors import TargetError
 from straybit_faults.client import STREAMS, ProxyError, Stream
 from straybit_faults.flip import Flip
 from straybit_faults.receipt import Receipt
-from straybit_faults.traffic import Passage
+from straybit_faults.traffic import TrafficEvent
 
 FRESH_S = 0.35
 """How long the state is not read again without traffic: a command in a container takes a third of that."""
@@ -42,7 +42,7 @@ class ComposeSystem(System):
         self.checks = tuple(host.services.application.model["services"])
         self._normal: set[tuple[str, str]] = set()
         self._observed: set[str] = set()
-        self._passages: list[Passage] = []
+        self._passages: list[TrafficEvent] = []
         self._state: State = {}
         self._read_at = 0.0
         self._is_settled = True
@@ -57,7 +57,7 @@ class ComposeSystem(System):
     def learn(self) -> None:
         """Send the traffic without a fault, to see what is normal. Raises TargetError and BackendError."""
         states = []
-        for _ in range(UNHARMED_RUNS):
+        for _ in range(BASELINE_RUNS):
             self._services.reset()
             if failure := _failure_in(self._run()):
                 raise TargetError(f"without any fault, {failure}; make it pass every time")
@@ -75,7 +75,7 @@ class ComposeSystem(System):
     def fault(self, fault: HostFault) -> AbstractContextManager[HostReceipt]:
         """Return a context manager that applies `Kill`, `Pause` or `Restart` to a service, and yields the receipt."""
         self._is_settled = self._is_exact = self._has_recovered = False
-        return struck(self.backend, fault)
+        return inject_host_fault(self.backend, fault)
 
     def toxic(
         self, kind: str, *links: str, stream: Stream = "upstream", **attributes: object

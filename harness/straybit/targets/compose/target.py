@@ -13,7 +13,7 @@ from pathlib import Path
 import msgspec
 
 from straybit.backends.containers.engine import find_engine
-from straybit.check.command import CommandRunner
+from straybit.experiment.command import CommandRunner
 from straybit.passwords import Secrets
 from straybit.target import Answer, System
 from straybit.targets.compose.application import Application

@@ -9,13 +9,13 @@ from typing import Any
 
 import msgspec
 
-from straybit.check.links import OBSERVE, ProxyLinks
-from straybit.check.reading import Exchange, Sent
+from straybit.capture.messages import Capture, CapturedMessage
+from straybit.capture.proxy_links import OBSERVE, ProxyLinks
 from straybit.target import Address
 from straybit_faults.client import ProxyInfo, ProxyServer
 from straybit_faults.proxy.address import format_address
 from straybit_faults.receipt import Receipt
-from straybit_faults.traffic import ObservedTraffic, Passage
+from straybit_faults.traffic import ObservedTraffic, TrafficEvent
 from straybit_faults.wire import Direction
 
 TEST = "test"
@@ -41,7 +41,7 @@ def link_ends(link: str) -> tuple[str, str]:
     return caller, callee.partition(_PORT)[0]
 
 
-def ends_of(sent: Sent) -> tuple[str, str]:
+def ends_of(sent: CapturedMessage) -> tuple[str, str]:
     """Return the sender and the receiver of a message."""
     caller, callee = link_ends(sent.link)
     return (caller, callee) if sent.direction is Direction.UP else (callee, caller)
@@ -85,7 +85,7 @@ class Proxies(ProxyServer):
         """Return the passages since the last call, numbered from `since` on."""
         if remove is not None:
             self.remove_toxic(*remove)
-        found: list[Passage] = []
+        found: list[TrafficEvent] = []
         for server, first in self._next.items():
             for passage in server.traffic(first).passages:
                 self._next[server] = passage.seq + 1
@@ -111,7 +111,7 @@ class ComposeTraffic:
         link = link_name(TEST, callee, server[1])
         return self._links.server.create(link, format_address(*server), wire="auto", toxics=OBSERVE).address
 
-    def exchange(self) -> Exchange:
+    def exchange(self) -> Capture:
         """Return everything that was sent since the last call, when nothing more comes. An armed flip is removed."""
         is_armed = self._links.armed is not None
         if is_armed:
@@ -127,7 +127,7 @@ class ComposeTraffic:
             passages += more
         return self._links.read(passages)
 
-    def arm(self, like: Sent, content: bytes, ordinal: int, bit: int, *, control: bool = False) -> None:
+    def arm(self, like: CapturedMessage, content: bytes, ordinal: int, bit: int, *, control: bool = False) -> None:
         """Flip a bit of `content`, after it was sent `ordinal` times over the link and in the direction of `like`."""
         aim = {"find": base64.b64encode(content).decode(), "ordinal": ordinal, "bit": bit, "control": control}
         self._links.arm_at(like.link, like.direction, aim)

@@ -18,17 +18,17 @@ from straybit.backends.observers import Follower, Observers
 from straybit.backends.services import PROXY, Services
 from straybit.backends.stalls import STALL, HostWatch
 from straybit.backends.threads import HeldBack
-from straybit.released.clusters import ClusterMethods, compares_versions
+from straybit.compat.clusters import ClusterMethods, compares_versions
 from straybit.target import Exit, System
 from straybit.targets.reference.beliefs import Oracle, Originated, Wrong, disagreements, wrong_values
 from straybit.targets.reference.control import Control, ControlError, View
-from straybit.targets.reference.host_faults import HostFault, HostReceipt, StorageFault, struck
+from straybit.targets.reference.host_faults import HostFault, HostReceipt, StorageFault, inject_host_fault
 from straybit.targets.reference.network_toxics import Shown, network_toxic
 from straybit.targets.reference.partition import Partition, cut_links
 from straybit.workload.s3_clients import CHECKSUMS, DEFAULT_CHECKSUM, MODES, S3, checksum_name
 from straybit_faults.client import ProxyError, ProxyServer, Stream
 from straybit_faults.flip import FlipIdError
-from straybit_faults.names import what_there_is
+from straybit_faults.names import suggest_alternatives
 from straybit_nodes.gossip.messages import UP
 from straybit_nodes.gossip.rules import Rules
 from straybit_nodes.topology import Service, ServiceKind, Topology
@@ -205,9 +205,9 @@ class Cluster(ClusterMethods):
         stores = [service.name for service in self.topology.services() if service.kind is ServiceKind.STORAGE]
         if isinstance(fault, StorageFault) and fault.host not in stores:
             raise FlipIdError(
-                f"{type(fault).__name__} needs a storage node; {what_there_is(fault.host, stores, 'there are')}"
+                f"{type(fault).__name__} needs a storage node; {suggest_alternatives(fault.host, stores, 'there are')}"
             )
-        with struck(self, fault) as receipt:
+        with inject_host_fault(self, fault) as receipt:
             self.struck.append(receipt)
             yield receipt
 

@@ -10,11 +10,11 @@ from straybit.targets.reference.cluster import Cluster, Spec
 from straybit_nodes.defences import parse_defences
 from straybit_nodes.topology import Topology
 
-Wanted = tuple[str, Spec]
+ClusterConfig = tuple[str, Spec]
 """The name of a backend, and the specification of a cluster on it."""
 
 
-def wanted_cluster(backend: str, topology: Topology, defences: str, seed: int) -> Wanted:
+def wanted_cluster(backend: str, topology: Topology, defences: str, seed: int) -> ClusterConfig:
     """Return what to ask `Clusters` for. Raises ValueError for an unknown defence."""
     return backend, Spec(topology=topology, defences=parse_defences(defences), seed=seed)
 
@@ -33,11 +33,11 @@ class Clusters(Pool):
             self._backends.clear()
             super().close()
 
-    def cluster(self, wanted: Wanted) -> Cluster:
+    def cluster(self, wanted: ClusterConfig) -> Cluster:
         """Return the running cluster of that kind if it is clean; otherwise, start a new one. Raises BackendError."""
         return self.get(wanted, lambda: self.launch(wanted))
 
-    def launch(self, wanted: Wanted) -> Cluster:
+    def launch(self, wanted: ClusterConfig) -> Cluster:
         """Start a cluster that the caller closes. Raises BackendError."""
         name, spec = wanted
         key = wanted if name == "sim" else name  # each simulated backend has only one cluster

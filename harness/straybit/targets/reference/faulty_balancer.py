@@ -8,7 +8,7 @@ import msgspec
 
 from straybit.trial.flips import Toxic
 from straybit_faults.flip import Flip, FlipIdError
-from straybit_faults.names import what_there_is
+from straybit_faults.names import suggest_alternatives
 from straybit_nodes.topology import ServiceKind, Topology
 
 
@@ -24,7 +24,7 @@ class FaultyBalancer(msgspec.Struct, frozen=True):
         """Return the toxics. Raises FlipIdError if the cluster has no such balancer."""
         balancers = [service.name for service in topology.services() if service.kind is ServiceKind.BALANCER]
         if self.name not in balancers:
-            hint = what_there_is(self.name, balancers, "there are") if balancers else "the cluster has none"
+            hint = suggest_alternatives(self.name, balancers, "there are") if balancers else "the cluster has none"
             raise FlipIdError(f"there is no load balancer {self.name!r}; {hint}")
         links = [link.name for link in topology.links(self.name) if link.wire == "http1"]
         aim = {"message": "request", "identity": "PUT /*/*", "field": "body", "every": 1}

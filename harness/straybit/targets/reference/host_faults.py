@@ -137,7 +137,7 @@ def heal(hosts: Hosts, fault: HostFault) -> None:
 
 
 @contextmanager
-def struck(hosts: Hosts, fault: HostFault) -> Iterator[HostReceipt]:
+def inject_host_fault(hosts: Hosts, fault: HostFault) -> Iterator[HostReceipt]:
     """Apply a fault for the duration of the block. Raises the same errors as `strike`."""
     receipt = strike(hosts, fault)
     try:

@@ -10,9 +10,9 @@ from contextlib import AbstractContextManager, suppress
 from copy import copy
 from functools import partial
 
+from straybit.compat.traffic import today
 from straybit.journal.records import Recovery
 from straybit.outcome import LUCK
-from straybit.released.traffic import today
 from straybit.target import Answer, Notice, State, Step
 from straybit.targets.reference.alarms import BadDigestMonitor
 from straybit.targets.reference.beliefs import wrong_state

@@ -1,0 +1,172 @@
+"""Play the trials of campaigns on systems that keep running between trials."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager
+from pathlib import Path
+
+from straybit.backends import BackendError
+from straybit.campaign.spec import Setup, TrialSpec
+from straybit.campaign.target_player import TargetPlayer
+from straybit.journal.records import Trial as Record
+from straybit.outcome import Outcome
+from straybit.targets.reference.backends import BACKENDS
+from straybit.targets.reference.cluster import Spec
+from straybit.targets.reference.clusters import ClusterConfig, Clusters
+from straybit.targets.reference.control import ControlError
+from straybit.targets.reference.settings import defences_word
+from straybit.targets.reference.stepped.on_cluster import ClusterMembers
+from straybit.targets.reference.stepped.on_cores import CoreMembers
+from straybit.targets.reference.stepped.script import STEPPED
+from straybit.targets.reference.stepped.system import Members, SteppedSystem
+from straybit.targets.reference.system import ClusterSystem
+from straybit.trial.errors import TargetError
+from straybit.trial.flips import check_link
+from straybit.trial.trial import Trial
+from straybit_faults.client import ProxyError
+from straybit_faults.flip import Flip, FlipIdError
+from straybit_nodes.defences import parse_defences
+from straybit_nodes.gossip.rules import Rules
+from straybit_nodes.topology import Topology
+
+ATTEMPTS = 3
+"""Maximum number of times that a trial is played if it keeps ending INVALID."""
+PATIENCE = 4.0
+"""Factor for all timeouts. No outcome here depends on them, but a late replica would be replaced by another."""
+DELIVERED_S = 2.0
+KEPT = 8
+"""Maximum number of clusters that keep running: one for each kind that a campaign uses in turn."""
+
+SERVED = Topology.sized(eu=(3, 1), us=(3, 1))
+"""The cluster for flips in requests: the smallest one that replicates in both regions."""
+
+
+class Player:
+    """Plays trials, each on a system that is as good as new."""
+
+    def __init__(self) -> None:
+        self.clusters = Clusters(KEPT)
+        self._on_targets = TargetPlayer()
+        self._written: set[tuple[Path, str]] = set()
+
+    def attempts(self, backend: str, spec: TrialSpec) -> tuple[Record, ...]:
+        """Play a trial, and repeat it at most twice while it is INVALID; the last try counts.
+
+        On a target, the answer may include a new verdict of an earlier trial, if damage showed up late.
+        Raises FlipIdError, and BackendError for a backend that does not exist or cannot start.
+        """
+        if spec.setup.target:
+            tries = play_until_valid(spec, lambda _: self._on_targets.play(spec))
+            return (*tries, *self._on_targets.attribute(spec))
+        if backend not in BACKENDS:
+            raise BackendError(f"there is no backend {backend!r}; choose from {', '.join(BACKENDS)}")
+        play = self._play_served if is_served(spec) else self._play_stepped
+        return play_until_valid(spec, lambda number: play(backend, spec, number))
+
+    def _play_stepped(self, backend: str, spec: TrialSpec, _: int) -> Record:
+        setup = spec.setup
+        if backend == "sim":
+            return play_steps(CoreMembers(setup.nodes, defences=setup.defences, seed=setup.seed), spec)
+        topology, defences = Topology.gossip_only(setup.nodes), frozenset(setup.defences)
+        wanted = backend, Spec(topology=topology, defences=defences, rules=STEPPED, seed=setup.seed, ticks=False)
+        return play_steps(self.clusters.get(wanted, lambda: self._members(wanted)), spec, backend)
+
+    @contextmanager
+    def _members(self, wanted: ClusterConfig) -> Iterator[ClusterMembers]:
+        with self.clusters.launch(wanted) as cluster:
+            yield ClusterMembers(cluster)
+
+    def _play_served(self, backend: str, spec: TrialSpec, number: int) -> Record:
+        """Play a flip in a request or reply of a client, on a small cluster.
+
+        Each trial has its own keys, and the seed determines the bytes, so a message is the same on every backend.
+        """
+        setup = spec.setup
+        rules = Rules().patient(PATIENCE)
+        wanted = backend, Spec(topology=SERVED, defences=frozenset(setup.defences), rules=rules, seed=setup.seed)
+        cluster, keys = self.clusters.cluster(wanted), f"{spec.id.rpartition('-')[2]:0>6}-{number}"
+        if (cluster.folder, keys) in self._written:  # a repeated trial would read its own old objects
+            self.clusters.forget(wanted)
+            cluster = self.clusters.cluster(wanted)
+        self._written.add((cluster.folder, keys))
+        system = ClusterSystem(cluster, keys=keys)
+        flips = spec.parsed()
+        replay = system.replay_command(flips, {}) + (" --aftershock" if setup.aftershock else "")
+        return Trial(system, *flips, id=spec.id, replay=replay, aftershock=setup.aftershock, raises=False).play()
+
+    def close(self) -> None:
+        """Stop every system."""
+        with closing(self._on_targets):
+            self.clusters.close()
+
+
+def play_until_valid(spec: TrialSpec, play: Callable[[int], Record]) -> tuple[Record, ...]:
+    """Play a trial, and repeat it while it is INVALID, up to `ATTEMPTS` times in total.
+
+    `play` gets the number of the try, counted from 0. If the host fails, the try is INVALID.
+    """
+    attempts: list[Record] = []
+    while len(attempts) < ATTEMPTS and (not attempts or attempts[-1].outcome is Outcome.INVALID):
+        try:
+            attempts.append(play(len(attempts)))
+        except (BackendError, ControlError, ProxyError, TargetError, OSError) as error:
+            why = f"the host failed: {error}"
+            attempts.append(Record(id=spec.id, outcome=Outcome.INVALID, flips=spec.flips, why=why))
+    return tuple(attempts)
+
+
+def play_steps(members: Members, spec: TrialSpec, backend: str = "sim") -> Record:
+    """Play a stepped trial on members that are as good as new. Raises FlipIdError for an impossible flip."""
+    flips, setup = spec.parsed(), spec.setup
+    system = SteppedSystem(members, seed=setup.seed, rounds=setup.rounds, aftershock=setup.aftershock)
+    trial = Trial(system, *flips, id=spec.id, replay=stepped_command(spec, backend))
+    with trial.phases():
+        trial.begin()
+        arrived = trial.wait_delivered(0.0) or (not trial.unsent() and trial.wait_delivered(DELIVERED_S))
+        trial.revert()
+        if arrived:
+            trial.go_on()
+            trial.recover()
+            trial.aftershock()
+        return trial.finish()
+
+
+def stepped(
+    *flips: Flip | str,
+    nodes: int = 3,
+    defences: str = "none",
+    seed: int = 0,
+    rounds: int = 2,
+    aftershock: bool = True,
+    backend: str = "sim",
+) -> Record:
+    """Run a trial on gossip nodes without timers, as a campaign does, and return its record.
+
+    With the backend `sim`, this takes milliseconds.
+    Raises ValueError for an unknown defence or an impossible flip, and BackendError for an unknown backend.
+    """
+    setup = Setup(
+        nodes=nodes, defences=tuple(sorted(parse_defences(defences))), seed=seed, rounds=rounds, aftershock=aftershock
+    )
+    spec = TrialSpec(id="t1", flips=tuple(map(str, flips)), setup=setup)
+    with closing(Player()) as player:
+        return player.attempts(backend, spec)[-1]
+
+
+def is_served(spec: TrialSpec) -> bool:
+    """Return whether all flips are in requests or replies, which gossip nodes alone do not have."""
+    try:
+        return all(check_link(flip.link, SERVED) == "http1" for flip in spec.parsed())
+    except FlipIdError:
+        return False
+
+
+def stepped_command(spec: TrialSpec, backend: str) -> str:
+    """Return the complete command that replays this trial."""
+    setup = spec.setup
+    words = ["straybit", "replay", *spec.flips, "--stepped", "--gossip-only", str(setup.nodes)]
+    words += ["--defences", defences_word(setup.defences), "--backend", backend, "--seed", str(setup.seed)]
+    words += ["--rounds", str(setup.rounds), *([] if setup.aftershock else ["--no-aftershock"])]
+    return shlex.join(words)

@@ -1,0 +1,1 @@
+"""Traffic as the proxy captured it: links, messages, values, logins and allowed hosts."""

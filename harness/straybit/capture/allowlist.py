@@ -1,0 +1,61 @@
+"""Decide which servers a check may use, since flipped writes can damage anything on them."""
+
+from __future__ import annotations
+
+import socket
+from collections.abc import Iterable
+from contextlib import closing, suppress
+from datetime import UTC, datetime
+from functools import cache
+from ipaddress import ip_address
+
+
+class HostAllowlist:
+    """Decides whether tests may be repeated on a server.
+
+    It allows servers on loopback, servers in containers that were started after this object was created,
+    and `hosts`, which the user named.
+    """
+
+    def __init__(self, hosts: Iterable[str] = ()) -> None:
+        self.since = datetime.now(UTC)
+        self.hosts = {address for host in hosts for address in (host, *_addresses(host))}
+        self.allows = cache(self._allows)
+
+    def require(self, hosts: Iterable[str]) -> None:
+        """Raise ValueError unless all these hosts are allowed."""
+        for host in hosts:
+            if not self.allows(host):
+                raise ValueError(f"flipped bits can damage any data on {host}; allow it with --may-damage {host}")
+
+    def _allows(self, host: str) -> bool:
+        return is_loopback(host) or host in self.hosts or host in _containers(self.since)
+
+
+def is_loopback(host: str) -> bool:
+    """Return whether `host`, a name or an address, is a loopback address."""
+    try:
+        return host == "localhost" or ip_address(host).is_loopback
+    except ValueError:
+        return False
+
+
+def _addresses(host: str) -> set[str]:
+    with suppress(OSError):
+        return {str(found[4][0]) for found in socket.getaddrinfo(host, None)}
+    return set()
+
+
+def _containers(since: datetime) -> set[str]:
+    """Return the addresses of containers that were started since then; none if no container engine answers."""
+    import docker  # noqa: PLC0415 - only for servers beyond loopback
+    from docker.errors import DockerException  # noqa: PLC0415 - as above
+
+    found = set()
+    with suppress(DockerException, OSError), closing(docker.from_env(timeout=5)) as client:
+        for container in client.containers.list():
+            started = datetime.fromisoformat(container.attrs["State"]["StartedAt"][:19] + "+00:00")
+            if started >= since.replace(microsecond=0):
+                networks = container.attrs["NetworkSettings"]["Networks"].values()
+                found |= {network["IPAddress"] for network in networks}
+    return found

@@ -1,0 +1,1 @@
+"""`straybit check -- COMMAND`: what is special about checking a command."""

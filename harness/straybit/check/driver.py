@@ -1,0 +1,177 @@
+"""Run the subjects of a check through the rerun driver, and compare them with baseline runs."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Collection, Iterable, Sequence
+from functools import partial
+
+import msgspec
+
+from straybit.capture.candidates import PlannedFlip
+from straybit.capture.recording import Recording, record
+from straybit.check.judge import FlipEvidence
+from straybit.check.observation import CallTrace, Inside, SubjectRun
+from straybit.check.result import MORE_TIME, Skipped
+from straybit.check.tracing.explain import ChecksumOverride, TracedFlip, flipped_bytes
+from straybit.experiment.model import Probe
+from straybit.experiment.rerun import BASELINE_LIMIT_S, ProxiedNetwork, Rerun, RerunDriver
+from straybit.experiment.runner import BASELINE_RUNS, OutOfTimeError, Runner
+from straybit.experiment.wire_evidence import Located, locate, wire_evidence
+from straybit.state.facts import UsualFacts, differences, expect
+
+HANG_FACTOR = 10
+"""A run with a flip hangs if it takes this many times as long as the slowest baseline run."""
+MIN_HANG_S = 2.0
+
+
+class CheckDriver:
+    """Records subjects, and runs them with flips. `inside` looks into their process, if it can.
+
+    `recordings` has the subjects that can be flipped, and `skipped` the others.
+    """
+
+    def __init__(self, network: ProxiedNetwork[PlannedFlip], runner: Runner, inside: Inside | None) -> None:
+        self.inside = inside
+        self.recordings: dict[str, Recording] = {}
+        self.states: dict[str, UsualFacts | None] = {}
+        self.skipped: list[Skipped] = []
+        self.listed: dict[str, int] = {}
+        """The number of exceptions of `straybit_integrity_errors` in baseline runs."""
+        self._rerun = RerunDriver(runner, network)
+        self._exceptions: dict[str, Collection[str]] = {}
+
+    @property
+    def runner(self) -> Runner:
+        """What runs the subjects."""
+        return self._rerun.runner
+
+    # -- baseline runs -------------------------------------------------------------------------
+
+    def record(self, subjects: Iterable[str]) -> None:
+        """Run each subject without a flip, and skip those that do not always pass in time."""
+        with_state: dict[str, Sequence[SubjectRun]] = {}
+        for subject in subjects:
+            try:
+                runs = self._run_baselines(subject, BASELINE_RUNS)
+            except OutOfTimeError:
+                self._skip(subject, f"did not end in time when it was repeated; {MORE_TIME}")
+                continue
+            if not runs:
+                continue
+            checksums = {digest for run in runs for digest in run.seen.noted.made}
+            traffic = [(run.exchange, run.took_s) for run in runs]
+            self.recordings[subject] = record(subject, traffic, checksums)
+            self.listed[subject] = max(run.seen.listed for run in runs)
+            self.states[subject] = None
+            if all(run.state is not None for run in runs[1:]):
+                with_state[subject] = runs[1:]
+        for subject, compared in with_state.items():
+            self._learn_state(subject, compared)
+
+    def _learn_state(self, subject: str, runs: Sequence[SubjectRun]) -> None:
+        """Compare the states of these runs with that of one more run.
+
+        That run is in another second, and after all other subjects. Otherwise a timestamp in the
+        data, or what another subject left there, would look like the effect of a flip.
+        """
+        now = time.time()
+        if int(now) == int(runs[0].ended):
+            time.sleep(1 - now % 1)
+        if late := self._run_baselines(subject, 1):
+            self.states[subject] = expect([run.state for run in (*runs, *late)])
+
+    def _run_baselines(self, subject: str, times: int) -> list[SubjectRun]:
+        """Return that many runs without a flip. If one fails, skip the subject and return none."""
+        runs = []
+        for _ in range(times):
+            run = self._rerun.run(subject, BASELINE_LIMIT_S, on_prepared=self._watch_baseline)
+            if run.trouble:
+                self._skip(subject, f"does not pass every time: {run.trouble}")
+                return []
+            runs.append(self._observe(run))
+        return runs
+
+    def baseline_exceptions(self, subject: str) -> Collection[str]:
+        """Return the exceptions that a subject raises and catches without a flip."""
+        if subject not in self._exceptions and subject in self.recordings:
+            follow = partial(self._watch_baseline, follows=True)
+            run = self._rerun.run(subject, self._limit_s(subject), on_prepared=follow)
+            self._exceptions[subject] = frozenset(self._observe(run).seen.raised)
+        return self._exceptions.get(subject, ())
+
+    def locate_in_baselines(self, flip: PlannedFlip) -> list[Located]:
+        """Return the message that a flip is aimed at, in each baseline run."""
+        return [locate(flip, capture) for capture in self.recordings[flip.test].exchanges]
+
+    # -- runs with a flip ----------------------------------------------------------------------
+
+    def run(self, probe: Probe[TracedFlip]) -> SubjectRun:
+        """Run a subject with a flip, and restore it after any effect.
+
+        A subject that was skipped in the meantime does not run, so its flip is not delivered.
+        """
+        subject, flip = probe.subject, probe.fault.flip
+        if subject not in self.recordings:
+            return SubjectRun(evidence=FlipEvidence(delivered=False))
+        baselines = self.locate_in_baselines(flip)
+        watch = partial(self._watch_flip, probe.fault, baselines[-1])
+        rerun = self._rerun.run(subject, self._limit_s(subject), flip, on_prepared=watch)
+        flipped = locate(flip, rerun.capture)
+        wrong = differences(self.states[subject], rerun.state)
+        run = self._observe(rerun).with_evidence(
+            wire=wire_evidence(flip, flipped, baselines), state_differs=bool(wrong)
+        )
+        if run.evidence.has_effect:
+            self.restore(subject)
+        return msgspec.structs.replace(run, sent=flipped.message, differences=wrong)
+
+    def restore(self, subject: str) -> None:
+        """Make sure that a flip left nothing behind. Skip the subject if a new process fails, too."""
+
+        def find_damage(run: Rerun) -> str:
+            return next(iter(differences(self.states[subject], run.state)), "")
+
+        # The first run in a new process fills caches, so the subject gets a second one.
+        remedies = (self.runner.renew, lambda: None)
+        limit_s = self._limit_s(subject)
+        trouble = self._rerun.restore(subject, limit_s, remedies=remedies, find_damage=find_damage)
+        if trouble:
+            why = "no longer passes without a flip, even in a new process"
+            self._skip(subject, f"{why}; a flip may have left lasting damage: {trouble}")
+
+    def _watch_baseline(self, *, follows: bool = False) -> None:
+        if self.inside is not None:
+            self.inside.watch(None, believes=False, follows=follows)
+
+    def _watch_flip(self, traced: TracedFlip, baseline: Located) -> None:
+        if self.inside is None:
+            return
+        damage = flipped_bytes(baseline.message, traced.flip.field, traced.flip.bit)
+        if damage is not None and traced.override is ChecksumOverride.SENDER:
+            damage = damage.reverse()
+        is_overridden = traced.override is not ChecksumOverride.NOBODY
+        self.inside.watch(damage, believes=is_overridden, follows=traced.follows)
+
+    def _observe(self, run: Rerun) -> SubjectRun:
+        """Add to a run what was seen inside its process."""
+        trace = self.inside.seen() if self.inside is not None and run.was_called else None
+        delivered = run.receipt is not None
+        return SubjectRun(
+            evidence=FlipEvidence(delivered=delivered, hung=run.hung, failure=run.failure),
+            took_s=run.took_s,
+            ended=time.time(),
+            exchange=run.capture,
+            state=run.state,
+            seen=trace or CallTrace(),
+            was_watched=trace is not None,
+            receipt=run.receipt,
+            began_clean=run.began_clean,
+        )
+
+    def _limit_s(self, subject: str) -> float:
+        return max(MIN_HANG_S, HANG_FACTOR * self.recordings[subject].took_s)
+
+    def _skip(self, subject: str, why: str) -> None:
+        self.recordings.pop(subject, None)
+        self.skipped.append(Skipped(subject, why))

@@ -1,0 +1,129 @@
+"""The judge of a check: repeat one flip until it is clear what it did, and who noticed."""
+
+from __future__ import annotations
+
+import msgspec
+
+from straybit.capture.candidates import PlannedFlip, value_at
+from straybit.capture.change import changed_value
+from straybit.capture.messages import CapturedMessage
+from straybit.check.driver import CheckDriver
+from straybit.check.judge import FlipResult, ending_of
+from straybit.check.observation import SubjectRun
+from straybit.check.result import Repetition
+from straybit.check.tracing.explain import (
+    TLS,
+    Explanation,
+    TracedFlip,
+    explain,
+    explain_from_outside,
+    flipped_bytes,
+    is_unread,
+)
+from straybit.experiment.confirm import happens_again, untainted
+from straybit.experiment.model import Attempts, Probe
+
+FINDINGS = frozenset({FlipResult.HUNG, FlipResult.RETURNED, FlipResult.STORED})
+"""Results that are reported only if the same flip produces them twice."""
+
+Explained = Attempts[TracedFlip, SubjectRun, tuple[SubjectRun, bool]]
+"""Attempts that return a run with complete evidence, and whether its effect happened twice."""
+
+
+class FlipJudge:
+    """Judges flips by the baseline runs of `driver`. Without `confirms`, one finding is enough."""
+
+    def __init__(self, driver: CheckDriver, *, confirms: bool = True) -> None:
+        self._driver = driver
+        self._confirms = confirms
+        self._explanations: dict[tuple[object, ...], Explanation] = {}
+        """What earlier flips in a value showed, by the way in which the test ended."""
+
+    def __call__(self, probe: Probe[TracedFlip]) -> Attempts[TracedFlip, SubjectRun, Repetition]:
+        """See Judge."""
+        flip = probe.fault.flip
+        baseline = self._driver.locate_in_baselines(flip)[-1].message
+        run = yield probe
+        if not flip.control and probe.subject in self._driver.recordings:
+            run = yield from untainted(probe, run, lambda run: run.evidence.has_effect)
+        is_certain = True
+        if not flip.control and run.evidence.delivered:
+            run, is_certain = yield from self._explain(probe, run)
+        result = ending_of(run.evidence)
+        return Repetition(
+            shot=_with_value_hit(flip, run.sent, baseline),
+            ending=result,
+            evidence=run.evidence,
+            receipt=run.receipt,
+            change=changed_value(run.sent, flip.field, flip.bit),
+            differences=run.differences,
+            confirmed=is_certain or result not in FINDINGS,
+        )
+
+    def _explain(self, probe: Probe[TracedFlip], run: SubjectRun) -> Explained:
+        """Add to the evidence who noticed the flip."""
+        flip = probe.fault.flip
+        if flip.is_encrypted:
+            # A record without any effect was never read, such as the one that ends a connection.
+            is_read = run.evidence.has_effect
+            return run.with_evidence(check=TLS if is_read else "", is_unread=not is_read), True
+        if not run.was_watched:
+            return (yield from self._explain_unwatched(probe, run))
+        if is_unread(run, flipped_bytes(run.sent, flip.field, flip.bit)):
+            return run.with_evidence(is_unread=True), True
+        return (yield from self._explain_watched(probe, run))
+
+    def _explain_unwatched(self, probe: Probe[TracedFlip], run: SubjectRun) -> Explained:
+        """Explain a run of a command, or of a test whose process died."""
+        flip = probe.fault.flip
+        completed = self._complete_from_outside(flip, run)
+        if ending_of(completed.evidence) not in FINDINGS or not self._confirms:
+            return completed, True
+
+        def result_of(attempt: SubjectRun) -> FlipResult:
+            return ending_of(self._complete_from_outside(flip, attempt).evidence)
+
+        is_certain, _ = yield from happens_again(probe, run, result_of)
+        return completed, is_certain
+
+    def _complete_from_outside(self, flip: PlannedFlip, run: SubjectRun) -> SubjectRun:
+        state = self._driver.states.get(flip.test)
+        evidence = explain_from_outside(
+            run.evidence,
+            changed_value(run.sent, flip.field, flip.bit),
+            is_impartial=self._driver.runner.is_impartial,
+            is_compared=state is not None and state.has_content and not state.has_gaps,
+        )
+        return msgspec.structs.replace(run, evidence=evidence)
+
+    def _explain_watched(self, probe: Probe[TracedFlip], run: SubjectRun) -> Explained:
+        """Explain a run of a test by tracing its checksums and exceptions."""
+        flip = probe.fault.flip
+        listed = self._driver.listed[probe.subject]
+        saw_damage = bool(run.seen.noted.of_damage)
+        if not (run.evidence.has_effect or saw_damage or run.seen.listed > listed):
+            return run, True
+        key = (probe.subject, flip.value_key, run.end, saw_damage, run.seen.listed)
+        explanation = self._explanations.get(key)
+        if explanation is None or not (flip.value and explanation.is_certain):
+            explanation = yield from explain(
+                probe,
+                run,
+                listed=listed,
+                usual=lambda: self._driver.baseline_exceptions(probe.subject),
+            )
+            self._explanations[key] = explanation
+        completed = run.with_evidence(check=explanation.check, raised=explanation.raised, is_wrong=explanation.is_wrong)
+        return completed, explanation.is_certain
+
+
+def _with_value_hit(
+    flip: PlannedFlip, message: CapturedMessage | None, baseline: CapturedMessage | None
+) -> PlannedFlip:
+    """Return the flip with the name of the value that it really hit: values may have moved."""
+    if message is None or baseline is None or message.data == baseline.data:
+        return flip
+    value = value_at(message, flip.field, flip.bit)
+    if value == value_at(baseline, flip.field, flip.bit):
+        return flip
+    return msgspec.structs.replace(flip, value=value)

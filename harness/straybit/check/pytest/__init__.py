@@ -1,0 +1,1 @@
+"""`pytest --straybit-check`: the plugin, and the processes that repeat tests."""

@@ -1,0 +1,116 @@
+"""The network of a test run: all TCP connections go through links, and bits are flipped only where that is allowed."""
+
+from __future__ import annotations
+
+import errno
+import os
+from collections.abc import Generator, Iterable
+from ctypes import c_bool
+from multiprocessing.sharedctypes import RawValue
+
+import pytest
+
+from straybit.capture.addresses import addresses_of, with_address
+from straybit.capture.allowlist import HostAllowlist
+from straybit.capture.link_names import is_down
+from straybit.capture.proxy_links import ProxyLinks, ProxyProcess
+from straybit.capture.redirect import Redirect, usual_name
+from straybit.check.tracing import digests
+from straybit.target import Address
+
+NETWORK: pytest.StashKey[RedirectedNetwork] = pytest.StashKey()
+"""The key under which a pytest configuration stores its network."""
+
+
+class RedirectedNetwork:
+    """Redirects the connections of this process, and of its forked children, through a proxy.
+
+    `through` names environment variables that contain a server's address, which is replaced by the address of a link.
+    This is for clients that are not written in Python, and for other processes.
+    Raises ValueError if a variable has no address, and ProxyError if the proxy does not start.
+    """
+
+    def __init__(self, permit: HostAllowlist, through: Iterable[str] = ()) -> None:
+        self.permit = permit
+        self.forbidden: dict[str, Address] = {}
+        """Servers on which tests may not be repeated, and the addresses of their links."""
+        self.replaced: set[str] = set()
+        """Tests that replaced `socket.connect`."""
+        self._sealed = RawValue(c_bool, False)  # shared with children
+        self._in_child = False
+        self._environment: dict[str, str] = {}
+        self._proxy = ProxyProcess()
+        self.links = ProxyLinks(self._proxy.address)
+        self.redirect = Redirect(self.route)
+        try:
+            for variable, (host, port) in addresses_of(through, os.environ).items():
+                value = self._environment[variable] = os.environ[variable]
+                os.environ[variable] = with_address(value, self._link(usual_name(host), port))
+        except ValueError:
+            self.close()
+            raise
+        digests.install()
+        self.redirect.install()
+
+    # -- hooks of pytest -----------------------------------------------------------------------------------------
+
+    def pytest_collectstart(self) -> None:
+        """Redirect connections that a module makes when it is imported, even if a conftest.py has loaded gevent."""
+        self.redirect.install()
+
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_fixture_setup(self) -> None:
+        """Redirect connections that a fixture makes, even if a plugin has restored the original methods."""
+        self.redirect.install()
+
+    @pytest.hookimpl(wrapper=True, tryfirst=True)
+    def pytest_runtest_call(self, item: pytest.Item) -> Generator[None, object, object]:
+        """Redirect connections that a test makes, and remember tests that replace the redirection themselves."""
+        self.redirect.install()
+        answer = yield
+        if not self.redirect.is_installed:
+            self.replaced.add(item.nodeid)
+        return answer
+
+    # -- connections ---------------------------------------------------------------------------------------------
+
+    def route(self, host: str, port: int) -> Address | None:
+        """Return where a connection to `host`:`port` must go; None to leave it alone. Raises ConnectionRefusedError."""
+        if self.links.leads_here(host, port) or is_down(host, port):
+            return None  # refused by the system, as without a proxy
+        if self._in_child and not self._may(host, port):
+            why = f"straybit does not let a repeated test connect to {host}:{port}"
+            raise ConnectionRefusedError(errno.ECONNREFUSED, why)
+        return self._link(host, port)
+
+    def _may(self, host: str, port: int) -> bool:
+        """Return whether a repeated test may connect: only to permitted servers that unharmed runs used too."""
+        return self.permit.allows(host) and (not self._sealed.value or self.links.has(host, port))
+
+    def _link(self, host: str, port: int) -> Address:
+        listen = self.links.through(host, port)
+        if not self.permit.allows(host):
+            self.forbidden[f"{host}:{port}"] = listen
+        return listen
+
+    # -- stages --------------------------------------------------------------------------------------------------
+
+    def forbid(self) -> None:
+        """Close the links to servers on which tests may not be repeated, since children inherit their connections."""
+        self.links.close(self.forbidden.values())
+
+    def seal(self) -> None:
+        """From now on, refuse connections to servers that have no link yet."""
+        self._sealed.value = True
+
+    def enter_child(self) -> None:
+        """In a forked child, use separate connections to the proxy, and leave the proxy itself to the parent."""
+        self._in_child = True
+        self.links = ProxyLinks(self.links.api)
+        self._proxy.disown()
+
+    def close(self) -> None:
+        """Restore the original settings, and stop the proxy."""
+        self.redirect.remove()
+        os.environ.update(self._environment)
+        self._proxy.close()

@@ -1,0 +1,129 @@
+"""The steps of one repetition of a test, with pytest's own hooks: fixtures, the test function, what it left behind."""
+
+from __future__ import annotations
+
+import signal
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Any, Literal
+
+import pytest
+
+from straybit.capture.redirect import acknowledge, direct
+from straybit.check.observation import CallTrace
+from straybit.check.tracing.digests import FlippedBytes
+from straybit.check.tracing.insight import Insight, TestCode
+from straybit.experiment.runner import Failure
+from straybit.state.facts import StoredFacts
+from straybit.state.sources import Source, source_of
+
+INTERRUPT = signal.SIGURG
+"""The signal that ends a test function which hangs. At any other time, a process ignores it."""
+
+LONGEST = 160
+"""Maximum length of an exception's message in reports."""
+
+
+class TestSteps:
+    """The tests of a session, one at a time, in this process."""
+
+    __test__ = False  # the name only looks like a class of tests
+
+    def __init__(self, session: pytest.Session) -> None:
+        self.session = session
+        self.items = {item.nodeid: item for item in session.items}
+        self.item: Any = None  # a pytest.Item, of which private attributes are used as well
+        self.source: Source | None = None
+        self.insight = Insight()
+        session.config.pluginmanager.register(self.insight, "straybit-insight")
+
+    def watch(self, damage: FlippedBytes | None, believes: bool, follows: bool) -> None:
+        """Watch a damaged value until the next `watch`; see `Insight.begin`."""
+        given: Any = ()
+        with suppress(Exception):  # a test may fail in any way, also while its fixtures are set up
+            given = self._fixture("straybit_integrity_errors") or ()
+        listed = (given,) if isinstance(given, type) else tuple(given)
+        self.insight.begin(TestCode.of(self.item), listed, damage, believes=believes, follows=follows)
+
+    def seen(self) -> CallTrace:
+        """Return what happened in this process since `watch`."""
+        return self.insight.seen()
+
+    def prepare(self, nodeid: str) -> Failure | bool:
+        """Set up the test, and return whether its state can be read."""
+        self.item = self.items[nodeid]
+        if not getattr(self.item, "_request", True):
+            self.item._initrequest()  # as pytest does for an item that runs again
+        self.session._setupstate.teardown_exact(self.item)  # what other tests had set up for their modules
+        self.source = None
+        return self._run("setup", self.item.ihook.pytest_runtest_setup) or self._find_state()
+
+    def _find_state(self) -> Failure | bool:
+        """Set up the state's fixture before the test runs, since fixtures that it depends on may empty a database."""
+        try:
+            where = self._fixture("straybit_state")
+        except Exception as error:  # anything that a fixture raises
+            return Failure(what=f"the fixture straybit_state failed: {type(error).__name__}: {error}")
+        self.source = source_of(where) if where else None
+        return self.source is not None
+
+    def call(self) -> Failure | None:
+        """Run the test function. Return None if it passed."""
+        with self.insight.following():
+            failure = self._run("call", self._interruptible)
+        acknowledge()
+        return failure
+
+    def _interruptible(self, item: pytest.Item) -> None:
+        before = signal.signal(INTERRUPT, lambda *_: pytest.fail("it hangs", pytrace=False))
+        try:
+            item.ihook.pytest_runtest_call(item=item)
+        finally:
+            signal.signal(INTERRUPT, before or signal.SIG_DFL)
+
+    def state(self) -> StoredFacts | Failure | None:
+        """Return what the test left behind; None if it says nothing about that."""
+        try:
+            with direct():
+                return None if self.source is None else dict(self.source())
+        except Exception as error:  # the user's own function, or a server's client
+            return Failure(what=str(error) or type(error).__name__)
+
+    def finish(self) -> Failure | None:
+        """Tear down the test's own fixtures, so that it can be set up again."""
+        failure = self._run("teardown", self.item.ihook.pytest_runtest_teardown, nextitem=self.item.parent)
+        if hasattr(self.item, "_request"):
+            self.item._request = False
+            self.item.funcargs = None
+        self.item._report_sections.clear()
+        return failure
+
+    def close(self) -> None:
+        """Tear down all other fixtures."""
+        with suppress(Exception):
+            self.session._setupstate.teardown_exact(None)
+
+    def _run(
+        self, when: Literal["setup", "call", "teardown"], hook: Callable[..., object], **arguments: object
+    ) -> Failure | None:
+        """Run a step. It has passed only if pytest says so, which asks its plugins."""
+        known = len(self.insight.reported)
+        call = pytest.CallInfo.from_call(lambda: hook(item=self.item, **arguments), when=when)
+        report = self.item.ihook.pytest_runtest_makereport(item=self.item, call=call)
+        for error in self.insight.reported[known:]:
+            return Failure(what=_describe(error))
+        if report.skipped and not hasattr(report, "wasxfail"):
+            return Failure(what="skipped" if call.excinfo is None else _describe(call.excinfo.value))
+        return None
+
+    def _fixture(self, name: str) -> Any:  # noqa: ANN401 - any fixture
+        """Return the value of one of straybit's fixtures; None if the item has no fixtures."""
+        request = getattr(self.item, "_request", None)
+        return request.getfixturevalue(name) if request else None
+
+
+def _describe(error: BaseException) -> str:
+    """Return the name of an exception, and the first line of its message."""
+    text = " ".join(str(error).split("\n", 1)[0].split())
+    text = text if len(text) <= LONGEST else text[: LONGEST - 3] + "..."
+    return f"{type(error).__name__}: {text}" if text else type(error).__name__

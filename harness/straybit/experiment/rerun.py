@@ -1,0 +1,178 @@
+"""The rerun driver: run a finite subject, such as a test or a command, with or without a fault.
+
+One run has these steps:
+
+    runner.prepare()     fixtures; nothing is flipped yet
+    network.arm()        one bit of one message
+    runner.call()        the test function, or the command
+    network.exchange()   what the links carried; messages that follow are not changed
+    runner.state()       what the subject left behind, if that can be read
+    runner.finish()      fixtures again
+    network.receipt()    proof that the flip was delivered
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterable
+from typing import Generic, Protocol, TypeVar
+
+import msgspec
+
+from straybit.capture.messages import Capture
+from straybit.experiment.model import F
+from straybit.experiment.runner import Failure, Runner
+from straybit.state.facts import StateError, StoredFacts
+from straybit_faults.receipt import Receipt
+
+F_contra = TypeVar("F_contra", contravariant=True)
+
+BASELINE_LIMIT_S = 600.0
+"""Time limit of a baseline run, whose normal duration is not known yet."""
+
+CLEANUP_LIMIT_S = 10.0
+"""Time limit for cleaning up after a flip. A connection may wait forever for the rest of a reply."""
+
+
+class ProxiedNetwork(Protocol[F_contra]):
+    """The links of a subject, with one fault at a time."""
+
+    def arm(self, fault: F_contra, /) -> None:
+        """Apply the fault to the next message that it names."""
+
+    def exchange(self, since: float, /) -> Capture:
+        """Return what the links carried since that monotonic time, and remove an armed fault."""
+
+    def receipt(self) -> Receipt | None:
+        """Return the receipt of the fault that `exchange` removed, if it was delivered."""
+
+    def cut(self) -> None:
+        """Close every connection, so that a subject that hangs stops waiting."""
+
+
+class Rerun(msgspec.Struct, frozen=True, kw_only=True):
+    """What one run of a subject showed.
+
+    `was_called` is False if its preparation failed. `receipt` proves that the fault was delivered.
+    `began_clean` means that the subject had passed a run without a fault since the previous fault.
+    """
+
+    failure: Failure | None = None
+    hung: bool = False
+    was_called: bool = True
+    began_clean: bool = True
+    took_s: float = 0.0
+    capture: Capture = Capture()
+    state: StoredFacts | None = None
+    receipt: Receipt | None = None
+
+    @property
+    def trouble(self) -> str:
+        """Why the subject did not pass; empty if it did."""
+        if self.hung:
+            return "it hangs"
+        return "" if self.failure is None else self.failure.what
+
+
+class RerunDriver(Generic[F]):
+    """Runs subjects through `runner`, with faults on `network`."""
+
+    def __init__(self, runner: Runner, network: ProxiedNetwork[F]) -> None:
+        self.runner = runner
+        self.network = network
+        self.is_clean = True
+        """Whether a subject has passed without a fault since the last fault."""
+
+    def run(
+        self,
+        subject: str,
+        limit_s: float = BASELINE_LIMIT_S,
+        fault: F | None = None,
+        *,
+        on_prepared: Callable[[], None] = lambda: None,
+    ) -> Rerun:
+        """Run a subject once, and call `on_prepared` right before the fault is armed.
+
+        Raises StateError if the state of a baseline run cannot be read.
+        """
+        return self._run(subject, limit_s, fault, on_prepared=on_prepared, is_observed=True)
+
+    def restore(
+        self,
+        subject: str,
+        limit_s: float,
+        *,
+        remedies: Iterable[Callable[[], None]],
+        find_damage: Callable[[Rerun], str] = lambda _: "",
+    ) -> str:
+        """Run a subject without a fault until it passes, and apply one remedy after each failure.
+
+        `find_damage` says what is wrong with a run that passed.
+        Return what is still wrong after the last remedy, or an empty string.
+        """
+        untried = iter(remedies)
+        while True:
+            run = self._run(subject, limit_s, None, on_prepared=lambda: None, is_observed=False)
+            trouble = run.trouble or find_damage(run)
+            self.is_clean = not trouble
+            remedy = next(untried, None)
+            if not trouble or remedy is None:
+                return trouble
+            remedy()
+
+    def _run(
+        self,
+        subject: str,
+        limit_s: float,
+        fault: F | None,
+        *,
+        on_prepared: Callable[[], None],
+        is_observed: bool,
+    ) -> Rerun:
+        began_clean = self.is_clean
+        if fault is not None:
+            self.is_clean = False
+        failure = self.runner.prepare(subject)
+        if failure is not None:
+            self.runner.finish(CLEANUP_LIMIT_S, self.network.cut)
+            return Rerun(failure=failure, was_called=False, began_clean=began_clean)
+        on_prepared()
+        if fault is not None:
+            self.network.arm(fault)
+        began = time.monotonic()
+        failure, hung = self._call(limit_s)
+        took_s = time.monotonic() - began
+        capture = self.network.exchange(began) if is_observed else Capture()
+        state = self._read_state(may_be_damaged=fault is not None or not is_observed)
+        cleanup_s = BASELINE_LIMIT_S if fault is None else CLEANUP_LIMIT_S
+        cleanup_failure = self.runner.finish(cleanup_s, self.network.cut)
+        return Rerun(
+            failure=cleanup_failure or failure,
+            hung=hung,
+            began_clean=began_clean,
+            took_s=took_s,
+            capture=capture,
+            state=state,
+            receipt=None if fault is None else self.network.receipt(),
+        )
+
+    def _call(self, limit_s: float) -> tuple[Failure | None, bool]:
+        """Return how the subject failed, and whether its connections had to be cut."""
+        hung = False
+
+        def cut() -> None:
+            nonlocal hung
+            hung = True
+            self.network.cut()
+
+        failure = self.runner.call(limit_s, cut)
+        return failure, hung
+
+    def _read_state(self, *, may_be_damaged: bool) -> StoredFacts | None:
+        """Read the state. After a fault, a state that cannot be read counts as a difference."""
+        try:
+            return self.runner.state()
+        except StateError as error:
+            if not may_be_damaged:
+                raise
+            return {"state": str(error)}

@@ -1,0 +1,288 @@
+"""Verdicts on the hops of applications that are only functions, without sockets or processes."""
+
+import itertools
+from collections import Counter
+from types import SimpleNamespace
+
+import pytest
+
+from straybit.capture.messages import TrafficReader
+from straybit.follow.tracer import IDLE_S, TraceError, ValueTracer
+from straybit.passwords import Secrets
+from straybit.targets.compose.hints import Hints
+from straybit.targets.compose.links import ComposeLink
+from straybit.targets.compose.services import Complaint, ComposeServices
+from straybit_faults.aim import places_of
+from straybit_faults.receipt import Receipt
+from straybit_faults.traffic import TrafficEvent
+from straybit_faults.wire import Direction
+
+ENCRYPTED = b"\x16\x03\x01\x00\x01\x01" + b"\x17\x03\x03\x00\x04abcd"
+"""The beginning of a TLS handshake, and a record with data."""
+
+
+class Network:
+    """The proxies and the test command of a search. `play` is one run of the application, and gets this object."""
+
+    def __init__(self, play):
+        self.play = play
+        self.ids = itertools.count(100_000)
+        self.receipt = None
+        self._clock = itertools.count(1)
+        self._passages, self._offsets, self._aim, self._hit = [], Counter(), None, None
+
+    def send(self, link, data, direction=Direction.UP):
+        """Return what the receiver gets."""
+        time = next(self._clock)
+        self._passages.append(
+            TrafficEvent(seq=time, t=time, proxy=link, connection=0, event="data", direction=direction, data=data)
+        )
+        got = bytearray(data)
+        content, ordinals, bit = self._aim[2:] if self._aim and self._aim[:2] == (link, direction) else (None,) * 3
+        for at in (at + bit // 8 for at in (places_of(content, data) if content else ()) if next(ordinals) == 0):
+            got[at] ^= 1 << bit % 8
+            offset = self._offsets[link, direction] + at
+            self._hit = time, Receipt(link=link, direction=direction, offset=offset, before=data[at], after=got[at])
+        self._offsets[link, direction] += len(data)
+        return bytes(got)
+
+    def post(self, link, body, target=b"/orders"):
+        """Return the body that the callee gets."""
+        head = b"POST %s HTTP/1.1\r\nContent-Length: %d\r\n\r\n" % (target, len(body))
+        return self.send(link, head + body)[len(head) :]
+
+    def get(self, link, body):
+        """Return the body that the caller gets."""
+        self.send(link, b"GET /next HTTP/1.1\r\n\r\n")
+        head = b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n" % len(body)
+        return self.send(link, head + body, Direction.DOWN)[len(head) :]
+
+    def arm(self, like, content, ordinal, bit, *, control):
+        self._aim = like.link, like.direction, content, itertools.count(-ordinal), bit
+
+    def exchange(self):
+        found = TrafficReader().read(self._passages)
+        time, self.receipt = self._hit or (0, None)
+        for sent in (sent for sent in found.messages if sent.at == time):
+            self.receipt.message, self.receipt.identity = sent.kind, sent.identity
+        self._passages, self._offsets, self._aim, self._hit = [], Counter(), None, None
+        return found
+
+    def prepare(self, subject):
+        pass
+
+    def call(self, limit_s, cut):
+        self.play(self)
+
+
+class Services(ComposeServices):
+    """Containers without a `reset`. `lines` is the log of the worker, and `rows` what the `state` of db prints."""
+
+    def __init__(self):
+        self.application, self.hints = SimpleNamespace(secrets=Secrets()), Hints(state={"db": "print"})
+        self.names, self.lines, self.rows = [], [], set()
+
+    def exits(self):
+        return ()
+
+    def complaints(self):
+        while self.lines:
+            yield Complaint("worker", self.lines.pop(0))
+
+    def shell(self, service, command):
+        return b"\n".join(self.rows).decode()
+
+
+def recorded(play, services=None, *, idle_s=0.0, **limits):
+    """A search that has run its test without a flip. By default it does not wait for traffic before the test."""
+    network = Network(play)
+    search = ValueTracer(network, network, services, idle_s=idle_s, **limits)
+    search.record()
+    return search
+
+
+def verdicts(play, services=None, **limits):
+    """The hops of 19.99, in words."""
+    hops = recorded(play, services, **limits).follow("19.99")
+    return [f"{hop.sender} {hop.receiver} {hop.verdict}" for hop in hops]
+
+
+def test_a_chunked_message_gets_a_verdict():
+    """A value in a chunked body is judged like any other."""
+
+    def play(network):
+        head = b"POST /orders HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n"
+        network.send("test:web", head + b'10\r\n{"price": 19.99}\r\n0\r\n\r\n')
+
+    assert verdicts(play) == ["test web unnoticed"]
+
+
+def test_a_wrong_value_that_goes_on_beside_an_id_is_not_harmless():
+    """A wrong value counts as passed on even if the next message differs in every run."""
+
+    def play(network):
+        price = network.post("test:web", b"19.99")
+        network.post("web:db", b"insert into invoice values (%d, %s)" % (next(network.ids), price))
+
+    assert verdicts(play) == ["test web unnoticed", "web db unnoticed"]
+
+
+def test_a_changed_upload_that_goes_on_beside_an_id_is_not_harmless():
+    """A hop is not harmless if the value is missing from a message that usually has it."""
+
+    def play(network):
+        file = network.post("test:web", bytes(range(256)))
+        network.post("web:store", b"--%d\r\n%s" % (next(network.ids), file))
+
+    search = recorded(play)
+    assert [hop.verdict for hop in search.follow(search.values()[0])] == ["unseen", "unnoticed"]
+
+
+def test_an_upload_can_be_chosen_by_the_name_that_is_offered():
+    """`--follow` accepts the name under which an upload is listed among the other values."""
+    search = recorded(lambda network: network.post("web:store", network.post("test:web", bytes(range(256)))))
+    (upload,) = search.values("the upload of 256 bytes")
+    assert [hop.verdict for hop in search.follow(upload)] == ["unnoticed", "unnoticed"]
+
+
+def test_a_value_that_the_receiver_replaces_is_harmless():
+    """A hop is harmless if the right value goes on whatever arrived."""
+
+    def play(network):
+        network.post("test:web", b"19.99")
+        network.post("web:db", b"insert into invoice values (%d, 19.99)" % next(network.ids))
+        network.get("web:db", b"19.99")
+
+    assert verdicts(play) == ["test web harmless", "web db unnoticed", "db web harmless"]
+
+
+def test_a_consumer_at_the_end_of_the_way_is_not_called_harmless():
+    """A service that fetches the value and keeps it out of sight is judged like one that is sent it."""
+
+    def play(network):
+        network.get("mailer:queue", network.post("test:queue", b"19.99"))
+
+    assert verdicts(play) == ["test queue unnoticed", "queue mailer unnoticed"]
+
+
+@pytest.mark.parametrize("spelled", [b"two%20apples", b"two+apples"])
+def test_a_text_is_followed_through_urls_and_forms(spelled):
+    """A hop on which the value is URL-encoded belongs to the way."""
+    (hop,) = recorded(lambda network: network.post("test:web", b"comment=" + spelled)).follow("two apples")
+    assert (hop.verdict, hop.became[3:]) == ("unnoticed", " apples")
+
+
+def test_an_encrypted_first_hop_is_listed():
+    """If the test sends the value over TLS, that hop is reported as one that cannot be seen."""
+
+    def play(network):
+        network.send("test:web", ENCRYPTED)
+        network.post("web:db", b"19.99")
+
+    assert verdicts(play) == ["test web unseen", "web db unnoticed"]
+
+
+def test_an_encrypted_login_is_no_hop():
+    """If the test sends the value in the clear, its encrypted connections are not part of the way."""
+
+    def play(network):
+        network.send("test:login", ENCRYPTED)
+        network.post("test:web", b"19.99")
+
+    assert verdicts(play) == ["test web unnoticed"]
+
+
+def test_the_request_of_somebody_else_is_quoted_without_its_token(monkeypatch):
+    """The error about another user of the application masks secrets."""
+    network = Network(None)
+    monkeypatch.setattr("straybit.follow.tracer.time.sleep", lambda _: network.post("test:web", b"", b"/?token=sesame"))
+    with pytest.raises(TraceError, match=r"somebody else .*\(POST /\?token=\*\*\*\)"):
+        ValueTracer(network, network).record()
+
+
+@pytest.mark.parametrize(
+    ("times", "verdict", "words"),
+    [(1, "noticed", "worker: wrong checksum"), (2, "unseen", 'worker also said "wrong checksum" without a flip')],
+)
+def test_a_complaint_that_comes_again_without_a_flip_is_no_hole(times, verdict, words):
+    """A worker that retries a damaged order during the next run is not reported as one that noticed nothing."""
+    services, retries = Services(), []
+
+    def play(network):
+        if network.post("test:worker", b"19.99") != b"19.99":
+            retries[:] = ["wrong checksum"] * times
+        services.lines += [retries.pop()] if retries else []
+
+    (hop,) = recorded(play, services).follow("19.99")
+    assert (hop.verdict, hop.noticed_by.partition(";")[0]) == (verdict, words)
+
+
+@pytest.mark.parametrize("is_checked", [False, True])
+def test_a_value_that_is_twice_in_a_message_is_flipped_in_both_places(is_checked):
+    """A hop is open if the second copy is, even if the first one is checked or unused."""
+    services = Services()
+
+    def play(network):
+        shown, price = network.post("test:worker", b"19.99 19.99").split()
+        services.lines += ["wrong checksum"] if is_checked and shown != b"19.99" else []
+        network.post("worker:bank", b"pay (%d, %s, 19.99)" % (next(network.ids), price))
+
+    assert verdicts(play, services) == ["test worker unnoticed", "worker bank unnoticed"]
+
+
+def test_damage_that_stays_in_the_state_is_not_blamed_on_later_hops():
+    """Without a `reset`, a hop whose flips change nothing is no hole, and the reason says what to do."""
+    services = Services()
+
+    def play(network):
+        services.rows.add(network.post("test:db", b"19.99"))
+        network.post("test:web", b"19.99")
+        network.post("web:bank", b"19.99")
+
+    hops = recorded(play, services).follow("19.99")
+    assert [hop.verdict for hop in hops] == ["unnoticed", "unseen", "unnoticed"]
+    assert hops[1].noticed_by == "db still holds earlier damage; add a `reset`"
+
+
+@pytest.mark.parametrize(("show", "verdict"), [(b" ".join, "harmless"), (max, "unseen")])
+def test_damage_that_stays_in_messages_is_not_blamed_on_later_hops(show, verdict):
+    """Wrong values that a server still returns do not show that a later flip went on."""
+    rows = set()
+
+    def play(network):
+        rows.add(network.post("test:db", b"19.99"))
+        network.post("test:web", b"19.99")
+        network.post("web:bank", b"19.99")
+        network.get("test:db", show(sorted(rows)))
+
+    assert verdicts(play, enough=2)[:2] == ["test db unnoticed", f"test web {verdict}"]
+
+
+def test_work_that_starts_after_the_test_is_followed(monkeypatch):
+    """The way includes what a worker does half a second after the test has ended."""
+    jobs = []
+
+    def play(network):
+        price = network.post("test:worker", b"19.99")
+        jobs[:] = [lambda: network.post("worker:db", price)]
+
+    monkeypatch.setattr("straybit.follow.tracer.time.sleep", lambda seconds: seconds > 0.5 and jobs and jobs.pop()())
+    assert verdicts(play, idle_s=IDLE_S) == ["test worker unnoticed", "worker db unnoticed"]
+
+
+def test_a_server_that_sent_the_value_earlier_can_end_the_way():
+    """A wrong value that is written to a database is not harmless because another service has read it from there."""
+
+    def play(network):
+        network.post("web:db", network.post("catalogue:web", network.get("catalogue:db", b"19.99")))
+
+    assert verdicts(play) == ["db catalogue unnoticed", "catalogue web unnoticed", "web db unnoticed"]
+
+
+def test_a_link_without_a_proxy_is_listed():
+    """A link that bypasses the proxies is a hop that cannot be seen, if its caller gets the value."""
+    search = recorded(lambda network: network.post("test:web", b"19.99"))
+    search.bypasses = [ComposeLink("web", "db", 5432), ComposeLink("cron", "db", 5432)]
+    _, hop = search.follow("19.99")
+    assert (hop.sender, hop.receiver, hop.message, hop.verdict) == ("web", "db", "port 5432", "unseen")
+    assert (hop.flips, hop.noticed_by) == (0, "no proxy is on this link")
