@@ -18,16 +18,23 @@ def _amqp() -> tuple[bytes, bytes]:
     """RabbitMQ allows frames of 128 KiB."""
     frames = [(1, b"\0\x3c\0\x28\0\0\4shop\7order.7\0"), (2, struct.pack(">HHQH", 60, 0, SIZE, 0))]
     frames += [(3, piece) for piece in _pieces(VALUE, 131_072 - 8)]
-    return b"AMQP\0\0\x09\1", b"".join(struct.pack(">BHI", kind, 1, len(one)) + one + b"\xce" for kind, one in frames)
+    return b"AMQP\0\0\x09\1", b"".join(
+        struct.pack(">BHI", kind, 1, len(one)) + one + b"\xce" for kind, one in frames
+    )
 
 
 def _grpc(frame_size: int) -> tuple[bytes, bytes]:
-    """The message is one of a stream. grpcio agrees on frames of 4 MiB; the default of HTTP/2 is 16 KiB."""
+    """The message is one of a stream. grpcio agrees on frames of 4 MiB.
+
+    The default of HTTP/2 is 16 KiB.
+    """
 
     def frame(kind: int, flags: int, content: bytes) -> bytes:
         return len(content).to_bytes(3) + struct.pack(">BBI", kind, flags, 1) + content
 
-    headers = Encoder().encode({":method": "POST", ":path": "/shop.Files/Put", "content-type": "application/grpc"})
+    headers = Encoder().encode(
+        {":method": "POST", ":path": "/shop.Files/Put", "content-type": "application/grpc"}
+    )
     message = struct.pack(">BI", 0, SIZE + 4) + b"\x0a\x80\x80\x40" + VALUE
     opening = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(1, 4, headers)
     return opening, b"".join(frame(0, 0, piece) for piece in _pieces(message, frame_size))
@@ -35,7 +42,10 @@ def _grpc(frame_size: int) -> tuple[bytes, bytes]:
 
 def _mongodb() -> tuple[bytes, bytes]:
     def document(members: dict[bytes, bytes]) -> bytes:
-        body = b"".join(b"\2%s\0%s%s\0" % (key, struct.pack("<I", len(one) + 1), one) for key, one in members.items())
+        body = b"".join(
+            b"\2%s\0%s%s\0" % (key, struct.pack("<I", len(one) + 1), one)
+            for key, one in members.items()
+        )
         return struct.pack("<I", len(body) + 5) + body + b"\0"
 
     documents = b"documents\0" + document({b"file": VALUE})

@@ -1,4 +1,6 @@
-"""Censuses of one state message: how many bits are dangerous under which defences, and what a trial costs."""
+"""Censuses of one state message:
+how many bits are dangerous under which defences, and what a trial costs.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +29,12 @@ from straybit_faults.flip import Flip
 from straybit_nodes.defences import parse_defences
 
 AIMED = MessageSelector.parse("gossip-1:gossip-2/state")
-SETTINGS = (("none", False), ("2008", False), ("gossip-crc", True), ("gossip-crc,entry-digest", True))
+SETTINGS = (
+    ("none", False),
+    ("2008", False),
+    ("gossip-crc", True),
+    ("gossip-crc,entry-digest", True),
+)
 
 
 def main() -> None:
@@ -37,12 +44,18 @@ def main() -> None:
     for backend in asked.backends.split(","):
         for lanes in asked.lanes:
             for defences, repair in SETTINGS if backend == "sim" else SETTINGS[: asked.settings]:
-                rows.append(_one(backend, lanes, defences, asked.nodes, repair=repair, out=asked.out))
+                rows.append(
+                    _one(backend, lanes, defences, asked.nodes, repair=repair, out=asked.out)
+                )
                 print(_line(rows[-1]), flush=True)
         if asked.controls:
             rows.append(_controls(backend, max(asked.lanes), asked.controls, asked.nodes))
             print(_line(rows[-1]), flush=True)
-    facts = {"date": datetime.now(UTC).isoformat(timespec="seconds"), "machine": machine(), "rows": rows}
+    facts = {
+        "date": datetime.now(UTC).isoformat(timespec="seconds"),
+        "machine": machine(),
+        "rows": rows,
+    }
     print(msgspec.json.encode(facts).decode())
     bad = any(row["invalid"] or row["false_alarms"] for row in rows)
     sys.exit(1 if bad else 0)
@@ -53,7 +66,9 @@ def _asked() -> argparse.Namespace:
     parser.add_argument("--backends", default="sim")
     parser.add_argument("--lanes", type=int, nargs="+", default=[1], help="each of these")
     parser.add_argument("--nodes", type=int, default=3)
-    parser.add_argument("--settings", type=int, default=1, help="how many settings on other backends than sim")
+    parser.add_argument(
+        "--settings", type=int, default=1, help="how many settings on other backends than sim"
+    )
     parser.add_argument("--controls", type=int, default=0)
     parser.add_argument("--out", type=Path, default=Path("straybit-out") / "census")
     return parser.parse_args()
@@ -63,7 +78,9 @@ def _lanes(count: int) -> Lanes:
     return Here(Player) if count == 1 else ProcessLanes(Player, count)
 
 
-def _one(backend: str, count: int, defences: str, nodes: int, *, repair: bool, out: Path) -> dict[str, object]:
+def _one(
+    backend: str, count: int, defences: str, nodes: int, *, repair: bool, out: Path
+) -> dict[str, object]:
     """One census, with its map left below `out`."""
     setup = Setup(nodes=nodes, defences=tuple(sorted(parse_defences(defences))))
     name = f"{backend}-{defences.replace(',', '+')}{'-repair' if repair else ''}-{nodes}-{count}"
@@ -94,18 +111,27 @@ def _one(backend: str, count: int, defences: str, nodes: int, *, repair: bool, o
 def _controls(backend: str, count: int, trials: int, nodes: int) -> dict[str, object]:
     """Run control trials with every defence on; any detection in them is a false alarm."""
     setup = Setup(nodes=nodes, defences=tuple(sorted(parse_defences("all"))), aftershock=False)
-    bits = [f for f in census(record_message(AIMED, setup), setup).flips if not f.endswith("/control")]
-    flips = [str(msgspec.structs.replace(Flip.parse(bits[n % len(bits)]), control=True)) for n in range(trials)]
+    bits = [
+        f for f in census(record_message(AIMED, setup), setup).flips if not f.endswith("/control")
+    ]
+    flips = [
+        str(msgspec.structs.replace(Flip.parse(bits[n % len(bits)]), control=True))
+        for n in range(trials)
+    ]
     lanes = _lanes(count)
     began = time.monotonic()
     with closing(lanes):
-        specs = [TrialSpec(id=f"control-{n}", flips=(flip,), setup=setup) for n, flip in enumerate(flips)]
+        specs = [
+            TrialSpec(id=f"control-{n}", flips=(flip,), setup=setup) for n, flip in enumerate(flips)
+        ]
         played = [attempts[-1] for attempts in lanes.run(backend, specs)]
     took = time.monotonic() - began
     return {
         "what": f"{backend}: {trials} controls",
         "invalid": sum(trial.outcome is Outcome.INVALID for trial in played),
-        "false_alarms": sum(bool(trial.detected_by) or trial.outcome is not Outcome.MASKED for trial in played),
+        "false_alarms": sum(
+            bool(trial.detected_by) or trial.outcome is not Outcome.MASKED for trial in played
+        ),
         "controls": len(played),
         "seconds": round(took, 1),
         "per_second": round(trials / took, 1),
@@ -113,9 +139,14 @@ def _controls(backend: str, count: int, trials: int, nodes: int) -> dict[str, ob
 
 
 def _line(row: dict[str, object]) -> str:
-    found = f"{row['dangerous']:g} of {row['bits']} bits dangerous, {row['outcomes']}, " if "bits" in row else ""
+    found = (
+        f"{row['dangerous']:g} of {row['bits']} bits dangerous, {row['outcomes']}, "
+        if "bits" in row
+        else ""
+    )
     return (
-        f"{row['what']}: {found}{row['invalid']} INVALID, {row['false_alarms']} false alarms in {row['controls']} "
+        f"{row['what']}: {found}{row['invalid']} INVALID, "
+        f"{row['false_alarms']} false alarms in {row['controls']} "
         f"controls; {row['seconds']} s, {row['per_second']} trials/s"
     )
 

@@ -1,4 +1,5 @@
-"""Measure `pytest --straybit-check` here and now: flips per second, and what its links cost beside real Toxiproxy.
+"""Measure `pytest --straybit-check` here and now:
+flips per second, and what its links cost beside real Toxiproxy.
 
 `make bench-check` runs it. STRAYBIT_TOXIPROXY names Toxiproxy's binary.
 """
@@ -48,7 +49,10 @@ def main() -> None:
         with closing(ProxyProcess()) as proxy, _toxiproxy() as toxiproxy:
             ours = ProxyLinks(proxy.address).through(host, int(port))
             theirs = toxiproxy.create("redis", f"{host}:{port}").address
-            print(f"an unharmed run takes {_ratio(ours, theirs):.2f} times as long as through Toxiproxy")
+            print(
+                f"an unharmed run takes {_ratio(ours, theirs):.2f} times as long as "
+                "through Toxiproxy"
+            )
 
 
 def _direct(url: str) -> float:
@@ -62,7 +66,12 @@ def _direct(url: str) -> float:
 def _flips_per_second(url: str) -> float:
     with TemporaryDirectory() as folder:
         Path(folder, "test_orders.py").write_text(TEST)
-        options = ["--straybit-check", f"--straybit-flips={FLIPS}", "--straybit-time=10m", "--durations=0"]
+        options = [
+            "--straybit-check",
+            f"--straybit-flips={FLIPS}",
+            "--straybit-time=10m",
+            "--durations=0",
+        ]
         run = subprocess.run(
             [sys.executable, "-m", "pytest", *options],
             cwd=folder,
@@ -77,9 +86,14 @@ def _flips_per_second(url: str) -> float:
 
 
 def _ratio(ours: tuple[str, int], theirs: tuple[str, int]) -> float:
-    """Return how much longer the same commands take; rounds alternate, so other load affects both equally."""
+    """Return how much longer the same commands take;
+    rounds alternate, so other load affects both equally.
+    """
     clients = [redis.Redis(*address) for address in (ours, theirs)]
-    return median(_seconds(lambda: _talk(clients[0])) / _seconds(lambda: _talk(clients[1])) for _ in range(ROUNDS))
+    return median(
+        _seconds(lambda: _talk(clients[0])) / _seconds(lambda: _talk(clients[1]))
+        for _ in range(ROUNDS)
+    )
 
 
 def _talk(client: redis.Redis) -> None:
@@ -97,7 +111,9 @@ def _seconds(call: Callable[[], None]) -> float:
 @contextmanager
 def _toxiproxy() -> Iterator[ProxyServer]:
     binary = os.environ.get("STRAYBIT_TOXIPROXY", "toxiproxy-server")
-    process = subprocess.Popen([binary, "-port", "18474"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    process = subprocess.Popen(
+        [binary, "-port", "18474"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL
+    )
     server = ProxyServer(port=18474)
     try:
         while True:

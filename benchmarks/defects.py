@@ -1,6 +1,8 @@
-"""Small defects to plant in Python source: each changes one thing, and the module still compiles. No I/O.
+"""Small defects to plant in Python source: each changes one thing, and the module still compiles.
 
-What only people read is left alone: annotations, docstrings, f-strings, what an exception is raised with,
+No I/O.
+What only people read is left alone:
+annotations, docstrings, f-strings, what an exception is raised with,
 and arguments that explain a record. So is how long something waits, since tests do not time.
 """
 
@@ -37,16 +39,24 @@ OPERATORS = {
     ast.BitOr: ("|", "&"),
 }
 TWINS = {"any": "all", "all": "any", "min": "max", "max": "min"}
-EMPTY = {"bool": ("True", "False"), "str": ('""',), "dict": ("{}",), "tuple": ("()",), "list": ("[]",)}
+EMPTY = {
+    "bool": ("True", "False"),
+    "str": ('""',),
+    "dict": ("{}",),
+    "tuple": ("()",),
+    "list": ("[]",),
+}
 """What a function may return instead, by its annotation."""
 IDLE = {"detail", "note", "title", "what", "why", "daemon", "strict", "usedforsecurity"}
 """Arguments that only people read, or that make a difference only after another mistake."""
 
 
 class Defect(msgspec.Struct, frozen=True):
-    """`before` and `after` are the line it begins in, as it stands and with the defect; `source` is the whole module.
+    """`before` and `after` are the line it begins in, as it stands and with the defect.
 
-    `lines` are where a test must have been to notice, the best first: the expression, its statement, its function.
+    `source` is the whole module.
+    `lines` are where a test must have been to notice, the best first:
+    the expression, its statement, its function.
     """
 
     path: str
@@ -82,12 +92,14 @@ class _Planter(ast.NodeVisitor):
         self._functions: list[ast.FunctionDef | ast.AsyncFunctionDef] = []
         self._uses: dict[str, set[int]] = {}
 
-    # -- where ---------------------------------------------------------------------------------------------
+    # -- where -------------------------------------------------------------------------------------
 
     def _span(self, node: ast.expr | ast.stmt) -> tuple[int, int]:
         assert node.end_lineno is not None
         assert node.end_col_offset is not None
-        return self._starts[node.lineno - 1] + node.col_offset, self._starts[node.end_lineno - 1] + node.end_col_offset
+        return self._starts[node.lineno - 1] + node.col_offset, self._starts[
+            node.end_lineno - 1
+        ] + node.end_col_offset
 
     def _add(self, start: int, end: int, text: str, node: ast.expr | ast.stmt) -> None:
         nodes = [node, *self._statements[-1:]]
@@ -95,7 +107,9 @@ class _Planter(ast.NodeVisitor):
         if self._functions:
             body = self._functions[-1].body
             where.append(tuple(range(body[0].lineno, (body[-1].end_lineno or 0) + 1)))
-        elif isinstance(self._statements[0], ast.Assign) and isinstance(self._statements[0].targets[0], ast.Name):
+        elif isinstance(self._statements[0], ast.Assign) and isinstance(
+            self._statements[0].targets[0], ast.Name
+        ):
             where = [tuple(sorted(self._uses.get(self._statements[0].targets[0].id, ())))]
         self.found.append(((start, end, text.encode()), tuple(where)))
 
@@ -110,7 +124,7 @@ class _Planter(ast.NodeVisitor):
         text = self.source[start:end].decode()
         self._add(start, end, text.replace(old, new, 1), right)
 
-    # -- what is left alone --------------------------------------------------------------------------------
+    # -- what is left alone ------------------------------------------------------------------------
 
     def visit_Module(self, node: ast.Module) -> None:
         for function in ast.walk(node):
@@ -127,13 +141,18 @@ class _Planter(ast.NodeVisitor):
         self._all([node.value] if node.value and not _waits(ast.unparse(node.target)) else [])
 
     def visit_keyword(self, node: ast.keyword) -> None:
-        if node.arg not in IDLE and not (_waits(node.arg or "") and isinstance(node.value, ast.Constant)):
+        if node.arg not in IDLE and not (
+            _waits(node.arg or "") and isinstance(node.value, ast.Constant)
+        ):
             self.visit(node.value)
 
     def visit(self, node: ast.AST) -> None:
         """Keep track of the statement, and leave alone what decides nothing."""
         match node:
-            case ast.Assign(targets=[ast.Name(id="__all__")]) | ast.If(test=ast.Name(id="TYPE_CHECKING")):
+            case (
+                ast.Assign(targets=[ast.Name(id="__all__")])
+                | ast.If(test=ast.Name(id="TYPE_CHECKING"))
+            ):
                 return
             case (
                 ast.Assign(value=ast.Call(func=ast.Name(id="TypeVar")))
@@ -155,14 +174,16 @@ class _Planter(ast.NodeVisitor):
         for part in parts:
             self.visit(part)
 
-    # -- statements ----------------------------------------------------------------------------------------
+    # -- statements --------------------------------------------------------------------------------
 
     def visit_FunctionDef(self, node: ast.FunctionDef | ast.AsyncFunctionDef) -> None:
         self._functions.append(node)
         places, named = [*node.args.posonlyargs, *node.args.args], node.args.kwonlyargs
         last = zip(reversed(places), reversed(node.args.defaults), strict=False)
         defaults = [*last, *zip(named, node.args.kw_defaults, strict=True)]
-        self._all([default for argument, default in defaults if default and not _waits(argument.arg)])
+        self._all(
+            [default for argument, default in defaults if default and not _waits(argument.arg)]
+        )
         self._all(node.body)
         self._functions.pop()
 
@@ -201,12 +222,18 @@ class _Planter(ast.NodeVisitor):
     def visit_Return(self, node: ast.Return) -> None:
         if node.value is None or isinstance(node.value, ast.Constant):
             return
-        annotation = ast.unparse(self._functions[-1].returns or ast.Constant(None)) if self._functions else ""
-        for text in EMPTY.get(re.split(r"\W", annotation)[0], ("None",) if annotation.endswith("| None") else ()):
+        annotation = (
+            ast.unparse(self._functions[-1].returns or ast.Constant(None))
+            if self._functions
+            else ""
+        )
+        for text in EMPTY.get(
+            re.split(r"\W", annotation)[0], ("None",) if annotation.endswith("| None") else ()
+        ):
             self._replace(node.value, text)
         self.visit(node.value)
 
-    # -- expressions ---------------------------------------------------------------------------------------
+    # -- expressions -------------------------------------------------------------------------------
 
     def _condition(self, test: ast.expr) -> None:
         if not any(isinstance(part, ast.NamedExpr) for part in ast.walk(test)):
@@ -236,7 +263,10 @@ class _Planter(ast.NodeVisitor):
 
     def visit_BinOp(self, node: ast.BinOp) -> None:
         texts = (ast.Constant, ast.JoinedStr, ast.List, ast.Tuple)
-        words = any(isinstance(n, texts) and not isinstance(getattr(n, "value", ""), int | float) for n in _sides(node))
+        words = any(
+            isinstance(n, texts) and not isinstance(getattr(n, "value", ""), int | float)
+            for n in _sides(node)
+        )
         if type(node.op) in OPERATORS and not words and self._functions:
             self._between(node.left, node.right, *OPERATORS[type(node.op)])
         self.generic_visit(node)
@@ -254,9 +284,18 @@ class _Planter(ast.NodeVisitor):
             case ast.Name(id="round"):
                 self.visit(node.args[0])
                 return
-        for keyword in node.keywords if isinstance(node.func, ast.Name) and node.func.id[0].isupper() else ():
-            if keyword.arg and keyword.arg not in IDLE and not isinstance(keyword.value, ast.Constant | ast.JoinedStr):
-                start, end = self._span(keyword.value)[0] - len(keyword.arg) - 1, self._span(keyword.value)[1]
+        for keyword in (
+            node.keywords if isinstance(node.func, ast.Name) and node.func.id[0].isupper() else ()
+        ):
+            if (
+                keyword.arg
+                and keyword.arg not in IDLE
+                and not isinstance(keyword.value, ast.Constant | ast.JoinedStr)
+            ):
+                start, end = (
+                    self._span(keyword.value)[0] - len(keyword.arg) - 1,
+                    self._span(keyword.value)[1],
+                )
                 if self.source[start:end].startswith(keyword.arg.encode()):
                     comma = re.match(rb"\s*,?", self.source[end:])
                     self._add(start, end + (comma.end() if comma else 0), "", keyword.value)

@@ -1,14 +1,18 @@
-"""Plant small defects in the code that decides verdicts, one at a time, and list those that no test notices.
+"""Plant small defects in the code that decides verdicts, one at a time,
+and list those that no test notices.
 
-A defect is, for example, a comparison without its equals sign, `any` instead of `all`, or a call that is left out.
+A defect is, for example, a comparison without its equals sign, `any` instead of `all`,
+or a call that is left out.
 To try every defect of one module, name the module and its tests:
 
     python benchmarks/mutants.py --all --only journal/result.py tests/unit/report/test_result.py
 
 equivalent.txt lists defects that have no visible effect; they are skipped.
 
-No maintained tool fits. mutmut skips code outside of undecorated functions, and here that is the table of outcomes,
-every threshold and every property. cosmic-ray runs one command for all defects, where most fail a test of milliseconds.
+No maintained tool fits. mutmut skips code outside of undecorated functions,
+and here that is the table of outcomes,
+every threshold and every property. cosmic-ray runs one command for all defects,
+where most fail a test of milliseconds.
 """
 
 from __future__ import annotations
@@ -42,16 +46,27 @@ STRAYBIT = Project(
         "tests/unit/journal",
         *(f"tests/unit/report/test_{name}.py" for name in ("result", "texts", "page")),
         *("tests/unit/scenarios", "tests/unit/trial", "tests/unit/campaign", "tests/unit/workload"),
-        *("tests/unit/targets", "tests/unit/backends/test_stalls.py", "tests/unit/backends/test_observers.py"),
+        *(
+            "tests/unit/targets",
+            "tests/unit/backends/test_stalls.py",
+            "tests/unit/backends/test_observers.py",
+        ),
         "tests/unit/storage/test_host_faults.py",
         *(
             f"tests/unit/simulator/test_{name}.py"
             for name in ("verdicts", "evidence", "backend", "gates", "served", "host_trials")
         ),
         *(f"tests/unit/simulator/test_{name}.py" for name in ("june", "july", "bad_links")),
-        *("tests/unit/cli/test_campaigns.py", "tests/targets/test_guard.py", "tests/targets/test_campaigns.py"),
+        *(
+            "tests/unit/cli/test_campaigns.py",
+            "tests/targets/test_guard.py",
+            "tests/targets/test_campaigns.py",
+        ),
     ),
-    known="`harness/straybit/outcome.py`: `return self.adopted or self.served` → `return self.adopted and self.served`",
+    known=(
+        "`harness/straybit/outcome.py`: "
+        "`return self.adopted or self.served` → `return self.adopted and self.served`"
+    ),
 )
 """What gathers evidence, judges it or adds verdicts up, without what starts and connects things;
 and the tests of it that hardly start a process: what they notice, CI notices."""
@@ -60,7 +75,9 @@ EQUIVALENT = Path(__file__).with_name("equivalent.txt")
 
 
 def main() -> None:
-    """Try defects and print those that no test notices; exit 1 if there are too many, 2 if the runner is broken."""
+    """Try defects and print those that no test notices;
+    exit 1 if there are too many, 2 if the runner is broken.
+    """
     asked = _asked()
     began = time.monotonic()
     project = msgspec.structs.replace(STRAYBIT, tests=tuple(asked.tests) or STRAYBIT.tests)
@@ -80,32 +97,56 @@ def main() -> None:
     runner = Runner(project, [*known, *tried], tell, lanes=asked.lanes, kept=asked.map)
     runner.run()
     if not runner.is_sound:
-        print("a test failed without any defect, so this run proves nothing: mend the runner", file=sys.stderr)
+        print(
+            "a test failed without any defect, so this run proves nothing: mend the runner",
+            file=sys.stderr,
+        )
         sys.exit(2)
     if not known or known[0] not in noticed:
-        print(f"{project.known} was not noticed: mend the tests or the runner, or name another defect", file=sys.stderr)
+        print(
+            (
+                f"{project.known} was not noticed: "
+                "mend the tests or the runner, or name another defect"
+            ),
+            file=sys.stderr,
+        )
         sys.exit(2)
     seen = len(noticed) - 1
     share = f"{seen} of {len(tried)} noticed, {len(drawn) - len(tried)} equivalent"
-    print(f"{'all' if asked.all else f'seed {asked.seed}'}: {share}, {time.monotonic() - began:.0f} s")
+    print(
+        f"{'all' if asked.all else f'seed {asked.seed}'}: {share}, {time.monotonic() - began:.0f} s"
+    )
     sys.exit(int(len(tried) - seen > asked.at_most))
 
 
 def _asked() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
     parser.add_argument("--seed", type=int, default=0, help="decides which defects are drawn")
     parser.add_argument("--count", type=int, default=80, help="how many, each on a line of its own")
     parser.add_argument("--all", action="store_true", help="try every defect instead")
-    parser.add_argument("--only", default="", help="only in modules whose path matches this pattern")
+    parser.add_argument(
+        "--only", default="", help="only in modules whose path matches this pattern"
+    )
     parser.add_argument("--at-most", type=int, default=2, help="how many may survive")
     parser.add_argument("--lanes", type=int, default=2, help="how many to try at a time")
-    parser.add_argument("--map", type=Path, default=Path("straybit-out/mutants"), help="where to keep what tests reach")
-    parser.add_argument("tests", nargs="*", help="files and folders of tests (default: all that look at verdicts)")
+    parser.add_argument(
+        "--map",
+        type=Path,
+        default=Path("straybit-out/mutants"),
+        help="where to keep what tests reach",
+    )
+    parser.add_argument(
+        "tests", nargs="*", help="files and folders of tests (default: all that look at verdicts)"
+    )
     return parser.parse_args()
 
 
 def draw(defects: Iterable[Defect], seed: int, count: int) -> list[Defect]:
-    """Return `count` defects on as many lines: a line full of arithmetic is as likely as any other."""
+    """Return `count` defects on as many lines:
+    a line full of arithmetic is as likely as any other.
+    """
     lines: dict[tuple[str, int], list[Defect]] = {}
     for defect in defects:
         lines.setdefault((defect.path, defect.line), []).append(defect)

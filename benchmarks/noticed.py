@@ -1,9 +1,12 @@
 """Find out whether any test notices a defect in the code it tests.
 
-How it works: one process imports the packages and collects the tests. It runs each test once under coverage,
-to learn which lines the test reaches. For each defect it forks. The child replaces the code of the changed function
+How it works: one process imports the packages and collects the tests.
+It runs each test once under coverage,
+to learn which lines the test reaches. For each defect it forks.
+The child replaces the code of the changed function
 and runs the tests that reach it, the fastest files first, until one fails.
-A defect in code that runs on import is tried in a fresh interpreter, with a changed copy of the packages.
+A defect in code that runs on import is tried in a fresh interpreter,
+with a changed copy of the packages.
 """
 
 from __future__ import annotations
@@ -39,7 +42,17 @@ from _pytest.runner import runtestprotocol
 from defects import Defect, defects_in
 
 PACKAGES = ("harness", "faults", "nodes")
-FLAGS = ("-qq", "-s", "-p", "no:cacheprovider", "-p", "no:xdist", "--assert=plain", "--tb=native", "--reruns=0")
+FLAGS = (
+    "-qq",
+    "-s",
+    "-p",
+    "no:cacheprovider",
+    "-p",
+    "no:xdist",
+    "--assert=plain",
+    "--tb=native",
+    "--reruns=0",
+)
 MARKS = "not proof and not alone and not docker and not fetched"
 QUICK_S = 0.05
 LIKELY = 3
@@ -57,7 +70,8 @@ Changes = list[tuple[FunctionType, CodeType]]
 
 
 class Project(msgspec.Struct, frozen=True):
-    """Which modules decide, as patterns below `root`, which are left out, and which tests look at them.
+    """Which modules decide, as patterns below `root`, which are left out,
+    and which tests look at them.
 
     `known` is a defect that every run tries as well: if no test notices it, the runner is broken.
     """
@@ -70,17 +84,24 @@ class Project(msgspec.Struct, frozen=True):
 
     def modules(self) -> list[str]:
         """Return their paths below `root`."""
-        found = {path.relative_to(self.root).as_posix() for each in self.decides for path in self.root.glob(each)}
+        found = {
+            path.relative_to(self.root).as_posix()
+            for each in self.decides
+            for path in self.root.glob(each)
+        }
         return sorted(path for path in found if not re.search(self.leaves_out, path))
 
     def defects(self, only: str = "") -> list[Defect]:
         """Return every defect of the modules whose path matches `only`."""
         paths = [path for path in self.modules() if re.search(only, path)]
-        return [defect for path in paths for defect in defects_in(path, (self.root / path).read_bytes())]
+        return [
+            defect for path in paths for defect in defects_in(path, (self.root / path).read_bytes())
+        ]
 
 
 class Reached(msgspec.Struct):
-    """What the tests of one file reach; true as long as none of `files`, given with their checksums, changes.
+    """What the tests of one file reach;
+    true as long as none of `files`, given with their checksums, changes.
 
     `took_s` has the tests that pass; one that fails without any defect can notice none.
     `lines` are the tests on each line of each module, by their place in `took_s`.
@@ -135,7 +156,10 @@ class Runner:
         self._functions: dict[CodeType, list[FunctionType]] = defaultdict(list)
         self._map: dict[str, Reached] = {}
         self.is_sound = False
-        """Whether a test still passed without a defect at the end. If not, every defect only seemed to be noticed."""
+        """Whether a test still passed without a defect at the end.
+
+        If not, every defect only seemed to be noticed.
+        """
 
     def run(self) -> None:
         """Collect the tests, map them, and try every defect."""
@@ -157,7 +181,9 @@ class Runner:
         self._update_map()
         for job, exit_code in self._in_forks(self._attempts()):
             self._tell(job.subject, exit_code != 0, len(job.arguments[0]))
-        took_s = {test: seconds for seen in self._map.values() for test, seconds in seen.took_s.items()}
+        took_s = {
+            test: seconds for seen in self._map.values() for test, seconds in seen.took_s.items()
+        }
         control = Job(self._try, None, (sorted(took_s, key=took_s.__getitem__)[:1], []), TEST_S)
         self.is_sound = [exit_code for _, exit_code in self._in_forks(iter([control]))] == [0]
         return True
@@ -167,10 +193,16 @@ class Runner:
         items = [self._items[test] for test in tests]
         for item, following in zip_longest(items, items[1:]):
             reports = runtestprotocol(item, log=False, nextitem=following)
-            yield item.nodeid, not any(report.failed for report in reports), sum(report.duration for report in reports)
+            yield (
+                item.nodeid,
+                not any(report.failed for report in reports),
+                sum(report.duration for report in reports),
+            )
 
     def _in_forks(self, jobs: Iterator[Job]) -> Iterator[tuple[Job, int | None]]:
-        """Do each job in a process of its own, `lanes` at a time; yield it with the exit code, as soon as it ends."""
+        """Do each job in a process of its own, `lanes` at a time;
+        yield it with the exit code, as soon as it ends.
+        """
         running: dict[int, tuple[Job, BaseProcess, str, float]] = {}
         try:
             while True:
@@ -192,21 +224,28 @@ class Runner:
             for _, process, folder, _ in running.values():
                 _end(process, folder)
 
-    # -- which tests reach a line --------------------------------------------------------------------------
+    # -- which tests reach a line ------------------------------------------------------------------
 
     def _coverage(self, *concurrency: str) -> coverage.Coverage:
-        """Return a coverage that follows greenlets only if asked to: it may hang when a thread ends."""
+        """Return a coverage that follows greenlets only if asked to:
+        it may hang when a thread ends.
+        """
         include = [str(self._project.root / pattern) for pattern in self._project.decides]
         return coverage.Coverage(data_file=None, include=include, concurrency=[*concurrency])
 
     def _lines(self, watched: coverage.Coverage) -> dict[str, dict[int, list[str]]]:
         data = watched.get_data()
-        paths = {Path(path).relative_to(self._project.root).as_posix(): path for path in data.measured_files()}
+        paths = {
+            Path(path).relative_to(self._project.root).as_posix(): path
+            for path in data.measured_files()
+        }
         return {name: data.contexts_by_lineno(path) for name, path in paths.items()}
 
     def _update_map(self) -> None:
         """Load the stored map, and run the test files whose entry is missing or outdated."""
-        files = {file: self._kept / f"{file.replace('/', '.')}.json" for file in map(_file, self._items)}
+        files = {
+            file: self._kept / f"{file.replace('/', '.')}.json" for file in map(_file, self._items)
+        }
 
         def missing() -> Iterator[Job]:
             for file, kept in files.items():
@@ -223,14 +262,26 @@ class Runner:
                 if exit_code == SWITCHES:
                     again.append(job._replace(arguments=(*job.arguments, "greenlet")))
                 elif exit_code != 0:
-                    print(f"left out, as it did not end without any defect: {job.subject}", file=sys.stderr)
-        self._map = {file: _REACHED.decode(kept.read_bytes()) for file, kept in files.items() if kept.exists()}
-        for test in self._items.keys() - {test for seen in self._map.values() for test in seen.took_s}:
+                    print(
+                        f"left out, as it did not end without any defect: {job.subject}",
+                        file=sys.stderr,
+                    )
+        self._map = {
+            file: _REACHED.decode(kept.read_bytes())
+            for file, kept in files.items()
+            if kept.exists()
+        }
+        for test in self._items.keys() - {
+            test for seen in self._map.values() for test in seen.took_s
+        }:
             print(f"left out, as it fails without any defect: {test}", file=sys.stderr)
 
     def _checksums(self, files: Iterable[str]) -> dict[str, int]:
         paths = {file: self._project.root / file for file in files}
-        return {file: zlib.crc32(path.read_bytes()) if path.exists() else 0 for file, path in paths.items()}
+        return {
+            file: zlib.crc32(path.read_bytes()) if path.exists() else 0
+            for file, path in paths.items()
+        }
 
     def _map_tests(self, file: str, tests: Sequence[str], kept: Path, *concurrency: str) -> int:
         watched = self._coverage(*concurrency)
@@ -240,7 +291,9 @@ class Runner:
         switches: list[object] = []
         if "greenlet" not in concurrency:
             greenlet.settrace(lambda *switch: switches.append(switch))
-        for (test, passed, seconds), following in zip_longest(self._play(tests), tests[1:], fillvalue=""):
+        for (test, passed, seconds), following in zip_longest(
+            self._play(tests), tests[1:], fillvalue=""
+        ):
             if switches:
                 return SWITCHES
             took_s |= {test: seconds} if passed else {}
@@ -248,30 +301,43 @@ class Runner:
         watched.stop()
         places = {test: place for place, test in enumerate(took_s)}
         reached = {
-            path: {line: [places[test] for test in on_it if test in places] for line, on_it in lines.items()}
+            path: {
+                line: [places[test] for test in on_it if test in places]
+                for line, on_it in lines.items()
+            }
             for path, lines in self._lines(watched).items()
         }
-        kept.write_bytes(msgspec.json.encode(Reached(self._checksums([file, *reached]), took_s, reached)))
+        kept.write_bytes(
+            msgspec.json.encode(Reached(self._checksums([file, *reached]), took_s, reached))
+        )
         return 0
 
     def _reaching(self, defect: Defect, *, on_import: bool) -> list[str]:
         """Return the tests that may notice a defect, file by file, the fastest first.
 
-        Code that runs on import may show anywhere: then these are the tests that reach the module, and quick ones.
+        Code that runs on import may show anywhere:
+        then these are the tests that reach the module, and quick ones.
         """
         found: set[str] = set()
         for where in defect.lines:
-            found = found or {test for seen in self._map.values() for test in seen.on(defect.path, *where)}
+            found = found or {
+                test for seen in self._map.values() for test in seen.on(defect.path, *where)
+            }
         if on_import:
             found |= {test for seen in self._map.values() for test in seen.on(defect.path)}
-            found |= {test for seen in self._map.values() for test, took_s in seen.took_s.items() if took_s < QUICK_S}
+            found |= {
+                test
+                for seen in self._map.values()
+                for test, took_s in seen.took_s.items()
+                if took_s < QUICK_S
+            }
         took_s = {test: self._map[_file(test)].took_s[test] for test in found}
         cost_s: dict[str, float] = defaultdict(float)
         for test in found:
             cost_s[_file(test)] += took_s[test]
         return sorted(found, key=lambda test: (cost_s[_file(test)], _file(test), took_s[test]))
 
-    # -- one defect ----------------------------------------------------------------------------------------
+    # -- one defect --------------------------------------------------------------------------------
 
     def _attempts(self) -> Iterator[Job]:
         for defect in self._defects:
@@ -293,8 +359,15 @@ class Runner:
         return 0
 
     def _replaced(self, defect: Defect) -> Changes | None:
-        """Return the functions to change, with their new code; None if the defect shows on import."""
-        if any(line in self._on_import.get(defect.path, ()) for where in defect.lines[:2] for line in where):
+        """Return the functions to change, with their new code.
+
+        None if the defect shows on import.
+        """
+        if any(
+            line in self._on_import.get(defect.path, ())
+            for where in defect.lines[:2]
+            for line in where
+        ):
             return None
         path = str(self._project.root / defect.path)
         before = compile(Path(path).read_bytes(), path, "exec", dont_inherit=True)
@@ -309,7 +382,10 @@ class Runner:
             for (this, is_inner), (that, _) in zip(old, new, strict=True)
             if this != that and (this in self._functions or not is_inner)
         ]
-        if any(this.co_freevars != that.co_freevars or this not in self._functions for this, that in pairs):
+        if any(
+            this.co_freevars != that.co_freevars or this not in self._functions
+            for this, that in pairs
+        ):
             return None
         return [(function, that) for this, that in pairs for function in self._functions[this]]
 
@@ -319,14 +395,22 @@ class Runner:
             if (self._project.root / package).is_dir():
                 shutil.copytree(self._project.root / package, copy / package)
         (copy / defect.path).write_bytes(defect.source)
-        Path(cache_from_source(copy / defect.path)).unlink(missing_ok=True)  # mtime and size may match
+        Path(cache_from_source(copy / defect.path)).unlink(
+            missing_ok=True
+        )  # mtime and size may match
         paths = os.pathsep.join(str(copy / package) for package in PACKAGES)
         os.environ |= {"PYTHONPATH": paths, "PYTHONDONTWRITEBYTECODE": "1"}
-        # collecting takes longer than most tests, so begin with the files that reach most of the module
-        files = sorted({*map(_file, tests)}, key=lambda file: (-len(self._map[file].lines.get(defect.path, ())), file))
+        # collecting takes longer than most tests,
+        # so begin with the files that reach most of the module
+        files = sorted(
+            {*map(_file, tests)},
+            key=lambda file: (-len(self._map[file].lines.get(defect.path, ())), file),
+        )
         for batch in filter(None, (files[:LIKELY], files[LIKELY:])):
             chosen = [test for test in tests if _file(test) in batch]
-            if code := subprocess.run([sys.executable, "-m", "pytest", *FLAGS, "-x", *chosen], check=False).returncode:
+            if code := subprocess.run(
+                [sys.executable, "-m", "pytest", *FLAGS, "-x", *chosen], check=False
+            ).returncode:
                 return code
         return 0
 

@@ -1,4 +1,5 @@
-"""The proxy beside Toxiproxy, HAProxy and no proxy at all: `python benchmarks/proxy.py [--rounds N] [--json FILE]`.
+"""The proxy beside Toxiproxy, HAProxy and no proxy at all:
+`python benchmarks/proxy.py [--rounds N] [--json FILE]`.
 
 Every sample is one short run of a compiled load generator (load.c, built here);
 in each round the targets come in random order, with a direct sample among them,
@@ -32,7 +33,10 @@ from bulk import UPLOADS
 HERE = Path(__file__).parent
 MIB = 1 << 20
 BUSY_S = 2.0
-"""How long 1,000 connections send requests; if the machine is busy, a shorter sample can end before any reply."""
+"""How long 1,000 connections send requests.
+
+If the machine is busy, a shorter sample can end before any reply.
+"""
 BULK = ("up", "down", "framed-flip", "offset-flip")
 GOALS = {
     "up": ("bulk up, 64 MiB", ">=", 3.0),
@@ -64,11 +68,15 @@ class Bench:
         subprocess.run(["cc", "-O2", "-o", self.load, HERE / "load.c"], check=True)
         far = stack.enter_context(running([str(self.load), "serve"]))
         assert far.stdout is not None
-        self.far = dict(zip(("echo", "sink", "source"), map(int, far.stdout.readline().split()), strict=True))
+        self.far = dict(
+            zip(("echo", "sink", "source"), map(int, far.stdout.readline().split()), strict=True)
+        )
         self.targets = {"direct": self.far}
         self.apis: dict[str, int] = {}
         self.cpu_s: dict[str, dict[str, float]] = {}
-        """Seconds of processor time by work and proxy: what it costs, however busy the machine is."""
+        """Seconds of processor time by work and proxy:
+        what it costs, however busy the machine is.
+        """
         self.pids: dict[str, int] = {"far": far.pid}
 
     def add_api(self, name: str, command: list[str]) -> None:
@@ -78,12 +86,16 @@ class Bench:
         self.pids[name] = server.pid
         self.apis[name] = port
         wait_for(port)
-        self.targets[name] = {service: self.proxy(name, service, far) for service, far in self.far.items()}
+        self.targets[name] = {
+            service: self.proxy(name, service, far) for service, far in self.far.items()
+        }
 
     def proxy(self, name: str, service: str, far: int, wire: str | None = None) -> int:
         """Add a proxy to a far port, whose connections speak `wire`; return its own port."""
         title = f"{service}-{far}-{time.monotonic_ns()}"
-        body = [{"name": title, "listen": "127.0.0.1:0", "upstream": f"127.0.0.1:{far}", "wire": wire}]
+        body = [
+            {"name": title, "listen": "127.0.0.1:0", "upstream": f"127.0.0.1:{far}", "wire": wire}
+        ]
         made = self.call(name, "POST", "/populate", body)["proxies"][0]
         return int(made["listen"].rpartition(":")[2])
 
@@ -92,14 +104,21 @@ class Bench:
         title = f"flip-{time.monotonic_ns()}"
         toxic = {"type": "bitflip", "stream": "upstream", "attributes": attributes}
         body = [
-            {"name": title, "listen": "127.0.0.1:0", "upstream": f"127.0.0.1:{self.far['sink']}", "toxics": [toxic]}
+            {
+                "name": title,
+                "listen": "127.0.0.1:0",
+                "upstream": f"127.0.0.1:{self.far['sink']}",
+                "toxics": [toxic],
+            }
         ]
         made = self.call(name, "POST", "/populate", body)["proxies"][0]
         return int(made["listen"].rpartition(":")[2])
 
     def call(self, name: str, method: str, path: str, body: object = None) -> dict[str, Any]:
         """One API call."""
-        answer = requests.request(method, f"http://127.0.0.1:{self.apis[name]}{path}", json=body, timeout=10)
+        answer = requests.request(
+            method, f"http://127.0.0.1:{self.apis[name]}{path}", json=body, timeout=10
+        )
         answer.raise_for_status()
         decoded: dict[str, Any] = answer.json() if answer.content else {}
         return decoded
@@ -107,9 +126,19 @@ class Bench:
     def add_haproxy(self, folder: Path) -> None:
         """HAProxy with its defaults, in TCP mode."""
         ports = {service: free_port() for service in self.far}
-        lines = ["defaults", " mode tcp", " timeout connect 5s", " timeout client 60s", " timeout server 60s"]
+        lines = [
+            "defaults",
+            " mode tcp",
+            " timeout connect 5s",
+            " timeout client 60s",
+            " timeout server 60s",
+        ]
         for service, port in ports.items():
-            lines += [f"listen {service}", f" bind 127.0.0.1:{port}", f" server far 127.0.0.1:{self.far[service]}"]
+            lines += [
+                f"listen {service}",
+                f" bind 127.0.0.1:{port}",
+                f" server far 127.0.0.1:{self.far[service]}",
+            ]
         config = folder / "haproxy.cfg"
         config.write_text("\n".join(lines) + "\n")
         self.pids["haproxy"] = self.stack.enter_context(
@@ -119,7 +148,12 @@ class Bench:
         self.targets["haproxy"] = ports
 
     def run(
-        self, what: str, port: int, *arguments: int | float, one_cpu: bool = False, data: bytes = b""
+        self,
+        what: str,
+        port: int,
+        *arguments: int | float,
+        one_cpu: bool = False,
+        data: bytes = b"",
     ) -> list[float]:
         """The figures of one run of the load generator."""
         pin = ["taskset", "-c", "0"] if one_cpu else []
@@ -130,8 +164,13 @@ class Bench:
 
 @contextlib.contextmanager
 def running(command: list[str], output: int = subprocess.PIPE) -> Iterator[subprocess.Popen[str]]:
-    """Run a process and stop it afterwards; if its output is not read, `output` must not be a pipe."""
-    process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=output, stderr=subprocess.DEVNULL, text=True)
+    """Run a process and stop it afterwards.
+
+    If its output is not read, `output` must not be a pipe.
+    """
+    process = subprocess.Popen(
+        command, stdin=subprocess.PIPE, stdout=output, stderr=subprocess.DEVNULL, text=True
+    )
     try:
         yield process
     finally:
@@ -188,20 +227,38 @@ def throughput(bench: Bench, count: int) -> dict[str, dict[str, list[float]]]:
     found = {}
     if "toxiproxy" in names:
         flips = {
-            "framed-flip": {"wire": "framed", "message": "frame", "ordinal": 10**9, "field": "payload", "bit": 3},
+            "framed-flip": {
+                "wire": "framed",
+                "message": "frame",
+                "ordinal": 10**9,
+                "field": "payload",
+                "bit": 3,
+            },
             "offset-flip": {"offset": 48 * MIB, "bit": 3},
         }
         for title, attributes in flips.items():
             ports = {"direct": bench.far["sink"], "toxiproxy": bench.targets["toxiproxy"]["sink"]}
             ports["ours"] = bench.flipped("ours", attributes)
             found[title] = rounds(
-                bench, title, count, lambda n, p=ports: bench.run("up", p[n], 64 * MIB, 65536)[0], list(ports)
+                bench,
+                title,
+                count,
+                lambda n, p=ports: bench.run("up", p[n], 64 * MIB, 65536)[0],
+                list(ports),
             )
     at = bench.targets
-    found["up"] = rounds(bench, "up", count, lambda n: bench.run("up", at[n]["sink"], 64 * MIB, 65536)[0], names)
-    found["down"] = rounds(bench, "down", count, lambda n: bench.run("down", at[n]["source"], 64 * MIB)[0], names)
-    found["connect"] = rounds(bench, "connect", count, lambda n: bench.run("connect", at[n]["echo"], 4, 0.5)[0], names)
-    found["busy"] = rounds(bench, "busy", count, lambda n: bench.run("busy", at[n]["echo"], 1000, BUSY_S)[0], names)
+    found["up"] = rounds(
+        bench, "up", count, lambda n: bench.run("up", at[n]["sink"], 64 * MIB, 65536)[0], names
+    )
+    found["down"] = rounds(
+        bench, "down", count, lambda n: bench.run("down", at[n]["source"], 64 * MIB)[0], names
+    )
+    found["connect"] = rounds(
+        bench, "connect", count, lambda n: bench.run("connect", at[n]["echo"], 4, 0.5)[0], names
+    )
+    found["busy"] = rounds(
+        bench, "busy", count, lambda n: bench.run("busy", at[n]["echo"], 1000, BUSY_S)[0], names
+    )
     return found
 
 
@@ -247,7 +304,9 @@ def memory(bench: Bench, name: str, what: str, service: str, connections: int) -
 
 
 def idle_crowd(bench: Bench, connections: int, count: int) -> dict[str, Any]:
-    """The 64 B round trip with and without a crowd of idle connections, as many as descriptors allow."""
+    """The 64 B round trip with and without a crowd of idle connections,
+    as many as descriptors allow.
+    """
     connections = min(connections, (resource.getrlimit(resource.RLIMIT_NOFILE)[1] - 200) // 2)
     port = bench.targets["ours"]["echo"]
     alone = [bench.run("rtt", port, 3000)[0] for _ in range(count)]
@@ -259,12 +318,20 @@ def idle_crowd(bench: Bench, connections: int, count: int) -> dict[str, Any]:
 
 
 def disturbed(bench: Bench, count: int) -> dict[str, Any]:
-    """The p99 of a round trip on one link alone, and beside stuck peers, a dead upstream and deaf API clients."""
+    """The p99 of a round trip on one link alone,
+    and beside stuck peers, a dead upstream and deaf API clients.
+    """
     port = bench.targets["ours"]["echo"]
     alone = [bench.run("rtt", port, 3000)[1] for _ in range(count)]
     dead = bench.proxy("ours", "dead", free_port())
     with contextlib.ExitStack() as stack:
-        stalled = [str(bench.load), "stall", "127.0.0.1", str(bench.targets["ours"]["source"]), "50"]
+        stalled = [
+            str(bench.load),
+            "stall",
+            "127.0.0.1",
+            str(bench.targets["ours"]["source"]),
+            "50",
+        ]
         holder = stack.enter_context(running(stalled))
         assert holder.stdout is not None
         holder.stdout.readline()
@@ -292,7 +359,9 @@ def toxic_errors(bench: Bench, names: list[str], count: int) -> dict[str, dict[s
         socks[name].close()
         errors.sort()
         found[name] = {"p50_ms": errors[count // 2], "p99_ms": errors[count * 99 // 100]}
-        found[name]["rate_percent"] = 100 * abs(bench.run("up", thinned(bench, name), MIB, 65536)[0] - 1)
+        found[name]["rate_percent"] = 100 * abs(
+            bench.run("up", thinned(bench, name), MIB, 65536)[0] - 1
+        )
     return found
 
 
@@ -321,23 +390,41 @@ def thinned(bench: Bench, name: str) -> int:
 
 DECLARED = {
     **{
-        f"uploads of 1 MiB, {name}": (name.split()[0], "sink", "repeat", (256 * MIB, len(once)), once + message)
+        f"uploads of 1 MiB, {name}": (
+            name.split()[0],
+            "sink",
+            "repeat",
+            (256 * MIB, len(once)),
+            once + message,
+        )
         for name, (once, message) in UPLOADS.items()
     },
     "uploads of 64 KiB, framed": ("framed", "sink", "up", (256 * MIB, 65536), b""),
     "requests/s on 1,000 busy connections, resp": ("resp", "echo", "busy", (1000, BUSY_S), b""),
     "64 B round trip, p50, resp": ("resp", "echo", "rtt", (3000,), b""),
 }
-"""What a declared wire costs: wire, service, and the load generator's command, arguments and input."""
+"""What a declared wire costs:
+wire, service, and the load generator's command, arguments and input.
+"""
 
 
 def declared(bench: Bench, title: str, count: int) -> dict[str, list[float]]:
-    """The same work through a proxy that only copies, and through one that follows every message."""
+    """The same work through a proxy that only copies,
+    and through one that follows every message.
+    """
     wire, service, work, arguments, data = DECLARED[title]
     ports = {"copied": bench.proxy("ours", service, bench.far[service])}
     ports["followed"] = bench.proxy("ours", service, bench.far[service], wire)
-    found = rounds(bench, work, count, lambda name: bench.run(work, ports[name], *arguments, data=data)[0], [*ports])
-    events = requests.get(f"http://127.0.0.1:{bench.apis['ours']}/events", timeout=10).text.splitlines()
+    found = rounds(
+        bench,
+        work,
+        count,
+        lambda name: bench.run(work, ports[name], *arguments, data=data)[0],
+        [*ports],
+    )
+    events = requests.get(
+        f"http://127.0.0.1:{bench.apis['ours']}/events", timeout=10
+    ).text.splitlines()
     for event in map(json.loads, events):
         if (event["event"], event.get("direction")) == ("lost", "up"):
             raise SystemExit(f"{title}: the wire did not read everything: {event['reason']}")
@@ -364,7 +451,10 @@ def report(results: dict[str, Any]) -> list[dict[str, Any]]:
     """Print and return one row for each workload."""
     rows = []
     works = {**results["throughput"], "rtt": added(results.get("rtt", {}))}
-    print(f"{'work':46} {'goal':>7} {'ours/toxiproxy':>22} {'haproxy/toxiproxy':>18} {'ours/direct':>12} {'CPU':>19}")
+    print(
+        f"{'work':46} {'goal':>7} {'ours/toxiproxy':>22} {'haproxy/toxiproxy':>18} "
+        f"{'ours/direct':>12} {'CPU':>19}"
+    )
     for key, (title, sign, goal) in GOALS.items():
         figures = works.get(key)
         if figures is None or "toxiproxy" not in figures:
@@ -378,7 +468,9 @@ def report(results: dict[str, Any]) -> list[dict[str, Any]]:
         mark = "met" if met else "MISSED"
         figure = f"{middle:7.2f} ({low:.2f}-{high:.2f}) {mark:6}"
         print(f"{title:46} {sign}{goal:>5} {figure} {other:>11} {direct:>12} {cpu:>19}")
-        rows.append({"work": key, "goal": goal, "median": middle, "q1": low, "q3": high, "met": met})
+        rows.append(
+            {"work": key, "goal": goal, "median": middle, "q1": low, "q3": high, "met": met}
+        )
     return rows
 
 
@@ -387,7 +479,11 @@ def small_figures(results: dict[str, Any], key: str) -> tuple[list[float], float
     if key in ("crowd", "disturbed"):
         middle = statistics.median(results[key]["alone"])
         return [sample / middle for sample in results[key]["beside"]], None
-    both = results[key] if key.endswith("_kb") else {name: found[key] for name, found in results["toxics"].items()}
+    both = (
+        results[key]
+        if key.endswith("_kb")
+        else {name: found[key] for name, found in results["toxics"].items()}
+    )
     return [both["ours"]], both.get("toxiproxy")
 
 
@@ -407,7 +503,9 @@ def report_small(results: dict[str, Any]) -> list[dict[str, Any]]:
         wanted = "-" if goal is None else f"<={goal:.4g}"
         other = "-" if theirs is None else f"{theirs:.2f}"
         print(f"{title:46} {wanted:>7} {f'{middle:7.2f} {spread} {mark}':>22} {other:>18}")
-        rows.append({"work": key, "goal": goal, "median": middle, "least": low, "most": high, "met": met})
+        rows.append(
+            {"work": key, "goal": goal, "median": middle, "least": low, "most": high, "met": met}
+        )
     return rows
 
 
@@ -431,7 +529,11 @@ def measure(options: argparse.Namespace) -> dict[str, Any]:
         if shutil.which("haproxy"):
             bench.add_haproxy(folder)
         results: dict[str, Any] = {
-            "machine": {"cpus": os.cpu_count(), "kernel": platform.release(), "python": platform.python_version()},
+            "machine": {
+                "cpus": os.cpu_count(),
+                "kernel": platform.release(),
+                "python": platform.python_version(),
+            },
             "date": time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime()),
             "load_average": os.getloadavg(),
             "rounds": options.rounds,
@@ -441,7 +543,9 @@ def measure(options: argparse.Namespace) -> dict[str, Any]:
             return results | {"rows": report(results)}
         proxies = list(bench.apis)
         results["idle_kb"] = {name: memory(bench, name, "hold", "echo", 2000) for name in proxies}
-        results["stalled_kb"] = {name: memory(bench, name, "stall", "source", 300) for name in proxies}
+        results["stalled_kb"] = {
+            name: memory(bench, name, "stall", "source", 300) for name in proxies
+        }
         results["throughput"] = throughput(bench, options.rounds)
         results["rtt"] = round_trips(bench, options.rounds)
         results["cpu_s"] = bench.cpu_s
@@ -459,8 +563,12 @@ def main() -> int:
     """Measure, print, and write JSON where asked."""
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--rounds", type=int, default=11)
-    parser.add_argument("--crowd", type=int, default=10_000, help="idle connections; twice as many descriptors")
-    parser.add_argument("--throughput", action="store_true", help="only bulk, new and busy connections: two minutes")
+    parser.add_argument(
+        "--crowd", type=int, default=10_000, help="idle connections; twice as many descriptors"
+    )
+    parser.add_argument(
+        "--throughput", action="store_true", help="only bulk, new and busy connections: two minutes"
+    )
     parser.add_argument("--json", type=Path)
     options = parser.parse_args()
     results = measure(options)

@@ -1,8 +1,12 @@
-"""PUT and GET of 1 MiB with boto3: one storage node beside moto's server and s3rver, in the same run, in turns.
+"""PUT and GET of 1 MiB with boto3:
+one storage node beside moto's server and s3rver, in the same run, in turns.
 
-The storage node has every defence on and syncs each object to its disk before it answers; the other two never sync.
-So all three keep their files in memory unless `--folder` says otherwise: a disk's time to sync is nobody's code.
-Folders with the other servers come from `make bench-s3`. Each server is asked by one client and by four at a time.
+The storage node has every defence on and syncs each object to its disk before it answers;
+the other two never sync.
+So all three keep their files in memory unless `--folder` says otherwise:
+a disk's time to sync is nobody's code.
+Folders with the other servers come from `make bench-s3`.
+Each server is asked by one client and by four at a time.
 """
 
 from __future__ import annotations
@@ -42,11 +46,15 @@ IDLE_MB = 45
 
 
 def main() -> None:
-    """Print operations per second beside each other; exit 1 when the storage node is slower than another server."""
+    """Print operations per second beside each other;
+    exit 1 when the storage node is slower than another server.
+    """
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--moto", type=Path, required=True, help="moto_server's program")
     parser.add_argument("--s3rver", type=Path, required=True, help="s3rver's program")
-    parser.add_argument("--folder", type=Path, default=Path("/dev/shm"), help="where the servers keep their files")
+    parser.add_argument(
+        "--folder", type=Path, default=Path("/dev/shm"), help="where the servers keep their files"
+    )
     parser.add_argument("--json", type=Path)
     arguments = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="straybit-bench-", dir=arguments.folder) as folder:
@@ -68,7 +76,9 @@ def main() -> None:
 
 
 def _measure(servers: dict[str, Callable[[int], list[str]]]) -> dict[str, Any]:
-    """Return medians over rounds in which the servers take turns, so that other load affects all equally."""
+    """Return medians over rounds in which the servers take turns,
+    so that other load affects all equally.
+    """
     found: dict[str, list[float]] = {}
     idle_mb = 0.0
     for _ in range(ROUNDS):
@@ -79,7 +89,10 @@ def _measure(servers: dict[str, Callable[[int], list[str]]]) -> dict[str, Any]:
                 for clients in CLIENTS:
                     for what, rate in _rates(url, clients).items():
                         found.setdefault(f"{name} {what} {clients}", []).append(rate)
-    return {"rates": {name: statistics.median(rates) for name, rates in found.items()}, "idle_mb": idle_mb}
+    return {
+        "rates": {name: statistics.median(rates) for name, rates in found.items()},
+        "idle_mb": idle_mb,
+    }
 
 
 def _rates(url: str, clients: int) -> dict[str, float]:
@@ -119,7 +132,9 @@ def _report(figures: dict[str, Any]) -> bool:
     print(f"{'1 MiB, operations/s':24}{'straybit':>10}{'moto':>10}{'s3rver':>10}")
     for clients in CLIENTS:
         for what in ("PUT", "GET"):
-            ours, *others = (rates[f"{name} {what} {clients}"] for name in ("straybit", "moto", "s3rver"))
+            ours, *others = (
+                rates[f"{name} {what} {clients}"] for name in ("straybit", "moto", "s3rver")
+            )
             held = held and ours >= max(others)
             print(f"{what}, {clients} at a time{ours:>17.0f}{others[0]:>10.0f}{others[1]:>10.0f}")
     print(f"memory of the idle node: {figures['idle_mb']:.0f} MB, at most {IDLE_MB}")

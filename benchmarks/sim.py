@@ -1,6 +1,8 @@
-"""The goals of stepped trials, each measured here and now: trials per second, a census, and false alarms.
+"""The goals of stepped trials, each measured here and now:
+trials per second, a census, and false alarms.
 
-`python benchmarks/sim.py [--small]` prints a table and exits 1 after a false alarm or an INVALID trial.
+`python benchmarks/sim.py [--small]` prints a table and exits 1 after a false alarm
+or an INVALID trial.
 Times are CPU seconds of this one process, which has one thread.
 """
 
@@ -47,16 +49,24 @@ class Rows:
 def main() -> int:
     """Measure and print."""
     parser = argparse.ArgumentParser(description=__doc__.split("\n", maxsplit=1)[0])
-    parser.add_argument("--small", action="store_true", help="fewer trials and nodes, for a look or for CI")
+    parser.add_argument(
+        "--small", action="store_true", help="fewer trials and nodes, for a look or for CI"
+    )
     small = parser.parse_args().small
-    print(f"{time.strftime('%Y-%m-%d')}, {os.cpu_count()} cores, one used, load {os.getloadavg()[0]:.1f}\n")
+    print(
+        f"{time.strftime('%Y-%m-%d')}, {os.cpu_count()} cores, one used, "
+        f"load {os.getloadavg()[0]:.1f}\n"
+    )
     print("| work | goal | measured |\n|---|---|---|")
     rows = Rows()
     trials_a_second(rows, 60 if small else 600)
     every_bit(rows, limit=100 if small else None)
     whole_programs(rows, every=100 if small else 10)
     controls(rows, 200 if small else 10_000)
-    cost = {n: merged(n, seconds=0.5 if small or n > 300 else 2.0) for n in ((50, 100) if small else (100, 1000))}
+    cost = {
+        n: merged(n, seconds=0.5 if small or n > 300 else 2.0)
+        for n in ((50, 100) if small else (100, 1000))
+    }
     (few, cheap), (many, dear) = cost.items()
     rows.add(
         f"cost per merged entry, {few} and {many} nodes",
@@ -91,7 +101,11 @@ def every_bit(rows: Rows, limit: int | None) -> None:
     outcomes = Counter(_played(spec).outcome for spec in specs)
     took_s = time.process_time() - began
     seen = ", ".join(f"{n} {outcome}" for outcome, n in sorted(outcomes.items()))
-    rows.add(f"census of one state message, {len(specs)} bits", "at most 30 s", f"{took_s:.1f} s ({seen})")
+    rows.add(
+        f"census of one state message, {len(specs)} bits",
+        "at most 30 s",
+        f"{took_s:.1f} s ({seen})",
+    )
 
 
 def whole_programs(rows: Rows, every: int) -> None:
@@ -99,7 +113,9 @@ def whole_programs(rows: Rows, every: int) -> None:
     cores_s = programs_s = 0.0
     same = []
     with SimBackend() as backend:
-        members = _Pausing(backend.launch(Spec(topology=Topology.gossip_only(3), rules=STEPPED, ticks=False)))
+        members = _Pausing(
+            backend.launch(Spec(topology=Topology.gossip_only(3), rules=STEPPED, ticks=False))
+        )
         for spec in _bits(Setup())[::every]:
             began = time.process_time()
             outcome = _played(spec).outcome
@@ -119,7 +135,10 @@ class _Pausing(ClusterMembers):
 
 
 def controls(rows: Rows, count: int) -> None:
-    """Run control trials with every defence on, over seeds and both directions; any detection is a false alarm."""
+    """Run control trials with every defence on, over seeds and both directions.
+
+    Any detection is a false alarm.
+    """
     alarms: list[str] = []
     began = time.process_time()
     for seed in range(4):
@@ -136,7 +155,10 @@ def controls(rows: Rows, count: int) -> None:
 
 
 def _control(setup: Setup, number: int) -> list[str]:
-    caller, callee = number % setup.nodes, (number + 1 + number // setup.nodes % (setup.nodes - 1)) % setup.nodes
+    caller, callee = (
+        number % setup.nodes,
+        (number + 1 + number // setup.nodes % (setup.nodes - 1)) % setup.nodes,
+    )
     way, kind = (("up", "state"), ("down", "state"), ("up", "digest"))[number % 3]
     flip = f"1/gossip-{caller + 1}:gossip-{callee + 1}/{way}/{kind}/0/sender/{number % 128}/control"
     trial = _played(TrialSpec(id=f"c{number}", flips=(flip,), setup=setup))
@@ -154,7 +176,9 @@ def _bits(setup: Setup) -> list[TrialSpec]:
 
 
 def merged(nodes: int, *, seconds: float) -> float:
-    """Microseconds of CPU for each entry that is merged in a sound cluster of gossip nodes alone."""
+    """Microseconds of CPU for each entry that is merged
+    in a sound cluster of gossip nodes alone.
+    """
     net = Cores(Topology.gossip_only(nodes), rules=Rules(), seed=1)
     net.loop.run_until(1.0)
     before, began = _marks(net), time.process_time()

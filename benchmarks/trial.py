@@ -48,8 +48,14 @@ def main() -> None:
         "trial_s_all": trials,
     }
     print(f"start and end of the fork server          {import_s:6.2f} s")
-    print(f"default cluster, start to healthy         {figures['start_s']:6.2f} s   goal {GOALS['start']:g} s")
-    print(f"one trial, beside steady and quiet times  {figures['trial_s']:6.2f} s   goal {GOALS['trial']:g} s")
+    print(
+        f"default cluster, start to healthy         {figures['start_s']:6.2f} s   goal "
+        f"{GOALS['start']:g} s"
+    )
+    print(
+        f"one trial, beside steady and quiet times  {figures['trial_s']:6.2f} s   goal "
+        f"{GOALS['trial']:g} s"
+    )
     figures |= in_containers()
     facts = {"date": datetime.now(UTC).isoformat(timespec="seconds"), "machine": machine()}
     print(msgspec.json.encode({**facts, **figures}).decode())
@@ -73,7 +79,10 @@ def in_containers() -> dict[str, object]:
         return {}
     figures = {"docker_start_s": statistics.median(up), "docker_down_s": statistics.median(down)}
     for name, what in (("docker_start", "start to healthy"), ("docker_down", "down")):
-        print(f"the same in containers, {what:18}{figures[f'{name}_s']:6.2f} s   goal {GOALS[name]:g} s")
+        print(
+            f"the same in containers, {what:18}{figures[f'{name}_s']:6.2f} s   goal "
+            f"{GOALS[name]:g} s"
+        )
     return {**figures, "docker_start_s_all": up, "docker_down_s_all": down}
 
 

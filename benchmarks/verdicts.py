@@ -1,6 +1,7 @@
 """Do the verdicts hold? Every scenario, undefended and defended, over many seeds.
 
-An undefended run must fail as published, point by point; a defended one must meet every expectation.
+An undefended run must fail as published, point by point;
+a defended one must meet every expectation.
 A scenario without an incident has nothing to fail like, and is played defended only.
 With `--twice` each seed is played twice, with `--twice-for` one case's first,
 and both must have the same plan, flips, outcomes and detections.
@@ -33,7 +34,13 @@ from straybit.trial.budgets import budgets_with
 from straybit_nodes.defences import parse_defences
 from straybit_nodes.topology import Topology
 
-USUAL = ("june-2008", "july-2008", "flip-under-latency", "flip-during-reset", "restore-over-slow-links")
+USUAL = (
+    "june-2008",
+    "july-2008",
+    "flip-under-latency",
+    "flip-during-reset",
+    "restore-over-slow-links",
+)
 DEFENCES = ("none", "2008")
 INDEX = "verdicts.json"
 
@@ -74,18 +81,28 @@ def holds(result: RunResult, defences: str) -> tuple[bool, str]:
 def told(result: RunResult) -> dict[str, dict[str, object]]:
     """By trial, what a seed decides: flips or damaged bytes, outcome, and who noticed.
 
-    Under live load the same flip means the same key, byte and value: connection and ordinal are chance.
+    Under live load the same flip means the same key, byte and value:
+    connection and ordinal are chance.
     """
     return {trial.id: _told(trial) for trial in result.trials}
 
 
 def _told(trial: Trial) -> dict[str, object]:
     damaged = {
-        (r.identity, r.field, tuple(bit // 8 for bit in r.field_bits), (r.before or 0) ^ (r.after or 0))
+        (
+            r.identity,
+            r.field,
+            tuple(bit // 8 for bit in r.field_bits),
+            (r.before or 0) ^ (r.after or 0),
+        )
         for r in trial.receipts
         if r.message == "request"
     }
-    return {"flips": sorted(damaged) or sorted(trial.flips), "outcome": trial.outcome, "noticed": trial.detected_by}
+    return {
+        "flips": sorted(damaged) or sorted(trial.flips),
+        "outcome": trial.outcome,
+        "noticed": trial.detected_by,
+    }
 
 
 def differences(first: RunResult, second: RunResult) -> list[str]:
@@ -101,7 +118,10 @@ def differences(first: RunResult, second: RunResult) -> list[str]:
 
 
 def emptied(out: Path) -> Path:
-    """The folder, without the verdicts it held. Raises click.BadParameter for any other folder that is not empty."""
+    """The folder, without the verdicts it held.
+
+    Raises click.BadParameter for any other folder that is not empty.
+    """
     if out.exists() and not (out / INDEX).is_file() and (not out.is_dir() or any(out.iterdir())):
         raise click.BadParameter(
             f"{out} holds no {INDEX}, so it is not ours to empty; name another", param_hint="--out"
@@ -138,8 +158,12 @@ def play(case: Case, seed: int, backend: ClusterBackend, folder: Path, size: Siz
     )
 
 
-def played(case: Case, seed: int, backend: ClusterBackend, out: Path, *, size: Size, twice: bool) -> bool:
-    """Play one seed, print the result in one line, and return whether it held, identically if played twice."""
+def played(
+    case: Case, seed: int, backend: ClusterBackend, out: Path, *, size: Size, twice: bool
+) -> bool:
+    """Play one seed, print the result in one line,
+    and return whether it held, identically if played twice.
+    """
     began = time.monotonic()
     folder = out / f"{case.scenario}-{case.defences}-{seed}"
     result = play(case, seed, backend, folder, size)
@@ -151,7 +175,10 @@ def played(case: Case, seed: int, backend: ClusterBackend, out: Path, *, size: S
         scenario = find_scenario(case.scenario)
         if len({scenario.plan(size.topology, seed) for _ in range(2)}) > 1:
             unlike.insert(0, "the plan is another one each time")
-        ok, why = ok and ok_again and not unlike, "; ".join([why, f"again {why_again}", *unlike[:5]])
+        ok, why = (
+            ok and ok_again and not unlike,
+            "; ".join([why, f"again {why_again}", *unlike[:5]]),
+        )
     took = time.monotonic() - began
     words = f"{case.scenario} {case.defences} seed {seed} {took:.0f} s: {why}"
     print(f"{'held' if ok else 'BROKE':5} {words}", flush=True)
@@ -160,8 +187,12 @@ def played(case: Case, seed: int, backend: ClusterBackend, out: Path, *, size: S
 
 @click.command()
 @click.option("--seeds", type=click.IntRange(1), default=20, show_default=True)
-@click.option("--first", type=click.IntRange(0), default=0, show_default=True, help="The first seed.")
-@click.option("--only", type=click.Choice(list(SCENARIOS)), help=f"One scenario [{', '.join(USUAL)}].")
+@click.option(
+    "--first", type=click.IntRange(0), default=0, show_default=True, help="The first seed."
+)
+@click.option(
+    "--only", type=click.Choice(list(SCENARIOS)), help=f"One scenario [{', '.join(USUAL)}]."
+)
 @click.option("--twice", is_flag=True, help="Play each seed twice, and compare.")
 @click.option(
     "--twice-for",
@@ -170,10 +201,19 @@ def played(case: Case, seed: int, backend: ClusterBackend, out: Path, *, size: S
 )
 @size_options
 @click.option(
-    "--pace", type=click.FloatRange(1, 16), default=1.0, show_default=True, help="Slow motion, so many times."
+    "--pace",
+    type=click.FloatRange(1, 16),
+    default=1.0,
+    show_default=True,
+    help="Slow motion, so many times.",
 )
 @click.option("--backend", type=click.Choice(list(BACKENDS)), default="process", show_default=True)
-@click.option("--out", type=click.Path(path_type=Path), default=Path("straybit-out/verdicts"), show_default=True)
+@click.option(
+    "--out",
+    type=click.Path(path_type=Path),
+    default=Path("straybit-out/verdicts"),
+    show_default=True,
+)
 def main(
     seeds: int,
     first: int,
@@ -194,10 +234,18 @@ def main(
         for case in cases([only] if only else USUAL):
             again = range(first, first + (seeds if twice else case.word == twice_for))
             runs = range(first, first + seeds)
-            good = sum(played(case, seed, runner, out, size=size, twice=seed in again) for seed in runs)
+            good = sum(
+                played(case, seed, runner, out, size=size, twice=seed in again) for seed in runs
+            )
             low, high = wilson(good, seeds)
-            rows.append({**msgspec.to_builtins(case), "held": good, "of": seeds, "low": low, "high": high})
-    facts = {"date": datetime.now(UTC).isoformat(timespec="seconds"), "backend": backend, "machine": machine()}
+            rows.append(
+                {**msgspec.to_builtins(case), "held": good, "of": seeds, "low": low, "high": high}
+            )
+    facts = {
+        "date": datetime.now(UTC).isoformat(timespec="seconds"),
+        "backend": backend,
+        "machine": machine(),
+    }
     told = {**facts, "twice": twice, "twice_for": twice_for, "verdicts": rows}
     (out / INDEX).write_bytes(msgspec.json.format(msgspec.json.encode(told), indent=2))
     print()

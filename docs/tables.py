@@ -1,6 +1,8 @@
-"""Fill the tables of these pages that come from the code: `python docs/tables.py`. A test fails if one is out of date.
+"""Fill the tables of these pages that come from the code: `python docs/tables.py`.
 
-A table stands between `<!-- NAME -->` and `<!-- /NAME -->`, so that pages are complete wherever they are read.
+A test fails if one is out of date.
+A table stands between `<!-- NAME -->` and `<!-- /NAME -->`,
+so that pages are complete wherever they are read.
 """
 
 import ast
@@ -28,7 +30,10 @@ def table(head: tuple[str, ...], rows: Iterable[tuple[str, ...]]) -> str:
 
 def options(known: Iterable[tuple[str, str, str]]) -> str:
     """Options of the pytest plugin."""
-    rows = ((f"`--straybit-{name}`", f"`{default}`" if default else "", text) for name, default, text in known)
+    rows = (
+        (f"`--straybit-{name}`", f"`{default}`" if default else "", text)
+        for name, default, text in known
+    )
     return table(("option", "default", "meaning"), rows)
 
 
@@ -42,7 +47,8 @@ def fixtures() -> str:
         if any("pytest.fixture" in ast.unparse(decorator) for decorator in node.decorator_list)
     }
     return table(
-        ("fixture", "meaning"), ((f"`{name}`", text) for name, text in sorted(found.items()) if name not in HIDDEN)
+        ("fixture", "meaning"),
+        ((f"`{name}`", text) for name, text in sorted(found.items()) if name not in HIDDEN),
     )
 
 
@@ -62,7 +68,9 @@ def wires() -> str:
 
 
 TABLES: dict[str, Callable[[], str]] = {
-    "options": lambda: options([*((name, "", text) for name, text in pytest_plugin.FLAGS), *pytest_plugin.OPTIONS]),
+    "options": lambda: options(
+        [*((name, "", text) for name, text in pytest_plugin.FLAGS), *pytest_plugin.OPTIONS]
+    ),
     "check-options": lambda: options(CHECK_OPTIONS),
     "fixtures": fixtures,
     "outcomes": outcomes,
@@ -75,7 +83,12 @@ def filled(page: str) -> str:
     for name, made in TABLES.items():
         if f"<!-- {name} -->" in page:
             block = f"<!-- {name} -->\n{made()}<!-- /{name} -->"
-            page = re.sub(f"<!-- {name} -->.*<!-- /{name} -->", lambda _, block=block: block, page, flags=re.DOTALL)
+            page = re.sub(
+                f"<!-- {name} -->.*<!-- /{name} -->",
+                lambda _, block=block: block,
+                page,
+                flags=re.DOTALL,
+            )
     return page
 
 

@@ -1,4 +1,6 @@
-"""Test that a flipped bit in a gossip message is detected and does not spread, and that the cluster recovers."""
+"""Test that a flipped bit in a gossip message is detected and does not spread,
+and that the cluster recovers.
+"""
 
 from straybit import BitFlip
 

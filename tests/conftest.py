@@ -1,4 +1,6 @@
-"""For all tests: Ctrl-C works, a busy machine is no failure, and a missing container engine is reported."""
+"""For all tests: Ctrl-C works, a busy machine is no failure,
+and a missing container engine is reported.
+"""
 
 import gc
 import os
@@ -25,13 +27,18 @@ settings.register_profile("few", settings.get_profile("straybit"), max_examples=
 # tests do not time: on a busy machine a slow example is no fault
 settings.load_profile(os.environ.get("STRAYBIT_PROPERTIES", "straybit"))
 
-# A process holds thousands of tests and all that they import, and each full collection would look at all of it.
+# A process holds thousands of tests and all that they import,
+# and each full collection would look at all of it.
 gc.set_threshold(20_000, 10, 10)
 
 LEAN = "-p no:hypothesispytest -p no:valkey -p no:anyio"
-"""Options for the pytest runs that tests start: importing these plugins would take most of their time."""
+"""Options for the pytest runs that tests start:
+importing these plugins would take most of their time.
+"""
 
-_BUSY = re.compile(r"INVALID: (the machine stalled|other programs took \d+%|the processors were fully busy)")
+_BUSY = re.compile(
+    r"INVALID: (the machine stalled|other programs took \d+%|the processors were fully busy)"
+)
 """What a trial without a verdict says if the machine was too busy."""
 _WHY: pytest.StashKey[str] = pytest.StashKey()
 
@@ -61,20 +68,27 @@ def _why_not() -> str:
 
 
 def pytest_configure(config):
-    """Whoever starts the tests in the background has them ignore Ctrl-C, and children would inherit that."""
+    """Whoever starts the tests in the background has them ignore Ctrl-C,
+    and children would inherit that.
+    """
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
 def pytest_sessionstart(session):
-    """For each test, pytest-rerunfailures writes twice to a socket, then reads. By default, TCP delays that 40 ms."""
+    """For each test, pytest-rerunfailures writes twice to a socket, then reads.
+
+    By default, TCP delays that 40 ms.
+    """
     if sock := getattr(getattr(session.config, "failures_db", None), "sock", None):
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 
 
 @pytest.hookimpl(tryfirst=True)  # before markers are looked at
 def pytest_collection_modifyitems(items):
-    """What starts containers by the dozen is left to the proofs, and some folders to `make test-slow`."""
+    """What starts containers by the dozen is left to the proofs,
+    and some folders to `make test-slow`.
+    """
     for item in items:
         if item.path.relative_to(TESTS).parts[0] in SLOW_FOLDERS:
             item.add_marker("slow")
@@ -83,8 +97,9 @@ def pytest_collection_modifyitems(items):
 
 
 def _judged():
-    """Run one phase of a test. Raise NoVerdict if it fails while the machine stalls, as a trial would.
+    """Run one phase of a test.
 
+    Raise NoVerdict if it fails while the machine stalls, as a trial would.
     A trial in a process that the test started may have noticed that alone.
     """
     with HostWatch(STALL_S) as host:
@@ -150,7 +165,9 @@ def pytester(pytester, monkeypatch):
 
 @pytest.fixture(scope="session")
 def docker_engine(request):
-    """An engine, compose and images that a cluster in containers can be started from; else a skip, or a failure."""
+    """An engine, compose and images that a cluster in containers can be started from;
+    else a skip, or a failure.
+    """
     why = request.config.stash.get(_WHY, "")
     if not why:
         return

@@ -1,4 +1,6 @@
-"""flip.py LISTEN SERVER PATTERN BIT: a proxy between two ports that flips one bit in the last byte of a match, once."""
+"""flip.py LISTEN SERVER PATTERN BIT:
+a proxy between two ports that flips one bit in the last byte of a match, once.
+"""
 
 import asyncio
 import re

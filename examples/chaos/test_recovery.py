@@ -1,4 +1,7 @@
-"""Recovery within a budget. The clock runs from the start of each `expect_recovery` block until the cluster works."""
+"""Recovery within a budget.
+
+The clock runs from the start of each `expect_recovery` block until the cluster works.
+"""
 
 import pytest
 

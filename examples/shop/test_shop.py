@@ -23,7 +23,9 @@ def test_a_slow_database_does_no_harm(cluster):
 
 def test_a_bad_load_balancer_shows_a_wrong_price(cluster):
     """A hole: nothing protects the bytes between the shop and its customer."""
-    with cluster.trial(Toxic("setbyte", "test:web", direction="down", text="19.99", byte=0, value=ord("7"))) as trial:
+    with cluster.trial(
+        Toxic("setbyte", "test:web", direction="down", text="19.99", byte=0, value=ord("7"))
+    ) as trial:
         trial.expect_outcome("SILENT")
     assert "79.99" in trial.record.why
 

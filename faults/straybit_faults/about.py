@@ -1,4 +1,6 @@
-"""The meaning of a protocol's messages: which bytes are data, what is an error, and how to detect damage."""
+"""The meaning of a protocol's messages:
+which bytes are data, what is an error, and how to detect damage.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +17,8 @@ COUNT = "count"
 class WholeMessage(msgspec.Struct, frozen=True, kw_only=True):
     """A complete message, as its sender sent it.
 
-    `kind` is the wire's name for it (`command`). `identity` is what it is about (`SET order:7`), also in the reply.
+    `kind` is the wire's name for it (`command`).
+    `identity` is what it is about (`SET order:7`), also in the reply.
     The offsets of `fields` count from the first byte of `data`.
     """
 
@@ -27,7 +30,8 @@ class WholeMessage(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Value(msgspec.Struct, frozen=True):
-    """Data of the application: `length` bytes at `at` in a message, all of them in its field `field`.
+    """Data of the application:
+    `length` bytes at `at` in a message, all of them in its field `field`.
 
     Values with the same `name` belong together, such as the prices in a list of orders.
     """
@@ -47,9 +51,15 @@ def drop_namesakes(fields: Iterable[Field]) -> Iterable[Field]:
 
 
 def payload(message: WholeMessage) -> Iterator[Value]:
-    """Yield every field of the class `payload` as a value; integers without a form are part of the protocol."""
+    """Yield every field of the class `payload` as a value;
+    integers without a form are part of the protocol.
+    """
     for field in drop_namesakes(message.fields):
-        if field.cls is FieldClass.PAYLOAD and (field.form or not field.number) and field.length != 0:
+        if (
+            field.cls is FieldClass.PAYLOAD
+            and (field.form or not field.number)
+            and field.length != 0
+        ):
             yield whole(message, field, field.name)
 
 
@@ -70,7 +80,8 @@ class ProtocolInfo(msgspec.Struct, frozen=True, kw_only=True):
     `values` yields the data in a message, but no status, statement, option or name of a column:
     a flip there breaks the message, whether anybody checks the data or not.
     `error` returns the code of an error that a message reports, or an empty string.
-    `is_setup` says whether a message sets up a connection, or explores the server; such messages are never flipped.
+    `is_setup` says whether a message sets up a connection, or explores the server;
+    such messages are never flipped.
     `opaque` lists the kinds of messages whose content is encrypted.
     `schemes` maps the schemes of URLs to their usual ports.
     `usual` names the usual kinds of requests and of replies, for wires with many kinds.

@@ -45,7 +45,8 @@ class ToxicInfo(msgspec.Struct, frozen=True):
     """A toxic as the API lists it.
 
     `matched` counts the messages that matched its aim since it was added or last changed.
-    `unread` gives each reason why it may not have found its message, and to how many connections that applies.
+    `unread` gives each reason why it may not have found its message,
+    and to how many connections that applies.
     """
 
     name: str
@@ -75,7 +76,8 @@ class ProxyInfo(msgspec.Struct, frozen=True):
 
 
 class NewProxy(NamedTuple):
-    """A proxy to create; `wire` is the protocol of its connections, so that toxics added later find their messages.
+    """A proxy to create; `wire` is the protocol of its connections,
+    so that toxics added later find their messages.
 
     Real Toxiproxy ignores `wire`.
     """
@@ -114,7 +116,10 @@ _JSON = msgspec.json.Decoder().decode
 
 
 class ProxyServer:
-    """The API of a proxy server. Every method raises ProxyError if the server refuses or does not answer."""
+    """The API of a proxy server.
+
+    Every method raises ProxyError if the server refuses or does not answer.
+    """
 
     def __init__(self, host: str = "127.0.0.1", port: int = 8474) -> None:
         self.host = host
@@ -134,19 +139,32 @@ class ProxyServer:
     def doubts(self) -> tuple[str, ...]:
         """Return one line for each toxic and for each disabled proxy. Raises ProxyError."""
         proxies = self.proxies().items()
-        toxics = (f"proxy {name} has the toxic {toxic.name}" for name, proxy in proxies for toxic in proxy.toxics)
+        toxics = (
+            f"proxy {name} has the toxic {toxic.name}"
+            for name, proxy in proxies
+            for toxic in proxy.toxics
+        )
         return (*toxics, *(f"proxy {name} is off" for name, proxy in proxies if not proxy.enabled))
 
-    def populate(self, proxies: Iterable[NewProxy | tuple[str, str, str]]) -> dict[str, tuple[str, int]]:
+    def populate(
+        self, proxies: Iterable[NewProxy | tuple[str, str, str]]
+    ) -> dict[str, tuple[str, int]]:
         """Create proxies in one call; return the (host, port) that each listens on, by name."""
         body = [NewProxy(*proxy)._asdict() for proxy in proxies]
         created = self._call("post", "/populate", _POPULATED, json=body).proxies
         return {proxy.name: proxy.address for proxy in created}
 
     def create(
-        self, name: str, upstream: str, *, wire: str | None = None, toxics: Iterable[Mapping[str, Any]] = ()
+        self,
+        name: str,
+        upstream: str,
+        *,
+        wire: str | None = None,
+        toxics: Iterable[Mapping[str, Any]] = (),
     ) -> ProxyInfo:
-        """Create a proxy on a free port of loopback, with `toxics` in place before its first connection."""
+        """Create a proxy on a free port of loopback,
+        with `toxics` in place before its first connection.
+        """
         body = {"name": name, "upstream": upstream, "wire": wire, "toxics": [*toxics]}
         return self._call("post", "/proxies", _PROXY, json=body)
 
@@ -156,7 +174,9 @@ class ProxyServer:
 
     def enable(self, proxy: str, enabled: bool = True) -> ProxyInfo:
         """Open a proxy's listener, or close it and every live connection."""
-        return self._call("post", f"/proxies/{quote_name(proxy)}", _PROXY, json={"enabled": enabled})
+        return self._call(
+            "post", f"/proxies/{quote_name(proxy)}", _PROXY, json={"enabled": enabled}
+        )
 
     def cut(self, proxy: str) -> None:
         """Close every live connection of a proxy; new ones are accepted."""
@@ -175,8 +195,13 @@ class ProxyServer:
                 self.remove_toxic(proxy, f"record-{stream}")
 
     def lead(self, proxy: str, upstream: str) -> ProxyInfo:
-        """Change a proxy's upstream. Its connections are closed; its toxics and its address stay."""
-        return self._call("post", f"/proxies/{quote_name(proxy)}", _PROXY, json={"upstream": upstream})
+        """Change a proxy's upstream.
+
+        Its connections are closed; its toxics and its address stay.
+        """
+        return self._call(
+            "post", f"/proxies/{quote_name(proxy)}", _PROXY, json={"upstream": upstream}
+        )
 
     def add_toxic(
         self,
@@ -189,15 +214,29 @@ class ProxyServer:
         toxicity: float = 1.0,
         **options: object,
     ) -> ToxicInfo:
-        """Add a toxic of type `kind`; `options` are straybit's own (`source`, `connections`, `lease_s`, `flip`)."""
-        body = {"type": kind, "stream": stream, "toxicity": toxicity, "attributes": dict(attributes), **options}
+        """Add a toxic of type `kind`.
+
+        `options` are straybit's own (`source`, `connections`, `lease_s`, `flip`).
+        """
+        body = {
+            "type": kind,
+            "stream": stream,
+            "toxicity": toxicity,
+            "attributes": dict(attributes),
+            **options,
+        }
         if name is not None:
             body["name"] = name
         return self._call("post", f"/proxies/{quote_name(proxy)}/toxics", _TOXIC, json=body)
 
     def update_toxic(self, proxy: str, name: str, **changes: object) -> ToxicInfo:
-        """Change `attributes` (key by key) or `toxicity` of a toxic; any update renews its lease."""
-        return self._call("post", f"/proxies/{quote_name(proxy)}/toxics/{quote_name(name)}", _TOXIC, json=changes)
+        """Change `attributes` (key by key) or `toxicity` of a toxic.
+
+        Any update renews its lease.
+        """
+        return self._call(
+            "post", f"/proxies/{quote_name(proxy)}/toxics/{quote_name(name)}", _TOXIC, json=changes
+        )
 
     def remove_toxic(self, proxy: str, name: str) -> None:
         """Remove a toxic and release the data it holds back."""
@@ -207,8 +246,11 @@ class ProxyServer:
         """Enable every proxy and remove every toxic; connections stay open."""
         self._call("post", "/reset", None)
 
-    def receipts(self, proxy: str | None = None, *, toxic: str | None = None, since: int = 0) -> list[Receipt]:
-        """Return the receipts of one proxy or toxic, or all of them, oldest first, from number `since` on.
+    def receipts(
+        self, proxy: str | None = None, *, toxic: str | None = None, since: int = 0
+    ) -> list[Receipt]:
+        """Return the receipts of one proxy or toxic,
+        or all of them, oldest first, from number `since` on.
 
         Real Toxiproxy has no receipts, so the call raises ProxyError.
         """
@@ -217,17 +259,29 @@ class ProxyServer:
         return self._call("get", "/receipts", _RECEIPTS, fields=params)
 
     def missed(self, toxic: str) -> str:
-        """Return why a toxic last missed its message; empty if it has missed none since it was added.
+        """Return why a toxic last missed its message.
 
+        Empty if it has missed none since it was added.
         Real Toxiproxy has no events, so the call raises ProxyError.
         """
         events = reversed(self._call("get", "/events", _EVENTS))
-        return next((one.reason or "" for one in events if one.toxic == toxic and one.event in ("added", "missed")), "")
+        return next(
+            (
+                one.reason or ""
+                for one in events
+                if one.toxic == toxic and one.event in ("added", "missed")
+            ),
+            "",
+        )
 
-    def traffic(self, since: int = 0, receipts: int = 0, *, remove: tuple[str, str] | None = None) -> ObservedTraffic:
-        """Return the traffic of links with the toxic `observe` from number `since` on, and receipts from `receipts` on.
+    def traffic(
+        self, since: int = 0, receipts: int = 0, *, remove: tuple[str, str] | None = None
+    ) -> ObservedTraffic:
+        """Return the traffic of links with the toxic `observe` from number `since` on,
+        and receipts from `receipts` on.
 
-        `remove` names a proxy and one of its toxics, which is removed in the same call: it changes no later message.
+        `remove` names a proxy and one of its toxics, which is removed in the same call:
+        it changes no later message.
         """
         asked = {"since": since, "receipts": receipts}
         if remove is None:
@@ -249,7 +303,9 @@ class ProxyServer:
         where = f"proxy server {address}: {method.upper()} {path}"
         try:
             url = f"http://{address}{path}"
-            response = self._http.request(method.upper(), url, timeout=TIMEOUT_S, retries=_ONCE, **rest)
+            response = self._http.request(
+                method.upper(), url, timeout=TIMEOUT_S, retries=_ONCE, **rest
+            )
         except urllib3.exceptions.TimeoutError as error:
             raise ProxyError(f"{where}: no answer within {TIMEOUT_S:g} s") from error
         except urllib3.exceptions.HTTPError as error:
@@ -260,7 +316,9 @@ class ProxyServer:
         try:
             return answer(response.data) if answer is not None else None  # type: ignore[return-value]
         except msgspec.MsgspecError as error:
-            raise ProxyError(f"{where}: the answer does not match Toxiproxy's API ({error})") from error
+            raise ProxyError(
+                f"{where}: the answer does not match Toxiproxy's API ({error})"
+            ) from error
 
 
 def quote_name(name: str) -> str:

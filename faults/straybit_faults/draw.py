@@ -21,14 +21,19 @@ _SPAN = 1 << 64
 
 
 class Draw(msgspec.Struct, frozen=True):
-    """Independent, uniformly distributed 64-bit numbers for one message; each method uses a different one."""
+    """Independent, uniformly distributed 64-bit numbers for one message.
+
+    Each method uses a different one.
+    """
 
     chance: int
     place: int
     value: int
 
     def verdict(self, rate: float, control_rate: float = 0.0) -> Verdict:
-        """Return `hit` with probability `rate`, `control` with probability `control_rate`, otherwise `pass`."""
+        """Return `hit` with probability `rate`, `control` with probability `control_rate`,
+        otherwise `pass`.
+        """
         chance = self.chance / _SPAN
         if chance < rate:
             return "hit"

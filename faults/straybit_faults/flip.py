@@ -8,10 +8,13 @@ The grammar uses only characters that are safe in a shell and in the path of a U
 
 Ordinals count from 0 for each link, direction and kind, starting when the flip is armed.
 
-Schema 2 adds the identity: `KIND=IDENTITY` instead of `KIND` counts only messages with that identity,
+Schema 2 adds the identity:
+`KIND=IDENTITY` instead of `KIND` counts only messages with that identity,
 as in `2/app:redis/up/command=SET+order:@/0/arg2/5` for the first `SET order:*`.
-See `straybit_faults.identity` for how identities are encoded; so are the names of fields and headers.
-A flip without an identity is still written in schema 1, so that it compares equal to ids stored earlier.
+See `straybit_faults.identity` for how identities are encoded;
+so are the names of fields and headers.
+A flip without an identity is still written in schema 1,
+so that it compares equal to ids stored earlier.
 
 Schema 3 adds every other toxic, with its attributes in order of their names:
 
@@ -29,7 +32,9 @@ from straybit_faults.wire import Direction
 
 SCHEMAS = ("1", "2", "3")
 MAX_BITS = 8
-"""Random flips change at most three bits (Sangchoolie et al., TDSC 2020), a set byte up to eight."""
+"""Random flips change at most three bits (Sangchoolie et al.,
+TDSC 2020), a set byte up to eight.
+"""
 MAX_DIGITS = 20
 """Maximum length of a number in a flip id; every 64-bit number fits."""
 
@@ -61,8 +66,9 @@ class Link(msgspec.Struct, frozen=True, order=True):
 
 
 class FieldAim(msgspec.Struct, frozen=True, tag="field"):
-    """Bits `bits` of `field` in the `ordinal`-th message of `kind`; `repair` recomputes its checksum afterwards.
+    """Bits `bits` of `field` in the `ordinal`-th message of `kind`.
 
+    `repair` recomputes its checksum afterwards.
     `identity` is a pattern such as `SET order:*`: only messages that match it are counted.
     """
 
@@ -75,7 +81,9 @@ class FieldAim(msgspec.Struct, frozen=True, tag="field"):
 
 
 class OffsetAim(msgspec.Struct, frozen=True, tag="at"):
-    """Bit `bit` (0..7) of the byte at stream offset `offset` of the `connection`-th connection since arming."""
+    """Bit `bit` (0..7) of the byte at stream offset `offset` of the `connection`-th connection
+    since arming.
+    """
 
     connection: int
     offset: int
@@ -83,7 +91,9 @@ class OffsetAim(msgspec.Struct, frozen=True, tag="at"):
 
 
 class DataAim(msgspec.Struct, frozen=True, tag="data"):
-    """A fault that affects a whole message: `truncate:N`, `duplicate`, `swap`, `stale`, `drop_header:NAME`."""
+    """A fault that affects a whole message:
+    `truncate:N`, `duplicate`, `swap`, `stale`, `drop_header:NAME`.
+    """
 
     kind: str
     ordinal: int
@@ -92,7 +102,9 @@ class DataAim(msgspec.Struct, frozen=True, tag="data"):
 
 
 class ToxicAim(msgspec.Struct, frozen=True, tag="toxic"):
-    """A toxic of any type, such as `latency`, and its attributes as pairs of name and text, sorted by name."""
+    """A toxic of any type, such as `latency`, and its attributes as pairs of name and text,
+    sorted by name.
+    """
 
     toxic: str
     attributes: tuple[tuple[str, str], ...] = ()
@@ -122,7 +134,10 @@ class Flip(msgspec.Struct, frozen=True):
         head = f"{schema}/{self.link}/{self.direction}/"
         match self.aim:
             case FieldAim(kind, ordinal, field, bits, repair):
-                body = f"{kind}{named}/{ordinal}/{_encode(field)}/{'+'.join(map(str, bits))}" + "/repair" * repair
+                body = (
+                    f"{kind}{named}/{ordinal}/{_encode(field)}/{'+'.join(map(str, bits))}"
+                    + "/repair" * repair
+                )
             case OffsetAim(connection, offset, bit):
                 body = f"at/{connection}/{offset}/{bit}"
             case DataAim(kind, ordinal, fault):
@@ -137,11 +152,16 @@ class Flip(msgspec.Struct, frozen=True):
         """Parse a flip id. Raises FlipIdError."""
         parts = text.split("/")
         if parts[0] not in SCHEMAS:
-            raise FlipIdError(f"flip id {text!r} has schema {parts[0]!r}; this version reads {' and '.join(SCHEMAS)}")
+            raise FlipIdError(
+                f"flip id {text!r} has schema {parts[0]!r}; "
+                f"this version reads {' and '.join(SCHEMAS)}"
+            )
         control = parts[-1] == "control"
         rest = parts[1:-1] if control else parts[1:]
         if len(rest) < 4:
-            raise FlipIdError(f"flip id {text!r} is too short; expected 1/LINK/up|down/KIND/ORDINAL/FIELD/BIT")
+            raise FlipIdError(
+                f"flip id {text!r} is too short; expected 1/LINK/up|down/KIND/ORDINAL/FIELD/BIT"
+            )
         link, direction, *aim = rest
         if direction not in {"up", "down"}:
             raise FlipIdError(f"direction {direction!r} in flip id {text!r} is neither up nor down")
@@ -161,9 +181,13 @@ def _encode(text: str) -> str:
 
 def _parse_toxic(parts: list[str], text: str) -> Aim:
     pairs = [part.partition("=") for part in parts[2:]]
-    if parts[0] != "toxic" or not all(_NAME.fullmatch(name) and equals for name, equals, _ in pairs):
+    if parts[0] != "toxic" or not all(
+        _NAME.fullmatch(name) and equals for name, equals, _ in pairs
+    ):
         raise FlipIdError(f"flip id {text!r} needs toxic/TYPE[/NAME=VALUE...]")
-    return ToxicAim(parts[1], tuple(sorted((name, decode_identity(value)) for name, _, value in pairs)))
+    return ToxicAim(
+        parts[1], tuple(sorted((name, decode_identity(value)) for name, _, value in pairs))
+    )
 
 
 def _parse_aim(parts: list[str], text: str) -> Aim:
@@ -195,7 +219,9 @@ def _parse_kind(part: str, text: str) -> tuple[str, str | None]:
     if not _NAME.fullmatch(kind):
         raise FlipIdError(f"message kind {kind!r} in flip id {text!r} is not a name")
     if named and not _IDENTITY.fullmatch(identity):
-        raise FlipIdError(f"identity {identity!r} in flip id {text!r} is not an identity, such as PUT+/bucket/key")
+        raise FlipIdError(
+            f"identity {identity!r} in flip id {text!r} is not an identity, such as PUT+/bucket/key"
+        )
     return kind, decode_identity(identity) if named else None
 
 
@@ -203,5 +229,7 @@ def _number(text: str, whole: str) -> int:
     if not (text.isascii() and text.isdigit()):
         raise FlipIdError(f"{text!r} in flip id {whole!r} is not a number")
     if len(text) > MAX_DIGITS:
-        raise FlipIdError(f"a number of {len(text)} digits in a flip id is too long: at most {MAX_DIGITS}")
+        raise FlipIdError(
+            f"a number of {len(text)} digits in a flip id is too long: at most {MAX_DIGITS}"
+        )
     return int(text)

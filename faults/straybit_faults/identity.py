@@ -1,4 +1,5 @@
-"""Identities, which are a wire's names for messages, such as `SET order:7` or `PUT /bucket/key`, and their patterns.
+"""Identities, which are a wire's names for messages, such as `SET order:7` or `PUT /bucket/key`,
+and their patterns.
 
 In a pattern `*` stands for any text; every other character stands for itself.
 """
@@ -27,7 +28,8 @@ def _compile(pattern: str) -> re.Pattern[str]:
 
 
 def encode_identity(pattern: str) -> str:
-    """Return `pattern` encoded for a flip id: `+` for a space, `@` for `*`, `~2A` for any other unsafe character.
+    """Return `pattern` encoded for a flip id:
+    `+` for a space, `@` for `*`, `~2A` for any other unsafe character.
 
     The result is safe in a shell and in the path of a URL.
     """

@@ -18,9 +18,14 @@ class Form(StrEnum):
     FLOAT = "float"
     """IEEE 754, in 4 or 8 bytes."""
     VARINT = "varint"
-    """7 bits in each byte, least significant first; bit 7 means that another byte follows (protobuf)."""
+    """7 bits in each byte, least significant first;
+    bit 7 means that another byte follows (protobuf).
+    """
     LENENC = "lenenc"
-    """One byte, or a mark from 0xFC to 0xFE and 2, 3 or 8 bytes; 0xFB stands for no value (MySQL)."""
+    """One byte, or a mark from 0xFC to 0xFE and 2, 3 or 8 bytes.
+
+    0xFB stands for no value (MySQL).
+    """
 
 
 _MARKS = {0xFC: 3, 0xFD: 4, 0xFE: 9}
@@ -34,7 +39,10 @@ SIGNIFICANT = 6
 
 
 def size_of(form: Form, start: bytes) -> int:
-    """Return the size of a number of variable size, given its first bytes; 0 if more are needed. Raises ValueError."""
+    """Return the size of a number of variable size, given its first bytes; 0 if more are needed.
+
+    Raises ValueError.
+    """
     if form is Form.LENENC:
         return _MARKS.get(start[0], 1) if start else 0
     size = next((at for at, byte in enumerate(start[:MAX_VARINT], 1) if byte < 0x80), 0)
@@ -44,7 +52,10 @@ def size_of(form: Form, start: bytes) -> int:
 
 
 def read_number(data: bytes, form: Form | None = None, *, little: bool = False) -> float | None:
-    """Return the number, an int or a float; None if there is no value. Raises ValueError if it is not of this form."""
+    """Return the number, an int or a float; None if there is no value.
+
+    Raises ValueError if it is not of this form.
+    """
     if form is Form.VARINT:
         value = sum((byte & 0x7F) << 7 * at for at, byte in enumerate(data))
         return value - (1 << 64) if value >> 63 else value
@@ -60,8 +71,11 @@ def read_number(data: bytes, form: Form | None = None, *, little: bool = False) 
     return int.from_bytes(data, "little" if little else "big", signed=form is Form.SIGNED)
 
 
-def plausible_bits_of(data: bytes, form: Form | None = None, *, little: bool = False) -> Iterator[int]:
-    """Yield the bits whose flip leaves a number plausible, as its field counts them, the least significant first.
+def plausible_bits_of(
+    data: bytes, form: Form | None = None, *, little: bool = False
+) -> Iterator[int]:
+    """Yield the bits whose flip leaves a number plausible,
+    as its field counts them, the least significant first.
 
     An integer keeps its highest bit and its sign, a float its exponent.
     """

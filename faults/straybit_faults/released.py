@@ -1,6 +1,7 @@
 """Wires in the form that 0.1 documents.
 
-There, a parser had `feed(data)`, which returned events with offsets in the stream, and `hold`, the offset from which
+There, a parser had `feed(data)`, which returned events with offsets in the stream,
+and `hold`, the offset from which
 bytes had to wait. `Framed` had its parts at fixed positions.
 """
 
@@ -86,12 +87,16 @@ class _Wire:
 
     def fields(self, kind: str) -> tuple[tuple[str, FieldClass, int | None], ...]:
         """Return the declared fields, and a placeholder if there can be others."""
-        others = () if getattr(self._wire, "closed", False) else (("NAME", FieldClass.PAYLOAD, None),)
+        others = (
+            () if getattr(self._wire, "closed", False) else (("NAME", FieldClass.PAYLOAD, None),)
+        )
         return (*self._wire.fields(kind), *others)
 
 
 def _use_earlier_events(parser: type) -> None:
-    """Replace the classes that a parser's modules imported under names that mean something else today."""
+    """Replace the classes that a parser's modules imported under names
+    that mean something else today.
+    """
     for module in {one.__module__ for one in parser.__mro__} - {"builtins"}:
         names = vars(sys.modules[module])
         names.update({name: Message for name, value in names.items() if value is today.Message})
@@ -99,12 +104,16 @@ def _use_earlier_events(parser: type) -> None:
 
 
 class _Parser:
-    """Translates the events of an earlier parser, which gets every byte: longer messages are returned in parts."""
+    """Translates the events of an earlier parser, which gets every byte:
+    longer messages are returned in parts.
+    """
 
     def __init__(self, parser: Any) -> None:  # noqa: ANN401 - of the earlier form
         self._parser = parser
         self._events: deque[Event] = deque()
-        self._at = self._fed = 0  # stream offsets of the next byte to return, and of the next one to feed
+        self._at = self._fed = (
+            0  # stream offsets of the next byte to return, and of the next one to feed
+        )
         self._open: Message | None = None
 
     def read(self, data: bytes) -> today.Message | today.Part | int:
@@ -128,9 +137,13 @@ class _Parser:
                 return (event.end or 0) - self._at
             self._open = None if is_whole else event
             size = (event.end or 0) - event.at if is_whole else 0
-            fields = tuple(msgspec.structs.replace(field, at=field.at - event.at) for field in event.fields)
+            fields = tuple(
+                msgspec.structs.replace(field, at=field.at - event.at) for field in event.fields
+            )
             self._events.popleft()
-            return today.Message(event.kind, size, fields, event.identity, event.sender, open=not is_whole)
+            return today.Message(
+                event.kind, size, fields, event.identity, event.sender, open=not is_whole
+            )
         self._events.popleft()
         return self._begin()
 
@@ -153,7 +166,10 @@ class _Parser:
         return event
 
     def _free(self, event: Message | Part | End | None) -> today.Part | int:
-        """Return the bytes before `event`, or before those that have to wait for one; 0 if there are none."""
+        """Return the bytes before `event`, or before those that have to wait for one.
+
+        0 if there are none.
+        """
         stop = min(self._parser.hold, self._fed) if event is None else event.at
         return self._pass_on(stop) if stop > self._at else 0
 
@@ -184,7 +200,9 @@ class FixedPart(msgspec.Struct, frozen=True):
 def fixed_part(args: tuple[Any, ...], options: dict[str, Any]) -> FixedPart | None:
     """Return the part of a frame if these are the arguments of 0.1: name, position, size."""
     is_fixed = len(args) > 2 and not isinstance(args[2], FieldClass)
-    return FixedPart(*args, **options) if is_fixed or (len(args) > 1 and "size" in options) else None
+    return (
+        FixedPart(*args, **options) if is_fixed or (len(args) > 1 and "size" in options) else None
+    )
 
 
 @dataclass(eq=False, kw_only=True)
@@ -204,30 +222,48 @@ class FixedFrames:
     identity = None
 
     def __post_init__(self) -> None:
-        self.parts = tuple(part if isinstance(part, FixedPart) else _fixed(part) for part in self.parts)
+        self.parts = tuple(
+            part if isinstance(part, FixedPart) else _fixed(part) for part in self.parts
+        )
         self._names = self.kind_names or {}
         self.kinds: dict[str, Direction | None] = dict.fromkeys((*self._names.values(), "frame"))
         self._length = slice(self.length_at, self.length_at + self.length_size)
         self._header = max(self._length.stop, 0 if self.kind_at is None else self.kind_at + 1)
 
     def open(self) -> Conversation:
-        """Return a conversation: frames do not depend on each other, so the wire is its own parser."""
+        """Return a conversation: frames do not depend on each other,
+        so the wire is its own parser.
+        """
         return Conversation(self, self)
 
     def fields(self, kind: str) -> tuple[tuple[str, FieldClass, int | None], ...]:
         """Return the declared parts."""
-        return tuple((part.name, part.cls, None if part.size is None else 8 * part.size) for part in self.parts)
+        return tuple(
+            (part.name, part.cls, None if part.size is None else 8 * part.size)
+            for part in self.parts
+        )
 
     def read(self, data: bytes) -> today.Message | int:
         """Return the next frame, with the parts that it is long enough for."""
         if len(data) < self._header:
             return self._header
-        size = int.from_bytes(data[self._length], "little" if self.little else "big") + self.length_adds
+        size = (
+            int.from_bytes(data[self._length], "little" if self.little else "big")
+            + self.length_adds
+        )
         if not self._header <= size <= self.largest:
-            raise ValueError(f"a frame of {size} bytes, where {self._header}..{self.largest} can be")
+            raise ValueError(
+                f"a frame of {size} bytes, where {self._header}..{self.largest} can be"
+            )
         kind = "frame" if self.kind_at is None else self._names.get(data[self.kind_at], "frame")
         fields = (
-            Field(part.name, part.at, size - part.at if part.size is None else part.size, part.cls, part.number)
+            Field(
+                part.name,
+                part.at,
+                size - part.at if part.size is None else part.size,
+                part.cls,
+                part.number,
+            )
             for part in self.parts
             if part.at + (part.size or 1) <= size
         )

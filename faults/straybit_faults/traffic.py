@@ -1,4 +1,6 @@
-"""Recorded traffic of a link: the bytes as they were sent, the ends of connections, and the changes made."""
+"""Recorded traffic of a link:
+the bytes as they were sent, the ends of connections, and the changes made.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +20,8 @@ class TrafficEvent(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
     `open`: a client connected. `data`: these bytes arrived from the sender of `direction`.
     After them, `omitted` more bytes of the same message arrived, which were not recorded.
     `end`: the sender of `direction` closed its half. `gone`: the connection is closed.
-    `t` is CLOCK_MONOTONIC seconds of the proxy's machine; `connection` counts from 0 for each proxy.
+    `t` is CLOCK_MONOTONIC seconds of the proxy's machine;
+    `connection` counts from 0 for each proxy.
     """
 
     seq: int

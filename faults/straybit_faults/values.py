@@ -1,4 +1,6 @@
-"""Values in messages, such as a price, and the bits whose flip leaves them plausible: a digit stays a digit; pure."""
+"""Values in messages, such as a price, and the bits whose flip leaves them plausible:
+a digit stays a digit; pure.
+"""
 
 from __future__ import annotations
 
@@ -12,12 +14,16 @@ from straybit_faults.numbers import plausible_bits_of
 from straybit_faults.wires.registry import find_wire, load_wires
 
 LARGEST = 65_536
-"""Number of bytes of a value that are searched for members, and flipped; more would be slow and add nothing."""
+"""Number of bytes of a value that are searched for members, and flipped;
+more would be slow and add nothing.
+"""
 
 MAX_DEPTH = 64
 """Maximum depth of nested JSON."""
 
-_TOKEN = re.compile(rb'\s*(?:([{}\[\],:])|("(?:[^"\\]|\\.)*")|(-?\d[\d.eE+-]*)|true|false|null)', re.DOTALL)
+_TOKEN = re.compile(
+    rb'\s*(?:([{}\[\],:])|("(?:[^"\\]|\\.)*")|(-?\d[\d.eE+-]*)|true|false|null)', re.DOTALL
+)
 _JSON = re.compile(rb'\{\s*"')
 _LIST = re.compile(rb'\s*\[\s*["\[{\d-]')
 _FORM = re.compile(rb"[\w.%+\[\]-]+=[^&=\s]*(?:&[\w.%+\[\]-]+=[^&=\s]*)*")
@@ -41,13 +47,18 @@ def about_wire(name: str) -> ProtocolInfo:
 
 def known_schemes() -> dict[str, tuple[str, int]]:
     """Return the schemes of URLs, such as `mysql`, each with its wire and its usual port."""
-    return {scheme: (name, port) for name, _ in load_wires() for scheme, port in about_wire(name).schemes.items()}
+    return {
+        scheme: (name, port)
+        for name, _ in load_wires()
+        for scheme, port in about_wire(name).schemes.items()
+    }
 
 
 def values_in(wire: str, message: WholeMessage) -> Iterator[Value]:
     """Yield the values in a message of that wire. JSON, XML and forms are split into their members.
 
-    The name of a member is its path without numbers: in `{"items": [{"price": 19.99}]}`, it is `items.price`.
+    The name of a member is its path without numbers:
+    in `{"items": [{"price": 19.99}]}`, it is `items.price`.
     """
     numbers = {field.name for field in message.fields if field.is_number}
     for value in about_wire(wire).values(message):
@@ -78,7 +89,9 @@ def plausible_bits(message: WholeMessage, value: Value) -> Iterator[int]:
     first = data[:1] == b"-"  # the place of a first digit
     for place, byte in enumerate(data):
         for bit in _plausible(byte) if place not in escaped else ():
-            if not (place == first and byte ^ 1 << bit == 0x30 and data[place + 1 : place + 2].isdigit()):
+            if not (
+                place == first and byte ^ 1 << bit == 0x30 and data[place + 1 : place + 2].isdigit()
+            ):
                 yield start + 8 * place + bit
     for found in _WIDE.finditer(data):  # the last byte has the lowest 6 bits of a character
         letter = found[0].decode(errors="replace")[0]
@@ -88,9 +101,11 @@ def plausible_bits(message: WholeMessage, value: Value) -> Iterator[int]:
 
 
 def _ends(data: bytes) -> tuple[int, int]:
-    """Return how many bytes at both ends of compressed data hold a header, or padding and a checksum.
+    """Return how many bytes at both ends of compressed data hold a header,
+    or padding and a checksum.
 
-    Decompressors ignore some of these bits, such as a file name. See RFC 1950, 2.2, and RFC 1952, 2.3.
+    Decompressors ignore some of these bits, such as a file name.
+    See RFC 1950, 2.2, and RFC 1952, 2.3.
     """
     if data.startswith(_GZIP):
         return (data.find(b"\0", 10) + 1 if data[3:4] == b"\x08" else 10), 9
@@ -115,13 +130,19 @@ def _plausible(byte: int) -> tuple[int, ...]:
     return tuple(bit for bit in range(8) if byte ^ 1 << bit in kind)
 
 
-# -- members -----------------------------------------------------------------------------------------------------------
+# -- members ---------------------------------------------------------------------------------------
 
 
 def _members(data: bytes, value: Value) -> Iterator[Value]:
     """Yield the members of a value, and the text between them; the value itself if it has none."""
     at, stop = value.at, value.at + min(value.length, LARGEST)
-    pattern = _PAIR if _FORM.fullmatch(data, at, stop) else _ELEMENT if data[at : at + 1] == b"<" else None
+    pattern = (
+        _PAIR
+        if _FORM.fullmatch(data, at, stop)
+        else _ELEMENT
+        if data[at : at + 1] == b"<"
+        else None
+    )
     named = [] if pattern is None else [one for one in pattern.finditer(data, at, stop) if one[2]]
     if named or data.startswith(b"<?xml", at):
         yield from (Value(_text(one[1]), value.field, one.start(2), len(one[2])) for one in named)
@@ -139,13 +160,18 @@ def _members(data: bytes, value: Value) -> Iterator[Value]:
 
 
 def _rest(data: bytes, value: Value, start: int, stop: int) -> Iterator[Value]:
-    """Yield the text outside of JSON, such as a checksum in front of it, unless it is only punctuation."""
+    """Yield the text outside of JSON, such as a checksum in front of it,
+    unless it is only punctuation.
+    """
     if _ANYTHING.search(data, start, stop):
         yield Value(value.name, value.field, start, stop - start)
 
 
 def _json(data: bytes, value: Value, at: int, stop: int) -> Generator[Value, None, int]:
-    """Yield the strings and numbers of JSON that begins at `at`; return where it ends, or stops being JSON."""
+    """Yield the strings and numbers of JSON that begins at `at`.
+
+    Return where it ends, or stops being JSON.
+    """
     path: list[str | None] = []  # a name for each open bracket; None in a list
     text: re.Match[bytes] | None = None  # a string that may turn out to be a name
     while (token := _TOKEN.match(data, at, stop)) is not None and len(path) < MAX_DEPTH:

@@ -1,4 +1,5 @@
-"""The interface of a wire: a description of a protocol that finds messages and their fields in a stream.
+"""The interface of a wire:
+a description of a protocol that finds messages and their fields in a stream.
 
 Theory of operation.
 A wire opens one `Conversation` per connection, with a parser for each direction.
@@ -6,7 +7,8 @@ The proxy asks a parser for one message at a time.
 It passes the bytes that follow the previous message.
 The parser returns the next message as soon as it knows the size and the positions of the fields;
 until then it returns the number of bytes it needs.
-The proxy holds back the bytes of a message until then, so no part of it has been sent when a toxic finds its target.
+The proxy holds back the bytes of a message until then,
+so no part of it has been sent when a toxic finds its target.
 The proxy only counts the remaining bytes of the message; the parser does not see them.
 A parser never changes bytes and never sees a position in the stream, so it cannot lose its place.
 """
@@ -98,7 +100,9 @@ class Field(msgspec.Struct, frozen=True):
         if self.length == 0:
             raise ValueError(f"field {self.name} is empty")
         if bit < 0 or (self.length is not None and bit >= 8 * self.length):
-            raise ValueError(f"field {self.name} has bits 0..{8 * (self.length or 0) - 1}, not {bit}")
+            raise ValueError(
+                f"field {self.name} has bits 0..{8 * (self.length or 0) - 1}, not {bit}"
+            )
         if self.number:
             if self.length is None:
                 raise ValueError(f"number {self.name} has no known length")
@@ -112,9 +116,12 @@ class Message(msgspec.Struct, frozen=True, dict=True):
     `layout` yields its fields. It may be a generator, which only runs if a toxic needs the fields.
     `size` is its number of bytes, None if it extends to the end of the stream.
     An `open` message continues in `Part`s; `size` then covers only the bytes before them.
-    `identity` names the message independently of scheduling, if the protocol allows it (http1: `PUT /bucket/key`).
-    `sender` is the default owner for a field name without one; fields of entries are named `OWNER.field`.
-    `awaits` holds what the sender of an open message expects from the other side before it sends the next part.
+    `identity` names the message independently of scheduling, if the protocol allows it (http1:
+    `PUT /bucket/key`).
+    `sender` is the default owner for a field name without one;
+    fields of entries are named `OWNER.field`.
+    `awaits` holds what the sender of an open message expects
+    from the other side before it sends the next part.
     `unnamed` says why there is no identity, if messages of this kind usually have one.
     `error` is the code of an error that the message reports, if its bytes alone do not show it.
     """
@@ -139,7 +146,10 @@ class Message(msgspec.Struct, frozen=True, dict=True):
         return tuple(self.layout)
 
     def field(self, name: str) -> Field | None:
-        """Return the field called `name`; a name without an owner can also mean a field of the sender's own entry."""
+        """Return the field called `name`.
+
+        A name without an owner can also mean a field of the sender's own entry.
+        """
         own = f"{self.sender}.{name}" if self.sender is not None else None
         for field in self.fields:
             if field.name in (name, own):
@@ -148,8 +158,9 @@ class Message(msgspec.Struct, frozen=True, dict=True):
 
 
 class Part(msgspec.Struct, frozen=True):
-    """The next `size` bytes of an open message; `length` of them, starting at `at`, continue `field`.
+    """The next `size` bytes of an open message.
 
+    `length` of them, starting at `at`, continue `field`.
     The message ends with its `last` part. Between messages, a part holds bytes that belong to none.
     """
 
@@ -164,18 +175,24 @@ class Parser(Protocol):
     """One direction of one connection."""
 
     def read(self, data: bytes) -> Message | Part | int:
-        """Return the message or part at the start of `data`, or the number of bytes needed to recognise it.
+        """Return the message or part at the start of `data`,
+        or the number of bytes needed to recognise it.
 
         `data` is never empty and may extend beyond the message.
-        After a number, the next call passes the same bytes and more, so a parser may remember how far it got.
-        Raises ValueError, with the reason, as soon as `data` cannot begin a message; bytes are held back until then.
+        After a number, the next call passes the same bytes and more,
+        so a parser may remember how far it got.
+        Raises ValueError, with the reason, as soon as `data` cannot begin a message;
+        bytes are held back until then.
         """
 
-    # A parser may also have a method `stop(reason: str) -> None`. It is called when the rest of this direction cannot
+    # A parser may also have a method `stop(reason: str) -> None`.
+    # It is called when the rest of this direction cannot
     # be read, so that the other parser does not rely on it.
 
-    # A method `pass_over(data: memoryview) -> int` is called before `read` while no toxic needs the messages.
-    # It returns the size of the messages at the start of `data` that need not be read, which may extend beyond `data`.
+    # A method `pass_over(data: memoryview) -> int` is called before `read`
+    # while no toxic needs the messages.
+    # It returns the size of the messages at the start of `data` that need not be read,
+    # which may extend beyond `data`.
 
 
 class Conversation(msgspec.Struct):
@@ -197,11 +214,15 @@ class Wire(Protocol):
 
     @property
     def kinds(self) -> Mapping[str, Direction | None]:
-        """Return the kinds of messages, each with its direction, or None if it can travel in both."""
+        """Return the kinds of messages, each with its direction,
+        or None if it can travel in both.
+        """
 
     @property
     def identity(self) -> str | None:
-        """Return an example of an identity, such as `PUT /bucket/key`, or None if its messages have none."""
+        """Return an example of an identity, such as `PUT /bucket/key`,
+        or None if its messages have none.
+        """
 
     def open(self) -> Conversation:
         """Return a conversation for a new connection."""
@@ -211,9 +232,11 @@ class Wire(Protocol):
         return False
 
     def fields(self, kind: str) -> tuple[tuple[str, FieldClass, int | None], ...]:
-        """Return name, class and size in bits of every field that such a message may have; None for a variable size.
+        """Return name, class and size in bits of every field that such a message may have.
 
-        Words in capitals are placeholders: `N` for a number, any other for any text, as in `argN` and `header.NAME`.
+        None for a variable size.
+        Words in capitals are placeholders:
+        `N` for a number, any other for any text, as in `argN` and `header.NAME`.
         Fields of an entry are named `OWNER.field`.
         """
 

@@ -1,4 +1,6 @@
-"""Flips one bit of one message on its way, and says who noticed, how far it spread and how long recovery took."""
+"""Flips one bit of one message on its way,
+and says who noticed, how far it spread and how long recovery took.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +15,15 @@ if TYPE_CHECKING:
     from straybit.scenarios.scenario import scenario
     from straybit.targets.compose.target import Compose
     from straybit.targets.reference.faulty_balancer import FaultyBalancer
-    from straybit.targets.reference.host_faults import BitRot, FullDisk, Kill, Pause, Restart, SlowDisk, WrongClock
+    from straybit.targets.reference.host_faults import (
+        BitRot,
+        FullDisk,
+        Kill,
+        Pause,
+        Restart,
+        SlowDisk,
+        WrongClock,
+    )
     from straybit.trial.errors import InvalidTrial, TrialFailed
     from straybit.trial.flips import BitFlip, Toxic
     from straybit.trial.trial import Trial

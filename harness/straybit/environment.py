@@ -1,4 +1,6 @@
-"""The environment that straybit provides to a system under test, and what it adds to the object for the system."""
+"""The environment that straybit provides to a system under test,
+and what it adds to the object for the system.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +18,9 @@ if TYPE_CHECKING:
 
 Address = tuple[str, int]
 
-ERRORS = r'\b(ERROR|FATAL|PANIC|CRITICAL)\b|\[(ERR|FTL|error|crit)\]|level"?[=:] ?"?(error|fatal|panic)'
+ERRORS = (
+    r'\b(ERROR|FATAL|PANIC|CRITICAL)\b|\[(ERR|FTL|error|crit)\]|level"?[=:] ?"?(error|fatal|panic)'
+)
 """How the usual formats of logs mark an error."""
 
 
@@ -24,7 +28,8 @@ class Exit(msgspec.Struct, frozen=True):
     """The end of a service: its exit code, or minus the number of the signal that killed it.
 
     `host` gives the cause if it was not the service itself, such as a lack of memory.
-    Such an exit proves nothing about a flip. `words` are the last line of its log, if that is known.
+    Such an exit proves nothing about a flip.
+    `words` are the last line of its log, if that is known.
     """
 
     t: float
@@ -35,7 +40,9 @@ class Exit(msgspec.Struct, frozen=True):
 
 
 class Watch(AbstractContextManager["Watch"], Protocol):
-    """A context manager that watches the machine, because a slow machine looks like a broken system."""
+    """A context manager that watches the machine,
+    because a slow machine looks like a broken system.
+    """
 
     late_s: float
     """The longest stall of the machine so far."""
@@ -56,7 +63,10 @@ class Links(Protocol):
         """Return the wire of each link, or only of the links of `caller`."""
 
     def owners(self) -> Collection[str]:
-        """Return the names that fields such as `gossip-1.version` can begin with; empty means any name."""
+        """Return the names that fields such as `gossip-1.version` can begin with.
+
+        Empty means any name.
+        """
 
 
 class Time(Protocol):
@@ -68,8 +78,13 @@ class Time(Protocol):
     def pause(self, seconds: float) -> None:
         """Wait for this many seconds."""
 
-    def wait_until(self, done: Callable[[], bool], within_s: float, *, every_s: float = 0.05) -> bool:
-        """Return whether `done` became true within `within_s` seconds; it is called at least once."""
+    def wait_until(
+        self, done: Callable[[], bool], within_s: float, *, every_s: float = 0.05
+    ) -> bool:
+        """Return whether `done` became true within `within_s` seconds.
+
+        It is called at least once.
+        """
 
 
 class Backend(Protocol):
@@ -93,10 +108,14 @@ class Backend(Protocol):
 
     @property
     def fronted(self) -> bool:
-        """Whether another proxy sits between callers and this one, which hides whether a caller received a message."""
+        """Whether another proxy sits between callers and this one,
+        which hides whether a caller received a message.
+        """
 
     def server(self, service: str) -> str:
-        """Return the name of the machine that a service runs on; services on one machine count as damaged together."""
+        """Return the name of the machine that a service runs on;
+        services on one machine count as damaged together.
+        """
 
     def exits(self) -> tuple[Exit, ...]:
         """Return the services that ended without being asked to, in order."""
@@ -105,10 +124,14 @@ class Backend(Protocol):
         """Return a line for each service that a test paused, stopped or ended."""
 
     def doubts(self) -> tuple[str, ...]:
-        """Return the reasons why no trial can begin, such as leftover toxics or services that are not running."""
+        """Return the reasons why no trial can begin,
+        such as leftover toxics or services that are not running.
+        """
 
     def watch_host(self) -> Watch:
-        """Return a watch on the machine, because a slow machine looks as if every service had failed."""
+        """Return a watch on the machine,
+        because a slow machine looks as if every service had failed.
+        """
 
 
 class Host(Backend, Protocol):
@@ -141,11 +164,14 @@ class Host(Backend, Protocol):
         stop: Signals = Signals.SIGTERM,
         errors: str = ERRORS,
     ) -> None:
-        """Start a service in the current folder and supervise it. Services with the same `server` share a machine.
+        """Start a service in the current folder and supervise it.
 
-        `env` is added to its environment. If straybit runs as root, the service runs as `user`, who then owns `folder`.
+        Services with the same `server` share a machine.
+        `env` is added to its environment.
+        If straybit runs as root, the service runs as `user`, who then owns `folder`.
         This call, and `restart`, wait until `ready` neither raises an exception nor returns False.
-        `stop` is the signal for an ordinary stop. Lines of its output that match `errors` are notices.
+        `stop` is the signal for an ordinary stop.
+        Lines of its output that match `errors` are notices.
         """
 
     def log(self, service: str) -> str:
@@ -172,24 +198,34 @@ class Managed:
     is_stepped = False
     """Whether nothing happens between two calls, so that there is nothing to wait for."""
     found_as = ""
-    """The name by which `--target` finds the system, such as `shop:Shop`; set by the code that started it."""
+    """The name by which `--target` finds the system, such as `shop:Shop`;
+    set by the code that started it.
+    """
     is_own = False
-    """Whether the system is part of straybit. Any other system is called through a guard, one trial at a time."""
+    """Whether the system is part of straybit.
+
+    Any other system is called through a guard, one trial at a time.
+    """
     trials: Callable[..., Any] | None = None
     """The function that creates trials for `trial`; set by the code that started the system."""
 
     def trial(self, *flips: Flip, title: str = "", aftershock: bool = False) -> Any:  # noqa: ANN401 - a Trial, which knows systems
         """Return a `straybit.Trial` of these flips, for use in a `with` block.
 
-        With `aftershock`, the trial ends with an ordinary event that reveals latent damage, such as a restart.
+        With `aftershock`, the trial ends with an ordinary event that reveals latent damage,
+        such as a restart.
         Raises FlipIdError for an impossible flip; the message says what is possible.
         """
         if self.trials is None:
-            raise RuntimeError(f"{type(self).__name__} was not started by straybit; use the fixture `cluster`")
+            raise RuntimeError(
+                f"{type(self).__name__} was not started by straybit; use the fixture `cluster`"
+            )
         return self.trials(*flips, title=title, aftershock=aftershock)
 
     def apart(self) -> Self:
-        """Return an object through which one trial calls the system, so that other trials can run at the same time."""
+        """Return an object through which one trial calls the system,
+        so that other trials can run at the same time.
+        """
         return self
 
     def turn(self) -> AbstractContextManager[None]:
@@ -201,7 +237,10 @@ class Managed:
         return ()
 
     def why_blind(self, check: str) -> str:
-        """Return why a check or an algorithm cannot notice anything in this trial; empty if it can."""
+        """Return why a check or an algorithm cannot notice anything in this trial.
+
+        Empty if it can.
+        """
         return ""
 
     def replay_command(self, flips: Sequence[Flip], budgets: Mapping[str, float]) -> str:

@@ -1,4 +1,6 @@
-"""The possible outcomes of a trial, worst first, and the pure function that assigns exactly one to each trial."""
+"""The possible outcomes of a trial, worst first,
+and the pure function that assigns exactly one to each trial.
+"""
 
 from __future__ import annotations
 
@@ -31,10 +33,16 @@ class Outcome(StrEnum):
 _RANK = {outcome: rank for rank, outcome in enumerate(Outcome)}
 
 DANGEROUS = frozenset({Outcome.SPREAD, Outcome.LATENT, Outcome.SILENT, Outcome.CRASH, Outcome.HANG})
-"""Outcomes that make a bit count as dangerous in a campaign. NOTICED and DEGRADED are shown separately."""
+"""Outcomes that make a bit count as dangerous in a campaign.
+
+NOTICED and DEGRADED are shown separately.
+"""
 
 LUCK = frozenset({"parse", "client:parse"})
-"""Detections by luck: no check caught the flip, but the bytes could not be parsed. Another bit might have passed."""
+"""Detections by luck: no check caught the flip, but the bytes could not be parsed.
+
+Another bit might have passed.
+"""
 
 
 _DID = {
@@ -60,15 +68,19 @@ def describe_outcome(outcome: Outcome, count: int = 1) -> str:
 class Evidence(msgspec.Struct, frozen=True, kw_only=True):
     """The facts observed in one trial.
 
-    `spread` counts nodes that never received the flipped message but held the wrong value at any time,
+    `spread` counts nodes that never received the flipped message
+    but held the wrong value at any time,
     because a peer protocol passed it on. The replicas of one client write count as its receiver.
-    `adopted`: the receiver held or stored the wrong value. `served`: a client or a state read returned it.
+    `adopted`: the receiver held or stored the wrong value.
+    `served`: a client or a state read returned it.
     `latent`: nothing differed until the aftershock revealed the damage.
     `detected_by`: names of the defences that noticed *this* trial's request, key, message or entry.
     An alarm that names only a balancer or a link belongs to the run and is not listed here.
     `crashed`: services whose process exited by itself.
-    `hung`: no progress within the budget, or a client that had to be killed. `lost`: a request got no answer.
-    `degraded`: a description of each exceeded budget. `recovered`: the system became steady again, however late.
+    `hung`: no progress within the budget, or a client that had to be killed.
+    `lost`: a request got no answer.
+    `degraded`: a description of each exceeded budget.
+    `recovered`: the system became steady again, however late.
     """
 
     delivered: bool
@@ -102,7 +114,8 @@ class Row(msgspec.Struct, frozen=True):
 TABLE: tuple[Row, ...] = (
     Row(
         Outcome.INVALID,
-        "the trial proves nothing: the flip was not delivered, the system was not steady before it, "
+        "the trial proves nothing: the flip was not delivered, "
+        "the system was not steady before it, "
         "or the machine was overloaded; never counted, and never a success",
         lambda e: not (e.delivered and e.golden_ok and e.host_ok),
     ),
@@ -113,7 +126,10 @@ TABLE: tuple[Row, ...] = (
     ),
     Row(
         Outcome.LATENT,
-        "nothing differed at first, but an ordinary event later, such as a restart, revealed the damage",
+        (
+            "nothing differed at first, but an ordinary event later, such as a restart, "
+            "revealed the damage"
+        ),
         lambda e: e.latent,
     ),
     Row(

@@ -9,7 +9,9 @@ from urllib.parse import unquote
 SHORTEST = 4
 """Shorter secrets are only masked beside their name: they occur in too many other words."""
 
-_NAME = r"(?:pass(?:word|wd|phrase)?|_pwd|secret|token|credentials?|(?:api|access|private|secret).?key)"
+_NAME = (
+    r"(?:pass(?:word|wd|phrase)?|_pwd|secret|token|credentials?|(?:api|access|private|secret).?key)"
+)
 _IN_URL = re.compile(r"(://[^\s/:@]*:|\w:(?=[^\s:]+@tcp\())(\S+)(?=@)")
 """A password in a URL, or in `user:password@tcp(host)`, the form of Go's driver for MySQL."""
 _NAMED = re.compile(
@@ -29,12 +31,20 @@ class Secrets:
     def learn(self, settings: Iterable[tuple[str, str]]) -> None:
         """Remember values that are named like a secret, and the passwords inside other values."""
         for name, value in settings:
-            found = [one[2].strip("'\"") for pattern in (_IN_URL, _NAMED) for one in pattern.finditer(value)]
+            found = [
+                one[2].strip("'\"")
+                for pattern in (_IN_URL, _NAMED)
+                for one in pattern.finditer(value)
+            ]
             found += [value] if re.search(rf"{_NAME}$", name, re.IGNORECASE) else []
-            self._known |= {text for one in found for text in (one, unquote(one)) if len(text) >= SHORTEST}
+            self._known |= {
+                text for one in found for text in (one, unquote(one)) if len(text) >= SHORTEST
+            }
 
     def mask(self, text: str) -> str:
-        """Return the text with `***` for each known secret, and for whatever it calls a secret itself."""
+        """Return the text with `***` for each known secret,
+        and for whatever it calls a secret itself.
+        """
         text = _NAMED.sub(r"\1***", _IN_URL.sub(r"\1***", text))
         for secret in sorted(self._known, key=len, reverse=True):
             text = text.replace(secret, "***")

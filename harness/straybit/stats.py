@@ -12,12 +12,15 @@ CONFIDENCE = 0.95
 
 
 def wilson(events: int, trials: int) -> tuple[float, float]:
-    """Return Wilson's score interval of a proportion, two-sided, at 95%; (0, 1) if there are no trials.
+    """Return Wilson's score interval of a proportion, two-sided, at 95%.
 
+    (0, 1) if there are no trials.
     Raises ValueError unless 0 <= events <= trials.
     """
     if not 0 <= events <= trials:
-        raise ValueError(f"{events} events in {trials} trials: they must be between 0 and the number of trials")
+        raise ValueError(
+            f"{events} events in {trials} trials: they must be between 0 and the number of trials"
+        )
     if trials == 0:
         return (0.0, 1.0)
     z2 = _quantile(CONFIDENCE) ** 2
@@ -30,9 +33,11 @@ def wilson(events: int, trials: int) -> tuple[float, float]:
 
 
 def interval(events: int, trials: int) -> tuple[float, float]:
-    """Return the 95% interval of a proportion: Wilson's or, for zero events, the exact one of Clopper and Pearson.
+    """Return the 95% interval of a proportion:
+    Wilson's or, for zero events, the exact one of Clopper and Pearson.
 
-    0 of 1,000 are at most 0.37%. Wilson's bound would be 0.38%, the one-sided "rule of three" 0.30%.
+    0 of 1,000 are at most 0.37%.
+    Wilson's bound would be 0.38%, the one-sided "rule of three" 0.30%.
     """
     if events or not trials:
         return wilson(events, trials)
@@ -49,7 +54,9 @@ class Durations(msgspec.Struct, frozen=True):
 
 
 def summarise(values: Sequence[float]) -> Durations | None:
-    """Return the median, the 95th percentile and the maximum of `values`, or None if there are none."""
+    """Return the median, the 95th percentile and the maximum of `values`,
+    or None if there are none.
+    """
     if not values:
         return None
     p95 = quantiles(values, n=20, method="inclusive")[-1] if len(values) > 1 else values[0]
@@ -57,14 +64,17 @@ def summarise(values: Sequence[float]) -> Durations | None:
 
 
 def sample_size(error: float, confidence: float, *, population: int) -> int:
-    """Return how many trials bound the error of an estimated proportion, after Leveugle et al. (DATE 2009).
+    """Return how many trials bound the error of an estimated proportion,
+    after Leveugle et al. (DATE 2009).
 
     n = N t^2 p(1-p) / (e^2 (N-1) + t^2 p(1-p)) with p = 0.5, where the estimate is worst,
     and t to four decimals, as in the paper (1.9600, 2.5758).
     Raises ValueError for an error or a confidence outside (0, 1).
     """
     if not (0 < error < 1 and 0 < confidence < 1):
-        raise ValueError(f"error and confidence lie between 0 and 1, unlike {error:g} and {confidence:g}")
+        raise ValueError(
+            f"error and confidence lie between 0 and 1, unlike {error:g} and {confidence:g}"
+        )
     variance = (round(_quantile(confidence), 4) / 2) ** 2
     return math.ceil(round(population * variance / (error**2 * (population - 1) + variance), 6))
 

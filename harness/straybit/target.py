@@ -2,7 +2,8 @@
 
 Write a `Target` that starts your system, and a `System` that answers questions about it.
 Only `steady` and `drive` are required. Every other method has a default that claims nothing:
-without `state` no trial can end SPREAD, and without `notices` only clients and errors in logs detect anything.
+without `state` no trial can end SPREAD,
+and without `notices` only clients and errors in logs detect anything.
 docs/targets.md builds one step by step.
 """
 
@@ -19,11 +20,26 @@ if TYPE_CHECKING:
     from straybit_faults.flip import Flip
     from straybit_faults.receipt import Receipt
 
-__all__ = ["Address", "Answer", "Backend", "Exit", "Host", "Links", "Notice", "State", "Step", "System", "Target"]
+__all__ = [
+    "Address",
+    "Answer",
+    "Backend",
+    "Exit",
+    "Host",
+    "Links",
+    "Notice",
+    "State",
+    "Step",
+    "System",
+    "Target",
+]
 __all__ += ["Late", "Time", "Watch"]
 
 State = Mapping[str, Mapping[str, object] | None]
-"""The facts that each service holds, by service and name of the fact; None if a running service does not answer."""
+"""The facts that each service holds, by service and name of the fact.
+
+None if a running service does not answer.
+"""
 Step = tuple[str, ...] | None
 """The services that have just exchanged messages, if known."""
 
@@ -32,21 +48,26 @@ LOOKS = 5
 
 
 class Late(dict[str, object]):
-    """The state of a service that is behind, such as a replica that has not received the last write yet.
+    """The state of a service that is behind,
+    such as a replica that has not received the last write yet.
 
-    That is no damage, but the system has not recovered until the service has caught up. If it never does, it hangs.
+    That is no damage, but the system has not recovered until the service has caught up.
+    If it never does, it hangs.
     """
 
 
 class Answer(msgspec.Struct, frozen=True, kw_only=True):
     """The answer that a client got to one request.
 
-    `request` names the request as receipts do, such as `GET /bucket/key`; it is empty if the client cannot tell.
-    `wrong` says what is wrong with an answer that the client accepted, such as "returned another price".
+    `request` names the request as receipts do, such as `GET /bucket/key`;
+    it is empty if the client cannot tell.
+    `wrong` says what is wrong with an answer that the client accepted,
+    such as "returned another price".
     `noticed_by` names the client's own check that rejected the answer.
     `lost` means that no answer came: the connection broke, or the client stopped waiting.
     `hung` means that the client would have waited for ever, and had to be killed.
-    `link` is the link that carried the answer, if not the one passed to `drive`. `at` is the time, by default now.
+    `link` is the link that carried the answer, if not the one passed to `drive`.
+    `at` is the time, by default now.
     """
 
     request: str
@@ -66,8 +87,10 @@ class Answer(msgspec.Struct, frozen=True, kw_only=True):
 class Notice(msgspec.Struct, frozen=True, kw_only=True):
     """A report that the defence `by` noticed something at `service`.
 
-    `about` identifies the message: a request by its target, any other message by its checksum (`crc 0123abcd`).
-    `is_damage`: the defence compares bytes, so it rejects only messages that were changed in transit.
+    `about` identifies the message:
+    a request by its target, any other message by its checksum (`crc 0123abcd`).
+    `is_damage`: the defence compares bytes,
+    so it rejects only messages that were changed in transit.
     `is_sure`: only the trial's own flips can have caused this notice.
     `algorithm` names the checksum that did not match, in lower case, such as `md5` or `crc32c`.
     """
@@ -85,26 +108,43 @@ class System(Managed):
     """A running system. All times that it reports are on the clock `backend.clock`."""
 
     steady_s = 2.0
-    """How long nothing may be wrong before the system counts as recovered from a trial, in seconds."""
+    """How long nothing may be wrong before the system counts as recovered from a trial,
+    in seconds.
+    """
     checks: Collection[str] = ()
-    """Names of all checks that can notice a corrupted message, for `expect_detected(by=NAME)`; empty means any name."""
+    """Names of all checks that can notice a corrupted message, for `expect_detected(by=NAME)`.
+
+    Empty means any name.
+    """
     restart_within_s = 60.0
     """How long services may take to work again after the aftershock, in seconds."""
     sent_within_s = 5.0
-    """How long a trial waits for the message to flip, in seconds. To record a message, a campaign waits twice that."""
-    call_within_s = 30.0
-    """How long one call of a method may take, in seconds. If it takes longer, the trial has no verdict."""
-    trial_budgets: Mapping[str, float] = {}
-    """Budgets in seconds, such as `{"recovered": 20}`, for campaigns and `check_target`. Tests set their own."""
-    drives_after = 0
-    """How often `drive` is called after the flip, since some damage shows only with the next request."""
-    application_replicas: Collection[str] | None = None
-    """In an application, the services that copy data from another one. All others then count as one server.
+    """How long a trial waits for the message to flip, in seconds.
 
+    To record a message, a campaign waits twice that.
+    """
+    call_within_s = 30.0
+    """How long one call of a method may take, in seconds.
+
+    If it takes longer, the trial has no verdict.
+    """
+    trial_budgets: Mapping[str, float] = {}
+    """Budgets in seconds, such as `{"recovered": 20}`, for campaigns and `check_target`.
+
+    Tests set their own.
+    """
+    drives_after = 0
+    """How often `drive` is called after the flip,
+    since some damage shows only with the next request.
+    """
+    application_replicas: Collection[str] | None = None
+    """In an application, the services that copy data from another one.
+
+    All others then count as one server.
     A wrong value that a web service writes to its database is stored; it has not spread.
     """
 
-    # -- required ------------------------------------------------------------------------------------------
+    # -- required ----------------------------------------------------------------------------------
 
     def steady(self) -> Iterable[str]:
         """Return one line for each thing that is wrong right now, and nothing if all is well."""
@@ -114,10 +154,11 @@ class System(Managed):
         """Send a little traffic over `link`, and return the answers that its clients got."""
         raise NotImplementedError(f"{type(self).__name__} needs a method drive(link)")
 
-    # -- optional ------------------------------------------------------------------------------------------
+    # -- optional ----------------------------------------------------------------------------------
 
     def prepare(self, flips: Sequence[Flip]) -> Iterable[str]:
-        """Prepare the system for a trial of these flips, and return the reasons why the trial cannot begin.
+        """Prepare the system for a trial of these flips,
+        and return the reasons why the trial cannot begin.
 
         Only what happens after this call counts as evidence.
         """
@@ -126,16 +167,21 @@ class System(Managed):
     def state(self) -> State:
         """Return the facts that each service holds. They must not change while nothing is wrong.
 
-        If a value changes legitimately, return a description that does not, such as "as announced" or "growing".
+        If a value changes legitimately, return a description that does not,
+        such as "as announced" or "growing".
         """
         return {}
 
     def golden(self) -> State:
-        """Return what `state` should return while nothing is wrong. Called right before the flips are armed."""
+        """Return what `state` should return while nothing is wrong.
+
+        Called right before the flips are armed.
+        """
         return self.state()
 
     def notices(self) -> Iterable[Notice]:
-        """Return everything that was noticed since the last call, from log lines, counters and alarms.
+        """Return everything that was noticed since the last call,
+        from log lines, counters and alarms.
 
         By default, these are the errors in the output of services, as `log`.
         """
@@ -146,18 +192,24 @@ class System(Managed):
         ]
 
     def felt(self, receipt: Receipt) -> float | None:
-        """Return when the receiver processed the changed message, or None if the system cannot tell.
+        """Return when the receiver processed the changed message,
+        or None if the system cannot tell.
 
         Return infinity if the system could tell and the receiver has not processed the message.
         """
         return None
 
     def came(self, link: str) -> str:
-        """Describe the messages that passed on `link` since `prepare`. Used to explain why a flip found no message."""
+        """Describe the messages that passed on `link` since `prepare`.
+
+        Used to explain why a flip found no message.
+        """
         return ""
 
     def lost(self) -> Iterable[str]:
-        """Return a line for each gap in the evidence, such as log lines that could not be written."""
+        """Return a line for each gap in the evidence,
+        such as log lines that could not be written.
+        """
         return ()
 
     def go_on(self) -> Iterator[Step]:
@@ -173,7 +225,9 @@ class System(Managed):
         return ()
 
     def aftershock(self) -> Iterator[Step]:
-        """Cause an ordinary event that reveals latent damage, such as a restart or a failover, step by step."""
+        """Cause an ordinary event that reveals latent damage,
+        such as a restart or a failover, step by step.
+        """
         yield from ()
 
     def close(self) -> None:
@@ -183,7 +237,8 @@ class System(Managed):
 class Target(Protocol):
     """A system under test that straybit can start.
 
-    An optional attribute `start_within_s` limits `start`, and then the wait for a steady system, to so many seconds
+    An optional attribute `start_within_s` limits `start`,
+    and then the wait for a steady system, to so many seconds
     each. The default is 60.
     """
 

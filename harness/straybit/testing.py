@@ -22,7 +22,15 @@ from straybit_faults.flip import Flip, Link, OffsetAim
 from straybit_faults.proxy.reader import Reader, UnreadableError
 from straybit_faults.wire import Direction, Message, Parser, Part, Wire
 
-__all__ = ["Connection", "ReadMessage", "Stream", "UnreadableError", "check_target", "check_wire", "read_messages"]
+__all__ = [
+    "Connection",
+    "ReadMessage",
+    "Stream",
+    "UnreadableError",
+    "check_target",
+    "check_wire",
+    "read_messages",
+]
 
 RANDOM_CUTS = 100
 """Times that `check_wire` cuts a sample into random pieces, and into random noise."""
@@ -40,11 +48,17 @@ class Stream:
 
     @property
     def known(self) -> int:
-        """Number of bytes that belong to messages found so far; the proxy holds back those behind them."""
+        """Number of bytes that belong to messages found so far.
+
+        The proxy holds back those behind them.
+        """
         return self._reader.at
 
     def feed(self, data: bytes) -> list[Message | Part]:
-        """Return what begins in the next bytes. Raises UnreadableError if the wire cannot read them."""
+        """Return what begins in the next bytes.
+
+        Raises UnreadableError if the wire cannot read them.
+        """
         return [found for _, found in self.feed_at(data)]
 
     def feed_at(self, data: bytes) -> list[tuple[int, Message | Part]]:
@@ -75,7 +89,9 @@ def read_messages(wire: Wire, up: bytes, down: bytes = b"") -> list[ReadMessage]
     Raises UnreadableError, with the reason, if the wire cannot read them.
     """
     messages = _find_messages(wire, up, down)
-    return [ReadMessage(one.kind, one.identity, _field_bytes(one, data)) for _, one, data in messages]
+    return [
+        ReadMessage(one.kind, one.identity, _field_bytes(one, data)) for _, one, data in messages
+    ]
 
 
 def check_wire(wire: Wire, up: bytes, down: bytes = b"") -> None:
@@ -85,20 +101,31 @@ def check_wire(wire: Wire, up: bytes, down: bytes = b"") -> None:
     - It finds the same messages however TCP cuts the stream.
     - It raises no exception other than ValueError for damaged messages and random bytes.
 
-    Raises AssertionError with what is wrong, and UnreadableError if the sample itself cannot be read.
+    Raises AssertionError with what is wrong,
+    and UnreadableError if the sample itself cannot be read.
     """
     for direction, message, _ in _find_messages(wire, up, down):
         for field in message.fields:
             try:
-                check_aim(wire, direction, message.kind, identity=message.identity, field=field.name)
+                check_aim(
+                    wire, direction, message.kind, identity=message.identity, field=field.name
+                )
             except ValueError as error:
-                raise AssertionError(f"{wire.name} finds what it does not declare: {error}") from None
+                raise AssertionError(
+                    f"{wire.name} finds what it does not declare: {error}"
+                ) from None
     expected = _events(wire, [up], [down])
     draw = random.Random(0)
     for ups, downs in _cuts(up, down, draw):
-        assert _events(wire, ups, downs) == expected, f"{wire.name} finds other messages in the pieces {ups} {downs}"
+        assert _events(wire, ups, downs) == expected, (
+            f"{wire.name} finds other messages in the pieces {ups} {downs}"
+        )
     for damaged in _damage(up, down, draw):
-        failures = [event for event in _events(wire, *damaged) if isinstance(event, str) and "wire failed" in event]
+        failures = [
+            event
+            for event in _events(wire, *damaged)
+            if isinstance(event, str) and "wire failed" in event
+        ]
         assert not failures, f"{failures[0]}, reading {damaged}"
 
 
@@ -121,7 +148,9 @@ def check_target(target: Target) -> None:
 
 
 def _check_undisturbed(system: System) -> None:
-    """Raise AssertionError if a link carries no traffic, or the system reports a problem although there is none."""
+    """Raise AssertionError if a link carries no traffic,
+    or the system reports a problem although there is none.
+    """
     links = [*system.backend.links.wires()]
     assert links, "the target has no links: call backend.link(...) in start"
     asked = Guard(system)
@@ -135,7 +164,9 @@ def _check_undisturbed(system: System) -> None:
         assert not wrong, f"drive({link!r}) finds something wrong without any fault: {wrong[0]}"
     for _ in asked.go_on():
         after = asked.state()
-        assert after == before, f"state() changes although nothing is wrong: from {before} to {after}"
+        assert after == before, (
+            f"state() changes although nothing is wrong: from {before} to {after}"
+        )
     notices = [*asked.notices()]
     assert not notices, f"notices() returns something although nothing is wrong: {notices[0]}"
 
@@ -145,8 +176,13 @@ def _drive(system: System, link: str) -> list[Answer]:
     proxy = system.backend.proxy
     with proxy.observe(link):
         answers = [*Guard(system).drive(link)]
-        came = system.backend.clock.wait_until(lambda: any(one.proxy == link for one in proxy.traffic().passages), 1.0)
-    assert came, f"drive({link!r}) sends nothing over that link: use the address that backend.link(...) returned"
+        came = system.backend.clock.wait_until(
+            lambda: any(one.proxy == link for one in proxy.traffic().passages), 1.0
+        )
+    assert came, (
+        f"drive({link!r}) sends nothing over that link: "
+        "use the address that backend.link(...) returned"
+    )
     return answers
 
 
@@ -155,7 +191,10 @@ def _find_messages(wire: Wire, up: bytes, down: bytes) -> list[tuple[Direction, 
     connection = Connection(wire)
     return [
         (direction, found, data[start:])
-        for direction, stream, data in ((Direction.UP, connection.up, up), (Direction.DOWN, connection.down, down))
+        for direction, stream, data in (
+            (Direction.UP, connection.up, up),
+            (Direction.DOWN, connection.down, down),
+        )
         for start, found in stream.feed_at(data)
         if isinstance(found, Message)
     ]
@@ -176,12 +215,19 @@ def _events(wire: Wire, ups: Iterable[bytes], downs: Iterable[bytes]) -> list[ob
 
 
 def _add(events: list[object], start: int, found: Message | Part) -> None:
-    """Add one event. Parts that continue each other are one: where a part ends may depend on the cuts."""
+    """Add one event.
+
+    Parts that continue each other are one: where a part ends may depend on the cuts.
+    """
     if isinstance(found, Message):
         events.append((start, msgspec.structs.replace(found, layout=()), found.fields))
         return
     before = events[-1] if events else None
-    if isinstance(before, Part) and before.field == found.field and before.at + before.length == before.size:
+    if (
+        isinstance(before, Part)
+        and before.field == found.field
+        and before.at + before.length == before.size
+    ):
         size, length = before.size + found.size, before.length + found.length
         events[-1] = Part(size, found.field, before.at, length, last=found.last)
     else:
@@ -202,8 +248,12 @@ def _cut_randomly(data: bytes, draw: random.Random) -> list[bytes]:
     return [data[a:b] for a, b in zip([0, *places], [*places, len(data)], strict=True)]
 
 
-def _damage(up: bytes, down: bytes, draw: random.Random) -> Iterator[tuple[list[bytes], list[bytes]]]:
-    """Yield the sample with one flipped bit in each byte in turn, its pieces in another order, and noise."""
+def _damage(
+    up: bytes, down: bytes, draw: random.Random
+) -> Iterator[tuple[list[bytes], list[bytes]]]:
+    """Yield the sample with one flipped bit in each byte in turn,
+    its pieces in another order, and noise.
+    """
     for place in range(min(MAX_PLACES, len(up))):
         yield [_flip_bit(up, place, draw)], [down]
     for place in range(min(MAX_PLACES, len(down))):
@@ -224,4 +274,8 @@ def _flip_bit(data: bytes, place: int, draw: random.Random) -> bytes:
 
 def _field_bytes(message: Message, data: bytes) -> dict[str, bytes]:
     """Return the bytes of each field whose length is known."""
-    return {one.name: data[one.at : one.at + one.length] for one in message.fields if one.length is not None}
+    return {
+        one.name: data[one.at : one.at + one.length]
+        for one in message.fields
+        if one.length is not None
+    }

@@ -1,4 +1,7 @@
-"""`python -m straybit_nodes CONFIG.json|SERVICE` runs a node until SIGTERM; `links` prints the proxies of all links."""
+"""`python -m straybit_nodes CONFIG.json|SERVICE` runs a node until SIGTERM.
+
+`links` prints the proxies of all links.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,10 @@ USAGE = """usage: python -m straybit_nodes CONFIG.json   the node that a file de
 
 
 def main(arguments: list[str]) -> int:
-    """Run the node that the argument names; return 2 and print one line on standard error if it cannot start."""
+    """Run the node that the argument names.
+
+    Return 2 and print one line on standard error if it cannot start.
+    """
     if len(arguments) != 1:
         sys.stderr.write(USAGE)
         return 2
@@ -40,12 +46,17 @@ def main(arguments: list[str]) -> int:
 
 def _config(what: str) -> NodeConfig:
     if not what.endswith(".json"):
-        return node_config(what, os.environ, token=os.environ.get("STRAYBIT_TOKEN") or shared_token(Path(DATA)))
+        return node_config(
+            what, os.environ, token=os.environ.get("STRAYBIT_TOKEN") or shared_token(Path(DATA))
+        )
     return msgspec.json.Decoder(NodeConfig).decode(Path(what).read_bytes())
 
 
 def shared_token(folder: Path) -> str:
-    """Return the token that all nodes sharing `folder` use; the first one creates it. Raises OSError."""
+    """Return the token that all nodes sharing `folder` use; the first one creates it.
+
+    Raises OSError.
+    """
     path, mine = folder / "token", folder / f"token.{secrets.token_hex(8)}"
     if not path.exists():
         mine.touch(mode=0o600)

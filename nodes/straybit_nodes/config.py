@@ -9,7 +9,9 @@ from straybit_nodes.topology import GENERATION, Service, ServiceKind
 
 
 class Dial(msgspec.Struct, frozen=True):
-    """One row of a dial table: to reach `role` at `address`, connect to `host`:`port`, where a proxy listens."""
+    """One row of a dial table:
+    to reach `role` at `address`, connect to `host`:`port`, where a proxy listens.
+    """
 
     address: int
     role: ServiceKind
@@ -18,16 +20,22 @@ class Dial(msgspec.Struct, frozen=True):
 
 
 class NodeConfig(msgspec.Struct, frozen=True, kw_only=True):
-    """The configuration of one node. The node connects only to addresses in `dials`; any other is a black hole.
+    """The configuration of one node.
 
+    The node connects only to addresses in `dials`; any other is a black hole.
     `members` are all gossip members, including the node itself: its first contacts.
     `listen` and `control` are (host, port); the node binds them with SO_REUSEADDR.
-    `listen` is the address of the node's main service: gossip for a gossip node, HTTP for a storage node or balancer.
-    `gossip_listen` is where a balancer accepts gossip from other members; None for every other kind.
-    `held` starts the node on hold: it listens, but neither gossips nor serves requests until it is resumed
+    `listen` is the address of the node's main service:
+    gossip for a gossip node, HTTP for a storage node or balancer.
+    `gossip_listen` is where a balancer accepts gossip from other members;
+    None for every other kind.
+    `held` starts the node on hold:
+    it listens, but neither gossips nor serves requests until it is resumed
     through the control port.
-    `ticks` False turns off the gossip and heartbeat timers: rounds are started through the control port.
-    A storage node verifies clients' signatures with `access_key` and `secret_key`; without them it accepts any request.
+    `ticks` False turns off the gossip and heartbeat timers:
+    rounds are started through the control port.
+    A storage node verifies clients' signatures with `access_key` and `secret_key`;
+    without them it accepts any request.
     `log` is the file to which structured lines are appended; None means standard output.
     """
 

@@ -1,6 +1,8 @@
-"""The cluster in containers: addresses and ports of all services and links, and each node's configuration.
+"""The cluster in containers:
+addresses and ports of all services and links, and each node's configuration.
 
-The cluster has its own network with fixed addresses, so no name server has to resolve a service that is gone.
+The cluster has its own network with fixed addresses,
+so no name server has to resolve a service that is gone.
 Each link has the same port on two proxies: Toxiproxy in front, and straybit's proxy behind it.
 Everything here is pure.
 """
@@ -48,7 +50,8 @@ class Layout:
         names = [service.name for service in topology.services()]
         if len(names) > _MOST_SERVICES:
             raise ValueError(
-                f"{len(names)} services are more than the {_MOST_SERVICES} that fit into containers here; "
+                f"{len(names)} services are more than the {_MOST_SERVICES} that fit into "
+                "containers here; "
                 "take fewer, or run them as processes"
             )
         self._hosts = _PROXIES | {name: number for number, name in enumerate(names, _FIRST_SERVICE)}
@@ -64,7 +67,10 @@ class Layout:
 
     def in_front(self) -> list[tuple[str, str, str]]:
         """Return (name, listen, upstream) of each link on Toxiproxy."""
-        return [(name, f"0.0.0.0:{port}", f"{self.address(BACK)}:{port}") for name, port in self.ports.items()]
+        return [
+            (name, f"0.0.0.0:{port}", f"{self.address(BACK)}:{port}")
+            for name, port in self.ports.items()
+        ]
 
     def behind(self) -> list[dict[str, str]]:
         """Return the links on straybit's proxy, in the format of its --config."""
@@ -72,7 +78,10 @@ class Layout:
             {
                 "name": link.name,
                 "listen": f"0.0.0.0:{self.ports[link.name]}",
-                "upstream": f"{self.address(link.callee)}:{GOSSIP if link.role is ServiceKind.GOSSIP else LISTEN}",
+                "upstream": (
+                    f"{self.address(link.callee)}:"
+                    f"{GOSSIP if link.role is ServiceKind.GOSSIP else LISTEN}"
+                ),
                 "wire": link.wire,
             }
             for link in self.topology.links()
@@ -89,11 +98,14 @@ class Layout:
 
 def layout_from(environment: Mapping[str, str]) -> Layout:
     """Return the layout that a container's environment describes. Raises ValueError."""
-    return Layout(_read(environment, "STRAYBIT_TOPOLOGY", Topology()), environment.get("STRAYBIT_NET") or NET)
+    return Layout(
+        _read(environment, "STRAYBIT_TOPOLOGY", Topology()), environment.get("STRAYBIT_NET") or NET
+    )
 
 
 def node_config(name: str, environment: Mapping[str, str], *, token: str) -> NodeConfig:
-    """Return the configuration of the service `name`, which stores its data below `DATA` and logs to standard output.
+    """Return the configuration of the service `name`,
+    which stores its data below `DATA` and logs to standard output.
 
     Raises ValueError.
     """
@@ -105,7 +117,9 @@ def node_config(name: str, environment: Mapping[str, str], *, token: str) -> Nod
         dials=layout.dials(name),
         listen=(layout.address(name), GOSSIP if service.kind is ServiceKind.GOSSIP else LISTEN),
         control=("0.0.0.0", CONTROL),
-        gossip_listen=(layout.address(name), GOSSIP) if service.kind is ServiceKind.BALANCER else None,
+        gossip_listen=(layout.address(name), GOSSIP)
+        if service.kind is ServiceKind.BALANCER
+        else None,
         token=token,
         data_dir=f"{DATA}/{name}",
         defences=tuple(sorted(parse_defences(environment.get("STRAYBIT_DEFENCES") or "all"))),

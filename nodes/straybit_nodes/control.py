@@ -1,4 +1,7 @@
-"""The control port, through which a harness inspects and controls a node. All requests need the run's token."""
+"""The control port, through which a harness inspects and controls a node.
+
+All requests need the run's token.
+"""
 
 from __future__ import annotations
 
@@ -39,7 +42,9 @@ class Ask(msgspec.Struct, frozen=True):
 
 
 Route = Callable[[Ask], object]
-"""Returns the answer as text or an object to encode as JSON (None for an empty one), or an awaitable of it."""
+"""Returns the answer as text or an object to encode as JSON (None for an empty one),
+or an awaitable of it.
+"""
 Routes = Mapping[tuple[str, str], Route]
 
 
@@ -55,7 +60,10 @@ class Node(Protocol):
         """Return `held`, `running` or `stopped`."""
 
     async def open(self) -> None:
-        """Listen on `config.listen`, and start unless `config.held`. Raises OSError if the port is taken."""
+        """Listen on `config.listen`, and start unless `config.held`.
+
+        Raises OSError if the port is taken.
+        """
 
     async def close(self) -> None:
         """Stop the node and release everything it has opened."""
@@ -67,7 +75,10 @@ class Node(Protocol):
         """Return the node's view of the cluster as an object for JSON."""
 
     async def stop(self) -> None:
-        """Stop all traffic to other servers and refuse requests; return when no request is in progress."""
+        """Stop all traffic to other servers and refuse requests.
+
+        Return when no request is in progress.
+        """
 
     async def clear(self) -> None:
         """Forget all state from gossip. Raises BadCommandError 409 unless the node is stopped."""
@@ -89,12 +100,17 @@ def control_routes(name: str, node: Node) -> Routes:
         ("GET", "/view"): lambda _: node.view(),
         ("POST", "/stop"): lambda _: state_after(node, node.stop()),
         ("POST", "/clear"): lambda _: state_after(node, node.clear()),
-        ("POST", "/resume"): lambda ask: state_after(node, node.resume(ask.get("contacts", tuple[str, ...] | None))),
+        ("POST", "/resume"): lambda ask: state_after(
+            node, node.resume(ask.get("contacts", tuple[str, ...] | None))
+        ),
     }
 
 
 class ControlServer:
-    """The control port of one node. Answers 401 without the token and 404 for an unknown path, otherwise JSON."""
+    """The control port of one node.
+
+    Answers 401 without the token and 404 for an unknown path, otherwise JSON.
+    """
 
     def __init__(self, token: str, metrics: Metrics, routes: Routes) -> None:
         self._secret = f"Bearer {token}".encode()
@@ -102,20 +118,30 @@ class ControlServer:
         self.listener = HttpListener(self._handle)
 
     async def answer(self, method: str, path: str, ask: Ask) -> bytes:
-        """Handle a request; return the body of the reply: JSON, or the text of /metrics. Raises BadCommandError."""
+        """Handle a request; return the body of the reply: JSON, or the text of /metrics.
+
+        Raises BadCommandError.
+        """
         route = self._routes.get((method, path))
         if route is None:
             raise BadCommandError(404, f"this node has no {method} {path}")
         answer = route(ask)
         if isinstance(answer, Awaitable):
             answer = await answer
-        return answer if isinstance(answer, bytes) else msgspec.json.encode({} if answer is None else answer)
+        return (
+            answer
+            if isinstance(answer, bytes)
+            else msgspec.json.encode({} if answer is None else answer)
+        )
 
     async def _handle(self, request: web.BaseRequest) -> web.StreamResponse:
         method, path = request.method, request.rel_url.path
         try:
             self._authorize(request)
-            status, body = 200, await self.answer(method, path, Ask({**request.query, **await _read(request)}))
+            status, body = (
+                200,
+                await self.answer(method, path, Ask({**request.query, **await _read(request)})),
+            )
         except BadCommandError as error:
             status, body = error.status, msgspec.json.encode({"error": str(error)})
         kind = CONTENT_TYPE if status == 200 and path == "/metrics" else "application/json"
@@ -124,7 +150,9 @@ class ControlServer:
     def _authorize(self, request: web.BaseRequest) -> None:
         given = request.headers.get("Authorization", "").encode(errors="surrogateescape")
         if not hmac.compare_digest(given, self._secret):
-            raise BadCommandError(401, "this port needs the run's token as Authorization: Bearer TOKEN")
+            raise BadCommandError(
+                401, "this port needs the run's token as Authorization: Bearer TOKEN"
+            )
 
 
 _OBJECT = msgspec.json.Decoder(dict[str, Any])

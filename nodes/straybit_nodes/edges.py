@@ -15,14 +15,18 @@ STREAM_LIMIT = 64 * 1024
 
 
 class DialTable:
-    """Maps a role at an advertised address to the proxy of one of this node's own links, and connects to it.
+    """Maps a role at an advertised address to the proxy of one of this node's own links,
+    and connects to it.
 
     An address that is not in the table is never contacted.
     It behaves like a black hole (TimeoutError after `connect_timeout_s`)
-    or, if `slow_failure` is off, like a host that refuses connections (ConnectionRefusedError at once).
+    or, if `slow_failure` is off,
+    like a host that refuses connections (ConnectionRefusedError at once).
     """
 
-    def __init__(self, rows: Iterable[Dial], *, connect_timeout_s: float = 0.5, slow_failure: bool = True) -> None:
+    def __init__(
+        self, rows: Iterable[Dial], *, connect_timeout_s: float = 0.5, slow_failure: bool = True
+    ) -> None:
         self.rows = {(row.address, row.role): (row.host, row.port) for row in rows}
         self._timeout_s = connect_timeout_s
         self._slow = slow_failure
@@ -39,13 +43,18 @@ class DialTable:
             raise ConnectionRefusedError(f"nobody has the role {role} at address {address}")
         return place
 
-    async def connect(self, address: int, role: ServiceKind) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+    async def connect(
+        self, address: int, role: ServiceKind
+    ) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         """Open a new connection.
 
-        Raises TimeoutError after `connect_timeout_s`, and OSError if the host refuses the connection.
+        Raises TimeoutError after `connect_timeout_s`,
+        and OSError if the host refuses the connection.
         """
         async with asyncio.timeout(self._timeout_s):
-            return await asyncio.open_connection(*await self.find(address, role), limit=STREAM_LIMIT)
+            return await asyncio.open_connection(
+                *await self.find(address, role), limit=STREAM_LIMIT
+            )
 
 
 class Edges:
@@ -55,4 +64,6 @@ class Edges:
         rules = config.rules
         self.log = NodeLog(config.service.name, config.log)
         self.metrics = Metrics()
-        self.dials = DialTable(config.dials, connect_timeout_s=rules.connect_timeout_s, slow_failure=rules.slow_failure)
+        self.dials = DialTable(
+            config.dials, connect_timeout_s=rules.connect_timeout_s, slow_failure=rules.slow_failure
+        )

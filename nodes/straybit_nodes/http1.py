@@ -20,7 +20,10 @@ _STATUS = re.compile(rb"HTTP/1\.[01] ([1-5][0-9]{2})(?: ([^\r\n]*))?")
 SIZE_HEADER = "x-straybit-size"
 """The header of an interim reply that says how many bytes are being read for the final one."""
 _INTERIM_MAX = 64
-"""Maximum number of interim replies (100). Completing an upload of 64 MiB sends one for each of its 13 parts."""
+"""Maximum number of interim replies (100).
+
+Completing an upload of 64 MiB sends one for each of its 13 parts.
+"""
 
 
 class HttpError(Exception):
@@ -47,7 +50,8 @@ class HttpReply(msgspec.Struct, frozen=True):
 class Request(msgspec.Struct, frozen=True):
     """A request whose target and headers are sent unchanged; `headers` must not include framing.
 
-    `framing` adds it: `length` sends Content-Length if there is a body or the method usually has one,
+    `framing` adds it: `length` sends Content-Length if there is a body
+    or the method usually has one,
     `chunked` sends Transfer-Encoding, `none` sends neither.
     """
 
@@ -66,8 +70,10 @@ async def talk(
 ) -> HttpReply:
     """Send one request on `stream`, read its reply of at most `limit` bytes, and close the stream.
 
-    `on_head` is called with the status and the size of the body as soon as the head of the reply has arrived.
-    For an interim reply, it is called with 100 and the size from `SIZE_HEADER`: the final reply will take a while.
+    `on_head` is called with the status and the size of the body as soon
+    as the head of the reply has arrived.
+    For an interim reply, it is called with 100 and the size from `SIZE_HEADER`:
+    the final reply will take a while.
     Raises NoReply, HttpError; the caller must set a time limit.
     """
     reader, writer = stream
@@ -78,7 +84,9 @@ async def talk(
             body = (b"%x\r\n%b\r\n" % (len(body), body) if body else b"") + b"0\r\n\r\n"
         if body:
             writer.write(body)
-        with contextlib.suppress(ConnectionError):  # the server may have replied without reading the body
+        with contextlib.suppress(
+            ConnectionError
+        ):  # the server may have replied without reading the body
             await writer.drain()
         return await _read(reader, request.method, limit, on_head)
     finally:
@@ -86,7 +94,10 @@ async def talk(
 
 
 def _head(request: Request) -> bytes:
-    lines = [f"{request.method} {request.target} HTTP/1.1", *(f"{name}: {value}" for name, value in request.headers)]
+    lines = [
+        f"{request.method} {request.target} HTTP/1.1",
+        *(f"{name}: {value}" for name, value in request.headers),
+    ]
     if request.framing == "chunked":
         lines.append("Transfer-Encoding: chunked")
     elif request.framing == "length" and (request.body or request.method in {"PUT", "POST"}):
@@ -140,7 +151,9 @@ def _parse(head: bytes) -> tuple[int, str, tuple[tuple[str, str], ...]]:
     return int(match[1]), (match[2] or b"").decode("latin-1"), tuple(headers)
 
 
-def _length(headers: tuple[tuple[str, str], ...], limit: int, header: str = "content-length") -> int:
+def _length(
+    headers: tuple[tuple[str, str], ...], limit: int, header: str = "content-length"
+) -> int:
     lengths = {value for name, value in headers if name.lower() == header}
     text = lengths.pop() if len(lengths) == 1 else ""
     if lengths or (text and not re.fullmatch("[0-9]{1,19}", text)):

@@ -23,15 +23,22 @@ class Listener:
         return port
 
     async def listen(self, make: Callable[[], asyncio.BaseProtocol], host: str, port: int) -> None:
-        """Accept connections and call `make` for the protocol of each. Raises OSError if the port is taken."""
+        """Accept connections and call `make` for the protocol of each.
+
+        Raises OSError if the port is taken.
+        """
         loop = asyncio.get_running_loop()
-        self._server = await loop.create_server(make, host, port, reuse_address=True, backlog=_BACKLOG)
+        self._server = await loop.create_server(
+            make, host, port, reuse_address=True, backlog=_BACKLOG
+        )
 
     async def close(self) -> None:
         """Stop accepting connections, wait until accepted ones have their protocols, and close.
 
-        A server that is closed at once loses connections accepted in the turn before: creating their transport
-        asserts that the server is open (base_events.Server._attach), and the socket stays open without an owner.
+        A server that is closed at once loses connections accepted in the turn before:
+        creating their transport
+        asserts that the server is open (base_events.Server._attach),
+        and the socket stays open without an owner.
         """
         if self._server is None:
             return

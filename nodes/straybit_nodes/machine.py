@@ -1,7 +1,8 @@
 """The machine on which a node runs: clocks, random numbers and sleeping threads.
 
 Nodes use this module instead of `time` and `secrets`.
-This allows several nodes to run in one process, each on its own machine, whose time may be simulated.
+This allows several nodes to run in one process, each on its own machine,
+whose time may be simulated.
 """
 
 from __future__ import annotations

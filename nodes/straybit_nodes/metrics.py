@@ -1,4 +1,7 @@
-"""A node's metrics. Each node has its own instead of the global registry, so that several can run in one process."""
+"""A node's metrics.
+
+Each node has its own instead of the global registry, so that several can run in one process.
+"""
 
 from __future__ import annotations
 
@@ -23,11 +26,16 @@ _COUNTERS = {
     "frames": ("Gossip frames.", "direction", "kind"),
     "failed_talk": ("Talk about failed members.", "kind", "result"),
 }
-"""The description and labels of each metric. All are counters; `docs/observability.md` explains them."""
+"""The description and labels of each metric.
+
+All are counters; `docs/observability.md` explains them.
+"""
 
 
 class Metrics(Collector):
-    """The metrics of a node: `totals` has a dictionary for each, with the values of its labels as keys."""
+    """The metrics of a node: `totals` has a dictionary for each,
+    with the values of its labels as keys.
+    """
 
     def __init__(self) -> None:
         self.totals: dict[str, dict[tuple[str, ...], float]] = {

@@ -29,7 +29,9 @@ class RunningNode:
         """Open both. Raises OSError if a port is taken."""
         await self.node.open()
         await self.control.listener.open(*self._config.control)
-        self.edges.log.write("started", listen=self.node.listener.port, control=self.control.listener.port)
+        self.edges.log.write(
+            "started", listen=self.node.listener.port, control=self.control.listener.port
+        )
 
     async def close(self) -> None:
         """Close both, and the log."""
@@ -40,7 +42,10 @@ class RunningNode:
 
 
 async def start_node(config: NodeConfig) -> RunningNode:
-    """Start the node that `config` describes in the running event loop. Raises OSError if a port is taken."""
+    """Start the node that `config` describes in the running event loop.
+
+    Raises OSError if a port is taken.
+    """
     edges = Edges(config)
     running = RunningNode(config, _make(config, edges), edges)
     try:

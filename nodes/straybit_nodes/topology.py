@@ -1,6 +1,7 @@
 """The services of the reference cluster, their addresses, and the links between them.
 
-Addresses are IPv4 numbers that are only used in gossip and dial tables; no packet is ever sent to them.
+Addresses are IPv4 numbers that are only used in gossip and dial tables;
+no packet is ever sent to them.
 They are the same for every run and backend.
 """
 
@@ -16,7 +17,9 @@ CLIENT = "client"
 """The caller's name in links from outside the cluster, such as `client:lb-1`."""
 
 GENERATION = 1_216_540_800
-"""The first generation of every member, in seconds since 1970: 2008-07-20 08:00 UTC, fixed for reproducible runs."""
+"""The first generation of every member, in seconds since 1970:
+2008-07-20 08:00 UTC, fixed for reproducible runs.
+"""
 
 
 class ServiceKind(StrEnum):
@@ -32,7 +35,10 @@ class ServiceKind(StrEnum):
 
 
 class Service(msgspec.Struct, frozen=True):
-    """One process or container. `number` pairs `storage-3` with `gossip-3`; `address` is that of the server."""
+    """One process or container.
+
+    `number` pairs `storage-3` with `gossip-3`; `address` is that of the server.
+    """
 
     name: str
     kind: ServiceKind
@@ -61,7 +67,10 @@ class LinkSpec(msgspec.Struct, frozen=True):
 
 
 class Region(msgspec.Struct, frozen=True):
-    """The numbers of servers and balancers in a region; each server runs a storage node and a gossip node."""
+    """The numbers of servers and balancers in a region.
+
+    Each server runs a storage node and a gossip node.
+    """
 
     name: str
     servers: int
@@ -76,11 +85,15 @@ class Topology(msgspec.Struct, frozen=True):
 
     @classmethod
     def sized(cls, eu: tuple[int, int] = (3, 1), us: tuple[int, int] = (5, 2)) -> Topology:
-        """Return a cluster with (servers, balancers) in each region. Raises ValueError for an impossible size."""
+        """Return a cluster with (servers, balancers) in each region.
+
+        Raises ValueError for an impossible size.
+        """
         for name, (servers, balancers) in {"eu": eu, "us": us}.items():
             if servers < 3 or balancers < 1 or servers > 1000 or balancers > 100:
                 raise ValueError(
-                    f"region {name} needs 3..1000 servers and 1..100 balancers, not {servers}, {balancers}"
+                    f"region {name} needs 3..1000 servers and 1..100 balancers, not {servers}, "
+                    f"{balancers}"
                 )
         return cls((Region("eu", *eu), Region("us", *us)))
 
@@ -92,7 +105,9 @@ class Topology(msgspec.Struct, frozen=True):
         return cls((Region("eu", nodes, 0),), storage=False)
 
     def services(self) -> tuple[Service, ...]:
-        """Return all services: storage nodes, gossip nodes, then balancers, each ordered by number."""
+        """Return all services: storage nodes, gossip nodes, then balancers,
+        each ordered by number.
+        """
         return _services(self)
 
     def service(self, name: str) -> Service:
@@ -108,17 +123,34 @@ class Topology(msgspec.Struct, frozen=True):
         return tuple(s for s in self.services() if s.kind is not ServiceKind.STORAGE)
 
     def links(self, caller: str | None = None) -> tuple[LinkSpec, ...]:
-        """Return all directed links, or those of one `caller`. Each has its own listener on the proxy."""
+        """Return all directed links, or those of one `caller`.
+
+        Each has its own listener on the proxy.
+        """
         services, members = self.services(), self.members()
         links = []
         if caller in (None, CLIENT):
-            links += [LinkSpec(CLIENT, s.name, s.kind, "http1") for s in services if s.kind is ServiceKind.BALANCER]
+            links += [
+                LinkSpec(CLIENT, s.name, s.kind, "http1")
+                for s in services
+                if s.kind is ServiceKind.BALANCER
+            ]
         for source in (s for s in services if caller in (None, s.name)):
-            peers = [source.member] if source.kind is ServiceKind.STORAGE else [m.name for m in members if m != source]
+            peers = (
+                [source.member]
+                if source.kind is ServiceKind.STORAGE
+                else [m.name for m in members if m != source]
+            )
             links += [LinkSpec(source.name, peer, ServiceKind.GOSSIP, "gossip") for peer in peers]
             if source.kind is not ServiceKind.GOSSIP:
-                near = [s for s in services if s.kind is ServiceKind.STORAGE and s.region == source.region]
-                links += [LinkSpec(source.name, s.name, s.kind, "http1") for s in near if s != source]
+                near = [
+                    s
+                    for s in services
+                    if s.kind is ServiceKind.STORAGE and s.region == source.region
+                ]
+                links += [
+                    LinkSpec(source.name, s.name, s.kind, "http1") for s in near if s != source
+                ]
         return tuple(links)
 
     def wires(self, caller: str | None = None) -> dict[str, str]:
@@ -133,20 +165,37 @@ class Topology(msgspec.Struct, frozen=True):
 @lru_cache(maxsize=16)
 def _services(topology: Topology) -> tuple[Service, ...]:
     kinds = [ServiceKind.STORAGE, ServiceKind.GOSSIP] if topology.storage else [ServiceKind.GOSSIP]
-    servers = _numbered([(r.name, r.servers) for r in topology.regions], lambda at: (at // 250, at % 250 or 250))
+    servers = _numbered(
+        [(r.name, r.servers) for r in topology.regions], lambda at: (at // 250, at % 250 or 250)
+    )
     balancers = _numbered([(r.name, r.balancers) for r in topology.regions], lambda at: (128, at))
     return (
-        *(Service(f"{kind}-{number}", kind, region, number, at) for kind in kinds for region, number, at in servers),
-        *(Service(f"lb-{number}", ServiceKind.BALANCER, region, number, at) for region, number, at in balancers),
+        *(
+            Service(f"{kind}-{number}", kind, region, number, at)
+            for kind in kinds
+            for region, number, at in servers
+        ),
+        *(
+            Service(f"lb-{number}", ServiceKind.BALANCER, region, number, at)
+            for region, number, at in balancers
+        ),
     )
 
 
-def _numbered(counts: list[tuple[str, int]], low: Callable[[int], tuple[int, int]]) -> list[tuple[str, int, int]]:
+def _numbered(
+    counts: list[tuple[str, int]], low: Callable[[int], tuple[int, int]]
+) -> list[tuple[str, int, int]]:
     """Return region, number and address of each service.
 
-    Addresses are 10.REGION and two numbers, which `low` computes from the service's position in its region.
+    Addresses are 10.REGION and two numbers,
+    which `low` computes from the service's position in its region.
     """
-    places = [(index, region, at) for index, (region, count) in enumerate(counts, 1) for at in range(1, count + 1)]
+    places = [
+        (index, region, at)
+        for index, (region, count) in enumerate(counts, 1)
+        for at in range(1, count + 1)
+    ]
     return [
-        (region, number, int.from_bytes((10, index, *low(at)))) for number, (index, region, at) in enumerate(places, 1)
+        (region, number, int.from_bytes((10, index, *low(at))))
+        for number, (index, region, at) in enumerate(places, 1)
     ]

@@ -1,4 +1,6 @@
-"""A node's HTTP listener: aiohttp's low-level server, without routing, body limits or decompression."""
+"""A node's HTTP listener: aiohttp's low-level server, without routing,
+body limits or decompression.
+"""
 
 from __future__ import annotations
 
@@ -14,26 +16,39 @@ from straybit_nodes.listening import Listener
 Handler = Callable[[web.BaseRequest], Awaitable[web.StreamResponse]]
 
 _HEAD_LIMIT = 16 * 1024
-"""Maximum size of a request line or header: a key of 1,024 bytes has 3,072 when quoted; S3 allows 8 KiB of headers."""
+"""Maximum size of a request line or header: a key of 1,024 bytes has 3,072 when quoted.
+
+S3 allows 8 KiB of headers.
+"""
 _CLOSE_AFTER_S = 0.5
 LINGER_S = 1.0
-"""How long the rest of a refused body is read and dropped, so that its sender can still receive the answer."""
+"""How long the rest of a refused body is read and dropped,
+so that its sender can still receive the answer.
+"""
 _PIECE = 128 * 1024
 """Number of bytes of a reply that are sent at a time."""
 _IDLE_S = 5.0
-"""Time limit for reading one piece of a reply; slower clients are disconnected, since their replies use memory."""
+"""Time limit for reading one piece of a reply;
+slower clients are disconnected, since their replies use memory.
+"""
 
 
 class HttpListener(Listener):
     """Serves `handler` on one address.
 
-    For a request that cannot be read, aiohttp answers 400 and closes the connection; `on_unreadable` gets the reason.
-    Bodies are not decoded (`Content-Encoding` is left to the client), and `handler` must handle `Expect`.
+    For a request that cannot be read, aiohttp answers 400 and closes the connection;
+    `on_unreadable` gets the reason.
+    Bodies are not decoded (`Content-Encoding` is left to the client),
+    and `handler` must handle `Expect`.
     The rest of a body that `handler` did not read is dropped for at most `linger_s` seconds.
     """
 
     def __init__(
-        self, handler: Handler, on_unreadable: Callable[[str], None] = lambda _: None, *, linger_s: float = LINGER_S
+        self,
+        handler: Handler,
+        on_unreadable: Callable[[str], None] = lambda _: None,
+        *,
+        linger_s: float = LINGER_S,
     ) -> None:
         self._handler = handler
         self._on_unreadable = on_unreadable
@@ -56,7 +71,9 @@ class HttpListener(Listener):
         await self.listen(self._web, host, port)
 
     async def close(self) -> None:
-        """Stop listening, wait half a second for requests in progress, and close all connections."""
+        """Stop listening, wait half a second for requests in progress,
+        and close all connections.
+        """
         await super().close()
         if self._web is not None:
             open_ = [connection.transport for connection in self._web.connections]
@@ -71,19 +88,24 @@ class HttpListener(Listener):
         """Report why aiohttp could not read a request, and drop everything that it logs."""
         error = record.exc_info[1] if record.exc_info else None
         if isinstance(error, HttpProcessingError):
-            self._on_unreadable(error.message.partition("\n")[0].rstrip(":"))  # the next lines quote the request
+            self._on_unreadable(
+                error.message.partition("\n")[0].rstrip(":")
+            )  # the next lines quote the request
         return False
 
 
 async def send(request: web.BaseRequest, response: web.Response) -> web.StreamResponse:
-    """Send a large reply piece by piece and return when it is sent; return a small one for aiohttp to send.
+    """Send a large reply piece by piece and return when it is sent.
 
+    Return a small one for aiohttp to send.
     This tells the handler when the memory of its reply is free.
     """
     body = response.body
     if not isinstance(body, bytes) or len(body) <= _PIECE:
         return response
-    stream = web.StreamResponse(status=response.status, reason=response.reason, headers=response.headers)
+    stream = web.StreamResponse(
+        status=response.status, reason=response.reason, headers=response.headers
+    )
     stream.content_length = len(body)
     if response.keep_alive is False:
         stream.force_close()

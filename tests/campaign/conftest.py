@@ -1,4 +1,6 @@
-"""Make `lanes_samples` importable for tests and workers; pytest's importlib mode would not find it."""
+"""Make `lanes_samples` importable for tests and workers;
+pytest's importlib mode would not find it.
+"""
 
 import sys
 from pathlib import Path

@@ -18,7 +18,10 @@ from straybit.campaign.spec import Setup, TrialSpec
 
 STARTED_S = 30.0
 FLIP = "1/gossip-1:gossip-2/up/state/0/gossip-3.version/{bit}"
-SPECS = [TrialSpec(id=f"abcdef-{n}", flips=(FLIP.format(bit=n),), setup=Setup(rounds=1)) for n in range(24)]
+SPECS = [
+    TrialSpec(id=f"abcdef-{n}", flips=(FLIP.format(bit=n),), setup=Setup(rounds=1))
+    for n in range(24)
+]
 
 
 def outcomes(played):
@@ -54,7 +57,9 @@ def idle(specs):
 
 @pytest.mark.slow
 def test_a_worker_that_dies_takes_no_trial_with_it():
-    """After a SIGKILL, every trial is played once, even if the pool breaks before the next one is submitted."""
+    """After a SIGKILL, every trial is played once,
+    even if the pool breaks before the next one is submitted.
+    """
     others, lanes = {*multiprocessing.active_children()}, ProcessLanes(Idle, 2)
     played = []
     try:
@@ -63,7 +68,9 @@ def test_a_worker_that_dies_takes_no_trial_with_it():
                 played.append(done)
                 if len(played) == 3:
                     ({*multiprocessing.active_children()} - others).pop().kill()
-                    assert LIVE.wait_until(lambda: {*multiprocessing.active_children()} <= others, STARTED_S)
+                    assert LIVE.wait_until(
+                        lambda: {*multiprocessing.active_children()} <= others, STARTED_S
+                    )
     finally:
         lanes.close()
     assert len(played) == len(SPECS)
@@ -72,14 +79,19 @@ def test_a_worker_that_dies_takes_no_trial_with_it():
 
 @pytest.mark.slow
 def test_a_trial_that_kills_its_workers_is_invalid_and_the_others_are_not():
-    """The trial is identified by playing the suspects one at a time, and is given up after three deaths."""
+    """The trial is identified by playing the suspects one at a time,
+    and is given up after three deaths.
+    """
     lanes = ProcessLanes(Deadly, 2)
     try:
         found = outcomes(lanes.run("sim", SPECS[:8]))
     finally:
         lanes.close()
     killer = found.pop("abcdef-5")
-    assert (str(killer.outcome), killer.why) == ("INVALID", "the host failed: 3 workers died at this trial")
+    assert (str(killer.outcome), killer.why) == (
+        "INVALID",
+        "the host failed: 3 workers died at this trial",
+    )
     assert found == idle(spec for spec in SPECS[:8] if spec.id != "abcdef-5")
 
 
@@ -87,7 +99,10 @@ def test_what_a_trial_raises_reaches_the_caller():
     """The error for an impossible flip reaches the caller."""
     wrong = TrialSpec(id="abcdef-0", flips=("1/gossip-1:gossip-2/up/state/0",))
     lanes = Here(Player)
-    with closing(lanes.run("sim", [wrong])) as played, pytest.raises(ValueError, match="needs KIND"):
+    with (
+        closing(lanes.run("sim", [wrong])) as played,
+        pytest.raises(ValueError, match="needs KIND"),
+    ):
         next(played)
 
 
@@ -97,7 +112,14 @@ def test_what_a_trial_raises_reaches_the_caller():
 @contextmanager
 def _dask(program, place, *words):
     """Run a scheduler or a worker; `place` is the file with the scheduler's address."""
-    command = [sys.executable, "-m", f"distributed.cli.dask_{program}", "--host", "127.0.0.1", "--no-dashboard"]
+    command = [
+        sys.executable,
+        "-m",
+        f"distributed.cli.dask_{program}",
+        "--host",
+        "127.0.0.1",
+        "--no-dashboard",
+    ]
     command += ["--scheduler-file", str(place), *words]
     with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
         try:
@@ -107,7 +129,9 @@ def _dask(program, place, *words):
 
 
 def _worker(place):
-    return _dask("worker", place, "--no-nanny", "--nthreads", "1", "--local-directory", str(place.parent))
+    return _dask(
+        "worker", place, "--no-nanny", "--nthreads", "1", "--local-directory", str(place.parent)
+    )
 
 
 @pytest.fixture(scope="module")
@@ -150,7 +174,9 @@ def _with_workers(address, count):
 @pytest.mark.slow
 @pytest.mark.filterwarnings("ignore")  # from Dask's dependencies
 def test_a_dask_cluster_that_loses_a_worker_plays_every_trial_once(place, alone):
-    """If one of two workers is killed, every trial ends as in one process, and none counts twice."""
+    """If one of two workers is killed, every trial ends as in one process,
+    and none counts twice.
+    """
     played = []
     with (
         _worker(place) as second,
@@ -172,7 +198,9 @@ def test_a_worker_with_another_straybit_is_refused(place, monkeypatch):
     address = _address(place)
     _with_workers(address, 1).close()
     monkeypatch.setattr(executors, "version", lambda _: "0.0.1")
-    with pytest.raises(ExecutorError, match=r"Dask worker tcp://127\.0\.0\.1:\d+ has (no )?straybit"):
+    with pytest.raises(
+        ExecutorError, match=r"Dask worker tcp://127\.0\.0\.1:\d+ has (no )?straybit"
+    ):
         Dask(Player, address)
 
 
@@ -183,5 +211,7 @@ def test_a_scheduler_that_is_not_there_is_one_line():
     with socket.socket() as taken:
         taken.bind(("127.0.0.1", 0))  # and does not listen
         address = f"tcp://127.0.0.1:{taken.getsockname()[1]}"
-        with pytest.raises(ExecutorError, match=f"no Dask scheduler answers at {address} .* 0.5 s.*starts one"):
+        with pytest.raises(
+            ExecutorError, match=f"no Dask scheduler answers at {address} .* 0.5 s.*starts one"
+        ):
             Dask(Player, address, connect_s=0.5)

@@ -13,7 +13,16 @@ from straybit.campaign.store import journal_paths, read_campaign
 pytestmark = pytest.mark.proof
 
 KILLS = 10
-PLAN = ("--census", "gossip-1:gossip-2/state", "--field", "version", "--field", "load", "--defences", "none")
+PLAN = (
+    "--census",
+    "gossip-1:gossip-2/state",
+    "--field",
+    "version",
+    "--field",
+    "load",
+    "--defences",
+    "none",
+)
 
 
 def straybit(*words):
@@ -26,7 +35,9 @@ def lines(folder):
 
 
 def test_ten_kills_change_no_row(tmp_path):
-    """With a SIGKILL every few trials, nothing is lost or played twice, and the journals have every trial."""
+    """With a SIGKILL every few trials, nothing is lost or played twice,
+    and the journals have every trial.
+    """
     alone, killed = tmp_path / "alone", tmp_path / "killed"
     first = straybit("campaign", *PLAN, "--out", str(alone))
     assert b"dangerous" in first.communicate(timeout=120)[0]

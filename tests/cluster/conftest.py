@@ -1,4 +1,6 @@
-"""Clusters on every backend: a default one and a gossip-only one, reused as long as they are clean."""
+"""Clusters on every backend:
+a default one and a gossip-only one, reused as long as they are clean.
+"""
 
 import sys
 from contextlib import closing
@@ -23,16 +25,24 @@ _POOL: pytest.StashKey[Pool] = pytest.StashKey()
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_teardown(item, nextitem):
-    """Stop the clusters unless the next test uses their backend: idle nodes gossip, which slows every later test."""
+    """Stop the clusters unless the next test uses their backend:
+    idle nodes gossip, which slows every later test.
+    """
     try:
         return (yield)
     finally:
-        is_needed = nextitem is not None and nextitem.path.parent == HERE and "backend" in nextitem.fixturenames
+        is_needed = (
+            nextitem is not None
+            and nextitem.path.parent == HERE
+            and "backend" in nextitem.fixturenames
+        )
         if not is_needed and _POOL in item.config.stash:
             item.config.stash[_POOL].close()
 
 
-@pytest.fixture(scope="session", params=["process", pytest.param("docker", marks=pytest.mark.docker)])
+@pytest.fixture(
+    scope="session", params=["process", pytest.param("docker", marks=pytest.mark.docker)]
+)
 def backend(request):
     """Run the same suite on every backend."""
     if request.param == "docker":
@@ -51,7 +61,9 @@ def pool(backend, pytestconfig):
 
 @pytest.fixture
 def rules(request):
-    """The default rules; in slow motion for a test that is repeated because the machine was too busy."""
+    """The default rules; in slow motion for a test that is repeated
+    because the machine was too busy.
+    """
     repeated = getattr(request.node, "execution_count", 1) - 1
     return Rules().slowed(min(2.0**repeated, 4.0))
 
@@ -74,7 +86,9 @@ def until():
 
     def wait(check, timeout_s=SOON_S):
         retrying = retry(
-            retry=retry_if_result(lambda seen: not seen), stop=stop_after_delay(timeout_s), wait=wait_fixed(0.01)
+            retry=retry_if_result(lambda seen: not seen),
+            stop=stop_after_delay(timeout_s),
+            wait=wait_fixed(0.01),
         )
         return retrying(check)()
 

@@ -1,4 +1,6 @@
-"""The sockets on which processes listen, by inode: the port of a closed one may soon be another test's."""
+"""The sockets on which processes listen, by inode:
+the port of a closed one may soon be another test's.
+"""
 
 import contextlib
 import os

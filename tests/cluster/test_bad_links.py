@@ -1,4 +1,7 @@
-"""A flip is also detected during an ordinary network fault. The proxy server confirms that the toxics were on."""
+"""A flip is also detected during an ordinary network fault.
+
+The proxy server confirms that the toxics were on.
+"""
 
 import msgspec
 import pytest
@@ -20,7 +23,8 @@ TOXICS = {
     "flip-under-latency": [("gossip-1:gossip-2", "latency", "upstream", "jitter=0, latency=200")],
     "flip-during-reset": [("gossip-1:gossip-2", "reset_peer", "downstream", "timeout=0")],
     "restore-over-slow-links": [
-        (f"client:lb-{number}", "latency", "upstream", "jitter=10, latency=20") for number in (1, 2, 3)
+        (f"client:lb-{number}", "latency", "upstream", "jitter=10, latency=20")
+        for number in (1, 2, 3)
     ],
 }
 
@@ -30,7 +34,9 @@ def play(backend, tmp_path):
     """Play one scenario with the named defences."""
 
     def perform_it(name, defences):
-        settings = Settings(defences=parse_defences(defences), backend=backend.name, seed=3, budgets=budgets_with())
+        settings = Settings(
+            defences=parse_defences(defences), backend=backend.name, seed=3, budgets=budgets_with()
+        )
         return perform(find_scenario(name), settings, backend, tmp_path / "run")
 
     return perform_it
@@ -40,7 +46,9 @@ def play(backend, tmp_path):
 def test_what_notices_a_flip_does_so_on_a_bad_link(play, backend, name):
     """Defended, every expectation is met, and the record says which server had which toxics on."""
     result = play(name, "2008")
-    assert result.verdict is Verdict.MET, [e for e in result.expectations if not e.met] or result.reasons
+    assert result.verdict is Verdict.MET, [
+        e for e in result.expectations if not e.met
+    ] or result.reasons
     (table,) = result.tables
     assert table.name == f"toxics of {SERVERS[backend.name]}"
     assert [*table.rows] == TOXICS[name]
@@ -48,7 +56,8 @@ def test_what_notices_a_flip_does_so_on_a_bad_link(play, backend, name):
 
 
 @pytest.mark.parametrize(
-    ("name", "outcome"), [("flip-under-latency", Outcome.SPREAD), ("flip-during-reset", Outcome.MASKED)]
+    ("name", "outcome"),
+    [("flip-under-latency", Outcome.SPREAD), ("flip-during-reset", Outcome.MASKED)],
 )
 def test_a_bad_link_alone_notices_no_flip(play, name, outcome):
     """Without defences, a wrong version spreads and a wrong request is answered like any other."""
@@ -63,7 +72,10 @@ def test_a_toxic_that_its_server_does_not_list_is_missed(play, monkeypatch):
     listed = ProxyServer.proxies
 
     def silent(server):
-        return {name: msgspec.structs.replace(proxy, toxics=[]) for name, proxy in listed(server).items()}
+        return {
+            name: msgspec.structs.replace(proxy, toxics=[])
+            for name, proxy in listed(server).items()
+        }
 
     monkeypatch.setattr(ProxyServer, "proxies", silent)
     result = play("flip-under-latency", "2008")

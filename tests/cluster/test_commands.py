@@ -29,7 +29,14 @@ def straybit(tmp_path):
     """Run a command in an empty folder."""
 
     def run(*args):
-        return subprocess.run([*COMMAND, *args], capture_output=True, text=True, timeout=120, check=False, cwd=tmp_path)
+        return subprocess.run(
+            [*COMMAND, *args],
+            capture_output=True,
+            text=True,
+            timeout=120,
+            check=False,
+            cwd=tmp_path,
+        )
 
     return run
 
@@ -73,8 +80,20 @@ def test_a_flip_is_replayed_by_its_id(straybit, in_process, on, flip, defences, 
 
 
 def test_a_trial_is_replayed_by_its_id(in_process):
-    """A trial id is looked up in the newest run that has it; that run is repeated with the same outcome."""
-    first = in_process("replay", FLIP, "--backend", "sim", "--defences", "gossip-crc", "--out", "straybit-out/first")
+    """A trial id is looked up in the newest run that has it.
+
+    That run is repeated with the same outcome.
+    """
+    first = in_process(
+        "replay",
+        FLIP,
+        "--backend",
+        "sim",
+        "--defences",
+        "gossip-crc",
+        "--out",
+        "straybit-out/first",
+    )
     assert first.returncode == 0, first.stderr
     again = in_process("replay", "t1")
     assert again.returncode == 0, again.stderr
@@ -82,9 +101,20 @@ def test_a_trial_is_replayed_by_its_id(in_process):
 
 
 def test_a_printed_line_plays_the_same_again(in_process):
-    """The replay lines of a result, and the trial's id, play the same flip on a cluster of the same size."""
+    """The replay lines of a result,
+    and the trial's id, play the same flip on a cluster of the same size.
+    """
     first = in_process(
-        "replay", FLIP, "--backend", "sim", "--defences", "value-bounds", *THREE, "--seed", "5", "--json"
+        "replay",
+        FLIP,
+        "--backend",
+        "sim",
+        "--defences",
+        "value-bounds",
+        *THREE,
+        "--seed",
+        "5",
+        "--json",
     )
     assert first.returncode == 0, first.stderr
     result = json.loads(first.stdout)
@@ -96,7 +126,11 @@ def test_a_printed_line_plays_the_same_again(in_process):
     by_id = json.loads(in_process("replay", "t1", "--json").stdout)
     for other in (again, by_id):
         assert other["servers"] == result["servers"] == {"eu": [3, 0]}
-        assert (other["defences"], other["seed"], other["replay"]) == (["value-bounds"], 5, result["replay"])
+        assert (other["defences"], other["seed"], other["replay"]) == (
+            ["value-bounds"],
+            5,
+            result["replay"],
+        )
         assert other["trials"][0]["flips"] == [FLIP]
         assert other["trials"][0]["outcome"] == trial["outcome"] == "DETECTED"
 
@@ -108,7 +142,9 @@ def test_several_flips_make_one_trial(straybit):
     done = straybit("replay", *flips, "--defences", "gossip-crc", "--gossip-only", "3", "--json")
     (trial,) = json.loads(done.stdout)["trials"]
     assert (trial["outcome"], trial["flips"]) == ("DETECTED", flips), done.stderr
-    assert trial["replay"].startswith(f"straybit replay {flips[0]} {flips[1]} --defences gossip-crc")
+    assert trial["replay"].startswith(
+        f"straybit replay {flips[0]} {flips[1]} --defences gossip-crc"
+    )
 
 
 @pytest.mark.proof
@@ -124,7 +160,9 @@ def test_a_scenario_of_ones_own(straybit):
 
 def test_a_damaged_journal_is_no_verdict(straybit, in_process, tmp_path):
     """One bit flipped in a run's journal is noticed, named, and ends in exit 2."""
-    played = in_process("replay", FLIP, "--backend", "sim", "--defences", "gossip-crc", *THREE, "--out", "run")
+    played = in_process(
+        "replay", FLIP, "--backend", "sim", "--defences", "gossip-crc", *THREE, "--out", "run"
+    )
     assert played.returncode == 0
     assert in_process("report", "run").returncode == 0
     journal = tmp_path / "run" / "journal.ndjson"
@@ -138,9 +176,13 @@ def test_a_damaged_journal_is_no_verdict(straybit, in_process, tmp_path):
 
 
 def processes(temporary):
-    """Return the ids of the processes that have inherited this temporary folder, whoever their parent is now."""
+    """Return the ids of the processes that have inherited this temporary folder,
+    whoever their parent is now.
+    """
     everyone = psutil.process_iter(["environ"])
-    return {one.pid for one in everyone if (one.info["environ"] or {}).get("TMPDIR") == str(temporary)}
+    return {
+        one.pid for one in everyone if (one.info["environ"] or {}).get("TMPDIR") == str(temporary)
+    }
 
 
 FAILING = """
@@ -184,7 +226,14 @@ def test_a_failed_run_leaves_nothing_but_its_folder(tmp_path, until):
     assert sockets & all_listening() == set()
     assert list(temporary.iterdir()) == []
     left = {path.name for path in (tmp_path / "run").iterdir()}
-    assert left == {"journal.ndjson", "result.json", "report.html", "summary.md", "junit.xml", "logs"}
+    assert left == {
+        "journal.ndjson",
+        "result.json",
+        "report.html",
+        "summary.md",
+        "junit.xml",
+        "logs",
+    }
 
 
 @pytest.mark.parametrize("phase", ["steady state", pytest.param("flips", marks=pytest.mark.proof)])
@@ -211,7 +260,10 @@ def test_control_c_leaves_nothing_but_a_report(tmp_path, phase):
     os.kill(run.pid, signal.SIGINT)
     _, said = run.communicate(timeout=60)
     assert run.returncode == 2
-    assert said.strip().splitlines()[-1] == "straybit: interrupted; everything it started has been stopped"
+    assert (
+        said.strip().splitlines()[-1]
+        == "straybit: interrupted; everything it started has been stopped"
+    )
     assert "Traceback" not in said
     assert json.loads((tmp_path / "run" / "result.json").read_text())["verdict"] == "no-verdict"
     assert psutil.wait_procs(started, timeout=5)[1] == []

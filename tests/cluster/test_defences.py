@@ -1,4 +1,6 @@
-"""Each defence that refuses gossip: when off, its attack does damage; when on, it is DETECTED and counted once."""
+"""Each defence that refuses gossip: when off, its attack does damage;
+when on, it is DETECTED and counted once.
+"""
 
 import pytest
 
@@ -20,13 +22,17 @@ ATTACKS = {
 
 def counted(cluster, defence):
     """Return the number of refusals in the nodes' metrics."""
-    found = cluster.each(lambda control: control.metric("straybit_detections_total", defence=defence))
+    found = cluster.each(
+        lambda control: control.metric("straybit_detections_total", defence=defence)
+    )
     return sum(found.values())
 
 
 @pytest.mark.parametrize("defence", ATTACKS)
 def test_off_its_attack_does_damage(backend, defence):
-    """Without the defence, nothing is detected, and every member accepts a value that the owner never announced."""
+    """Without the defence, nothing is detected,
+    and every member accepts a value that the owner never announced.
+    """
     beside, flip = ATTACKS[defence]
     with backend.start(Topology.gossip_only(3), defences=beside) as cluster:
         with Trial(cluster.system, BitFlip(LINKS[0], message="state", **flip)) as trial:
@@ -36,11 +42,16 @@ def test_off_its_attack_does_damage(backend, defence):
 
 @pytest.mark.parametrize("defence", ATTACKS)
 def test_on_it_is_detected_by_name_and_counted_once_a_fault(backend, defence):
-    """With the defence, it alone refuses each fault, no wrong value is accepted, and the metric counts the faults."""
+    """With the defence, it alone refuses each fault, no wrong value is accepted,
+    and the metric counts the faults.
+    """
     beside, flip = ATTACKS[defence]
     with backend.start(Topology.gossip_only(3), defences=(*beside, defence)) as cluster:
         for number in range(FAULTS):
             with Trial(cluster.system, BitFlip(LINKS[number], message="state", **flip)) as trial:
                 trial.expect_detected(by=defence, within_s=2)
-            assert (trial.record.outcome, trial.record.detected_by) == (Outcome.DETECTED, (defence,))
+            assert (trial.record.outcome, trial.record.detected_by) == (
+                Outcome.DETECTED,
+                (defence,),
+            )
             assert counted(cluster, defence) == number + 1

@@ -36,15 +36,25 @@ def demo(tmp_path_factory):
     options = [f"BACKEND={backend}", f"DEMO=--seed {SEED} --out {folder}"]
     command = ["make", "--silent", "demo", f"VENV={sys.prefix}", *options]
     env = {**os.environ, MARK: str(folder)}
-    done = subprocess.run(command, cwd=ROOT, env=env, capture_output=True, text=True, timeout=LONG_S, check=False)
-    runs = {path.name: load_result(path) for path in folder.iterdir() if (path / "journal.ndjson").exists()}
+    done = subprocess.run(
+        command, cwd=ROOT, env=env, capture_output=True, text=True, timeout=LONG_S, check=False
+    )
+    runs = {
+        path.name: load_result(path)
+        for path in folder.iterdir()
+        if (path / "journal.ndjson").exists()
+    }
     return {"done": done, "folder": folder, "runs": runs}
 
 
 def comparison(result):
     """Return the rows of a run's story that differ from the published incident."""
     return [
-        row for table in result.tables if table.name == "compared with 2008" for row in table.rows if row[-1] != "yes"
+        row
+        for table in result.tables
+        if table.name == "compared with 2008"
+        for row in table.rows
+        if row[-1] != "yes"
     ]
 
 
@@ -69,13 +79,22 @@ def test_every_file_of_a_run_is_there(demo):
     """Each run's folder holds all that docs/result.md promises."""
     for name in demo["runs"]:
         folder = demo["folder"] / name
-        for file in ("result.json", "journal.ndjson", "report.html", "summary.md", "junit.xml", "logs/lb-1.ndjson"):
+        for file in (
+            "result.json",
+            "journal.ndjson",
+            "report.html",
+            "summary.md",
+            "junit.xml",
+            "logs/lb-1.ndjson",
+        ):
             assert (folder / file).stat().st_size > 0, (name, file)
         assert json.loads((folder / "result.json").read_text())["schema"] == 1
 
 
 def test_june_undefended_goes_as_published(demo):
-    """Damaged objects are stored under matching ETags and nobody notices: the worst outcome is SILENT, exit 1."""
+    """Damaged objects are stored under matching ETags and nobody notices:
+    the worst outcome is SILENT, exit 1.
+    """
     june = demo["runs"]["june-2008-none"]
     assert june.verdict == "not-met"
     assert comparison(june) == []
@@ -85,7 +104,10 @@ def test_june_undefended_goes_as_published(demo):
 
 
 def test_june_defended_refuses_what_carries_a_checksum(demo):
-    """Writes with a checksum are DETECTED and the others SILENT, at least two per mode; the alarm is correct."""
+    """Writes with a checksum are DETECTED and the others SILENT, at least two per mode.
+
+    The alarm is correct.
+    """
     june = demo["runs"]["june-2008-2008"]
     assert june.verdict == "met", june.expectations
     for mode in MODES.values():
@@ -99,10 +121,16 @@ def test_june_defended_refuses_what_carries_a_checksum(demo):
 
 @pytest.mark.parametrize("defences", ["none", "2008"])
 def test_june_is_as_large_as_it_must_be(demo, defences):
-    """The balancers' logs have 300 requests: 24 damaged writes, 12 of them with a checksum, and 2 controls."""
+    """The balancers' logs have 300 requests:
+    24 damaged writes, 12 of them with a checksum, and 2 controls.
+    """
     june = demo["runs"][f"june-2008-{defences}"]
     lines = requests(demo["folder"] / f"june-2008-{defences}")
-    under_fault = [line for line in lines if line["target"].split("/")[1:3] in [[BUCKET, mode] for mode in MODES]]
+    under_fault = [
+        line
+        for line in lines
+        if line["target"].split("/")[1:3] in [[BUCKET, mode] for mode in MODES]
+    ]
     writes = {line["target"] for line in under_fault if line["method"] == "PUT"}
     assert 240 <= len(writes) <= 330
     assert len(under_fault) - len(writes) >= 60 + len(writes), (
@@ -117,7 +145,9 @@ def test_june_is_as_large_as_it_must_be(demo, defences):
 
 @pytest.mark.parametrize("defences", ["none", "2008"])
 def test_junes_damage_is_the_plans(demo, defences):
-    """Under live load, a flip hits the same key, byte and value: each receipt matches what the seed chose."""
+    """Under live load, a flip hits the same key, byte and value:
+    each receipt matches what the seed chose.
+    """
     plan = june_plan(Topology(), SEED)
     trials = {t.id: t for t in demo["runs"][f"june-2008-{defences}"].trials}
     assert trials.keys() == {write.key for write in (*plan.damaged, *plan.controls)}
@@ -132,7 +162,10 @@ def test_junes_damage_is_the_plans(demo, defences):
 
 
 def test_july_undefended_goes_as_published(demo):
-    """SPREAD and STICKY, below 5% for 5 s, and again after a rolling restart; the staged restore helps."""
+    """SPREAD and STICKY, below 5% for 5 s, and again after a rolling restart.
+
+    The staged restore helps.
+    """
     july = demo["runs"]["july-2008-none"]
     assert july.verdict == "not-met"
     assert comparison(july) == []
@@ -144,13 +177,22 @@ def test_july_undefended_goes_as_published(demo):
 
 def down(series, since_s, until_s):
     """Whether less than 5% of a region's requests succeeded over some 5 s between those moments."""
-    bins = [b for b in zip(series.at_s, series.ok, series.total, strict=True) if since_s <= b[0] <= until_s - 0.5]
+    bins = [
+        b
+        for b in zip(series.at_s, series.ok, series.total, strict=True)
+        if since_s <= b[0] <= until_s - 0.5
+    ]
     windows = [bins[n : n + 10] for n in range(len(bins) - 9)]
-    return any(sum(ok for _, ok, _ in window) < 0.05 * sum(total for *_, total in window) for window in windows)
+    return any(
+        sum(ok for _, ok, _ in window) < 0.05 * sum(total for *_, total in window)
+        for window in windows
+    )
 
 
 def test_julys_outage_is_in_the_measurements(demo):
-    """Each region is below 5% for 5 s after the last flip and again after the restarts, and then recovers fully."""
+    """Each region is below 5% for 5 s after the last flip and again after the restarts,
+    and then recovers fully.
+    """
     july = demo["runs"]["july-2008-none"]
     phases = {phase.name: phase for phase in july.timeline}
     (trial,) = [t for t in july.trials if t.kind == "fault"]
@@ -170,21 +212,36 @@ def test_julys_outage_is_in_the_measurements(demo):
 
 
 def test_july_defended_does_not_feel_it(demo):
-    """gossip-crc refuses every flipped message within budget, no wrong value is accepted, and all requests succeed."""
+    """gossip-crc refuses every flipped message within budget, no wrong value is accepted,
+    and all requests succeed.
+    """
     july = demo["runs"]["july-2008-2008"]
     assert july.verdict == "met", july.expectations
     (trial,) = [t for t in july.trials if t.kind == "fault"]
-    assert (trial.outcome, trial.detected_by, trial.blast_radius) == ("DETECTED", ("gossip-crc",), 0)
+    assert (trial.outcome, trial.detected_by, trial.blast_radius) == (
+        "DETECTED",
+        ("gossip-crc",),
+        0,
+    )
     assert len(trial.receipts) == 6
     # Two of this seed's flips are on one link, so they can hit the same message.
-    assert {d.detail for d in trial.detections} == {f"crc {receipt.crc}" for receipt in trial.receipts}
+    assert {d.detail for d in trial.detections} == {
+        f"crc {receipt.crc}" for receipt in trial.receipts
+    }
     assert trial.phases.recovered_s <= 5
 
 
 def test_receipts_have_their_three_times(demo):
-    """Every flip was sent before it was acknowledged and felt. A first try may go unfelt if it was retried."""
+    """Every flip was sent before it was acknowledged and felt.
+
+    A first try may go unfelt if it was retried.
+    """
     for name, run in demo["runs"].items():
-        again = {f"{line['method']} {line['target']}" for line in requests(demo["folder"] / name) if line["tries"] > 1}
+        again = {
+            f"{line['method']} {line['target']}"
+            for line in requests(demo["folder"] / name)
+            if line["tries"] > 1
+        }
         for trial in run.trials:
             assert trial.outcome != "INVALID"
             assert all(r.sent <= r.delivered for r in trial.receipts)
@@ -197,4 +254,6 @@ def test_receipts_have_their_three_times(demo):
 def test_nothing_is_left_behind(demo):
     """No process of the demo is left running."""
     found = (process.info for process in psutil.process_iter(["cmdline", "environ"]))
-    assert [one["cmdline"] for one in found if (one["environ"] or {}).get(MARK) == str(demo["folder"])] == []
+    assert [
+        one["cmdline"] for one in found if (one["environ"] or {}).get(MARK) == str(demo["folder"])
+    ] == []

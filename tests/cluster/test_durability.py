@@ -27,7 +27,9 @@ class Writers:
         self.acked = []
         self.changed = threading.Condition()
         self.ended = threading.Event()
-        self.threads = [threading.Thread(target=self.write, args=(number,)) for number in range(WRITERS)]
+        self.threads = [
+            threading.Thread(target=self.write, args=(number,)) for number in range(WRITERS)
+        ]
 
     def __enter__(self):
         for thread in self.threads:
@@ -73,7 +75,9 @@ class Writers:
 
 @pytest.mark.slow
 def test_killing_a_storage_node_loses_no_acknowledged_object(cluster):
-    """With a storage node of each region killed during writes, every acknowledged object is read back whole."""
+    """With a storage node of each region killed during writes,
+    every acknowledged object is read back whole.
+    """
     writers = Writers(cluster, Ledger(seed=3))
     with writers:
         assert writers.wait(BEFORE)

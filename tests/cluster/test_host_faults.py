@@ -11,7 +11,10 @@ from straybit.targets.reference.probe import wait_steady
 
 
 def test_killed_node_refuses_and_comes_back_at_its_port(gossip):
-    """After a kill, the port refuses. After a restart, a new process answers, at the same port if we own it."""
+    """After a kill, the port refuses.
+
+    After a restart, a new process answers, at the same port if we own it.
+    """
     control = gossip.control("gossip-2")
     pid, address = gossip.pid("gossip-2"), control.address
     gossip.kill("gossip-2")
@@ -20,7 +23,9 @@ def test_killed_node_refuses_and_comes_back_at_its_port(gossip):
         control.healthz()
     gossip.restart("gossip-2")
     assert control.healthz().state == "running"
-    assert control.address == address or gossip.backend == "docker"  # whose engine publishes it anew
+    assert (
+        control.address == address or gossip.backend == "docker"
+    )  # whose engine publishes it anew
     assert gossip.pid("gossip-2") != pid
     wait_steady(gossip, budget_s=20)
     assert gossip.exits() == ()
@@ -60,12 +65,16 @@ def test_terminated_node_says_that_it_stopped(gossip):
     """A node that is asked to stop shuts down cleanly and logs that."""
     mark = gossip.observers.mark()
     gossip.terminate("gossip-1")
-    assert gossip.observers.wait_for(lambda o: (o.source, o.kind) == ("gossip-1", "stopped"), 5, since=mark)
+    assert gossip.observers.wait_for(
+        lambda o: (o.source, o.kind) == ("gossip-1", "stopped"), 5, since=mark
+    )
     assert gossip.exits() == ()
 
 
 def test_unasked_exit_is_an_event(gossip):
-    """A process that exits unexpectedly is listed with its signal and observed, and the cluster reports a doubt."""
+    """A process that exits unexpectedly is listed with its signal and observed,
+    and the cluster reports a doubt.
+    """
     mark = gossip.observers.mark()
     os.kill(gossip.pid("gossip-2"), signal.SIGKILL)
     seen = gossip.observers.wait_for(lambda o: o.kind == "exit", 5, since=mark)

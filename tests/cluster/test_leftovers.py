@@ -1,4 +1,6 @@
-"""Nothing of ours is left, however a run ends: no process, no socket, no temporary file, no data in memory."""
+"""Nothing of ours is left, however a run ends:
+no process, no socket, no temporary file, no data in memory.
+"""
 
 import json
 import os
@@ -33,7 +35,9 @@ with ProcessBackend() as backend, backend.start(Topology.sized((3, 1), (3, 1))) 
 
 
 def run(tmp_path, ending, act=lambda harness: None):
-    """Run a harness with a cluster, end it in the given way, and return its processes, listening sockets and errors."""
+    """Run a harness with a cluster, end it in the given way,
+    and return its processes, listening sockets and errors.
+    """
     folders = {"TMPDIR": tmp_path / "tmp", DATA_VARIABLE: tmp_path / "data"}
     for folder in folders.values():
         folder.mkdir()
@@ -78,7 +82,9 @@ def left(processes):
     ids=["green", "failed", "ctrl-c", "sigkill"],
 )
 def test_nothing_is_left(tmp_path, until, ending, act, said):
-    """After a green run, a failed one, Ctrl-C and SIGKILL no process, port, temporary file or data is left."""
+    """After a green run, a failed one, Ctrl-C and SIGKILL no process,
+    port, temporary file or data is left.
+    """
     processes, sockets, errors = run(tmp_path, ending, act)
     assert len(processes) == 16
     assert left(processes) == []

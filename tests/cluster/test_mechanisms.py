@@ -1,4 +1,6 @@
-"""July 2008 on real sockets: without any one of the mechanisms, the same six flips cause no outage."""
+"""July 2008 on real sockets:
+without any one of the mechanisms, the same six flips cause no outage.
+"""
 
 import pytest
 
@@ -66,7 +68,9 @@ def flipped(july, load):
 
 @pytest.mark.parametrize("removed", REMOVED)
 def test_without_one_mechanism_nothing_collapses(july, removed):
-    """Wrong values stay in the views, unless their owner refutes them, and both regions keep serving."""
+    """Wrong values stay in the views, unless their owner refutes them,
+    and both regions keep serving.
+    """
     one = july(REMOVED[removed])
     with one.run.load(one.request, per_storage=PER_STORAGE) as load:
         since_s, wrong = flipped(one, load)
@@ -79,7 +83,9 @@ def test_without_one_mechanism_nothing_collapses(july, removed):
 
 @pytest.mark.parametrize("fault", ["kill", "pause"])
 def test_a_clean_fault_is_no_collapse(july, fault):
-    """With a server crashed or paused and no flip, both regions are back at 100% within five seconds."""
+    """With a server crashed or paused and no flip,
+    both regions are back at 100% within five seconds.
+    """
     one = july()
     with one.run.load(one.request, per_storage=PER_STORAGE) as load:
         assert one.run.wait_until(lambda: load.settled_s() >= load.started_s + 1, 10)

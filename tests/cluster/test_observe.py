@@ -8,7 +8,9 @@ def test_log_lines_come_with_the_time_they_were_written(gossip):
     mark = gossip.observers.mark()
     before = time.monotonic()
     gossip.control("gossip-1").stop()
-    seen = gossip.observers.wait_for(lambda o: (o.source, o.kind) == ("gossip-1", "state"), 5, since=mark)
+    seen = gossip.observers.wait_for(
+        lambda o: (o.source, o.kind) == ("gossip-1", "state"), 5, since=mark
+    )
     gossip.control("gossip-1").resume()
     assert before <= seen.t <= time.monotonic()
     assert seen.fields["state"] == "stopped"

@@ -64,7 +64,11 @@ def test_a_partition_heals_after_an_error(gossip):
     ("links", "error", "message"),
     [
         ((), ValueError, "at least one link"),
-        ((ONE, "gosip-1:gossip-2"), ValueError, "no link 'gosip-1:gossip-2'; did you mean 'gossip-1:gossip-2'"),
+        (
+            (ONE, "gosip-1:gossip-2"),
+            ValueError,
+            "no link 'gosip-1:gossip-2'; did you mean 'gossip-1:gossip-2'",
+        ),
         (("asia",), ValueError, "a link is CALLER:CALLEE"),
         (([ONE],), TypeError, "each link as a separate string"),
     ],

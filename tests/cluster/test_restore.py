@@ -35,7 +35,9 @@ def test_no_recovery_does_nothing(gossip):
 @pytest.mark.slow
 @pytest.mark.long_in_containers
 def test_rolling_restart_restarts_everyone(cluster):
-    """A rolling restart replaces every process, one server after another, and the cluster is steady afterwards."""
+    """A rolling restart replaces every process, one server after another,
+    and the cluster is steady afterwards.
+    """
     services = [s.name for s in cluster.services()]
     order = [*(f"storage-{n} and gossip-{n}" for n in range(1, 9)), "lb-1", "lb-2", "lb-3"]
     pids = {name: cluster.pid(name) for name in services}
@@ -70,7 +72,10 @@ def test_node_that_keeps_its_state_is_caught_at_the_gate(cluster):
     with pytest.raises(RestoreError, match="gossip-5 still remembers") as caught:
         restore(cluster, "staged", budget_s=40, keep_state=["gossip-5"])
     assert caught.value.culprits == ("gossip-5",)
-    assert [(stage.name, stage.ok) for stage in caught.value.stages[-2:]] == [("clear all", True), ("cleared", False)]
+    assert [(stage.name, stage.ok) for stage in caught.value.stages[-2:]] == [
+        ("clear all", True),
+        ("cleared", False),
+    ]
     assert {view.state for view in cluster.views().values()} == {"stopped"}
     restore(cluster, "staged", budget_s=40)
     assert cluster.prove_clean()

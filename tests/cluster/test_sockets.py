@@ -15,7 +15,9 @@ def sockets(pid):
 
 @pytest.fixture
 def frozen(cluster):
-    """A busy cluster whose proxy is paused, so that its connections do not change during the test."""
+    """A busy cluster whose proxy is paused,
+    so that its connections do not change during the test.
+    """
     wait_steady(cluster, budget_s=20)
     proxy = psutil.Process(cluster.pid("proxy"))
     proxy.suspend()
@@ -24,13 +26,20 @@ def frozen(cluster):
 
 
 def test_no_connection_bypasses_a_proxy(frozen):
-    """Every connection of a node is to one of its proxies, from the proxy, or to its control port; all on loopback."""
+    """Every connection of a node is to one of its proxies, from the proxy, or to its control port.
+
+    All on loopback.
+    """
     of_proxy = {c.laddr.port for c in sockets(frozen.pid("proxy"))}
     seen = set()
     for service in frozen.topology.services():
         control = frozen.control(service.name).address[1]
         for connection in sockets(frozen.pid(service.name)):
-            if connection.raddr and connection.laddr.port != control and connection.status == "ESTABLISHED":
+            if (
+                connection.raddr
+                and connection.laddr.port != control
+                and connection.status == "ESTABLISHED"
+            ):
                 assert connection.raddr.ip == connection.laddr.ip == "127.0.0.1"
                 assert connection.raddr.port in of_proxy, f"{service.name}: {connection}"
                 seen.add(service.name)

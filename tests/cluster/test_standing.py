@@ -1,4 +1,6 @@
-"""A standing cluster: up, status, a poisoned view, a staged restore that is interrupted and repeated, down."""
+"""A standing cluster: up, status, a poisoned view,
+a staged restore that is interrupted and repeated, down.
+"""
 
 import contextlib
 import json
@@ -46,12 +48,24 @@ COMMAND = [sys.executable, "-c", "from straybit.cli import main; main()"]
 
 @contextlib.contextmanager
 def commands_in(home):
-    """Return a function that runs commands in this folder. Any cluster left there is stopped at the end."""
+    """Return a function that runs commands in this folder.
+
+    Any cluster left there is stopped at the end.
+    """
 
     def run(*args, code=0):
-        env = {**os.environ, "COMPOSE_PROJECT_NAME": "straybit-test-none"}  # never a developer's own compose cluster
+        env = {
+            **os.environ,
+            "COMPOSE_PROJECT_NAME": "straybit-test-none",
+        }  # never a developer's own compose cluster
         done = subprocess.run(
-            [*COMMAND, *args], capture_output=True, text=True, timeout=120, check=False, cwd=home, env=env
+            [*COMMAND, *args],
+            capture_output=True,
+            text=True,
+            timeout=120,
+            check=False,
+            cwd=home,
+            env=env,
         )
         assert done.returncode == code, (done.stdout, done.stderr)
         return done.stdout or done.stderr
@@ -97,13 +111,18 @@ def alone(tmp_path):
 def small(backend, tmp_path_factory):
     """Commands in a folder where three gossip nodes run, on each backend in turn."""
     with commands_in(tmp_path_factory.mktemp(backend.name)) as run:
-        subprocess.run([sys.executable, "-c", START, backend.name, run.folder], check=True, timeout=120)
+        subprocess.run(
+            [sys.executable, "-c", START, backend.name, run.folder], check=True, timeout=120
+        )
         yield run
 
 
 @contextlib.contextmanager
 def left_of(run):
-    """List the names of a run's containers, networks and volumes. There are none on the process backend."""
+    """List the names of a run's containers, networks and volumes.
+
+    There are none on the process backend.
+    """
     if not run:
         yield list
         return
@@ -113,7 +132,9 @@ def left_of(run):
         return [left for left in find_leftovers(engine) if left.run == run]
 
     try:
-        yield lambda: [name for left in found() for name in (*left.containers, *left.networks, *left.volumes)]
+        yield lambda: [
+            name for left in found() for name in (*left.containers, *left.networks, *left.volumes)
+        ]
     finally:
         for left in found():
             remove(engine, left)
@@ -121,14 +142,19 @@ def left_of(run):
 
 
 def test_a_trial_from_another_process(small, until):
-    """An attached process can flip bits and see detections; a second one on the same link gets its own receipts."""
+    """An attached process can flip bits and see detections.
+
+    A second one on the same link gets its own receipts.
+    """
     for _ in range(2):
         with attach(small.folder) as cluster:
             until(cluster.prove_clean)
             with cluster.trial(BitFlip(LINK, message="state", field="version", bit=62)) as trial:
                 trial.expect_detected(by="gossip-crc", within_s=5)
             assert len(trial.record.receipts) == 1
-            with cluster.trial(BitFlip(LINK, message="state", field="version", bit=62, direction="down")) as down:
+            with cluster.trial(
+                BitFlip(LINK, message="state", field="version", bit=62, direction="down")
+            ) as down:
                 pass
             assert down.record.receipts[0].delivered is not None
     assert json.loads(small("cluster", "status", "--json"))["ok"]
@@ -139,11 +165,15 @@ def test_toxics_of_the_network_are_where_the_backend_has_them(small):
     with attach(small.folder) as cluster:
         assert cluster.fronted == bool(cluster.run) == (cluster.backend == "docker")
         with cluster.toxic("latency", LINK, latency=1):
-            assert any(line.startswith(f"proxy {LINK} has the toxic network-") for line in cluster.doubts())
+            assert any(
+                line.startswith(f"proxy {LINK} has the toxic network-") for line in cluster.doubts()
+            )
 
 
 def test_a_node_that_was_started_again_is_reached(small):
-    """A restarted node is reached at its new control port by the caller, by later callers, and by a restore."""
+    """A restarted node is reached at its new control port by the caller, by later callers,
+    and by a restore.
+    """
     with attach(small.folder) as cluster:
         before = cluster.pid("gossip-1")
         cluster.restart("gossip-1")
@@ -240,20 +270,35 @@ def test_the_plan_is_printed_and_nothing_is_touched(straybit, up, folder):
 
 
 def test_poison_and_absence_are_shown_and_restored(straybit, up, folder, until):
-    """Status reports a wrong value and a dead node with exit 1; a restore, interrupted once, repairs both."""
+    """Status reports a wrong value and a dead node with exit 1.
+
+    A restore, interrupted once, repairs both.
+    """
     with attach(folder) as cluster:
-        flip = {"wire": "gossip", "message": "state", "every": 1, "field": "gossip-3.generation", "bits": [0]}
+        flip = {
+            "wire": "gossip",
+            "message": "state",
+            "every": 1,
+            "field": "gossip-3.generation",
+            "bits": [0],
+        }
         for link in (name for name in cluster.proxy.proxies() if name.endswith(":gossip-2")):
-            cluster.proxy.add_toxic(link, "bitflip", flip | {"repair": True}, stream="upstream", name="poison")
+            cluster.proxy.add_toxic(
+                link, "bitflip", flip | {"repair": True}, stream="upstream", name="poison"
+            )
         cluster.kill("gossip-7")
         poison = f"gossip-3.generation = {GENERATION + 1}, which its owner does not announce"
         until(lambda: any(poison in line for line in cluster.disagreements()))
         found = json.loads(straybit("cluster", "status", "--json", code=1))
-        assert [node["name"] for node in found["nodes"] if node["state"] == "out of service"] == ["gossip-7"]
+        assert [node["name"] for node in found["nodes"] if node["state"] == "out of service"] == [
+            "gossip-7"
+        ]
         assert any(poison in line for line in found["disagreements"])
         cluster.proxy.reset()
 
-    begun = subprocess.Popen([*COMMAND, "restore"], cwd=straybit.home, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+    begun = subprocess.Popen(
+        [*COMMAND, "restore"], cwd=straybit.home, stdout=subprocess.PIPE, stderr=subprocess.PIPE
+    )
     while b" clear all: " not in begun.stdout.readline():
         pass
     begun.send_signal(signal.SIGINT)
@@ -264,13 +309,18 @@ def test_poison_and_absence_are_shown_and_restored(straybit, up, folder, until):
 
     done = json.loads(straybit("restore", "--json"))
     assert done["restored"]
-    assert [stage["name"] for stage in done["stages"]] == [step.name for step in staged_plan(Topology(), 2)]
+    assert [stage["name"] for stage in done["stages"]] == [
+        step.name for step in staged_plan(Topology(), 2)
+    ]
     assert all(stage["ok"] and stage["took_s"] >= 0 for stage in done["stages"])
     assert json.loads(straybit("cluster", "status", "--json"))["ok"]
 
 
 def test_a_gate_that_does_not_open_is_exit_1(straybit, up):
-    """A restore with too little time stops at the first gate and says so; with enough time, it succeeds."""
+    """A restore with too little time stops at the first gate and says so.
+
+    With enough time, it succeeds.
+    """
     stopped = json.loads(straybit("restore", "--budget", "0", "--json", code=1))
     assert not stopped["restored"]
     assert not stopped["stages"][-1]["ok"]
@@ -278,7 +328,10 @@ def test_a_gate_that_does_not_open_is_exit_1(straybit, up):
 
 
 def test_down_ends_everything(alone):
-    """The keeper, the services and the data are gone, and the logs stay. Later commands exit with 2."""
+    """The keeper, the services and the data are gone, and the logs stay.
+
+    Later commands exit with 2.
+    """
     straybit, folder = alone, alone.folder
     keeper = psutil.Process(read_card(folder).pid)
     family = [keeper, *keeper.children(recursive=True)]
@@ -292,7 +345,9 @@ def test_down_ends_everything(alone):
 
 
 def test_a_keeper_that_was_killed_leaves_nothing(alone):
-    """SIGKILL of the keeper ends every service; status and down say that the cluster is gone, and down forgets it."""
+    """SIGKILL of the keeper ends every service;
+    status and down say that the cluster is gone, and down forgets it.
+    """
     straybit = alone
     keeper = psutil.Process(read_card(alone.folder).pid)
     family = keeper.children(recursive=True)

@@ -20,7 +20,9 @@ ONLY_PROCESSES = pytest.mark.parametrize("backend", ["process"], indirect=True, 
 
 
 def test_default_cluster_starts_whole(cluster):
-    """Every control port of the default cluster answers, and every view has the correct entry for every member."""
+    """Every control port of the default cluster answers,
+    and every view has the correct entry for every member.
+    """
     health = cluster.each(Control.healthz)
     assert {name: h.state for name, h in health.items()} == dict.fromkeys(health, "running")
     assert len(health) == 19
@@ -55,7 +57,9 @@ def test_two_clusters_live_side_by_side(backend):
 
 
 def test_temporary_folder_is_removed(backend):
-    """Without a folder of the user's everything is temporary, and gone when the cluster is closed."""
+    """Without a folder of the user's everything is temporary,
+    and gone when the cluster is closed.
+    """
     cluster = backend.start(GOSSIP)
     folder = cluster.folder
     assert (cluster.logs / "gossip-1.ndjson").stat().st_size
@@ -67,7 +71,10 @@ def test_temporary_folder_is_removed(backend):
 @pytest.mark.parametrize("keep", [False, True])
 @ONLY_PROCESSES
 def test_given_folder_keeps_its_logs(backend, tmp_path, monkeypatch, keep):
-    """A user's folder keeps the logs, and the data only on request; otherwise the data is elsewhere and removed."""
+    """A user's folder keeps the logs, and the data only on request.
+
+    Otherwise the data is elsewhere and removed.
+    """
     elsewhere = tmp_path / "elsewhere"
     elsewhere.mkdir()
     monkeypatch.setenv(DATA_VARIABLE, str(elsewhere))
@@ -84,7 +91,10 @@ def test_closed_cluster_leaves_no_process_and_no_port(backend):
     """After close no process of the cluster runs and its ports are free."""
     cluster = backend.start(GOSSIP)
     pids = [cluster.pid(service.name) for service in cluster.topology.services()]
-    ports = [cluster.proxy.port, *(cluster.control(s.name).address[1] for s in cluster.topology.services())]
+    ports = [
+        cluster.proxy.port,
+        *(cluster.control(s.name).address[1] for s in cluster.topology.services()),
+    ]
     cluster.close()
     assert not any(map(psutil.pid_exists, pids))
     for port in ports:
@@ -104,16 +114,22 @@ def test_folder_that_cannot_be_made_is_an_error(backend, tmp_path):
 
 @ONLY_PROCESSES
 def test_node_that_dies_is_an_error_with_its_last_words(backend, tmp_path):
-    """If a service cannot start, the error has its name and its last output, and everything is stopped."""
+    """If a service cannot start, the error has its name and its last output,
+    and everything is stopped.
+    """
     (tmp_path / "logs" / "gossip-2.ndjson").mkdir(parents=True)
-    with pytest.raises(BackendError, match=r"(?s)gossip-2 ended with 1 before it was ready.*IsADirectoryError"):
+    with pytest.raises(
+        BackendError, match=r"(?s)gossip-2 ended with 1 before it was ready.*IsADirectoryError"
+    ):
         backend.start(GOSSIP, folder=tmp_path)
     assert not (tmp_path / "data").exists()
 
 
 @ONLY_PROCESSES
 def test_fork_server_has_one_thread(gossip):
-    """Whatever the fork server has imported, no thread exists in it when it forks, and nothing heavy was imported."""
+    """Whatever the fork server has imported, no thread exists in it when it forks,
+    and nothing heavy was imported.
+    """
     parent = psutil.Process(gossip.pid("gossip-1")).parent()
     assert parent.num_threads() == 1
     assert not [m.path for m in parent.memory_maps() if "numpy" in m.path or "scipy" in m.path]
@@ -121,7 +137,9 @@ def test_fork_server_has_one_thread(gossip):
 
 @pytest.mark.slow
 def test_backend_outlives_its_fork_server(until):
-    """After the fork server was killed the old cluster is gone, and a new one starts from a new fork server."""
+    """After the fork server was killed the old cluster is gone,
+    and a new one starts from a new fork server.
+    """
     with ProcessBackend() as backend:
         old = backend.start(GOSSIP)
         psutil.Process(old.pid("gossip-1")).parent().kill()
@@ -149,5 +167,7 @@ def test_unknown_names_are_refused(gossip):
 
 def test_logs_are_where_they_are_said_to_be(gossip):
     """Every service has its log and its error file, which is empty while all is well."""
-    assert {path.name for path in Path(gossip.logs).glob("*.ndjson")} == {f"gossip-{n}.ndjson" for n in (1, 2, 3)}
+    assert {path.name for path in Path(gossip.logs).glob("*.ndjson")} == {
+        f"gossip-{n}.ndjson" for n in (1, 2, 3)
+    }
     assert {path.read_text() for path in Path(gossip.logs).glob("*.err")} == {""}

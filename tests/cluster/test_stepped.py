@@ -1,4 +1,6 @@
-"""Campaign trials on real nodes: stepped ones end as in the simulator, and those in requests as clients see them."""
+"""Campaign trials on real nodes:
+stepped ones end as in the simulator, and those in requests as clients see them.
+"""
 
 import pytest
 
@@ -26,7 +28,9 @@ def player():
 
 
 def test_the_message_is_the_one_that_was_recorded(player):
-    """Nodes send the same bytes as the simulator: the receipt has the same crc, also after a poisoned trial."""
+    """Nodes send the same bytes as the simulator:
+    the receipt has the same crc, also after a poisoned trial.
+    """
     message = record_message(MessageSelector.parse("gossip-1:gossip-2/state"), Setup())
     control = TrialSpec(id="t1", flips=(STATE + "gossip-3.version/62/control",))
     poison = TrialSpec(id="t2", flips=(STATE + "gossip-3.generation/40",))
@@ -68,9 +72,13 @@ def test_members_are_cleared_between_trials(members):
 
 
 def test_the_script_brings_everybody_to_the_same_view(members):
-    """Trials rely on this: after the introductions, every member knows the heartbeat count of every other."""
+    """Trials rely on this: after the introductions,
+    every member knows the heartbeat count of every other.
+    """
     system = SteppedSystem(members)
-    assert [*system.prepare([BitFlip("gossip-1:gossip-2", message="state", field="version", bit=3)])] == []
+    assert [
+        *system.prepare([BitFlip("gossip-1:gossip-2", message="state", field="version", bit=3)])
+    ] == []
     assert {owner: entry.version for owner, entry in members.views()["gossip-1"].items()} == {
         "gossip-1": 3,
         "gossip-2": 0,
@@ -82,16 +90,43 @@ def test_the_script_brings_everybody_to_the_same_view(members):
 @pytest.mark.parametrize(
     ("flip", "defences", "outcome", "why"),
     [
-        ("1/lb-1:storage-1/up/request/0/body/9", (), "SILENT", "was answered with other bytes than were written"),
-        ("1/lb-1:storage-1/up/request/0/body/9", ("content-checksum",), "DETECTED", "noticed by content-checksum"),
-        ("1/lb-1:storage-2/down/reply/1/body/9", (), "SILENT", "was answered with other bytes than were written"),
-        ("1/lb-1:storage-1/up/request/0/target/161", (), "SILENT", "was answered as if it were not there"),
-        ("1/lb-1:storage-1/up/request/0/body/9/control", (), "MASKED", "nobody noticed, nothing differs"),
+        (
+            "1/lb-1:storage-1/up/request/0/body/9",
+            (),
+            "SILENT",
+            "was answered with other bytes than were written",
+        ),
+        (
+            "1/lb-1:storage-1/up/request/0/body/9",
+            ("content-checksum",),
+            "DETECTED",
+            "noticed by content-checksum",
+        ),
+        (
+            "1/lb-1:storage-2/down/reply/1/body/9",
+            (),
+            "SILENT",
+            "was answered with other bytes than were written",
+        ),
+        (
+            "1/lb-1:storage-1/up/request/0/target/161",
+            (),
+            "SILENT",
+            "was answered as if it were not there",
+        ),
+        (
+            "1/lb-1:storage-1/up/request/0/body/9/control",
+            (),
+            "MASKED",
+            "nobody noticed, nothing differs",
+        ),
     ],
 )
 def test_a_flip_in_a_request_ends_as_it_must(player, flip, defences, outcome, why):
     """With one bit flipped in a write or a read, check what the client gets and who detects it."""
-    (trial,) = player.attempts("process", TrialSpec(id="a-1", flips=(flip,), setup=Setup(defences=defences)))
+    (trial,) = player.attempts(
+        "process", TrialSpec(id="a-1", flips=(flip,), setup=Setup(defences=defences))
+    )
     assert str(trial.outcome) == outcome, trial.why
     assert why in trial.why
     assert trial.phases.felt_s is not None or "target" in flip
@@ -101,7 +136,8 @@ def test_a_flip_in_a_request_ends_as_it_must(player, flip, defences, outcome, wh
 def test_a_field_that_never_came_is_invalid_after_all_tries(player):
     """No outcome is made up for it."""
     attempts = player.attempts(
-        "process", TrialSpec(id="a-2", flips=("1/lb-1:storage-1/up/request/0/header.nobody-sends-it/0",))
+        "process",
+        TrialSpec(id="a-2", flips=("1/lb-1:storage-1/up/request/0/header.nobody-sends-it/0",)),
     )
     assert [str(trial.outcome) for trial in attempts] == ["INVALID"] * ATTEMPTS
     assert attempts[-1].why == "request 0: request has no field header.nobody-sends-it"

@@ -1,8 +1,11 @@
 """Clients share a few keys while storage nodes are killed and paused and their disks rot.
 
-A checker looks for an order of all operations that explains what every client saw: then no acknowledged write was lost,
-undone or repeated, and no read gave a wrong value or went back in time. In the end all copies are equal.
-`make storage-long` makes 10,000 operations; `tests/unit/storage/test_linearizable.py` shows what the checker finds.
+A checker looks for an order of all operations that explains what every client saw:
+then no acknowledged write was lost,
+undone or repeated, and no read gave a wrong value or went back in time.
+In the end all copies are equal.
+`make storage-long` makes 10,000 operations;
+`tests/unit/storage/test_linearizable.py` shows what the checker finds.
 """
 
 import os
@@ -69,7 +72,9 @@ class Client(threading.Thread):
             self.history.end(write)
             self.acked += 1
         else:
-            assert reply.status in {0, 503}, f"{reply.status} {reply.code} is no answer to an operation that can be"
+            assert reply.status in {0, 503}, (
+                f"{reply.status} {reply.code} is no answer to an operation that can be"
+            )
             self.failed += 1
 
 
@@ -96,7 +101,10 @@ class Left:
 
 
 class Storm(threading.Thread):
-    """Kills or pauses a random storage node every second for a while; a bit of another one rots now and then."""
+    """Kills or pauses a random storage node every second for a while.
+
+    A bit of another one rots now and then.
+    """
 
     def __init__(self, cluster):
         super().__init__(name="storm")
@@ -115,7 +123,11 @@ class Storm(threading.Thread):
             self.error = error
 
     def strike(self):
-        names = [service.name for service in self.cluster.services() if service.name.startswith("storage")]
+        names = [
+            service.name
+            for service in self.cluster.services()
+            if service.name.startswith("storage")
+        ]
         victim, rotten = self.random.sample(names, 2)
         if sum(self.faults.values()) % ROT_EVERY == 0:
             self.rot(rotten)
@@ -131,7 +143,9 @@ class Storm(threading.Thread):
             aim = self.random.choice(objects)
             bit = self.random.randrange(8 * aim.size)
             try:
-                self.receipts.append(strike(self.cluster, BitRot(name, BUCKET, aim.key, bit // 8, bit % 8)))
+                self.receipts.append(
+                    strike(self.cluster, BitRot(name, BUCKET, aim.key, bit // 8, bit % 8))
+                )
             except ControlError:
                 return  # overwritten or in quarantine in between
 
@@ -156,7 +170,9 @@ def copies(cluster, names):
 
 
 def test_nothing_is_lost_in_a_storm(backend, until, capsys):
-    """One order of all operations explains what every client saw, and all three copies of every key are equal."""
+    """One order of all operations explains what every client saw,
+    and all three copies of every key are equal.
+    """
     with backend.start(TOPOLOGY, defences=GROUPS["all"], seed=7) as cluster:
         history, left = History(), Left(OPERATIONS)
         first = S3(cluster.endpoint("lb-1"))
@@ -173,16 +189,26 @@ def test_nothing_is_lost_in_a_storm(backend, until, capsys):
         took_s = time.monotonic() - began
         assert storm.error is None
         wait_steady(cluster, budget_s=30)
-        names = [service.name for service in TOPOLOGY.services() if service.name.startswith("storage")]
+        names = [
+            service.name for service in TOPOLOGY.services() if service.name.startswith("storage")
+        ]
         until(lambda: mended(cluster, names), timeout_s=60)
-        unread = [key for key in {each.key for each in history.operations} if not read(first, key, history)]
+        unread = [
+            key
+            for key in {each.key for each in history.operations}
+            if not read(first, key, history)
+        ]
         found = copies(cluster, names)
         first.close()
-    acked, failed = (sum(getattr(client, name) for client in clients) for name in ("acked", "failed"))
+    acked, failed = (
+        sum(getattr(client, name) for client in clients) for name in ("acked", "failed")
+    )
     with capsys.disabled():
         print(
-            f"\n{OPERATIONS} operations in {took_s:.0f} s: {acked} writes acknowledged, {failed} unanswered, "
-            f"{storm.faults[Kill]} kills, {storm.faults[Pause]} pauses, {len(storm.receipts)} bits rotted"
+            f"\n{OPERATIONS} operations in {took_s:.0f} s: "
+            f"{acked} writes acknowledged, {failed} unanswered, "
+            f"{storm.faults[Kill]} kills, {storm.faults[Pause]} pauses, "
+            f"{len(storm.receipts)} bits rotted"
         )
     assert min(storm.faults.values()) >= 1
     assert storm.receipts

@@ -1,4 +1,5 @@
-"""The table of June 2008: (client) x (where a bit changes) x (defences on or off), each cell with its outcome.
+"""The table of June 2008: (client) x (where a bit changes) x (defences on or off),
+each cell with its outcome.
 
 By the S3 API of 2026 and by what botocore sends and checks (docs/contributing/storage.md):
 a write is refused where its client sent a digest and the node looks at it;
@@ -21,7 +22,9 @@ BUCKET = "table"
 BODY = b"a body of some bytes, one bit of which will change"
 TOPOLOGY = Topology((Region("eu", 3, 1),))
 PATIENCE = 4.0
-"""No cell is about timeouts, and a copy that was slow to come would have another one read in its place."""
+"""No cell is about timeouts,
+and a copy that was slow to come would have another one read in its place.
+"""
 STORAGE = ("storage-1", "storage-2", "storage-3")
 NEAR, FAR = ["client:lb-1"], [f"lb-1:{node}" for node in STORAGE]
 
@@ -41,7 +44,10 @@ LOOKING = {"today-crc32", "today-sha256", "today-default"}
 def clusters(backend):
     rules = Rules().patient(PATIENCE)
     groups = {True: "all", False: "none"}
-    started = {key: backend.start(TOPOLOGY, defences=GROUPS[name], rules=rules) for key, name in groups.items()}
+    started = {
+        key: backend.start(TOPOLOGY, defences=GROUPS[name], rules=rules)
+        for key, name in groups.items()
+    }
     yield started
     for cluster in started.values():
         cluster.close()
@@ -55,12 +61,17 @@ class Cell:
         self.client = cluster.keep(f"table:{mode}", lambda: cluster.s3("lb-1", mode))
         self.client.create_bucket(BUCKET)
         self.key = key
-        self.before = {name: self.count(name) for name in ("content-checksum", "read-verify", "replica-compare")}
+        self.before = {
+            name: self.count(name)
+            for name in ("content-checksum", "read-verify", "replica-compare")
+        }
 
     def count(self, defence):
         """Return the number of detections of this defence on all storage nodes."""
         controls = [self.cluster.control(name) for name in STORAGE]
-        return sum(control.metric("straybit_detections_total", defence=defence) for control in controls)
+        return sum(
+            control.metric("straybit_detections_total", defence=defence) for control in controls
+        )
 
     def noticed(self):
         """Return the detections of each defence in this cell, leaving out defences with none."""
@@ -78,7 +89,9 @@ class Cell:
         try:
             return call()
         finally:
-            applied = [len(self.cluster.proxy.receipts(link, toxic=f"cell-{self.key}")) for link in links]
+            applied = [
+                len(self.cluster.proxy.receipts(link, toxic=f"cell-{self.key}")) for link in links
+            ]
             for link in links:
                 self.cluster.proxy.remove_toxic(link, f"cell-{self.key}")
             assert sum(applied) == 1, "the fault was not felt exactly once"
@@ -101,7 +114,10 @@ PLACES = {"client-balancer": NEAR, "balancer-storage": FAR}
 @pytest.mark.parametrize("place", PLACES)
 @pytest.mark.parametrize("mode", MODES)
 def test_a_put_damaged_on_its_way(clusters, mode, place, defended):
-    """If the client sent a digest and the node verifies it, the write is refused; otherwise the damage is stored."""
+    """If the client sent a digest and the node verifies it, the write is refused.
+
+    Otherwise the damage is stored.
+    """
     cell = Cell(clusters[defended], mode, f"put-{mode}-{place}")
     reply = cell.damaged(PLACES[place], "request", "up", cell.put)
     if defended and mode in REFUSED:
@@ -117,7 +133,10 @@ def test_a_put_damaged_on_its_way(clusters, mode, place, defended):
 @pytest.mark.parametrize("defended", [True, False], ids=["on", "off"])
 @pytest.mark.parametrize("mode", MODES)
 def test_an_object_damaged_at_rest(clusters, mode, defended):
-    """With the defence, the node detects the damage and another copy is served; without it, the damage is served."""
+    """With the defence, the node detects the damage and another copy is served.
+
+    Without it, the damage is served.
+    """
     cell = Cell(clusters[defended], mode, f"rest-{mode}")
     assert cell.put().ok
     first = holders(STORAGE, BUCKET, cell.key)[0]
@@ -132,7 +151,10 @@ def test_an_object_damaged_at_rest(clusters, mode, defended):
 @pytest.mark.parametrize("place", PLACES)
 @pytest.mark.parametrize("mode", MODES)
 def test_a_get_damaged_on_its_way(clusters, mode, place, defended):
-    """A client that verifies detects the damage if the node kept a checksum; otherwise it gets a wrong body."""
+    """A client that verifies detects the damage if the node kept a checksum.
+
+    Otherwise it gets a wrong body.
+    """
     cell = Cell(clusters[defended], mode, f"get-{mode}-{place}")
     assert cell.put().ok
     reply = cell.damaged(PLACES[place], "reply", "down", cell.get)

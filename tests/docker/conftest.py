@@ -41,7 +41,13 @@ def things(engine):
         api = engine.api
         volumes = api.volumes(filters=filters)["Volumes"] or []
         found = [*(c["Names"][0] for c in api.containers(all=True, filters=filters))]
-        return sorted([*found, *(n["Name"] for n in api.networks(filters=filters)), *(v["Name"] for v in volumes)])
+        return sorted(
+            [
+                *found,
+                *(n["Name"] for n in api.networks(filters=filters)),
+                *(v["Name"] for v in volumes),
+            ]
+        )
 
     return named
 
@@ -69,7 +75,9 @@ def until():
 
     def wait(check, timeout_s=SOON_S):
         retrying = retry(
-            retry=retry_if_result(lambda seen: not seen), stop=stop_after_delay(timeout_s), wait=wait_fixed(0.05)
+            retry=retry_if_result(lambda seen: not seen),
+            stop=stop_after_delay(timeout_s),
+            wait=wait_fixed(0.05),
         )
         return retrying(check)()
 
@@ -90,4 +98,6 @@ def shop(docker_engine):
             subprocess.run(["docker", "compose", "up", "--wait", "--build"], cwd=folder, check=True)
             yield folder
         finally:
-            subprocess.run(["docker", "compose", "down", "--volumes", "--timeout", "1"], cwd=folder, check=True)
+            subprocess.run(
+                ["docker", "compose", "down", "--volumes", "--timeout", "1"], cwd=folder, check=True
+            )

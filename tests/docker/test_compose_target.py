@@ -61,40 +61,60 @@ class TestOnOneApplication:
         return shop / "compose.yaml"
 
     def test_a_wrong_price_is_stored_and_its_place_is_named(self, cluster):
-        """A flipped price on the unprotected link to the database is stored, and the record says where."""
+        """A flipped price on the unprotected link to the database is stored,
+        and the record says where.
+        """
         with cluster.trial(BitFlip("worker:db", value="19.99")) as trial:
             trial.budgets["recovered"] = 1.0  # it never recovers
             trial.expect_outcome("SILENT")
         (receipt,) = trial.record.receipts
-        assert (receipt.identity, receipt.field, change_of(receipt).after) == ("INSERT INTO invoice", "param2", "99.99")
+        assert (receipt.identity, receipt.field, change_of(receipt).after) == (
+            "INSERT INTO invoice",
+            "param2",
+            "99.99",
+        )
         assert re.fullmatch(r"db holds a wrong line = \d+\|99.99", trial.record.why)
         assert trial.record.sticky
         with pytest.raises((TrialFailed, InvalidTrial), match="nobody noticed"):
             trial.expect_detected(within_s=2)
 
     def test_a_crash_is_seen_although_the_engine_restarts_the_service(self, cluster):
-        """A worker that crashes on `q9.99`, which is not JSON, makes the trial CRASH although it is restarted."""
-        with cluster.trial(BitFlip("worker:queue", direction="down", value="19.99", bit=6)) as trial:
+        """A worker that crashes on `q9.99`,
+        which is not JSON, makes the trial CRASH although it is restarted.
+        """
+        with cluster.trial(
+            BitFlip("worker:queue", direction="down", value="19.99", bit=6)
+        ) as trial:
             trial.expect_outcome("CRASH")
         assert 'the last line of worker: "json.decoder.JSONDecodeError' in trial.record.why
         trial.expect_recovered(within_s=10)
 
     def test_controls_on_two_proxies_report_nothing(self, cluster):
         """Controls on two proxies, one aimed at a field of a recognised protocol, are MASKED."""
-        by_field = BitFlip("web:queue", message="command", identity="LPUSH *", field="arg2", bit=0, control=True)
+        by_field = BitFlip(
+            "web:queue", message="command", identity="LPUSH *", field="arg2", bit=0, control=True
+        )
         with cluster.trial(by_field, BitFlip("worker:db", value="19.99", control=True)) as trial:
             trial.expect_outcome("MASKED")
-        assert (len({receipt.seq for receipt in trial.record.receipts}), trial.record.unread) == (2, ())
+        assert (len({receipt.seq for receipt in trial.record.receipts}), trial.record.unread) == (
+            2,
+            (),
+        )
 
     @pytest.mark.proof
     def test_a_value_that_never_comes_proves_nothing(self, cluster):
         """A trial is invalid if no message contains the value to flip."""
-        with pytest.raises(InvalidTrial, match="no message came"), cluster.trial(BitFlip("web:db", value="77.77")):
+        with (
+            pytest.raises(InvalidTrial, match="no message came"),
+            cluster.trial(BitFlip("web:db", value="77.77")),
+        ):
             pass
 
     @pytest.mark.proof
     def test_the_application_works_again_after_its_database_was_killed(self, cluster):
-        """Killing the database ends the trial as CRASH: the worker loses its connection and exits at the next order."""
+        """Killing the database ends the trial as CRASH:
+        the worker loses its connection and exits at the next order.
+        """
         with cluster.trial(Toxic("noop", "web:queue")) as trial:
             with cluster.fault(Kill("db")):
                 assert cluster.steady() == ["db is exited"]
@@ -106,13 +126,18 @@ class TestOnOneApplication:
             assert (receipt.after, cluster.steady()) == ("paused", ["worker is paused"])
 
     def test_what_cannot_be_done_is_refused(self, cluster, straybit_target):
-        """An unknown link or service, an unsupported fault and a second run on the application are refused."""
+        """An unknown link or service,
+        an unsupported fault and a second run on the application are refused.
+        """
         with pytest.raises(FlipIdError, match="there are test:web, web:db"):
             cluster.trial(BitFlip("wbe:db", value="1"))
         for fault, words in ((Kill("wroker"), "worker"), (FullDisk("db"), "use Kill")):
             with pytest.raises(FlipIdError, match=words), cluster.fault(fault):
                 pass
-        with pytest.raises(BackendError, match="another run of straybit"), start_target(Compose(straybit_target)):
+        with (
+            pytest.raises(BackendError, match="another run of straybit"),
+            start_target(Compose(straybit_target)),
+        ):
             pass
 
 
@@ -136,12 +161,24 @@ def test_a_function_can_send_the_traffic(shop, monkeypatch):
 def test_commands_take_a_compose_file(shop, straybit, tmp_path):
     """`replay`, whose report names the message, and `campaign` accept a compose file."""
     file = shop / "compose.yaml"
-    done = straybit("replay", BitFlip("web:queue", value="19.99"), "--target", file, "--out", tmp_path / "one")
+    done = straybit(
+        "replay", BitFlip("web:queue", value="19.99"), "--target", file, "--out", tmp_path / "one"
+    )
     assert "outcome DETECTED: noticed by worker" in done.stdout, done.stderr
     assert all(
-        text in (tmp_path / "one" / "report.html").read_text() for text in ("LPUSH orders", "arg2", "backend docker")
+        text in (tmp_path / "one" / "report.html").read_text()
+        for text in ("LPUSH orders", "arg2", "backend docker")
     )
-    options = ["--sample", "test:web/request", "--field", "body", "--margin", "40%", "--out", tmp_path / "map"]
+    options = [
+        "--sample",
+        "test:web/request",
+        "--field",
+        "body",
+        "--margin",
+        "40%",
+        "--out",
+        tmp_path / "map",
+    ]
     done = straybit("campaign", file, *options, timeout=250)
     assert done.returncode == 1, done.stderr
     found = read_map(tmp_path / "map" / "map.json")
@@ -163,7 +200,9 @@ with start_target(Compose("compose.yaml")) as shop, shop.fault(Pause("db")), sho
 def test_faults_are_undone_if_the_run_is_killed(shop, things, number):
     """A paused service goes on, and a killed one runs again."""
     before, pipe = shown(shop), subprocess.PIPE
-    with subprocess.Popen([sys.executable, "-c", HOLD], cwd=shop, stdin=pipe, stdout=pipe, stderr=pipe) as process:
+    with subprocess.Popen(
+        [sys.executable, "-c", HOLD], cwd=shop, stdin=pipe, stdout=pipe, stderr=pipe
+    ) as process:
         assert process.stdout.readline()
         assert things("straybit-straybit-shop")
         os.kill(process.pid, number)
@@ -174,20 +213,35 @@ def test_faults_are_undone_if_the_run_is_killed(shop, things, number):
 
 @pytest.mark.proof
 def test_an_application_that_is_down_is_started_and_removed(engine, tmp_path, monkeypatch):
-    """An application that is down is started and removed, even with replicas, aliases and shared networks."""
+    """An application that is down is started and removed, even with replicas,
+    aliases and shared networks.
+    """
     monkeypatch.setenv("COMPOSE_PROJECT_NAME", "straybit-odd")
-    idle = {"image": "redis:7-alpine", "command": "sleep 300", "init": True, "environment": {"URL": "redis://store"}}
+    idle = {
+        "image": "redis:7-alpine",
+        "command": "sleep 300",
+        "init": True,
+        "environment": {"URL": "redis://store"},
+    }
     services = {
         "db": {"image": "redis:7-alpine", "networks": {"default": {"aliases": ["store"]}}},
         "many": {**idle, "scale": 2},
         "pod": idle,
         "side": {**idle, "network_mode": "service:pod"},
     }
-    calls = (f"docker exec straybit-odd-{name} redis-cli -h store echo 19.99" for name in ("many-2", "side-1"))
-    rest = {"networks": {"default": {"internal": True}}, "x-straybit": {"traffic": " && ".join(calls)}}
+    calls = (
+        f"docker exec straybit-odd-{name} redis-cli -h store echo 19.99"
+        for name in ("many-2", "side-1")
+    )
+    rest = {
+        "networks": {"default": {"internal": True}},
+        "x-straybit": {"traffic": " && ".join(calls)},
+    }
     (tmp_path / "compose.yaml").write_text(json.dumps({"services": services, **rest}))
     with start_target(Compose(tmp_path / "compose.yaml")) as system:
-        with system.trial(BitFlip("many:db", value="19.99"), BitFlip("pod:db", value="19.99")) as trial:
+        with system.trial(
+            BitFlip("many:db", value="19.99"), BitFlip("pod:db", value="19.99")
+        ) as trial:
             trial.expect_outcome("SILENT")
         with system.fault(Pause("many")):
             assert system.steady() == ["many is paused", "many#2 is paused"]

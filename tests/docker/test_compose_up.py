@@ -1,4 +1,6 @@
-"""Plain `docker compose up`: the commands in the file's header, and straybit's commands on that cluster."""
+"""Plain `docker compose up`:
+the commands in the file's header, and straybit's commands on that cluster.
+"""
 
 import json
 import os
@@ -27,7 +29,13 @@ PROJECT = "straybit-test-compose-up"
 GOSSIP_FLIP = {
     "type": "bitflip",
     "stream": "upstream",
-    "attributes": {"wire": "gossip", "message": "state", "ordinal": 0, "field": "generation", "bits": [40]},
+    "attributes": {
+        "wire": "gossip",
+        "message": "state",
+        "ordinal": 0,
+        "field": "generation",
+        "bits": [40],
+    },
 }
 
 
@@ -39,7 +47,9 @@ def header_commands():
 
 @contextmanager
 def project_in(folder, name, **settings):
-    """Yield a function that runs shell commands in `folder`, on a new project that is removed at the end."""
+    """Yield a function that runs shell commands in `folder`,
+    on a new project that is removed at the end.
+    """
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
     with closing(find_engine()) as engine:
@@ -56,7 +66,9 @@ def project_in(folder, name, **settings):
 
     def shell(commands, exit_code=0):
         words = ["bash", "-ec", commands.replace("127.0.0.1:2008", f"127.0.0.1:{port}")]
-        done = subprocess.run(words, cwd=folder, env=environment, capture_output=True, text=True, check=False)
+        done = subprocess.run(
+            words, cwd=folder, env=environment, capture_output=True, text=True, check=False
+        )
         assert exit_code in (None, done.returncode), done.stdout + done.stderr[-2000:]
         return done
 
@@ -68,10 +80,15 @@ def project_in(folder, name, **settings):
 
 @pytest.fixture(scope="module")
 def by_hand(docker_engine, tmp_path_factory):
-    """The cluster after the header's commands have run. Its timeouts are longer, since the machine may be busy."""
+    """The cluster after the header's commands have run.
+
+    Its timeouts are longer, since the machine may be busy.
+    """
     folder = tmp_path_factory.mktemp("compose-up")
     shutil.copy(ROOT / "compose.yaml", folder)
-    with project_in(folder, PROJECT, STRAYBIT_RULES=msgspec.json.encode(Rules().slowed(4)).decode()) as shell:
+    with project_in(
+        folder, PROJECT, STRAYBIT_RULES=msgspec.json.encode(Rules().slowed(4)).decode()
+    ) as shell:
         yield SimpleNamespace(shell=shell, output=shell(header_commands()).stdout)
 
 
@@ -80,7 +97,9 @@ def status(shell):
 
 
 def test_restore_ends_a_flip_in_gossip(docker_engine, tmp_path, until):
-    """In three gossip nodes without defences, `status` shows the wrong value of a flip, and `restore` removes it."""
+    """In three gossip nodes without defences, `status` shows the wrong value of a flip,
+    and `restore` removes it.
+    """
     with project_in(tmp_path, f"{PROJECT}-gossip", STRAYBIT_DEFENCES="none") as shell:
         shell("straybit compose --gossip-only 3 --out compose.yaml; docker compose up --wait")
         until(lambda: shell("straybit cluster status", exit_code=None).returncode == 0, 60)
@@ -94,7 +113,9 @@ def test_restore_ends_a_flip_in_gossip(docker_engine, tmp_path, until):
 
 
 def test_three_commands_end_in_bad_digest(by_hand):
-    """The header's commands, which the docs repeat, flip one bit: nothing is stored, and the next upload succeeds."""
+    """The header's commands, which the docs repeat, flip one bit:
+    nothing is stored, and the next upload succeeds.
+    """
     commands = re.split(r"(?<!\\)\n", header_commands().strip())
     assert len(commands) == 3
     assert f"```sh\n{header_commands()}```" in (ROOT / "docs" / "containers.md").read_text()
@@ -106,9 +127,15 @@ def test_three_commands_end_in_bad_digest(by_hand):
 
 
 def test_status_finds_the_cluster(by_hand, until):
-    """`status` lists every node and the defences of the compose project, and says which cluster that is."""
+    """`status` lists every node and the defences of the compose project,
+    and says which cluster that is.
+    """
     found = until(lambda: (seen := status(by_hand.shell))["ok"] and seen, 60)
-    assert (found["backend"], found["defences"], len(found["nodes"])) == ("docker", sorted(DEFENCES), 19)
+    assert (found["backend"], found["defences"], len(found["nodes"])) == (
+        "docker",
+        sorted(DEFENCES),
+        19,
+    )
     done = by_hand.shell("straybit cluster status")
     assert f"Using the cluster of the compose project {PROJECT}." in done.stderr
     assert "All is well." in done.stdout
@@ -116,7 +143,10 @@ def test_status_finds_the_cluster(by_hand, until):
 
 def test_only_the_cluster_that_is_meant_is_used(by_hand):
     """Neither a folder that was named nor another project leads to this cluster."""
-    assert "compose project" not in by_hand.shell("straybit restore --cluster elsewhere", exit_code=2).stderr
+    assert (
+        "compose project"
+        not in by_hand.shell("straybit restore --cluster elsewhere", exit_code=2).stderr
+    )
     other = by_hand.shell(f"COMPOSE_PROJECT_NAME={PROJECT}-other straybit restore", exit_code=2)
     assert f"the compose project {PROJECT}-other runs no cluster" in other.stderr
 
@@ -127,7 +157,10 @@ def test_restore_brings_back_missing_nodes(by_hand):
     shell("docker compose stop storage-3; docker compose pause storage-8")
     found = status(shell)
     assert not found["ok"]
-    assert [node["name"] for node in found["nodes"] if node["state"] == "out of service"] == ["storage-3", "storage-8"]
+    assert [node["name"] for node in found["nodes"] if node["state"] == "out of service"] == [
+        "storage-3",
+        "storage-8",
+    ]
     assert "19 services" in shell("straybit restore --plan").stdout
     assert "restarted first: storage-3, storage-8" in shell("straybit restore --budget 180").stdout
     assert {node["state"] for node in status(shell)["nodes"]} == {"running"}

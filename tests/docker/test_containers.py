@@ -1,4 +1,6 @@
-"""What only containers have: engine events, memory limits, logs by way of the engine, and a Toxiproxy in front."""
+"""What only containers have:
+engine events, memory limits, logs by way of the engine, and a Toxiproxy in front.
+"""
 
 import json
 
@@ -29,7 +31,10 @@ def kept(backend):
 
 @pytest.fixture
 def gossip(kept):
-    """Three gossip nodes in containers, clean. After a test that cut a link, its ends have to find each other again."""
+    """Three gossip nodes in containers, clean.
+
+    After a test that cut a link, its ends have to find each other again.
+    """
     assert LIVE.wait_until(kept.prove_clean, 15), kept.doubts()
     return kept
 
@@ -45,7 +50,9 @@ def victim(gossip, engine, until):
 def container(engine, cluster, name):
     """The id of a service's container; the run is known by its folder's compose project."""
     found = [
-        c["Id"] for c in engine.containers(f"com.docker.compose.service={name}") if c["Labels"][RUN] == cluster.run
+        c["Id"]
+        for c in engine.containers(f"com.docker.compose.service={name}")
+        if c["Labels"][RUN] == cluster.run
     ]
     assert len(found) == 1
     return found[0]
@@ -53,7 +60,9 @@ def container(engine, cluster, name):
 
 def test_every_node_has_its_log_and_an_empty_error_file(gossip):
     """The output of each container is in the log folder, and none of it counts as an error."""
-    assert {path.name for path in gossip.logs.glob("*.ndjson")} == {f"gossip-{n}.ndjson" for n in (1, 2, 3)}
+    assert {path.name for path in gossip.logs.glob("*.ndjson")} == {
+        f"gossip-{n}.ndjson" for n in (1, 2, 3)
+    }
     assert {path.read_text() for path in gossip.logs.glob("*.err")} == {""}
 
 
@@ -69,7 +78,9 @@ def test_toxics_of_the_network_are_on_real_toxiproxy(gossip):
 
 
 def test_a_flip_goes_through_both(gossip):
-    """A flip on our proxy behind Toxiproxy is sent, delivered, felt and noticed, and its receipt says so."""
+    """A flip on our proxy behind Toxiproxy is sent, delivered, felt and noticed,
+    and its receipt says so.
+    """
     with gossip.trial(FLIP) as trial:
         trial.expect_detected(by="gossip-crc", within_s=2)
     trial.expect_contained()
@@ -84,25 +95,34 @@ def test_what_goes_down_is_delivered_only_when_it_was_felt(gossip):
     down = BitFlip(LINK, message="state", field="version", bit=62, direction="down")
     with gossip.trial(down) as trial:
         trial.expect_detected(by="gossip-crc", within_s=2)
-    lost = Trial(ClusterSystem(gossip, steady=lambda _: ()), down)  # the toxic alone must not make it INVALID
+    lost = Trial(
+        ClusterSystem(gossip, steady=lambda _: ()), down
+    )  # the toxic alone must not make it INVALID
     with gossip.toxic("timeout", LINK, stream="downstream", timeout=0):
         lost.begin()
         assert not lost.wait_delivered(2.0)
         lost.revert()
     lost.recover()
     record = lost.finish()
-    assert (record.outcome, record.why) == (Outcome.INVALID, "a flip was sent, and its receiver never acknowledged it")
+    assert (record.outcome, record.why) == (
+        Outcome.INVALID,
+        "a flip was sent, and its receiver never acknowledged it",
+    )
     (receipt,) = gossip.proxy.receipts(LINK, toxic=record.receipts[0].toxic)
     assert receipt.delivered is not None  # by Toxiproxy's kernel
 
 
 def test_a_container_that_somebody_else_kills_proves_nothing(gossip, victim, engine):
-    """A container killed from outside is reported at once with its signal, and makes the trial INVALID."""
+    """A container killed from outside is reported at once with its signal,
+    and makes the trial INVALID.
+    """
     known, mark = len(gossip.exits()), gossip.observers.mark()
     trial = gossip.trial(FLIP)
     trial.begin()
     engine.api.kill(victim, "SIGKILL")
-    assert gossip.observers.wait_for(lambda o: (o.source, o.kind) == ("gossip-3", "exit"), 5, since=mark)
+    assert gossip.observers.wait_for(
+        lambda o: (o.source, o.kind) == ("gossip-3", "exit"), 5, since=mark
+    )
     trial.settle()
     trial.revert()
     assert trial.finish().outcome is Outcome.INVALID
@@ -110,10 +130,13 @@ def test_a_container_that_somebody_else_kills_proves_nothing(gossip, victim, eng
 
 
 def test_killed_for_memory_is_invalid_and_never_a_hang(gossip, victim, engine):
-    """A container that the kernel kills for memory counts as the host's fault, and makes the trial INVALID."""
+    """A container that the kernel kills for memory counts as the host's fault,
+    and makes the trial INVALID.
+    """
     mark, trial = gossip.observers.mark(), gossip.trial(FLIP)
     trial.begin()
-    # files in memory are counted as the container's, and the kernel ends its largest process: the node
+    # files in memory are counted as the container's,
+    # and the kernel ends its largest process: the node
     made = engine.api.exec_create(victim, ["sh", "-c", "cat /dev/zero >/tmp/all"])
     engine.api.exec_start(made["Id"], detach=True)
     seen = gossip.observers.wait_for(lambda o: o.kind == "exit", 20, since=mark)
@@ -138,7 +161,9 @@ def test_logs_come_whole_over_restarts(gossip, until):
 
 
 def test_a_restarted_container_is_reached_where_it_is_now(gossip, until):
-    """An existing control client still works after a restart, although the engine publishes a new port."""
+    """An existing control client still works after a restart,
+    although the engine publishes a new port.
+    """
     control = gossip.control("gossip-3")
     gossip.restart("gossip-3")
     assert control.healthz().state == "running"
@@ -146,7 +171,9 @@ def test_a_restarted_container_is_reached_where_it_is_now(gossip, until):
 
 
 def test_each_cluster_drives_its_own_toxiproxy(gossip, backend):
-    """With two clusters in one process, toxiproxy-python cuts a link in one, and creates a proxy in the other."""
+    """With two clusters in one process, toxiproxy-python cuts a link in one,
+    and creates a proxy in the other.
+    """
     assert isinstance(gossip.network, ToxiproxyServer)
     with backend.start(Topology.gossip_only(2)) as other:
         with gossip.partition(LINK):

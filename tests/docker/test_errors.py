@@ -1,4 +1,6 @@
-"""What goes wrong with engines and images: one clear line, exit 2, and nothing is left of what was started."""
+"""What goes wrong with engines and images:
+one clear line, exit 2, and nothing is left of what was started.
+"""
 
 import contextlib
 import os
@@ -23,7 +25,9 @@ GOSSIP = Topology.gossip_only(2)
 
 
 class Forwarder:
-    """A socket that forwards to the engine until it is cut, which looks like an engine that died."""
+    """A socket that forwards to the engine until it is cut,
+    which looks like an engine that died.
+    """
 
     def __init__(self, path, target):
         self.listener = socket.socket(socket.AF_UNIX)
@@ -77,7 +81,10 @@ def image(engine):
     made = []
 
     def make(name, *lines):
-        ours = os.environ.get("STRAYBIT_IMAGE") or engine.api.images(filters={"label": "straybit.version"})[0]["Id"]
+        ours = (
+            os.environ.get("STRAYBIT_IMAGE")
+            or engine.api.images(filters={"label": "straybit.version"})[0]["Id"]
+        )
         file = io.BytesIO("\n".join([f"FROM {ours}", *lines]).encode())
         for _ in engine.api.build(fileobj=file, tag=name, rm=True, decode=True):
             pass
@@ -92,7 +99,9 @@ def image(engine):
 def test_an_image_that_is_missing_is_named(straybit, things):
     """A missing image gives exit code 2 and a line that names it and says how to build it."""
     before = things()
-    ran = straybit("run", "july-2008", "--backend", "docker", env={"STRAYBIT_IMAGE": "straybit:none"})
+    ran = straybit(
+        "run", "july-2008", "--backend", "docker", env={"STRAYBIT_IMAGE": "straybit:none"}
+    )
     assert ran.returncode == 2
     assert "there is no image straybit:none: make it with `straybit image`" in " ".join(
         (ran.stdout + ran.stderr).split()
@@ -101,16 +110,26 @@ def test_an_image_that_is_missing_is_named(straybit, things):
 
 
 def test_an_image_of_another_version_is_refused(straybit, image):
-    """An image of another version, whose nodes would be a different system, is refused with both versions."""
+    """An image of another version, whose nodes would be a different system,
+    is refused with both versions.
+    """
     name = image("straybit-test:old", "LABEL straybit.version=0.0.9")
     ran = straybit("run", "july-2008", "--backend", "docker", env={"STRAYBIT_IMAGE": name})
     assert ran.returncode == 2
-    assert f"the image {name} holds 0.0.9, and this is straybit" in " ".join((ran.stdout + ran.stderr).split())
+    assert f"the image {name} holds 0.0.9, and this is straybit" in " ".join(
+        (ran.stdout + ran.stderr).split()
+    )
 
 
-def test_a_container_that_never_gets_ready_is_reported_with_its_last_words(image, monkeypatch, things):
-    """The error for a container that is not ready in time quotes its last output, and everything is removed."""
-    name = image("straybit-test:mute", 'ENTRYPOINT ["sh", "-c", "echo I would rather not; exec sleep 60"]')
+def test_a_container_that_never_gets_ready_is_reported_with_its_last_words(
+    image, monkeypatch, things
+):
+    """The error for a container that is not ready in time quotes its last output,
+    and everything is removed.
+    """
+    name = image(
+        "straybit-test:mute", 'ENTRYPOINT ["sh", "-c", "echo I would rather not; exec sleep 60"]'
+    )
     monkeypatch.setenv("STRAYBIT_IMAGE", name)
     before = things()
     with DockerBackend() as backend:
@@ -121,7 +140,9 @@ def test_a_container_that_never_gets_ready_is_reported_with_its_last_words(image
 
 
 def test_a_container_that_ends_at_once_is_reported_with_its_last_words(image, monkeypatch, things):
-    """The error for a container that exits at once quotes its last output, and everything is removed."""
+    """The error for a container that exits at once quotes its last output,
+    and everything is removed.
+    """
     name = image("straybit-test:dead", 'ENTRYPOINT ["sh", "-c", "echo no heart to go on; exit 3"]')
     monkeypatch.setenv("STRAYBIT_IMAGE", name)
     before = things()
@@ -133,8 +154,12 @@ def test_a_container_that_ends_at_once_is_reported_with_its_last_words(image, mo
     assert things() == before
 
 
-def test_an_engine_that_dies_makes_the_trial_invalid(tmp_path, monkeypatch, engine, things, straybit):
-    """If the engine dies in mid-run, the trial is INVALID, the error says how to clean up, and sweep does so."""
+def test_an_engine_that_dies_makes_the_trial_invalid(
+    tmp_path, monkeypatch, engine, things, straybit
+):
+    """If the engine dies in mid-run, the trial is INVALID, the error says how to clean up,
+    and sweep does so.
+    """
     forwarder = Forwarder(tmp_path / "engine.sock", engine.host.removeprefix("unix://"))
     monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/engine.sock")
     backend = DockerBackend()
@@ -158,16 +183,26 @@ def test_an_engine_that_dies_makes_the_trial_invalid(tmp_path, monkeypatch, engi
 
 
 def test_what_a_user_runs_beside_is_not_touched(backend, engine, straybit, monkeypatch):
-    """A user's container, network and volume outlive a sweep, and a cluster that skips the subnet of that network."""
+    """A user's container, network and volume outlive a sweep,
+    and a cluster that skips the subnet of that network.
+    """
     name = f"users-{secrets.token_hex(4)}"
     labels = {"com.docker.compose.project": name, "com.docker.compose.service": "gossip-1"}
     api = engine.api
-    network = api.create_network(name, labels=labels, ipam={"Config": [{"Subnet": "10.206.0.0/24"}]})
+    network = api.create_network(
+        name, labels=labels, ipam={"Config": [{"Subnet": "10.206.0.0/24"}]}
+    )
     volume = api.create_volume(name, labels=labels)
     host = api.create_host_config(binds=[f"{name}:/mine"], network_mode=name)
     image = f"straybit:{version('straybit')}"
     mine = api.create_container(
-        image, ["-c", "read -r _"], entrypoint="sh", stdin_open=True, name=name, labels=labels, host_config=host
+        image,
+        ["-c", "read -r _"],
+        entrypoint="sh",
+        stdin_open=True,
+        name=name,
+        labels=labels,
+        host_config=host,
     )
     try:
         api.start(mine["Id"])

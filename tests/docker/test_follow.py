@@ -26,15 +26,24 @@ ORDER = [sys.executable, "order.py"]
 def compose(*words, env, folder=APPLICATION):
     """What `docker compose` prints."""
     done = subprocess.run(
-        ["docker", "compose", *words], cwd=folder, env=env, capture_output=True, text=True, check=False
+        ["docker", "compose", *words],
+        cwd=folder,
+        env=env,
+        capture_output=True,
+        text=True,
+        check=False,
     )
     assert done.returncode == 0, done.stderr
     return done.stdout
 
 
 def containers(env, folder=APPLICATION):
-    """The containers of an application, with their states and ports, as `docker compose ps` shows them."""
-    rows = map(json.loads, compose("ps", "--all", "--format", "json", env=env, folder=folder).splitlines())
+    """The containers of an application, with their states and ports,
+    as `docker compose ps` shows them.
+    """
+    rows = map(
+        json.loads, compose("ps", "--all", "--format", "json", env=env, folder=folder).splitlines()
+    )
     return sorted((row["Name"], row["State"], row["Ports"], row["Image"]) for row in rows)
 
 
@@ -50,7 +59,12 @@ def application(docker_engine, tmp_path):
     started = []
 
     def start(mode):
-        env = {**os.environ, "MODE": mode, "PORT": str(free_port()), "PYTHON_IMAGE": "python:3.12-slim"}
+        env = {
+            **os.environ,
+            "MODE": mode,
+            "PORT": str(free_port()),
+            "PYTHON_IMAGE": "python:3.12-slim",
+        }
         env["COMPOSE_PROJECT_NAME"] = f"straybit-{mode}-{os.getpid()}"
         started.append(env)
         compose("up", "--detach", "--wait", env=env)
@@ -63,8 +77,18 @@ def application(docker_engine, tmp_path):
 
 def follow(env, *options, test=ORDER, folder=APPLICATION):
     """A running `straybit follow`."""
-    words = [sys.executable, "-c", "from straybit.cli import main; main()", "follow", *options, "--", *test]
-    return subprocess.Popen(words, cwd=folder, env=env, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+    words = [
+        sys.executable,
+        "-c",
+        "from straybit.cli import main; main()",
+        "follow",
+        *options,
+        "--",
+        *test,
+    ]
+    return subprocess.Popen(
+        words, cwd=folder, env=env, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
+    )
 
 
 def hops(process):
@@ -74,7 +98,14 @@ def hops(process):
     return [(hop["sender"], hop["receiver"], hop["verdict"]) for hop in json.loads(output)["hops"]]
 
 
-WAY = [("test", "web"), ("web", "queue"), ("queue", "worker"), ("worker", "queue"), ("queue", "web"), ("web", "test")]
+WAY = [
+    ("test", "web"),
+    ("web", "queue"),
+    ("queue", "worker"),
+    ("worker", "queue"),
+    ("queue", "web"),
+    ("web", "test"),
+]
 
 
 @pytest.mark.parametrize(
@@ -87,11 +118,15 @@ WAY = [("test", "web"), ("web", "queue"), ("queue", "worker"), ("worker", "queue
     ],
 )
 def test_each_hop_gets_the_verdict_that_its_checksums_deserve(application, tmp_path, mode, noticed):
-    """Only hops with a CRC or a compression checksum count as noticed, and the application is restored."""
+    """Only hops with a CRC or a compression checksum count as noticed,
+    and the application is restored.
+    """
     env = application(mode)
     before = containers(env)
     found = hops(follow(env, "--json", "--out", str(tmp_path)))
-    assert found == [(*ends, "noticed" if number in noticed else "unnoticed") for number, ends in enumerate(WAY)]
+    assert found == [
+        (*ends, "noticed" if number in noticed else "unnoticed") for number, ends in enumerate(WAY)
+    ]
     assert compose("logs", "migrate", env=env).count("migrated") == 1
     assert not any("hunter2" in path.read_text() for path in tmp_path.iterdir())
     assert containers(env) == before
@@ -103,7 +138,9 @@ def test_runs_without_a_changed_bit_report_nothing(application, monkeypatch):
     for name, value in application("plain").items():
         monkeypatch.setenv(name, value)
     monkeypatch.chdir(APPLICATION)
-    with through_containers(ORDER, (), Hints(state={"queue": "redis-cli get invoice"}), print, control=True) as search:
+    with through_containers(
+        ORDER, (), Hints(state={"queue": "redis-cli get invoice"}), print, control=True
+    ) as search:
         found = search.follow("19.99")
     assert {hop.verdict for hop in found} == {HopVerdict.HARMLESS}
     assert sum(hop.flips for hop in found) >= 20
@@ -114,7 +151,11 @@ def test_a_state_that_does_not_show_the_value_does_not_make_a_hop_harmless(appli
     """Hops count as unnoticed if neither the test nor the state shows the stored value."""
     env = application("plain")
     test = ["curl", "-sf", "--json", '{"price": 19.99}', f"http://127.0.0.1:{env['PORT']}/orders"]
-    found = hops(follow(env, "--state", "queue=redis-cli dbsize", "--json", "--out", str(tmp_path), test=test))
+    found = hops(
+        follow(
+            env, "--state", "queue=redis-cli dbsize", "--json", "--out", str(tmp_path), test=test
+        )
+    )
     assert found == [(*ends, "unnoticed") for ends in WAY[:4]]
 
 
@@ -134,13 +175,19 @@ def test_what_is_encrypted_is_called_so(application, tmp_path):
 
 def test_the_example_has_the_answer_of_the_documentation(shop, tmp_path):
     """The command of the tutorial prints its text, and draws its picture."""
-    output, errors = follow(os.environ, "--out", str(tmp_path), folder=shop).communicate(timeout=300)
+    output, errors = follow(os.environ, "--out", str(tmp_path), folder=shop).communicate(
+        timeout=300
+    )
     docs = HERE.parents[1] / "docs"
-    assert output.startswith(re.search("```text\n(.*?)```", (docs / "follow.md").read_text(), re.DOTALL)[1]), errors
+    assert output.startswith(
+        re.search("```text\n(.*?)```", (docs / "follow.md").read_text(), re.DOTALL)[1]
+    ), errors
     assert (tmp_path / "way.svg").read_text() == (docs / "follow.svg").read_text()
 
 
-@pytest.mark.parametrize("number", [pytest.param(signal.SIGINT, marks=pytest.mark.proof), signal.SIGKILL])
+@pytest.mark.parametrize(
+    "number", [pytest.param(signal.SIGINT, marks=pytest.mark.proof), signal.SIGKILL]
+)
 def test_the_application_is_put_back_when_the_command_is_killed(shop, number):
     """The application is restored after a signal, even one that the command cannot handle."""
     before = containers(os.environ, shop)
@@ -183,13 +230,19 @@ SICK = {"test": ["CMD", "false"], "interval": "0.1s", "retries": 1}
         ({}, ["--notices", "web=("], "is not a regular expression"),
     ],
 )
-def test_a_bad_application_is_refused_and_leaves_nothing(engine, tmp_path, settings, options, message):
+def test_a_bad_application_is_refused_and_leaves_nothing(
+    engine, tmp_path, settings, options, message
+):
     """A bad application is refused in one line, and no container is left."""
     if settings is not None:
         web = {"image": "python:3.12-slim", "command": "sleep 100", "init": True, **settings}
         (tmp_path / "compose.yaml").write_text(json.dumps({"services": {"web": web}}))
     with socket.create_server(("127.0.0.1", 0)) as used:
-        env = {**os.environ, "PORT": str(used.getsockname()[1]), "COMPOSE_PROJECT_NAME": "straybit-bad"}
+        env = {
+            **os.environ,
+            "PORT": str(used.getsockname()[1]),
+            "COMPOSE_PROJECT_NAME": "straybit-bad",
+        }
         assert message in refusal(env, *options, folder=tmp_path, test=["true"])
     assert engine.containers("com.docker.compose.project=straybit-bad") == []
 
@@ -199,19 +252,30 @@ def test_a_server_outside_the_application_is_refused(application, engine):
     """A server outside the application is refused, even if no setting names it."""
     env = application("plain")
     network = f"{env['COMPOSE_PROJECT_NAME']}_default"
-    other = engine.api.create_container("redis:7-alpine", name=network, host_config={"NetworkMode": network})
+    other = engine.api.create_container(
+        "redis:7-alpine", name=network, host_config={"NetworkMode": network}
+    )
     try:
         engine.api.start(other)
-        compose("exec", "-T", "worker", "sleep", "1", env=env)  # containers of the same second count as the test's
-        call = f"docker compose exec -T worker bash -c '</dev/tcp/{network}/6379' && {shlex.join(ORDER)}"
-        assert re.search("worker connects to .* --may-damage", refusal(env, test=["sh", "-c", call]))
+        compose(
+            "exec", "-T", "worker", "sleep", "1", env=env
+        )  # containers of the same second count as the test's
+        call = (
+            f"docker compose exec -T worker bash -c '</dev/tcp/{network}/6379' && "
+            f"{shlex.join(ORDER)}"
+        )
+        assert re.search(
+            "worker connects to .* --may-damage", refusal(env, test=["sh", "-c", call])
+        )
     finally:
         engine.api.remove_container(other, force=True, v=True)
 
 
 @pytest.mark.proof
 def test_a_stopped_application_is_stopped_again_and_can_be_started(application):
-    """A stopped application is stopped again afterwards, and restarts without links to the proxies."""
+    """A stopped application is stopped again afterwards,
+    and restarts without links to the proxies.
+    """
     env = application("plain")
     compose("stop", env=env)
     assert "does not pass without a flip" in refusal(env, test=["false"])
@@ -222,15 +286,24 @@ def test_a_stopped_application_is_stopped_again_and_can_be_started(application):
 
 @pytest.mark.proof
 def test_tests_that_allow_no_answer_are_refused_and_the_application_stays(application, tmp_path):
-    """A test that is flaky, uses no link or sends no value is refused, and the application is unchanged."""
+    """A test that is flaky, uses no link or sends no value is refused,
+    and the application is unchanged.
+    """
     env = application("plain")
     compose("stop", "worker", env=env)
     before = containers(env)
-    call = "import os, urllib.request as web; web.urlopen(f'http://127.0.0.1:{os.environ[\"PORT\"]}/%s', %s)"
+    call = (
+        "import os, urllib.request as web; "
+        "web.urlopen(f'http://127.0.0.1:{os.environ[\"PORT\"]}/%s', %s)"
+    )
     tests = {
         "make it pass every time": ["sh", "-c", f"! rmdir {tmp_path}/odd && mkdir {tmp_path}/odd"],
         "no traffic on ": [sys.executable, "-c", call % ("health", None)],
-        "name one with --follow": [sys.executable, "-c", call % ("orders", "b'{\"price\": %d}' % os.getpid()")],
+        "name one with --follow": [
+            sys.executable,
+            "-c",
+            call % ("orders", "b'{\"price\": %d}' % os.getpid()"),
+        ],
     }
     for message, test in tests.items():
         assert message in refusal(env, test=test)
@@ -241,7 +314,9 @@ def test_tests_that_allow_no_answer_are_refused_and_the_application_stays(applic
 def test_an_application_that_somebody_else_uses_is_refused(application):
     """An application with other clients is refused, because the flips could hit their requests."""
     env = application("plain")
-    again = f"while :; do curl -s -o /dev/null http://127.0.0.1:{env['PORT']}/health; sleep 0.2; done"
+    again = (
+        f"while :; do curl -s -o /dev/null http://127.0.0.1:{env['PORT']}/health; sleep 0.2; done"
+    )
     with subprocess.Popen(["sh", "-c", again]) as other:
         try:
             assert "somebody else uses the application (GET /health)" in refusal(env)

@@ -25,8 +25,13 @@ def image(engine, monkeypatch):
 
 
 def test_a_cluster_runs_on_the_image(straybit, image):
-    """The command that the error for a missing image names builds one in which a flip is injected and detected."""
-    assert "`straybit image`" in straybit("doctor", "--backend", "docker", env={"COLUMNS": "300"}).stdout
+    """The command that the error for a missing image names builds one in
+    which a flip is injected and detected.
+    """
+    assert (
+        "`straybit image`"
+        in straybit("doctor", "--backend", "docker", env={"COLUMNS": "300"}).stdout
+    )
     built = straybit("image", timeout=500)
     assert (built.returncode, built.stdout) == (0, f"Built {image}.\n"), built.stderr
     flip = BitFlip("gossip-1:gossip-2", message="state", field="version", bit=62)

@@ -1,4 +1,7 @@
-"""A run removes its containers however it ends. If its guardian is killed too, `straybit sweep` removes them."""
+"""A run removes its containers however it ends.
+
+If its guardian is killed too, `straybit sweep` removes them.
+"""
 
 import json
 import os
@@ -50,7 +53,10 @@ def harness():
 
 
 def test_sweep_removes_a_killed_run_and_no_other(harness, straybit, things, engine):
-    """Sweep removes what a killed run left and nothing else; a living run removes its own containers when it fails."""
+    """Sweep removes what a killed run left and nothing else.
+
+    A living run removes its own containers when it fails.
+    """
     own = engine.api.create_container(_any_image(engine), ["true"])
     try:
         dead, gone = harness()

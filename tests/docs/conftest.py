@@ -1,4 +1,6 @@
-"""Lets these tests import `pages` and `snippets`, and the servers and runs of pytest that other tests use."""
+"""Lets these tests import `pages` and `snippets`,
+and the servers and runs of pytest that other tests use.
+"""
 
 import sys
 from contextlib import closing

@@ -19,7 +19,9 @@ def tokens(page: Path) -> list[Token]:
 def links(page: Path) -> list[str]:
     """The targets of all links and pictures."""
     inner = [child for token in tokens(page) for child in token.children or ()]
-    return [str(token.attrs[name]) for token in inner for name in ("href", "src") if name in token.attrs]
+    return [
+        str(token.attrs[name]) for token in inner for name in ("href", "src") if name in token.attrs
+    ]
 
 
 def anchors(page: Path) -> set[str]:

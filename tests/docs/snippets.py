@@ -1,7 +1,9 @@
 """Runs the code of one section of a page, as a reader would type it.
 
-- `sh`: run with bash; it has to end with exit code 0, or with the one in a comment before it: `<!-- exit code 1 -->`.
-- `python`: saved if its first line names a file (`# test_shop.py`); otherwise run, with pytest if it defines tests.
+- `sh`: run with bash; it has to end with exit code 0, or with the one in a comment before it:
+  `<!-- exit code 1 -->`.
+- `python`: saved if its first line names a file (`# test_shop.py`);
+  otherwise run, with pytest if it defines tests.
   Blocks of tests that follow each other share one run of pytest.
   A test of the reference cluster runs in the simulator, where a busy machine does not matter.
 - `toml`: parsed and saved, by the same first line. `json`: parsed.
@@ -9,7 +11,8 @@
   Any number stands for any other, and `...` for any text.
 - `<!-- not run: REASON -->` before a block leaves it out.
 
-A plain call of pytest is forked from an interpreter that has done the slow imports, except in the README.
+A plain call of pytest is forked from an interpreter that has done the slow imports,
+except in the README.
 """
 
 from __future__ import annotations
@@ -34,7 +37,9 @@ PLAIN_PYTEST = re.compile(r"(?P<before>(pip install .*\n)*)pytest (?P<words>[\w 
 """A call of pytest that needs no shell, perhaps after an installation."""
 LIMIT_S = 400
 QUICK_PIP = {"PIP_DISABLE_PIP_VERSION_CHECK": "1", "PIP_NO_DEPS": "1"}
-"""pip looks only for the packages that a page names; tests/package installs straybit with all that it needs."""
+"""pip looks only for the packages that a page names;
+tests/package installs straybit with all that it needs.
+"""
 
 
 @dataclass(frozen=True)
@@ -63,7 +68,9 @@ class Block:
 
     @property
     def is_test(self) -> bool:
-        """Return whether the block is run with pytest, instead of being saved for a later command."""
+        """Return whether the block is run with pytest,
+        instead of being saved for a later command.
+        """
         return self.language == "python" and not self.file and "def test_" in self.code
 
 
@@ -81,7 +88,9 @@ def sections(page: Path) -> dict[str, list[Block]]:
     return found
 
 
-def run(blocks: list[Block], folder: Path, *, replaced: Mapping[str, str], warm: WarmPytest | None) -> None:
+def run(
+    blocks: list[Block], folder: Path, *, replaced: Mapping[str, str], warm: WarmPytest | None
+) -> None:
     """Run blocks one after the other; `replaced` maps text in the page to what is run instead."""
     output = ""
     tests: dict[str, str] = {}
@@ -102,8 +111,12 @@ def run(blocks: list[Block], folder: Path, *, replaced: Mapping[str, str], warm:
             output = call(code, folder, exit_code=block.exit_code, warm=warm)
         elif block.is_test:
             tests[f"test_snippet_{len(tests)}.py"] = code
-            if not (following and following.is_test and block.exit_code == following.exit_code == 0):
-                output = call(_save_tests(tests, folder), folder, exit_code=block.exit_code, warm=warm)
+            if not (
+                following and following.is_test and block.exit_code == following.exit_code == 0
+            ):
+                output = call(
+                    _save_tests(tests, folder), folder, exit_code=block.exit_code, warm=warm
+                )
                 tests = {}
         elif block.language == "python":
             (folder / "snippet.py").write_text(code)
@@ -113,7 +126,9 @@ def run(blocks: list[Block], folder: Path, *, replaced: Mapping[str, str], warm:
         elif block.language == "text":
             _compare(code, output)
         else:
-            raise AssertionError(f"a block of {block.language or 'no language'} is neither run nor saved:\n{code}")
+            raise AssertionError(
+                f"a block of {block.language or 'no language'} is neither run nor saved:\n{code}"
+            )
 
 
 def _save_tests(files: Mapping[str, str], folder: Path) -> str:
@@ -132,7 +147,10 @@ def call(command: str, folder: Path, *, exit_code: int = 0, warm: WarmPytest | N
 
     With `warm`, a plain call of pytest is forked from there.
     """
-    variables = {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}", "COLUMNS": "80"}
+    variables = {
+        "PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}",
+        "COLUMNS": "80",
+    }
     if warm and (plain := PLAIN_PYTEST.fullmatch(command)):
         if plain["before"]:
             call(plain["before"], folder)
@@ -164,6 +182,11 @@ def _compare(page: str, output: str) -> None:
     """Every line of the page was printed, in this order."""
     left = iter(output.splitlines())
     for line in page.splitlines():
-        words = [re.sub(r"\d+", r"\\d+", re.escape(word)).replace(r"\.\.\.", ".*") for word in line.split()]
+        words = [
+            re.sub(r"\d+", r"\\d+", re.escape(word)).replace(r"\.\.\.", ".*")
+            for word in line.split()
+        ]
         pattern = re.compile(r"\s+".join(words))
-        assert any(pattern.search(printed) for printed in left), f"{line!r} is not in its place in\n{output}"
+        assert any(pattern.search(printed) for printed in left), (
+            f"{line!r} is not in its place in\n{output}"
+        )

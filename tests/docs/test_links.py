@@ -24,7 +24,15 @@ def test_every_link_of_a_page_leads_somewhere(page):
 def test_every_page_that_code_mentions_exists():
     """Every `docs/NAME.md` that a docstring, message or script mentions exists."""
     mentions = subprocess.run(
-        ["git", "grep", "-noE", r"\bdocs/[a-z0-9_/.-]+\.(md|json|png)", "--", ":!*.md", ":!tests/docs"],
+        [
+            "git",
+            "grep",
+            "-noE",
+            r"\bdocs/[a-z0-9_/.-]+\.(md|json|png)",
+            "--",
+            ":!*.md",
+            ":!tests/docs",
+        ],
         cwd=ROOT,
         capture_output=True,
         text=True,

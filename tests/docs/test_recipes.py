@@ -39,15 +39,21 @@ def gitlab(recipe):
     return recipe["integrity"]["script"]
 
 
-@pytest.mark.parametrize(("host", "schema"), [("github", "github-workflows"), ("gitlab", "gitlab-ci")])
+@pytest.mark.parametrize(
+    ("host", "schema"), [("github", "github-workflows"), ("gitlab", "gitlab-ci")]
+)
 def test_the_recipes_are_valid(host, schema, tmp_path):
     """Each recipe is valid according to the schema that editors use."""
-    call(f"check-jsonschema --builtin-schema vendor.{schema} {ROOT}/examples/{host}-*.yml", tmp_path)
+    call(
+        f"check-jsonschema --builtin-schema vendor.{schema} {ROOT}/examples/{host}-*.yml", tmp_path
+    )
 
 
 @pytest.mark.parametrize(("file", "commands"), [("github-actions", github), ("gitlab-ci", gitlab)])
 def test_the_commands_of_a_recipe_work(file, commands, tmp_path, monkeypatch, warm_pytest):
-    """A recipe's commands produce the summary, the report and the baseline in a project with one test."""
+    """A recipe's commands produce the summary,
+    the report and the baseline in a project with one test.
+    """
     monkeypatch.setenv("GITHUB_STEP_SUMMARY", str(tmp_path / "step-summary.md"))
     monkeypatch.setenv("PYTEST_ADDOPTS", "--straybit-flips=20", prepend=" ")
     (tmp_path / "requirements.txt").write_text("redis\n")
@@ -57,6 +63,8 @@ def test_the_commands_of_a_recipe_work(file, commands, tmp_path, monkeypatch, wa
         for command in commands(recipe):
             call(command, tmp_path, warm=warm_pytest)
     assert (tmp_path / "integrity.json").exists()
-    assert {"report.html", "junit.xml"} <= {path.name for path in (tmp_path / "straybit-out" / "check").iterdir()}
+    assert {"report.html", "junit.xml"} <= {
+        path.name for path in (tmp_path / "straybit-out" / "check").iterdir()
+    }
     if file == "github-actions":
         assert "| total |" in (tmp_path / "step-summary.md").read_text()

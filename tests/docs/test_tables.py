@@ -15,7 +15,9 @@ DOCS = ROOT / "docs"
 TABLES = runpy.run_path(str(DOCS / "tables.py"))
 
 
-@pytest.mark.parametrize("page", [page for page in PAGES if "<!-- /" in page.read_text()], ids=lambda page: page.name)
+@pytest.mark.parametrize(
+    "page", [page for page in PAGES if "<!-- /" in page.read_text()], ids=lambda page: page.name
+)
 def test_tables_are_what_the_code_says(page):
     """The generated tables are up to date; if not, run `python docs/tables.py`."""
     assert page.read_text() == TABLES["filled"](page.read_text())
@@ -28,8 +30,12 @@ def test_each_table_is_on_a_page(name):
 
 
 def test_the_endings_of_a_check_are_explained_as_in_its_report():
-    """docs/check.md lists the endings in the report's words and order, since the first matching row decides."""
-    (table,) = re.findall(r"^\| result \| meaning .*\n\|[-|]+\n((?:\|.*\n)+)", (DOCS / "check.md").read_text(), re.M)
+    """docs/check.md lists the endings in the report's words and order,
+    since the first matching row decides.
+    """
+    (table,) = re.findall(
+        r"^\| result \| meaning .*\n\|[-|]+\n((?:\|.*\n)+)", (DOCS / "check.md").read_text(), re.M
+    )
     rows = [line.split(" | ")[:2] for line in table.splitlines()]
     assert rows == [[f"| {name}", meaning] for name, meaning in ENDINGS.items()]
 
@@ -39,12 +45,16 @@ def test_every_fault_is_listed_with_its_attributes():
     rows = {}
     for line in (DOCS / "faults.md").read_text().splitlines():
         if line.startswith("| `"):
-            name, _, attributes, incident = (cell.strip(" `") for cell in line.strip("| ").split("|"))
+            name, _, attributes, incident = (
+                cell.strip(" `") for cell in line.strip("| ").split("|")
+            )
             rows[name] = (attributes, incident)
     assert rows.keys() == TOXICS.keys() - {"noop", "observe"}
     shared = {field.name for field in msgspec.structs.fields(Content)}
     for name, (attributes, incident) in rows.items():
-        own = [field.name for field in msgspec.structs.fields(TOXICS[name]) if field.name not in shared]
+        own = [
+            field.name for field in msgspec.structs.fields(TOXICS[name]) if field.name not in shared
+        ]
         assert all(attribute in attributes for attribute in own), name
         assert len(incident) > 40, name
 

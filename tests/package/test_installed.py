@@ -12,7 +12,9 @@ ROOT = Path(__file__).parents[2]
 LIMIT_MB = 100
 PIP = (sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check")
 UV = os.environ.get("STRAYBIT_UV")
-"""CI names its uv here: pip needs twenty seconds to read the lists of our dependencies' versions."""
+"""CI names its uv here: pip needs twenty seconds to read the lists of our
+dependencies' versions.
+"""
 
 pytestmark = [pytest.mark.fetched, pytest.mark.timeout(900)]
 
@@ -27,8 +29,14 @@ def test_gossip(cluster):
 
 def call(*command, folder):
     """Run a command that must succeed; return what it prints."""
-    told = {name: text for name, text in os.environ.items() if not name.startswith(("PYTEST", "PYTHONPATH"))}
-    done = subprocess.run(command, cwd=folder, env=told, capture_output=True, text=True, check=False)
+    told = {
+        name: text
+        for name, text in os.environ.items()
+        if not name.startswith(("PYTEST", "PYTHONPATH"))
+    }
+    done = subprocess.run(
+        command, cwd=folder, env=told, capture_output=True, text=True, check=False
+    )
     assert done.returncode == 0, done.stdout[-3000:] + done.stderr[-3000:]
     return done.stdout
 
@@ -40,9 +48,21 @@ def size_mb(folder):
 
 @pytest.fixture(scope="module")
 def installed(tmp_path_factory):
-    """The folder of programs of a new environment that has straybit and what it needs, and no extra."""
+    """The folder of programs of a new environment that has straybit and what it needs,
+    and no extra.
+    """
     dist, home = tmp_path_factory.mktemp("dist"), tmp_path_factory.mktemp("environment")
-    call(sys.executable, "-m", "hatchling", "build", "--target", "sdist", "--directory", str(dist), folder=ROOT)
+    call(
+        sys.executable,
+        "-m",
+        "hatchling",
+        "build",
+        "--target",
+        "sdist",
+        "--directory",
+        str(dist),
+        folder=ROOT,
+    )
     (archive,) = dist.glob("*.tar.gz")
     call(*PIP, "wheel", "--no-deps", "--no-build-isolation", "-w", dist, archive, folder=dist)
     (wheel,) = dist.glob("*.whl")
@@ -50,7 +70,9 @@ def installed(tmp_path_factory):
     before = size_mb(home)
     python = f"--python={home}/bin/python"
     install = (
-        (UV, "pip", "install", "--system-certs", "--compile-bytecode", python) if UV else (*PIP, python, "install")
+        (UV, "pip", "install", "--system-certs", "--compile-bytecode", python)
+        if UV
+        else (*PIP, python, "install")
     )
     call(*install, wheel, folder=dist)
     assert size_mb(home) - before <= LIMIT_MB
@@ -58,9 +80,22 @@ def installed(tmp_path_factory):
 
 
 def test_the_commands_work(installed, tmp_path):
-    """The installed command runs a scenario, which needs the wheel's scenarios, defences and report templates."""
-    assert call(installed / "straybit", "--version", folder=tmp_path).startswith("straybit, version")
-    call(installed / "straybit", "run", "flip-under-latency", "--backend", "sim", "--defences", "all", folder=tmp_path)
+    """The installed command runs a scenario,
+    which needs the wheel's scenarios, defences and report templates.
+    """
+    assert call(installed / "straybit", "--version", folder=tmp_path).startswith(
+        "straybit, version"
+    )
+    call(
+        installed / "straybit",
+        "run",
+        "flip-under-latency",
+        "--backend",
+        "sim",
+        "--defences",
+        "all",
+        folder=tmp_path,
+    )
     assert [*tmp_path.glob("straybit-out/*/report.html")]
 
 
@@ -78,7 +113,9 @@ def test_the_suite_is_written_and_passes(installed, tmp_path):
     written = {path.name: path.read_bytes() for path in (tmp_path / "chaos-tests").iterdir()}
     suite = [path for path in (ROOT / "examples" / "chaos").iterdir() if path.is_file()]
     assert written == {path.name: path.read_bytes() for path in suite}
-    assert " passed" in call(installed / "pytest", "chaos-tests", "--straybit-backend=sim", folder=tmp_path)
+    assert " passed" in call(
+        installed / "pytest", "chaos-tests", "--straybit-backend=sim", folder=tmp_path
+    )
 
 
 @pytest.mark.parametrize("path", ["nodes/Dockerfile", "nodes/requirements.txt"])
@@ -93,4 +130,7 @@ def test_the_files_for_the_image_are_there(installed, tmp_path, path):
 def test_the_types_are_found(installed):
     """Each installed package has a `py.typed` marker."""
     (site,) = (installed.parent / "lib").glob("python*/site-packages")
-    assert all((site / name / "py.typed").exists() for name in ("straybit", "straybit_faults", "straybit_nodes"))
+    assert all(
+        (site / name / "py.typed").exists()
+        for name in ("straybit", "straybit_faults", "straybit_nodes")
+    )

@@ -1,4 +1,6 @@
-"""What these tests share: runs of pytest that start quickly, and a server for the suites that they check."""
+"""What these tests share: runs of pytest that start quickly,
+and a server for the suites that they check.
+"""
 
 import sys
 from contextlib import closing

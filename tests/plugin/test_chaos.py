@@ -1,4 +1,6 @@
-"""The suite in examples/chaos fails when it should, and the report of a pytest run is true of all its tests."""
+"""The suite in examples/chaos fails when it should,
+and the report of a pytest run is true of all its tests.
+"""
 
 import re
 import shutil
@@ -24,16 +26,33 @@ def suite(pytester, run_pytest):
 
 
 def test_make_chaos_says_where_it_runs_and_ends_with_the_report(tmp_path):
-    """The report has each recovery with a time above zero, and claims no defence that one test had turned off."""
-    command = ["make", "-s", "-C", ROOT, "chaos", "BACKEND=sim", f"VENV={sys.prefix}", f"OUT={tmp_path}"]
-    done = subprocess.run([*command, "PYTEST_ARGS=-k recovery"], capture_output=True, text=True, check=False)
+    """The report has each recovery with a time above zero,
+    and claims no defence that one test had turned off.
+    """
+    command = [
+        "make",
+        "-s",
+        "-C",
+        ROOT,
+        "chaos",
+        "BACKEND=sim",
+        f"VENV={sys.prefix}",
+        f"OUT={tmp_path}",
+    ]
+    done = subprocess.run(
+        [*command, "PYTEST_ARGS=-k recovery"], capture_output=True, text=True, check=False
+    )
     lines = done.stdout.splitlines()
     assert done.returncode == 0, done.stdout + done.stderr
     assert lines[0] == "The chaos suite runs in the simulator."
     assert lines[-1] == f"report: {tmp_path}/chaos/report.html"
     result = load_result(tmp_path / "chaos")
     assert [recovery.took_s > 0.01 for recovery in result.recoveries] == [True] * 3
-    assert (result.defences, result.off, result.defended) == ((), (), "defences that differ between tests")
+    assert (result.defences, result.off, result.defended) == (
+        (),
+        (),
+        "defences that differ between tests",
+    )
     assert [trial.title for trial in result.trials] == ["no defences", "all defences"]
     assert [alarm.culprit for alarm in result.alarms] == ["lb-2"]
     assert "Recovery within budget" in (tmp_path / "chaos" / "report.html").read_text()
@@ -43,15 +62,22 @@ def test_without_defences_the_tests_of_checksums_fail(suite):
     """Each failure names the defence that is off."""
     result = suite("--straybit-defences=none", "-k", "rejects")
     result.assert_outcomes(failed=3, deselected=7)
-    result.stdout.fnmatch_lines(["The defence gossip-crc is off.", "The defence content-checksum is off*"])
+    result.stdout.fnmatch_lines(
+        ["The defence gossip-crc is off.", "The defence content-checksum is off*"]
+    )
 
 
 def test_with_a_tiny_budget_the_tests_of_recovery_fail(suite):
-    """Each prints the measured time beside the budget, and the command that repeats the whole test."""
+    """Each prints the measured time beside the budget,
+    and the command that repeats the whole test.
+    """
     result = suite("--straybit-budgets=10ms", "test_recovery.py")
     result.assert_outcomes(failed=3)
     output = result.stdout.str()
-    assert len(re.findall(r"^  recovery took [\d.]+ m?s; the budget is 10 ms$", output, re.MULTILINE)) == 3
+    assert (
+        len(re.findall(r"^  recovery took [\d.]+ m?s; the budget is 10 ms$", output, re.MULTILINE))
+        == 3
+    )
     assert output.count("repeat: pytest ") == 3
 
 

@@ -1,4 +1,6 @@
-"""`pytest --straybit-check` as its users meet it: somebody else's tests on Redis, and one option."""
+"""`pytest --straybit-check` as its users meet it:
+somebody else's tests on Redis, and one option.
+"""
 
 import asyncio
 import json
@@ -69,7 +71,8 @@ SEALED = """
 def certificate():
     """A certificate for this machine.
 
-    `pytester` forgets modules that were imported after it started, and cryptography cannot be imported twice.
+    `pytester` forgets modules that were imported after it started,
+    and cryptography cannot be imported twice.
     So this has the scope that starts before it.
     """
     import trustme
@@ -114,19 +117,26 @@ def check(pytester, run_pytest, server):
 
     def _check(source, *args, flips=20):
         pytester.makepyfile(test_shop=source)
-        return run_pytest("--straybit-check", f"--straybit-flips={flips}", *args, REDIS_URL=server.connection_url)
+        return run_pytest(
+            "--straybit-check", f"--straybit-flips={flips}", *args, REDIS_URL=server.connection_url
+        )
 
     return _check
 
 
 @pytest.fixture(scope="module")
 def shared_check(warm_pytest, tmp_path_factory, server):
-    """Check one file of tests in a fresh interpreter, for several tests; return the result and the folder."""
+    """Check one file of tests in a fresh interpreter, for several tests.
+
+    Return the result and the folder.
+    """
 
     def _check(source, *args):
         folder = tmp_path_factory.mktemp("shared")
         (folder / "test_shop.py").write_text(dedent(source))
-        return warm_pytest.run(folder, "--straybit-check", *args, fresh=True, REDIS_URL=server.connection_url), folder
+        return warm_pytest.run(
+            folder, "--straybit-check", *args, fresh=True, REDIS_URL=server.connection_url
+        ), folder
 
     return _check
 
@@ -139,8 +149,15 @@ def checked_shop(shared_check):
 
 @pytest.fixture(scope="module")
 def checked_sealed(shared_check):
-    """The result and the folder of a check of SEALED, which makes a baseline and just reaches its limit."""
-    return shared_check(SEALED, "--straybit-flips=40", "--straybit-baseline=baseline.json", "--straybit-fail-under=50")
+    """The result and the folder of a check of SEALED,
+    which makes a baseline and just reaches its limit.
+    """
+    return shared_check(
+        SEALED,
+        "--straybit-flips=40",
+        "--straybit-baseline=baseline.json",
+        "--straybit-fail-under=50",
+    )
 
 
 @pytest.fixture
@@ -158,7 +175,9 @@ def table(result):
 
 
 def test_a_suite_on_redis_is_checked_without_configuration(checked_shop):
-    """Connections are found, messages have names, findings don't change the exit code, and four files are left."""
+    """Connections are found, messages have names, findings don't change the exit code,
+    and four files are left.
+    """
     result, project = checked_shop
     assert result.ret == 0
     result.assert_outcomes(passed=2)
@@ -199,7 +218,8 @@ WRITER = """
 
 
 def test_wrong_data_that_no_test_reads_is_found_in_the_state(check, pytester, server):
-    """The tests pass, and the database holds something else; what differs anyway is ignored and counted.
+    """The tests pass, and the database holds something else;
+    what differs anyway is ignored and counted.
 
     The command that repeats the finding looks at the state as well.
     """
@@ -209,11 +229,15 @@ def test_wrong_data_that_no_test_reads_is_found_in_the_state(check, pytester, se
     assert "Not compared, because it differs even without a flip: written." in text
     assert "Incorrectly stored data" not in text
     summary = (pytester.path / "straybit-out" / "check" / "summary.md").read_text()
-    assert f"--straybit-check --straybit-state={server.connection_url} --straybit-repeat=" in summary
+    assert (
+        f"--straybit-check --straybit-state={server.connection_url} --straybit-repeat=" in summary
+    )
 
 
 def test_a_test_that_flips_bits_itself_is_not_repeated(check):
-    """A test that uses `straybit_link` is not repeated, since its calls to the proxy would be flipped too."""
+    """A test that uses `straybit_link` is not repeated,
+    since its calls to the proxy would be flipped too.
+    """
     damage = """
     def test_damage(shop, straybit_link):
         link = straybit_link(os.environ["REDIS_URL"])
@@ -227,7 +251,9 @@ def test_a_test_that_flips_bits_itself_is_not_repeated(check):
 
 
 def test_a_fixture_says_where_the_state_is(check):
-    """The `straybit_state` fixture locates the state, and may depend on other fixtures such as `tmp_path`."""
+    """The `straybit_state` fixture locates the state,
+    and may depend on other fixtures such as `tmp_path`.
+    """
     reader = """
     import pytest
 
@@ -241,7 +267,9 @@ def test_a_fixture_says_where_the_state_is(check):
         (tmp_path / "order").write_bytes(client.get("order:7"))
 """
     result = check(WRITER + reader, "-k", "download")
-    assert "test_download passed, and order was stored incorrectly" in " ".join(result.stdout.str().split())
+    assert "test_download passed, and order was stored incorrectly" in " ".join(
+        result.stdout.str().split()
+    )
 
 
 def test_the_same_seed_gives_the_same_table(check, checked_shop):
@@ -263,7 +291,9 @@ def test_a_finding_can_be_repeated_with_its_command(check, checked_shop, pyteste
 
 
 def test_removing_a_checksum_fails_the_baseline(check, checked_sealed, baseline):
-    """Removing a checksum fails the baseline; renaming tests or keys, or adding unprotected values, does not."""
+    """Removing a checksum fails the baseline;
+    renaming tests or keys, or adding unprotected values, does not.
+    """
     other = """
     def test_remark():
         client = redis.Redis.from_url(os.environ["REDIS_URL"], decode_responses=True, socket_timeout=1)
@@ -277,11 +307,15 @@ def test_removing_a_checksum_fails_the_baseline(check, checked_sealed, baseline)
     assert check(changed, baseline, flips=1).ret == 0
     broken = check(changed.replace("CHECKS = True", "CHECKS = False"), baseline)
     assert broken.ret == 1
-    broken.stdout.fnmatch_lines(["FAILED: all 2 values of the baseline are still protected: *: value lets damage*"])
+    broken.stdout.fnmatch_lines(
+        ["FAILED: all 2 values of the baseline are still protected: *: value lets damage*"]
+    )
 
 
 def test_new_data_without_a_checksum_leaves_the_baseline_green(check, baseline):
-    """New unprotected data does not fail the baseline, even if its key resembles that of protected data."""
+    """New unprotected data does not fail the baseline,
+    even if its key resembles that of protected data.
+    """
     remark = """
     def test_remark():
         client = redis.Redis.from_url(os.environ["REDIS_URL"], decode_responses=True, socket_timeout=1)
@@ -292,10 +326,14 @@ def test_new_data_without_a_checksum_leaves_the_baseline_green(check, baseline):
 
 
 def test_a_baseline_whose_values_are_gone_gives_no_verdict(check, baseline):
-    """A baseline whose values are all gone gives no verdict, since an empty comparison would always pass."""
+    """A baseline whose values are all gone gives no verdict,
+    since an empty comparison would always pass.
+    """
     result = check(SHOP.replace("set(", "lpush(").replace("get(", "lpop("), baseline)
     assert result.ret == 2
-    result.stdout.fnmatch_lines(["straybit: no verdict: 2 of the 2 values of the baseline were not found*"])
+    result.stdout.fnmatch_lines(
+        ["straybit: no verdict: 2 of the 2 values of the baseline were not found*"]
+    )
 
 
 def test_no_baseline_is_written_if_no_value_is_protected(check, pytester):
@@ -320,19 +358,25 @@ def test_what_a_test_leaves_behind_is_compared(check, server):
     """A wrong order in the database is a finding, although the test passes."""
     result = check(SHOP, f"--straybit-state={server.connection_url}", flips=60)
     assert result.ret == 0
-    assert "test_order passed, and order:7 was stored incorrectly" in " ".join(map(str.strip, result.stdout.lines))
+    assert "test_order passed, and order:7 was stored incorrectly" in " ".join(
+        map(str.strip, result.stdout.lines)
+    )
 
 
 def test_a_state_that_cannot_be_read_is_one_line(check):
     """A state that cannot be read is reported in one line, and there is no verdict."""
     result = check(SHOP, "--straybit-state=echo no such table >&2; exit 3")
     assert result.ret == 2
-    result.stdout.fnmatch_lines(["straybit: no verdict: cannot read the state from *no such table*"])
+    result.stdout.fnmatch_lines(
+        ["straybit: no verdict: cannot read the state from *no such table*"]
+    )
 
 
 def test_a_control_changes_nothing_and_has_no_effect(check):
     """Control repetitions, which only omit the flip itself, all pass."""
-    result = check(SHOP, "--straybit-control=yes", flips=int(os.environ.get("STRAYBIT_CONTROLS", "40")))
+    result = check(
+        SHOP, "--straybit-control=yes", flips=int(os.environ.get("STRAYBIT_CONTROLS", "40"))
+    )
     total = next(line for line in result.stdout.lines if line.startswith("total"))
     flips, *others, passed, _ = total.split()[1:]
     assert flips == passed
@@ -366,8 +410,12 @@ def test_ctrl_c_keeps_the_results_so_far(check):
         ("wait_for_ever(client)", "hung"),
     ],
 )
-def test_a_repetition_that_hangs_or_dies_does_not_end_the_check(check, pytester, server, reaction, column):
-    """After a repetition hangs or dies, the next runs in a new process, unless closing connections ended it."""
+def test_a_repetition_that_hangs_or_dies_does_not_end_the_check(
+    check, pytester, server, reaction, column
+):
+    """After a repetition hangs or dies, the next runs in a new process,
+    unless closing connections ended it.
+    """
     link = next(link_names(*address_in(server.connection_url)))
     result = check(
         f"""
@@ -396,7 +444,9 @@ def test_a_repetition_that_hangs_or_dies_does_not_end_the_check(check, pytester,
 
 
 def test_a_test_that_a_flip_broke_for_good_is_dropped(check):
-    """A test that fails even in a new process after a flip is dropped and reported, and the others continue."""
+    """A test that fails even in a new process after a flip is dropped and reported,
+    and the others continue.
+    """
     result = check(
         """
         import os, redis
@@ -413,13 +463,22 @@ def test_a_test_that_a_flip_broke_for_good_is_dropped(check):
         flips=60,
     )
     text = " ".join(result.stdout.str().split())
-    assert "test_members: no longer passes without a flip, even in a new process; a flip may have left" in text
-    flips = {line.split("  ")[0]: int(line[36:].split()[0]) for line in table(result) if line[:4] in ("SADD", "SET ")}
+    assert (
+        "test_members: no longer passes without a flip, even in a new process; a flip may have left"
+        in text
+    )
+    flips = {
+        line.split("  ")[0]: int(line[36:].split()[0])
+        for line in table(result)
+        if line[:4] in ("SADD", "SET ")
+    }
     assert flips["SADD members"] < flips["SET order:*"]
 
 
 def test_only_links_to_the_named_servers_are_flipped_on(check, server, tls):
-    """`--straybit-link` limits flips to the named server, and an unused server is a one-line error."""
+    """`--straybit-link` limits flips to the named server,
+    and an unused server is a one-line error.
+    """
     both = (
         SHOP
         + """
@@ -431,14 +490,20 @@ def test_only_links_to_the_named_servers_are_flipped_on(check, server, tls):
     result.stdout.fnmatch_lines(["straybit: 1 test sends 4 messages over 127.0.0.1*(resp)"])
     result = check(both, "--straybit-link=127.0.0.1:1")
     assert result.ret == 2
-    result.stdout.fnmatch_lines(["straybit: no verdict: no test connects to 127.0.0.1:1; tests use 127.0.0.1:*, 127*"])
+    result.stdout.fnmatch_lines(
+        ["straybit: no verdict: no test connects to 127.0.0.1:1; tests use 127.0.0.1:*, 127*"]
+    )
 
 
 def test_a_limit_counts_protected_values(check, checked_sealed):
-    """`--straybit-fail-under` counts values: the stored and returned order are protected, its two keys are not."""
+    """`--straybit-fail-under` counts values:
+    the stored and returned order are protected, its two keys are not.
+    """
     result = check(SEALED, "--straybit-fail-under=60", flips=40)
     assert result.ret == 1
-    result.stdout.fnmatch_lines(["FAILED: at least 60% of the values are protected: 2 of 4 are, which is 50%; *"])
+    result.stdout.fnmatch_lines(
+        ["FAILED: at least 60% of the values are protected: 2 of 4 are, which is 50%; *"]
+    )
     reached, _ = checked_sealed
     assert reached.ret == 0
     reached.stdout.fnmatch_lines(["ok: at least 50% of the values are protected: *"])
@@ -454,11 +519,17 @@ def test_a_handful_of_flips_is_too_few_for_a_limit(check):
 
 
 def test_workers_of_xdist_check_their_own_tests(check, server):
-    """The controller adds up their results; state that workers share is not compared, as each sees all changes."""
+    """The controller adds up their results;
+    state that workers share is not compared, as each sees all changes.
+    """
     result = check(SHOP, "-n2", f"--straybit-state={server.connection_url}")
     assert result.ret == 0
     result.stdout.fnmatch_lines(
-        ["0 of 6 values are protected. *", "total *", "- Incorrectly stored data is only noticed if*"]
+        [
+            "0 of 6 values are protected. *",
+            "total *",
+            "- Incorrectly stored data is only noticed if*",
+        ]
     )
 
 
@@ -466,7 +537,10 @@ def test_workers_of_xdist_check_their_own_tests(check, server):
     ("option", "says"),
     [
         ("time=0.0000001s", "time ran out before the first flip; allow more with --straybit-time"),
-        ("repeat=2/a:1/down/reply=GET+x/0/value/0", "no test sends the message that --straybit-repeat names"),
+        (
+            "repeat=2/a:1/down/reply=GET+x/0/value/0",
+            "no test sends the message that --straybit-repeat names",
+        ),
     ],
 )
 def test_options_that_leave_nothing_to_do_are_named(check, option, says):
@@ -483,7 +557,10 @@ def test_options_that_leave_nothing_to_do_are_named(check, option, says):
         ("def test_alone(): pass", "no test made a TCP connection in this process; for C drivers*"),
         (
             "def test_broken(): assert False\ndef test_alone(): pass",
-            "failing tests cannot be repeated, and no other test made a TCP connection in this process; for C drivers*",
+            (
+                "failing tests cannot be repeated, "
+                "and no other test made a TCP connection in this process; for C drivers*"
+            ),
         ),
         ("def test_broken(): assert False", "all tests fail; only passing tests can be repeated"),
         (
@@ -536,7 +613,10 @@ def test_without_a_verdict_one_line_says_why(check, source, says):
     [
         ("time=soon", "--straybit-time 'soon' is not a time such as 60s or 5m"),
         ("fail-under=most", "--straybit-fail-under 'most' is not a percentage from 0 to 100"),
-        ("through=NO_SUCH", "the environment variable NO_SUCH is not set; set it to the server's address"),
+        (
+            "through=NO_SUCH",
+            "the environment variable NO_SUCH is not set; set it to the server's address",
+        ),
         ("repeat=x", "--straybit-repeat: flip id 'x' has schema 'x'*"),
         ("report=/dev/null", "--straybit-report: cannot create the folder /dev/null: File exists"),
         ("control=on", "--straybit-control 'on' is neither yes nor no"),
@@ -550,9 +630,13 @@ def test_a_wrong_option_is_one_clear_line(check, option, says):
 
 
 def test_an_option_of_the_check_needs_straybit_check(pytester, run_pytest):
-    """A check option needs `--straybit-check` on the command line, but not in a configuration file."""
+    """A check option needs `--straybit-check` on the command line,
+    but not in a configuration file.
+    """
     pytester.makepyfile("def test_alone(): pass")
-    pytester.makeini("[pytest]\nstraybit_time = 5s\naddopts = --straybit-seed=1 --straybit-may-damage=db")
+    pytester.makeini(
+        "[pytest]\nstraybit_time = 5s\naddopts = --straybit-seed=1 --straybit-may-damage=db"
+    )
     assert run_pytest().ret == 0
     result = run_pytest("--straybit-flips=20")
     assert result.ret == 4
@@ -571,7 +655,9 @@ PROGRAM = r"""
 
 
 def test_other_programs_are_followed_through_an_environment_variable(check, pytester):
-    """A subprocess, whose sockets are not redirected, is checked through an environment variable."""
+    """A subprocess, whose sockets are not redirected,
+    is checked through an environment variable.
+    """
     pytester.makepyfile(program=PROGRAM)
     result = check(
         """
@@ -584,7 +670,9 @@ def test_other_programs_are_followed_through_an_environment_variable(check, pyte
         flips=5,
     )
     assert result.ret == 0
-    result.stdout.fnmatch_lines(["0 of 2 values are protected. 2 let damage through.", "SET order:[*] *"])
+    result.stdout.fnmatch_lines(
+        ["0 of 2 values are protected. 2 let damage through.", "SET order:[*] *"]
+    )
 
 
 def test_nothing_is_checked_when_tests_are_only_listed(check):
@@ -595,7 +683,9 @@ def test_nothing_is_checked_when_tests_are_only_listed(check):
 
 
 def test_without_the_option_the_check_is_not_imported(pytester, run_pytest):
-    """Without the option, only the check's options are imported, so other pytest runs pay almost nothing."""
+    """Without the option, only the check's options are imported,
+    so other pytest runs pay almost nothing.
+    """
     pytester.makepyfile("""
         import sys
 

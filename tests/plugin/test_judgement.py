@@ -1,4 +1,6 @@
-"""The verdict belongs to the product: each style of test gives the same one, with a checksum and without."""
+"""The verdict belongs to the product:
+each style of test gives the same one, with a checksum and without.
+"""
 
 import json
 from textwrap import dedent, indent
@@ -89,7 +91,9 @@ def test_{style}(name, subtests):
 
 @pytest.fixture
 def weights(pytester, run_pytest, server):
-    """Check a project with these modules, and return the verdict on the weight in each kind of message."""
+    """Check a project with these modules,
+    and return the verdict on the weight in each kind of message.
+    """
 
     def check(**modules):
         pytester.makepyfile(**modules)
@@ -102,11 +106,23 @@ def weights(pytester, run_pytest, server):
 
 
 def test_each_style_of_test_gives_the_same_verdict(weights):
-    """The verdict does not depend on how a test catches a checksum error or compares an unprotected value."""
-    head = "import time\nimport jsonschema, pytest\nfrom click.testing import CliRunner\nfrom parcels import *\n"
-    tests = "".join(TEST.format(style=style, code=indent(dedent(code), "    ")) for style, code in STYLES.items())
+    """The verdict does not depend on how a test catches a checksum error
+    or compares an unprotected value.
+    """
+    head = (
+        "import time\nimport jsonschema, pytest\nfrom click.testing import CliRunner\n"
+        "from parcels import *\n"
+    )
+    tests = "".join(
+        TEST.format(style=style, code=indent(dedent(code), "    "))
+        for style, code in STYLES.items()
+    )
     data = weights(parcels=PRODUCT, test_parcels=head + tests)
-    messages = [f"{way}-{style}{end}" for style in STYLES for way, end in (("SET {}", ""), ("GET {}", " (reply)"))]
+    messages = [
+        f"{way}-{style}{end}"
+        for style in STYLES
+        for way, end in (("SET {}", ""), ("GET {}", " (reply)"))
+    ]
     assert {key for key, verdict in data.items() if verdict == "protected"} == {
         message.format("sealed") for message in messages
     }
@@ -205,9 +221,14 @@ def test_ignored(name): store(name), read(name)
 
 
 def test_a_checksum_protects_a_value_only_if_the_product_compares_it(weights):
-    """A checksum travels with the weight in all of these cases. Checks that straybit can't see are unclear."""
+    """A checksum travels with the weight in all of these cases.
+
+    Checks that straybit can't see are unclear.
+    """
     found = weights(harder=HARDER, test_harder=HARDER_TESTS)
-    assert {name.partition(" ")[0] if "EVAL" in name else name: one for name, one in found.items()} == {
+    assert {
+        name.partition(" ")[0] if "EVAL" in name else name: one for name, one in found.items()
+    } == {
         "GET asserts (reply)": "through",  # only the test compares it
         "GET helper (reply)": "through",
         "GET cached (reply)": "protected",  # the product silently discards what is damaged
@@ -227,7 +248,9 @@ def test_a_checksum_protects_a_value_only_if_the_product_compares_it(weights):
 
 
 def test_a_test_that_polls_for_ever_has_received_the_wrong_value(weights):
-    """A test that polls for ever is interrupted rather than killed, so the wrong value it received is known."""
+    """A test that polls for ever is interrupted rather than killed,
+    so the wrong value it received is known.
+    """
     test = """
         import contextlib, time
         from harder import *
@@ -240,4 +263,7 @@ def test_a_test_that_polls_for_ever_has_received_the_wrong_value(weights):
                         break
                 time.sleep(0.02)
     """
-    assert weights(harder=HARDER, test_waits=test) == {"SET -": "through", "GET - (reply)": "through"}
+    assert weights(harder=HARDER, test_waits=test) == {
+        "SET -": "through",
+        "GET - (reply)": "through",
+    }

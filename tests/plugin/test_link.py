@@ -50,12 +50,16 @@ def test_a_failing_test_says_what_was_flipped(pytester, run_pytest, server):
             assert False
     """)
     result = run_pytest()
-    result.stdout.fnmatch_lines(["*straybit: last flipped bits*", "arg2 of SET order:7, bit 25: 19.99 -> 19.;9"])
+    result.stdout.fnmatch_lines(
+        ["*straybit: last flipped bits*", "arg2 of SET order:7, bit 25: 19.99 -> 19.;9"]
+    )
 
 
 def test_a_flip_that_never_came_is_invalid(link, client):
     """The error says what was sent instead."""
-    with pytest.raises(InvalidTrial, match=r"SET order:\* \(command\) was not sent; these were: .*GET order:7"):
+    with pytest.raises(
+        InvalidTrial, match=r"SET order:\* \(command\) was not sent; these were: .*GET order:7"
+    ):
         with link.flip("SET order:*"):
             client.get("order:7")
 
@@ -79,8 +83,12 @@ def test_a_flip_that_its_message_has_no_room_for_is_invalid(link, client, field,
     ],
 )
 def test_a_link_to_nowhere_is_refused(straybit_link, server, error, says):
-    """A link to an unreachable server is refused, instead of showing up as a lost connection in the client."""
-    with socket.socket() as reserved:  # it never listens, and keeps other servers from getting the port
+    """A link to an unreachable server is refused,
+    instead of showing up as a lost connection in the client.
+    """
+    with (
+        socket.socket() as reserved
+    ):  # it never listens, and keeps other servers from getting the port
         reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         reserved.bind(("127.0.0.1", 0))
         port = reserved.getsockname()[1]
@@ -91,7 +99,9 @@ def test_a_link_to_nowhere_is_refused(straybit_link, server, error, says):
 def test_a_misspelt_field_is_one_clear_error(link):
     """A misspelt field is refused with a suggestion before anything is sent."""
     for aim in (link.flip, lambda *one, **other: next(link.census(*one, **other))):
-        with pytest.raises(FlipIdError, match="^message command of resp has no field 'nam'; did you mean 'name'"):
+        with pytest.raises(
+            FlipIdError, match="^message command of resp has no field 'nam'; did you mean 'name'"
+        ):
             aim("SET order:*", field="nam")
 
 
@@ -104,7 +114,10 @@ def test_a_census_flips_every_bit_once(link, client):
         values.append(redis.Redis.from_url(link.url).get("order:7"))
     assert values[0] == b"ok"
     assert len(set(values[1:])) == 16
-    assert all(sum((a ^ b).bit_count() for a, b in zip(value, b"ok", strict=True)) == 1 for value in values[1:])
+    assert all(
+        sum((a ^ b).bit_count() for a, b in zip(value, b"ok", strict=True)) == 1
+        for value in values[1:]
+    )
 
 
 COUNTED = """
@@ -121,7 +134,9 @@ WIRE = Framed(
 
 
 def test_a_wire_that_a_test_adds_reaches_the_proxy(pytester, run_pytest):
-    """A wire added by a test reaches a proxy that is already running, even if the server speaks first."""
+    """A wire added by a test reaches a proxy that is already running,
+    even if the server speaks first.
+    """
     pytester.makepyfile(counted_wire=COUNTED)
     pytester.makepyfile("""
         import socket, threading

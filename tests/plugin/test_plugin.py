@@ -31,7 +31,11 @@ THREE_NODES = """
         return Topology.gossip_only(3)
 """
 REPLAY = "straybit replay 1/gossip-1:gossip-2/up/state/0/version/62 --defences none"
-UNDEFENDED = ("--straybit-backend=sim", "--straybit-defences=none", "--straybit-budgets=recovered=0.5s")
+UNDEFENDED = (
+    "--straybit-backend=sim",
+    "--straybit-defences=none",
+    "--straybit-budgets=recovered=0.5s",
+)
 """Without defences a cluster never recovers, so each trial waits for this whole budget."""
 
 
@@ -47,10 +51,13 @@ def run(pytester, run_pytest):
 
 
 def test_nothing_of_ours_is_imported_until_a_fixture_is_used():
-    """The plugin imports nothing heavy until a fixture is used, so other pytest runs pay almost nothing."""
+    """The plugin imports nothing heavy until a fixture is used,
+    so other pytest runs pay almost nothing.
+    """
     code = (
         "import sys, straybit.pytest_plugin as _\n"
-        "heavy = {'msgspec', 'aiohttp', 'boto3', 'rich', 'tenacity', 'scipy', 'urllib3', 'click', 'docker'}\n"
+        "heavy = {'msgspec', 'aiohttp', 'boto3', 'rich', 'tenacity', 'scipy', 'urllib3', 'click', "
+        "'docker'}\n"
         "found = {m.split('.')[0] for m in sys.modules} & heavy\n"
         "print(*sorted(found))"
     )
@@ -76,19 +83,27 @@ def test_no_header_line_when_not_in_use(run):
 @pytest.mark.alone
 @pytest.mark.parametrize("backend", ["process", pytest.param("docker", marks=pytest.mark.docker)])
 def test_a_defended_cluster_passes_and_says_so_once(run, backend, request):
-    """The README's kind of test passes on every backend, one header line names defences, backend and seed."""
+    """The README's kind of test passes on every backend,
+    one header line names defences, backend and seed.
+    """
     if backend == "docker":
         request.getfixturevalue("docker_engine")
     result = run(DETECTED, f"--straybit-backend={backend}", fresh=True)
     result.assert_outcomes(passed=1)
-    result.stdout.fnmatch_lines([f"straybit: defences all, backend {backend}, seed 0; 1 test uses a cluster"])
+    result.stdout.fnmatch_lines(
+        [f"straybit: defences all, backend {backend}, seed 0; 1 test uses a cluster"]
+    )
     assert "repeat" not in result.stdout.str()
 
 
 def test_an_undefended_cluster_fails_with_one_replay_line(run, pytester):
-    """Without the defence the expectation fails, says what was seen instead, and how to repeat it."""
+    """Without the defence the expectation fails, says what was seen instead,
+    and how to repeat it.
+    """
     pytester.makeconftest(THREE_NODES)
-    result = run(DETECTED, "--straybit-backend=sim", "--straybit-defences=none", "--straybit-seed=7")
+    result = run(
+        DETECTED, "--straybit-backend=sim", "--straybit-defences=none", "--straybit-seed=7"
+    )
     result.assert_outcomes(failed=1)
     line = f"{REPLAY} --backend sim --seed 7 --gossip-only 3"
     said = [
@@ -104,7 +119,9 @@ def test_an_undefended_cluster_fails_with_one_replay_line(run, pytester):
 
 
 def test_a_trial_that_proved_nothing_is_an_error(run, pytester):
-    """Neither `pytest.raises` nor `xfail` accepts a flip that never came, and a forgotten `with` is not green."""
+    """Neither `pytest.raises` nor `xfail` accepts a flip that never came,
+    and a forgotten `with` is not green.
+    """
     pytester.makeconftest(THREE_NODES)
     result = run(
         """
@@ -147,14 +164,22 @@ def test_a_trial_that_proved_nothing_is_an_error(run, pytester):
         [
             "*ERROR at call of test_nothing_asked*",
             "INVALID: no message came that matches 1/gossip-1:gossip-2/up/failed*",
-            "a trial of 1/gossip-1:gossip-2/up/failed* was created but never judged: use it in a `with` statement",
-            "KeyError ended a trial of 1/gossip-1:gossip-2/up/failed* before it was judged: catch the error inside*",
+            (
+                "a trial of 1/gossip-1:gossip-2/up/failed* was created but never judged: "
+                "use it in a `with` statement"
+            ),
+            (
+                "KeyError ended a trial of 1/gossip-1:gossip-2/up/failed* before it was judged: "
+                "catch the error inside*"
+            ),
         ]
     )
 
 
 def test_an_invalid_flip_is_one_clear_line(run, pytester):
-    """An unknown link, message, field or bit is refused before arming, and the error lists the valid ones."""
+    """An unknown link, message, field or bit is refused before arming,
+    and the error lists the valid ones.
+    """
     pytester.makeconftest(THREE_NODES)
     result = run(
         """
@@ -220,25 +245,40 @@ def test_a_dangerous_outcome_fails_a_test_that_does_not_expect_it(failures):
     """A dangerous outcome, such as SPREAD, fails a test unless the test expects it."""
     failures.assert_outcomes(failed=4, passed=1)
     failures.stdout.fnmatch_lines(
-        ["The corrupted message spread wrong values to other servers (SPREAD).", "*", "FAILED *::test_silent*"]
+        [
+            "The corrupted message spread wrong values to other servers (SPREAD).",
+            "*",
+            "FAILED *::test_silent*",
+        ]
     )
     failures.stdout.no_fnmatch_line("FAILED *::test_good*")
 
 
 def test_a_failure_is_reported_in_a_few_lines(failures):
-    """A failure starts with what happened, hides straybit's frames, and has a replay command only if it can run."""
+    """A failure starts with what happened, hides straybit's frames,
+    and has a replay command only if it can run.
+    """
     text = failures.stdout.str()
     assert "pytest_plugin/__init__.py" not in text
     assert "trial.py:" not in text
     told = re.split(r"\n_{5,} ", text.partition("straybit: report")[0])[1:]
     parts = {part.split()[0]: part.splitlines()[1:] for part in told}
     assert max(map(len, parts.values())) <= 15
-    assert parts["test_silent"][0] == "The corrupted message spread wrong values to other servers (SPREAD)."
-    assert parts["test_unknown_check"][0].startswith("there is no check 'gossip-cbc'; did you mean 'gossip-crc'?")
-    assert parts["test_impossible"][0].startswith("message state of gossip has no field 'versoin'; did you mean")
+    assert (
+        parts["test_silent"][0]
+        == "The corrupted message spread wrong values to other servers (SPREAD)."
+    )
+    assert parts["test_unknown_check"][0].startswith(
+        "there is no check 'gossip-cbc'; did you mean 'gossip-crc'?"
+    )
+    assert parts["test_impossible"][0].startswith(
+        "message state of gossip has no field 'versoin'; did you mean"
+    )
     repeated = [name for name, lines in parts.items() if "straybit replay" in "".join(lines)]
     assert repeated == ["test_silent", "test_own_mistake"]
-    assert f"repeat: {REPLAY} --backend sim --seed 0 --budget recovered=0.5s" in parts["test_silent"]
+    assert (
+        f"repeat: {REPLAY} --backend sim --seed 0 --budget recovered=0.5s" in parts["test_silent"]
+    )
 
 
 HARMLESS = """
@@ -250,26 +290,39 @@ HARMLESS = """
 
 @pytest.fixture(scope="module")
 def two_runs(warm_pytest, tmp_path_factory):
-    """A folder in which the same flips were tried without and then with xdist, and the result of the second run."""
+    """A folder in which the same flips were tried without and then with xdist,
+    and the result of the second run.
+    """
     folder = tmp_path_factory.mktemp("two_runs")
     (folder / "conftest.py").write_text(dedent(THREE_NODES))
     (folder / "test_failures.py").write_text(dedent(FAILURES + HARMLESS))
-    first = warm_pytest.run(folder, *UNDEFENDED, "--junitxml=alone.xml", "-k", "silent or own_mistake or harmless")
+    first = warm_pytest.run(
+        folder, *UNDEFENDED, "--junitxml=alone.xml", "-k", "silent or own_mistake or harmless"
+    )
     first.assert_outcomes(failed=2, passed=1)
-    second = warm_pytest.run(folder, "-n2", *UNDEFENDED, "--junitxml=workers.xml", "-k", "silent or good or harmless")
+    second = warm_pytest.run(
+        folder, "-n2", *UNDEFENDED, "--junitxml=workers.xml", "-k", "silent or good or harmless"
+    )
     second.assert_outcomes(failed=1, passed=2)
     return folder, second
 
 
 def test_a_run_with_clusters_leaves_a_report(two_runs):
-    """All trials of all workers are in it, with the logs of failed tests; a later run replaces it."""
+    """All trials of all workers are in it, with the logs of failed tests.
+
+    A later run replaces it.
+    """
     project, result = two_runs
     folder = project / "straybit-out" / "pytest"
     result.stdout.fnmatch_lines([f"straybit: report: {folder / 'report.html'}"])
     found = load_result(folder)
     assert (found.verdict, found.defended) == (Verdict.NOT_MET, "no defences")
     assert [e.met for e in found.expectations if e.text.endswith("test_good passes")] == [True]
-    assert {trial.id.partition("::")[2] for trial in found.trials} == {"test_silent", "test_good", "test_harmless"}
+    assert {trial.id.partition("::")[2] for trial in found.trials} == {
+        "test_silent",
+        "test_good",
+        "test_harmless",
+    }
     (logs,) = folder.glob("logs/*/*")
     assert logs.name.endswith("test_silent")
     assert (logs / "gossip-1.ndjson").stat().st_size > 0
@@ -281,7 +334,9 @@ def test_workers_reach_the_same_verdicts(two_runs):
 
     def verdicts(file):
         root = ET.parse(project / file).getroot()
-        return sorted(found.get("value") for found in root.iter("property") if found.get("name") == "straybit")
+        return sorted(
+            found.get("value") for found in root.iter("property") if found.get("name") == "straybit"
+        )
 
     alone = verdicts("alone.xml")
     assert [verdict.split()[0] for verdict in alone] == ["MASKED", "SPREAD", "SPREAD"]
@@ -289,12 +344,16 @@ def test_workers_reach_the_same_verdicts(two_runs):
 
 
 def test_a_report_that_cannot_be_written_is_one_line(run, pytester):
-    """A report that cannot be written is mentioned in one line and does not change the test results."""
+    """A report that cannot be written is mentioned in one line
+    and does not change the test results.
+    """
     (pytester.path / "taken").write_text("")
     pytester.makeconftest(THREE_NODES)
     result = run(FAILURES, *UNDEFENDED, "--straybit-report=taken", "-k", "good")
     result.assert_outcomes(passed=1)
-    result.stdout.fnmatch_lines(["straybit: no report: *taken*; choose another folder with --straybit-report"])
+    result.stdout.fnmatch_lines(
+        ["straybit: no report: *taken*; choose another folder with --straybit-report"]
+    )
 
 
 def test_fixtures_can_be_overridden(run):
@@ -374,7 +433,9 @@ def test_a_probe_that_says_no_makes_the_trial_invalid(run):
     ],
 )
 def test_an_invalid_setting_is_one_clear_line(run, option, says):
-    """An invalid cluster setting is an error without a traceback, with one line that repeats the test."""
+    """An invalid cluster setting is an error without a traceback,
+    with one line that repeats the test.
+    """
     result = run(DETECTED, f"--straybit-{option}")
     result.assert_outcomes(errors=1)
     result.stdout.fnmatch_lines([says])
@@ -408,7 +469,9 @@ def test_a_cluster_that_does_not_start_shows_its_last_output(run):
 
 
 def test_the_replay_line_of_a_test_has_the_values_of_its_fixtures(run):
-    """If no trial ran, the replay line has the values of the test's fixtures, not those of the options."""
+    """If no trial ran, the replay line has the values of the test's fixtures,
+    not those of the options.
+    """
     result = run(
         """
         import pytest
@@ -439,12 +502,16 @@ def test_the_replay_line_of_a_test_has_the_values_of_its_fixtures(run):
         """
     )
     result.assert_outcomes(failed=1)
-    words = "--straybit-defences=gossip-crc --straybit-backend=sim --straybit-seed=41 --straybit-budgets=recovered="
+    words = (
+        "--straybit-defences=gossip-crc --straybit-backend=sim --straybit-seed=41 "
+        "--straybit-budgets=recovered="
+    )
     result.stdout.fnmatch_lines([f"pytest *::test_wrong {words}0.5s"])
 
 
 def test_the_replay_line_names_the_trial_that_failed(run, pytester):
-    """Of several trials the one whose expectation failed is played again, with the size of its cluster.
+    """Of several trials the one whose expectation failed is played again,
+    with the size of its cluster.
 
     Each leaves its outcome and flip in JUnit, one that an exception ended too.
     """
@@ -478,10 +545,15 @@ def test_the_replay_line_names_the_trial_that_failed(run, pytester):
     )
     result.assert_outcomes(failed=2)
     options = "--defences all --backend sim --seed 0 --budget detected=1.5s --gossip-only 3"
-    lines = [f"straybit replay 1/gossip-1:gossip-2/up/state/0/load/{bit} {options}" for bit in (1, 2)]
+    lines = [
+        f"straybit replay 1/gossip-1:gossip-2/up/state/0/load/{bit} {options}" for bit in (1, 2)
+    ]
     assert (pytester.path / "straybit-out" / "replay.txt").read_text().splitlines() == lines
     junit = (pytester.path / "junit.xml").read_text()
-    for said in ("DETECTED 1/gossip-2:gossip-3/up/state/0/load/1", "not judged 1/gossip-1:gossip-2/up/state/0/load/2"):
+    for said in (
+        "DETECTED 1/gossip-2:gossip-3/up/state/0/load/1",
+        "not judged 1/gossip-1:gossip-2/up/state/0/load/2",
+    ):
         assert f'<property name="straybit" value="{said}"' in junit
 
 
@@ -540,7 +612,9 @@ def test_flips_that_may_not_have_been_read_are_counted(run):
     """
     result = run(source, "--straybit-backend=sim")
     result.assert_outcomes(passed=2)
-    result.stdout.fnmatch_lines(["straybit: flips that were acknowledged but may not have been read: 1"])
+    result.stdout.fnmatch_lines(
+        ["straybit: flips that were acknowledged but may not have been read: 1"]
+    )
 
 
 SKIPS = """
@@ -563,7 +637,9 @@ SKIPS = """
 
 
 def test_a_skipped_test_fails_the_run_if_that_is_forbidden(run, pytester):
-    """`--straybit-forbid-skip` fails skipped straybit tests with their reason, and allows other skips."""
+    """`--straybit-forbid-skip` fails skipped straybit tests with their reason,
+    and allows other skips.
+    """
     run(SKIPS).assert_outcomes(skipped=3, xfailed=1)
     result = run(SKIPS, "--straybit-forbid-skip")
     result.assert_outcomes(failed=1, errors=1, skipped=1, xfailed=1)
@@ -578,8 +654,12 @@ def test_a_skipped_test_fails_the_run_if_that_is_forbidden(run, pytester):
 
 
 def test_a_module_that_was_skipped_as_a_whole_counts_if_it_asks_for_a_cluster(run):
-    """A skipped module counts if its source uses `cluster`, since its tests were never collected."""
-    skipped = "import pytest\npytest.skip('no server', allow_module_level=True)\ndef test_one({}): pass"
+    """A skipped module counts if its source uses `cluster`,
+    since its tests were never collected.
+    """
+    skipped = (
+        "import pytest\npytest.skip('no server', allow_module_level=True)\ndef test_one({}): pass"
+    )
     result = run(skipped.format("cluster"), "--straybit-forbid-skip")
     result.stdout.fnmatch_lines(["--straybit-forbid-skip: test_*.py was skipped: no server"])
     assert result.ret == 2
@@ -587,9 +667,13 @@ def test_a_module_that_was_skipped_as_a_whole_counts_if_it_asks_for_a_cluster(ru
 
 
 def test_a_checked_test_may_not_be_skipped_either(run):
-    """`--straybit-forbid-skip` fails a check with a skipped test, which the table would silently omit."""
+    """`--straybit-forbid-skip` fails a check with a skipped test,
+    which the table would silently omit.
+    """
     result = run(
-        "import pytest\ndef test_one(): pytest.skip('no server')", "--straybit-check", "--straybit-forbid-skip"
+        "import pytest\ndef test_one(): pytest.skip('no server')",
+        "--straybit-check",
+        "--straybit-forbid-skip",
     )
     result.stdout.fnmatch_lines(["--straybit-forbid-skip: test_one was skipped: no server"])
     assert result.ret != 0

@@ -1,11 +1,16 @@
-"""`pytest --straybit-check` in projects as people have them: global connections, shared event loops, other plugins."""
+"""`pytest --straybit-check` in projects as people have them:
+global connections, shared event loops, other plugins.
+"""
 
 import pytest
 
 
 @pytest.fixture
 def check(pytester, run_pytest, server):
-    """Check a project, given as its files, in a process of its own; return what it printed, without line breaks."""
+    """Check a project, given as its files, in a process of its own.
+
+    Return what it printed, without line breaks.
+    """
     port = server.connection_url.rpartition(":")[2].partition("/")[0]
 
     def _check(*args, fresh=False, **files):
@@ -18,7 +23,9 @@ def check(pytester, run_pytest, server):
 
 
 def test_a_connection_for_the_whole_program_is_opened_anew_after_damage(check):
-    """After a wrong length, the next answer begins in the middle of this one: only a new process can help."""
+    """After a wrong length, the next answer begins in the middle of this one:
+    only a new process can help.
+    """
     text = check(
         "--straybit-flips=40",
         test_price="""
@@ -44,7 +51,9 @@ def test_a_connection_for_the_whole_program_is_opened_anew_after_damage(check):
 
 
 def test_an_event_loop_that_pytest_still_needs_is_left_alone(check):
-    """The check does not fork with a live event loop, whose shared selector would hang pytest at exit."""
+    """The check does not fork with a live event loop,
+    whose shared selector would hang pytest at exit.
+    """
     text = check(
         "--straybit-flips=5",
         conftest="""
@@ -112,7 +121,9 @@ RESTORED_AFTER_EACH_TEST = """
 """
 
 
-@pytest.mark.parametrize("conftest", [OWN_SOCKETS, RESTORED_AFTER_EACH_TEST], ids=["gevent", "pytest-socket"])
+@pytest.mark.parametrize(
+    "conftest", [OWN_SOCKETS, RESTORED_AFTER_EACH_TEST], ids=["gevent", "pytest-socket"]
+)
 def test_other_libraries_may_replace_python_s_sockets(check, conftest):
     """The check still sees every connection, and gives the sockets back at the end."""
     text = check("--straybit-flips=10", fresh=True, conftest=conftest, test_order=SHOP)

@@ -1,9 +1,12 @@
-"""Runs of pytest, each in a process of its own that is forked from an interpreter which has done the slow imports.
+"""Runs of pytest, each in a process of its own that is forked from an interpreter
+which has done the slow imports.
 
-Imports are most of what a short run costs. So a forked run loads only the plugins of straybit and xdist, and the proxy
+Imports are most of what a short run costs.
+So a forked run loads only the plugins of straybit and xdist, and the proxy
 of its check is forked as well.
 
-A `fresh` run has none of these shortcuts: it is `python -m pytest`. Ask for one if a test depends on the order of
+A `fresh` run has none of these shortcuts: it is `python -m pytest`.
+Ask for one if a test depends on the order of
 imports, on the seed of `hash`, on other plugins, or on what happens when the interpreter exits.
 """
 
@@ -37,8 +40,16 @@ SLOW_IMPORTS = (
     "xdist.looponfail",
     "xdist.plugin",
 )
-TEMPLATES = (("check.html.j2", "straybit.check.report"), ("junit.xml.j2",), ("run.html.j2",), ("summary.md.j2",))
-FEW_PLUGINS = {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "PYTEST_PLUGINS": "straybit.pytest_plugin,xdist.plugin"}
+TEMPLATES = (
+    ("check.html.j2", "straybit.check.report"),
+    ("junit.xml.j2",),
+    ("run.html.j2",),
+    ("summary.md.j2",),
+)
+FEW_PLUGINS = {
+    "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",
+    "PYTEST_PLUGINS": "straybit.pytest_plugin,xdist.plugin",
+}
 
 
 class WarmPytest:
@@ -51,7 +62,9 @@ class WarmPytest:
         return subprocess.Popen([sys.executable, "-P", __file__], text=True, **pipes)
 
     def run(self, folder, *args, fresh=False, **variables):
-        """Run pytest in `folder`, with this process's environment and `variables`, and return what `pytester` would."""
+        """Run pytest in `folder`, with this process's environment and `variables`,
+        and return what `pytester` would.
+        """
         env = {**os.environ, "PY_COLORS": "0", **variables}
         env.pop("PYTEST_XDIST_WORKER", None)  # that process is no worker, even if this one is
         began = time.monotonic()
@@ -64,8 +77,15 @@ class WarmPytest:
         return pytest.RunResult(code, out.splitlines(), err.splitlines(), time.monotonic() - began)
 
     def _run_forked(self, folder, args, env, files):
-        """Return the exit code of a run. If the test is interrupted, end the run, so that the next one can start."""
-        print(json.dumps([folder, args, env | FEW_PLUGINS, files]), file=self._server.stdin, flush=True)
+        """Return the exit code of a run.
+
+        If the test is interrupted, end the run, so that the next one can start.
+        """
+        print(
+            json.dumps([folder, args, env | FEW_PLUGINS, files]),
+            file=self._server.stdin,
+            flush=True,
+        )
         pid = int(self._server.stdout.readline())
         try:
             line = self._server.stdout.readline()
@@ -86,14 +106,19 @@ def _run_fresh(folder, args, env, files):
     """Run pytest in a new interpreter, and return its exit code."""
     with Path(files[0]).open("w") as out, Path(files[1]).open("w") as err:
         streams = {"stdin": subprocess.DEVNULL, "stdout": out, "stderr": err}
-        return subprocess.call([sys.executable, "-m", "pytest", *args], cwd=folder, env=env, **streams)
+        return subprocess.call(
+            [sys.executable, "-m", "pytest", *args], cwd=folder, env=env, **streams
+        )
 
 
-# -- in the warm interpreter -------------------------------------------------------------------------------------------
+# -- in the warm interpreter -----------------------------------------------------------------------
 
 
 class ForkedProxy:
-    """The real proxy in a forked process; it takes the place of `ProxyProcess`, which starts an interpreter."""
+    """The real proxy in a forked process.
+
+    It takes the place of `ProxyProcess`, which starts an interpreter.
+    """
 
     def __init__(self):
         from straybit_faults.proxy.serve import run_proxy
@@ -137,7 +162,10 @@ def _warm_up():
 
 
 def _serve():
-    """Fork for each order, and print the child's pid and then its exit code. Only children return, with their order."""
+    """Fork for each order, and print the child's pid and then its exit code.
+
+    Only children return, with their order.
+    """
     for line in sys.stdin:
         if not (pid := os.fork()):
             return json.loads(line)
@@ -147,7 +175,9 @@ def _serve():
 
 
 def _become_pytest(folder, args, env, files):
-    """Do what `python -m pytest` does, but exit without freeing every object: that would copy the whole interpreter."""
+    """Do what `python -m pytest` does, but exit without freeing every object:
+    that would copy the whole interpreter.
+    """
     for number, file in enumerate([os.devnull, *files]):
         with Path(file).open("w" if number else "r") as opened:
             os.dup2(opened.fileno(), number)

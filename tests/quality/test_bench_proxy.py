@@ -20,7 +20,11 @@ def test_every_goal_has_its_row(capsys):
     rows = {row["work"]: row for row in bench.report_small(GOOD)}
     assert list(rows) == list(bench.SMALL)
     assert {row["met"] for row in rows.values()} == {True}
-    assert (rows["disturbed"]["least"], rows["disturbed"]["median"], rows["disturbed"]["most"]) == (1.6, 1.8, 1.98)
+    assert (rows["disturbed"]["least"], rows["disturbed"]["median"], rows["disturbed"]["most"]) == (
+        1.6,
+        1.8,
+        1.98,
+    )
     assert rows["p99_ms"]["goal"] == 80.0
     assert "MISSED" not in capsys.readouterr().out
 
@@ -45,5 +49,9 @@ def test_a_goal_that_is_missed_is_said(capsys, key, bad):
 def test_without_toxiproxy_nothing_is_claimed_about_it(capsys):
     """A goal that is measured against it is neither met nor missed."""
     rows = bench.report_small({**GOOD, "toxics": {"ours": GOOD["toxics"]["ours"]}})
-    assert [row["work"] for row in rows if row["met"] is None] == ["p50_ms", "p99_ms", "rate_percent"]
+    assert [row["work"] for row in rows if row["met"] is None] == [
+        "p50_ms",
+        "p99_ms",
+        "rate_percent",
+    ]
     assert "MISSED" not in capsys.readouterr().out

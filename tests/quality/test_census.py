@@ -19,7 +19,9 @@ AIMED = MessageSelector.parse("gossip-1:gossip-2/state")
 EVERY = 4
 """Every fourth bit of wide payload fields is tried, and every bit of guard fields."""
 VALUES = frozenset({"owner", "address", "status", "generation", "version"})
-"""Fields of an entry, without its load, which does not matter, and its digest, which is not a value."""
+"""Fields of an entry, without its load, which does not matter,
+and its digest, which is not a value.
+"""
 
 
 def surveyed(parts, *defences, repair=False, fields=()):
@@ -28,7 +30,11 @@ def surveyed(parts, *defences, repair=False, fields=()):
     with weak.planted(**parts):
         message = record_message(AIMED, setup)
         plan = census(message, setup, repair=repair, fields=fields)
-        guards = {field.name for field in message.fields if field.guard and not field.name.endswith(".digest")}
+        guards = {
+            field.name
+            for field in message.fields
+            if field.guard and not field.name.endswith(".digest")
+        }
         specs = [spec for spec in plan.trials() if _worth(spec, guards)]
         trials = [play_steps(CoreMembers(defences=defences), spec) for spec in specs]
     return draw_map(plan, trials, backend="sim"), trials
@@ -45,7 +51,9 @@ def holes(found):
 
 
 def hurt(found):
-    """Return the bare names of the fields in which some bit was accepted or stored, noticed or not."""
+    """Return the bare names of the fields in which some bit was accepted or stored,
+    noticed or not.
+    """
     return {row.bare for row in found.fields if row.dangerous or "NOTICED" in row.outcomes}
 
 
@@ -56,7 +64,11 @@ def quiet_controls(found):
 FRAMES = [
     pytest.param({}, set(), id="sound"),
     pytest.param({"framer": weak.OwnFramer}, set(), id="sound, by a framer of its own"),
-    pytest.param({"framer": weak.TypeForgotten, "encode": weak.encode_without_type}, {"type"}, id="type left out"),
+    pytest.param(
+        {"framer": weak.TypeForgotten, "encode": weak.encode_without_type},
+        {"type"},
+        id="type left out",
+    ),
     pytest.param({"framer": weak.LengthTrusted}, {"length"}, id="length trusted"),
     pytest.param({"framer": weak.FlagBelieved}, {"flags"}, id="flag believed"),
 ]
@@ -90,7 +102,10 @@ CORES = [
 
 @pytest.mark.parametrize(("parts", "named"), CORES)
 def test_a_hole_behind_the_checksum_is_found_and_its_field_named(parts, named):
-    """Repaired flips pass the checksum; `entry-digest` stops every bit of an entry except those of the hole."""
+    """Repaired flips pass the checksum.
+
+    `entry-digest` stops every bit of an entry except those of the hole.
+    """
     found, _ = surveyed(parts, "entry-digest", "gossip-crc", repair=True, fields=ENTRIES)
     assert hurt(found) == named
     assert quiet_controls(found)
@@ -98,20 +113,31 @@ def test_a_hole_behind_the_checksum_is_found_and_its_field_named(parts, named):
 
 def test_a_version_without_bound_spreads_by_its_high_bits():
     """The map shows the hole at a glance: dangerous from the highest bit down, and sticky."""
-    found, _ = surveyed({"core": weak.VersionByMax}, "entry-digest", "gossip-crc", repair=True, fields=("version",))
+    found, _ = surveyed(
+        {"core": weak.VersionByMax}, "entry-digest", "gossip-crc", repair=True, fields=("version",)
+    )
     worst = [cell for row in found.fields for cell in row.cells if cell.bit == 60]
     assert {(cell.outcome, cell.sticky) for cell in worst} == {(Outcome.SPREAD, True)}
 
 
 def test_damage_that_waits_on_a_disk_is_latent():
-    """The damage appears only when a node restarts; the aftershock reveals it, and only in that field."""
-    found, trials = surveyed({"core": weak.WrittenUnread}, "entry-digest", "gossip-crc", repair=True, fields=ENTRIES)
+    """The damage appears only when a node restarts.
+
+    The aftershock reveals it, and only in that field.
+    """
+    found, trials = surveyed(
+        {"core": weak.WrittenUnread}, "entry-digest", "gossip-crc", repair=True, fields=ENTRIES
+    )
     latent = {row.bare for row in found.fields if "LATENT" in row.outcomes}
     assert latent == VALUES
     assert found.outcomes["SPREAD"] == found.outcomes["SILENT"] == 0
-    assert all(trial.outcome is Outcome.MASKED for trial in trials if trial.kind is TrialKind.CONTROL)
+    assert all(
+        trial.outcome is Outcome.MASKED for trial in trials if trial.kind is TrialKind.CONTROL
+    )
     setup = Setup(defences=("entry-digest", "gossip-crc"), rounds=1, aftershock=False)
-    spec = TrialSpec(id="t1", flips=next(t for t in trials if t.outcome is Outcome.LATENT).flips, setup=setup)
+    spec = TrialSpec(
+        id="t1", flips=next(t for t in trials if t.outcome is Outcome.LATENT).flips, setup=setup
+    )
     with weak.planted(core=weak.WrittenUnread):
         again = play_steps(CoreMembers(defences=setup.defences), spec)
     assert again.outcome is Outcome.MASKED

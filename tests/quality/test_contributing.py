@@ -1,4 +1,6 @@
-"""Follow the table "Where things go" in CONTRIBUTING.md on a copy of the code, and use what was added."""
+"""Follow the table "Where things go" in CONTRIBUTING.md on a copy of the code,
+and use what was added.
+"""
 
 import os
 import re
@@ -15,7 +17,9 @@ FOLDERS = ("faults", "nodes", "harness")
 
 
 class Row(NamedTuple):
-    """A file, a line to insert after the one that begins with `behind`, and Python code that prints `works`."""
+    """A file, a line to insert after the one that begins with `behind`,
+    and Python code that prints `works`.
+    """
 
     file: str
     code: str
@@ -181,7 +185,9 @@ def code(tmp_path_factory):
     """A copy of the code with the additions of every row of the table."""
     top = tmp_path_factory.mktemp("code")
     for folder in FOLDERS:
-        shutil.copytree(ROOT / folder, top / folder)  # with its bytecode: only what changes is compiled again
+        shutil.copytree(
+            ROOT / folder, top / folder
+        )  # with its bytecode: only what changes is compiled again
     for row in ROWS.values():
         (top / row.file).write_text(row.code)
         table = top / row.table
@@ -203,7 +209,9 @@ def test_every_row_of_the_table_is_done_here():
 @pytest.mark.parametrize("row", ROWS)
 def test_one_file_and_one_line_are_enough(row, code, tmp_path):
     """What a row adds can be used."""
-    environment = os.environ | {"PYTHONPATH": os.pathsep.join(str(code / folder) for folder in FOLDERS)}
+    environment = os.environ | {
+        "PYTHONPATH": os.pathsep.join(str(code / folder) for folder in FOLDERS)
+    }
     done = subprocess.run(
         [sys.executable, "-c", ROWS[row].use],
         cwd=tmp_path,

@@ -38,7 +38,9 @@ def planted(source):
 
 
 def test_each_defect_changes_one_thing_that_decides():
-    """Comparisons, conditions, limits and calls are changed, but not strings, annotations or waiting times."""
+    """Comparisons, conditions, limits and calls are changed,
+    but not strings, annotations or waiting times.
+    """
     found = planted(SOURCE)
     judged = "return any(n >= LIMIT and n in (4, 5) for n in seen if n)"
     for before, after in [
@@ -55,7 +57,11 @@ def test_each_defect_changes_one_thing_that_decides():
         (judged, "return True"),
     ]:
         assert (before, after) in found
-    assert not any(word in before for before, _ in found for word in ("WAIT_S", "A module", "import", "def judge"))
+    assert not any(
+        word in before
+        for before, _ in found
+        for word in ("WAIT_S", "A module", "import", "def judge")
+    )
 
 
 def test_every_defect_in_our_own_modules_compiles(defects):
@@ -70,7 +76,9 @@ def test_every_defect_in_our_own_modules_compiles(defects):
 def test_a_defect_is_listed_as_it_is_printed():
     """A printed line, pasted into the list below a reason, is left out the next time."""
     (first, *_) = defects_in("m.py", SOURCE.encode())
-    assert equivalent(f"Nobody reads it.\n- {first} (line 5, 3 tests)\n- something else\n") == {str(first)}
+    assert equivalent(f"Nobody reads it.\n- {first} (line 5, 3 tests)\n- something else\n") == {
+        str(first)
+    }
 
 
 def test_every_listed_defect_can_still_be_planted(defects):
@@ -101,13 +109,17 @@ def test_what_no_test_notices_is_found(tmp_path):
     (tmp_path / "harness" / "toy.py").write_text(
         "LIMIT = 3\n\n\ndef high(n: int) -> bool:\n    return n > LIMIT\n\n\n"
         "def low(n: int) -> bool:\n    return n < 3\n\n\n"
-        "def limit(n: int):\n    def above(value: int) -> bool:\n        return value > n\n\n    return above\n\n\n"
+        "def limit(n: int):\n    def above(value: int) -> bool:\n        return value > n\n\n"
+        "    return above\n\n\n"
         "above = limit(LIMIT)\n"
     )
     (tmp_path / "test_toy.py").write_text(
-        "from toy import above, high\n\n\ndef test_high():\n    assert high(4)\n    assert above(4)\n"
+        "from toy import above, high\n\n\ndef test_high():\n    assert high(4)\n"
+        "    assert above(4)\n"
     )
-    (tmp_path / "conftest.py").write_text("import gc\n\n\ndef pytest_collection_finish():\n    gc.freeze()\n")
+    (tmp_path / "conftest.py").write_text(
+        "import gc\n\n\ndef pytest_collection_finish():\n    gc.freeze()\n"
+    )
     path = os.pathsep.join([str(Path(mutants.__file__).parent), str(tmp_path / "harness")])
     told = subprocess.run(
         [sys.executable, "-c", SCRIPT, str(tmp_path)],
@@ -138,9 +150,14 @@ def test_a_run_in_which_tests_fail_anyway_is_not_sound(tmp_path):
     """This test passes only once, so it would seem to notice every defect."""
     (tmp_path / "harness").mkdir()
     (tmp_path / "harness" / "toy.py").write_text("def low(n: int) -> bool:\n    return n < 3\n")
-    (tmp_path / "test_toy.py").write_text("import os, toy\n\n\ndef test_low():\n    toy.low(1)\n    os.mkdir('once')\n")
+    (tmp_path / "test_toy.py").write_text(
+        "import os, toy\n\n\ndef test_low():\n    toy.low(1)\n    os.mkdir('once')\n"
+    )
     path = os.pathsep.join([str(Path(mutants.__file__).parent), str(tmp_path / "harness")])
     script = SCRIPT.replace("assert runner", "assert not runner")
     subprocess.run(
-        [sys.executable, "-c", script, str(tmp_path)], cwd=tmp_path, env={**os.environ, "PYTHONPATH": path}, check=True
+        [sys.executable, "-c", script, str(tmp_path)],
+        cwd=tmp_path,
+        env={**os.environ, "PYTHONPATH": path},
+        check=True,
     )

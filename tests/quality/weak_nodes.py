@@ -1,6 +1,7 @@
 """Deliberately weak gossip nodes: each has one planted hole, and a census must find it.
 
-Their checks have no other hole, and are separate from the sound node's code, so that neither hides the other's bugs.
+Their checks have no other hole, and are separate from the sound node's code,
+so that neither hides the other's bugs.
 """
 
 from contextlib import contextmanager
@@ -44,7 +45,10 @@ def blank(frame, *places):
 
 
 class OwnFramer:
-    """A framer that runs its own check before the sound framer's parser. This base class has no hole."""
+    """A framer that runs its own check before the sound framer's parser.
+
+    This base class has no hole.
+    """
 
     def __init__(self, checked):
         self.checked = checked
@@ -130,7 +134,10 @@ class FlagBelieved(OwnFramer):
 
 
 class OwnCore(Core):
-    """A core that detects a damaged entry, whatever its defences are. This base class has no hole."""
+    """A core that detects a damaged entry, whatever its defences are.
+
+    This base class has no hole.
+    """
 
     def __init__(self, origin, members, rules, defences, rng, now):
         self.seals_of_mine = Seals(origin.key)
@@ -207,7 +214,9 @@ class WrittenUnread(OwnCore):
     def before(self, message, damaged):
         if not isinstance(message, StateMessage):
             return message
-        return msgspec.structs.replace(message, entries=tuple(e for e in message.entries if e not in damaged))
+        return msgspec.structs.replace(
+            message, entries=tuple(e for e in message.entries if e not in damaged)
+        )
 
     def after(self, damaged):
         self.disk[self.name] |= {entry.owner: entry for entry in damaged}

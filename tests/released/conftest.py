@@ -8,7 +8,10 @@ import pytest
 
 from straybit.cli import main
 
-sys.path[:0] = [str(Path(__file__).parent), str(Path(__file__).parents[1] / "plugin")]  # helper modules
+sys.path[:0] = [
+    str(Path(__file__).parent),
+    str(Path(__file__).parents[1] / "plugin"),
+]  # helper modules
 
 collect_ignore = ["stored"]  # files that earlier versions wrote, with the tests that they belong to
 
@@ -36,7 +39,9 @@ def warm_pytest():
 
 @pytest.fixture
 def play(pytester, warm_pytest):
-    """Run pytest in a process of its own over one file, with three gossip nodes in the simulator."""
+    """Run pytest in a process of its own over one file,
+    with three gossip nodes in the simulator.
+    """
 
     def _play(source, *options):
         pytester.makeconftest(SMALL)
@@ -57,6 +62,8 @@ def straybit(tmp_path, monkeypatch, capsys):
             main()
         said = capsys.readouterr()
         print(said.out, said.err, file=sys.__stderr__)  # pytest shows it if the test fails
-        return pytest.RunResult(end.value.code, said.out.splitlines(), said.err.splitlines(), duration=0)
+        return pytest.RunResult(
+            end.value.code, said.out.splitlines(), said.err.splitlines(), duration=0
+        )
 
     return _straybit

@@ -37,10 +37,17 @@ def _describe_printed(name: str, printed: object) -> Iterator[str]:
 
 
 def _run(name: str, *words: str, out: str = "", **variables: str) -> Iterator[str]:
-    """Run straybit. Yield its exit code, the shape of what `--json` prints, and that of the files in `out`."""
-    no_engine = {"DOCKER_HOST": f"unix://{Path.cwd()}/no-engine.sock"}  # the same answers on every machine
+    """Run straybit.
+
+    Yield its exit code, the shape of what `--json` prints, and that of the files in `out`.
+    """
+    no_engine = {
+        "DOCKER_HOST": f"unix://{Path.cwd()}/no-engine.sock"
+    }  # the same answers on every machine
     environment = os.environ | system_variables() | no_engine | variables
-    done = subprocess.run([*STRAYBIT, *words], env=environment, stdout=subprocess.PIPE, text=True, check=False)
+    done = subprocess.run(
+        [*STRAYBIT, *words], env=environment, stdout=subprocess.PIPE, text=True, check=False
+    )
     yield f"{name}: exits with {done.returncode}"
     if "--json" in words and done.stdout:
         yield from _describe_printed(f"{name}: --json", json.loads(done.stdout))
@@ -57,21 +64,38 @@ def check_facts() -> Iterator[str]:
     with _in_empty_folder(), serve_bank() as url:
         shutil.copy(STORED / "bank/bank.py", ".")
         check = ("check", "--through=BANK_URL")
-        yield from _run("check COMMAND", *check, "--flips=8", "--", *DEPOSIT, out="straybit-out/check", BANK_URL=url)
+        yield from _run(
+            "check COMMAND",
+            *check,
+            "--flips=8",
+            "--",
+            *DEPOSIT,
+            out="straybit-out/check",
+            BANK_URL=url,
+        )
         unprotected = ("--fail-under=100", "--", *DEPOSIT, "balance")
         yield from _run("check COMMAND below its limit", *check, *unprotected, BANK_URL=url)
         yield from _run("check COMMAND without a server", "check", "--", *DEPOSIT)
 
         follow = ("follow", "--through=BANK_URL", "--json")
         yield from _run("follow", *follow, "--", *DEPOSIT, out="straybit-out/follow", BANK_URL=url)
-        yield from _run("follow of an absent value", *follow, "--follow=47.11", "--", *DEPOSIT, BANK_URL=url)
+        yield from _run(
+            "follow of an absent value", *follow, "--follow=47.11", "--", *DEPOSIT, BANK_URL=url
+        )
         yield from _run("links without an engine", "links")
 
 
 def system_facts() -> Iterator[str]:
     """Yield facts about the checks of a user's own system and of an S3 server."""
     with _in_empty_folder():
-        system = ("valkey_pair:ValkeyPair", "--bits=1", "--field=arg3", "--set=hz=20", "--lanes=2", "--seed=0")
+        system = (
+            "valkey_pair:ValkeyPair",
+            "--bits=1",
+            "--field=arg3",
+            "--set=hz=20",
+            "--lanes=2",
+            "--seed=0",
+        )
         yield from _run("check SYSTEM", "check", *system, "--out=system", out="system")
         yield from _run("check s3", "check", "s3", f"--repeat={S3_FLIP}", "--out=s3", out="s3")
         yield from _run("check of an unknown system", "check", "no-such-system")
@@ -83,18 +107,40 @@ def json_facts() -> Iterator[str]:
         scenario = ("run", "flip-under-latency", "--backend=sim", "--json")
         yield from _run("run", *scenario, "--defences=2008", "--out=run", out="run")
         yield from _run("report", "report", "run", "--json")
-        replay = ("replay", FLIP, "--backend=sim", "--defences=none", "--budget=recovered=1s", "--json")
+        replay = (
+            "replay",
+            FLIP,
+            "--backend=sim",
+            "--defences=none",
+            "--budget=recovered=1s",
+            "--json",
+        )
         yield from _run("replay of a dangerous flip", *replay, "--out=replay")
 
         census = ("campaign", "--census=gossip-1:gossip-2/state", "--field=status", "--json")
-        yield from _run("campaign with dangerous bits", *census, "--defences=none", "--out=open", out="open")
-        yield from _run("campaign without dangerous bits", *census, "--defences=gossip-crc", "--out=protected")
+        yield from _run(
+            "campaign with dangerous bits", *census, "--defences=none", "--out=open", out="open"
+        )
+        yield from _run(
+            "campaign without dangerous bits", *census, "--defences=gossip-crc", "--out=protected"
+        )
         yield from _run("diff with new dangerous bits", "diff", "protected", "open", "--json")
         yield from _run("shrink", "shrink", FLIP, "--defences=none", "--json")
         yield from _run("doctor", "doctor", "--json")
 
         try:
-            yield from _run("cluster up", "cluster", "up", "--servers", "3", "3", "--balancers", "1", "1", "--json")
+            yield from _run(
+                "cluster up",
+                "cluster",
+                "up",
+                "--servers",
+                "3",
+                "3",
+                "--balancers",
+                "1",
+                "1",
+                "--json",
+            )
             yield from _run("cluster status", "cluster", "status", "--json")
             yield from _run("restore --plan", "restore", "--plan", "--json")
             yield from _run("restore", "restore", "--json")

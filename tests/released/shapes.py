@@ -21,7 +21,8 @@ TABLES = ("clients", "fields", "integrity coverage", "values")
 
 
 def keys_of(name: str, value: object) -> Iterator[str]:
-    """Yield the keys and types of a JSON value; items of a list count as one, and so do names that differ by a number.
+    """Yield the keys and types of a JSON value;
+    items of a list count as one, and so do names that differ by a number.
 
     Null has no type, since it stands for a value that this run did not have.
     """

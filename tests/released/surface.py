@@ -1,8 +1,11 @@
-"""Print everything that users of the installed straybit can call, implement, import, type or read, one fact per line.
+"""Print everything that users of the installed straybit can call, implement,
+import, type or read, one fact per line.
 
-Run `python tests/released/surface.py VERSION` once when a version is released: it writes `VERSION.txt`.
+Run `python tests/released/surface.py VERSION` once when a version is released:
+it writes `VERSION.txt`.
 `test_surface.py` compares every recorded version with today's code.
-The script only uses what released versions have, so it can also record an older one, with the Python that has it.
+The script only uses what released versions have,
+so it can also record an older one, with the Python that has it.
 """
 
 from __future__ import annotations
@@ -131,7 +134,10 @@ ROUTES = (
     ("GET", "/events?since=0", None),
     ("DELETE", "/proxies/a", None),
 )
-"""Requests to the proxy's API. `UPSTREAM` stands for the address of a socket that this script listens on."""
+"""Requests to the proxy's API.
+
+`UPSTREAM` stands for the address of a socket that this script listens on.
+"""
 
 
 def describe(name: str, what: object) -> Iterator[str]:
@@ -153,7 +159,9 @@ def describe(name: str, what: object) -> Iterator[str]:
 
 def describe_members(name: str, what: type) -> Iterator[str]:
     """Yield facts about the methods and attributes of a class."""
-    for field in getattr(what, "__struct_fields__", None) or getattr(what, "__dataclass_fields__", ()):
+    for field in getattr(what, "__struct_fields__", None) or getattr(
+        what, "__dataclass_fields__", ()
+    ):
         yield f"{name}.{field} exists"
     for member in dir(what):
         value = inspect.getattr_static(what, member)
@@ -178,11 +186,16 @@ def describe_attributes(name: str, value: object, *attributes: str) -> Iterator[
 
 def describe_fields(name: str, record: object) -> Iterator[str]:
     """Yield facts about all public attributes of a record."""
-    yield from describe_attributes(name, record, *(member for member in dir(record) if not member.startswith("_")))
+    yield from describe_attributes(
+        name, record, *(member for member in dir(record) if not member.startswith("_"))
+    )
 
 
 def describe_call(name: str, what: Callable[..., object]) -> Iterator[str]:
-    """Yield facts about the arguments; one that is `needed` may become optional, but not the other way round."""
+    """Yield facts about the arguments.
+
+    One that is `needed` may become optional, but not the other way round.
+    """
     yield f"{name} can be called"
     with suppress(ValueError):  # without a signature
         arguments = [one for one in signature_of(what).parameters.values() if one.name != "self"]
@@ -192,16 +205,25 @@ def describe_call(name: str, what: Callable[..., object]) -> Iterator[str]:
             if one.kind in (one.KEYWORD_ONLY, one.POSITIONAL_OR_KEYWORD):
                 yield f"{name} takes {one.name}="
             if one.kind in (one.VAR_POSITIONAL, one.VAR_KEYWORD):
-                yield f"{name} takes any {'name' if one.kind is one.VAR_KEYWORD else 'number'} of arguments"
+                yield (
+                    f"{name} takes any {'name' if one.kind is one.VAR_KEYWORD else 'number'} "
+                    "of arguments"
+                )
             elif one.default is one.empty:
                 yield f"{name} needs {one.name}"
 
 
 def signature_of(what: Callable[..., object]) -> inspect.Signature:
-    """Return the signature; that of a class whose `__new__` takes anything is that of its `__init__`."""
+    """Return the signature; that of a class whose `__new__` takes anything is
+    that of its `__init__`.
+    """
     signature = inspect.signature(what)
-    takes_anything = all(one.kind in (one.VAR_POSITIONAL, one.VAR_KEYWORD) for one in signature.parameters.values())
-    return inspect.signature(what.__init__) if takes_anything and isinstance(what, type) else signature
+    takes_anything = all(
+        one.kind in (one.VAR_POSITIONAL, one.VAR_KEYWORD) for one in signature.parameters.values()
+    )
+    return (
+        inspect.signature(what.__init__) if takes_anything and isinstance(what, type) else signature
+    )
 
 
 def python_facts() -> Iterator[str]:
@@ -220,12 +242,18 @@ def python_facts() -> Iterator[str]:
 def exported_names(module: ModuleType) -> list[str]:
     """Return the `__all__` of a module, or else the public names that it defines."""
     home = module.__name__
-    defined = (name for name, value in vars(module).items() if getattr(value, "__module__", home) == home)
-    return getattr(module, "__all__", None) or [name for name in defined if not name.startswith("_")]
+    defined = (
+        name for name, value in vars(module).items() if getattr(value, "__module__", home) == home
+    )
+    return getattr(module, "__all__", None) or [
+        name for name in defined if not name.startswith("_")
+    ]
 
 
 def recorded_names(module: str) -> Iterator[str]:
-    """Yield the names that released versions had in a module, since it may still find them without listing them."""
+    """Yield the names that released versions had in a module,
+    since it may still find them without listing them.
+    """
     for path in Path(__file__).parent.glob("*.txt"):
         for fact in path.read_text().splitlines():
             if fact.startswith(f"{module}."):
@@ -263,12 +291,16 @@ def command_facts() -> Iterator[str]:
         for parameter in command.params:
             if isinstance(parameter, click.Argument):
                 yield f"{name} takes {'any number of words' if parameter.nargs == -1 else 'a word'}"
-                yield from (f"{name} takes {choice}" for choice in getattr(parameter.type, "choices", ()))
+                yield from (
+                    f"{name} takes {choice}" for choice in getattr(parameter.type, "choices", ())
+                )
                 continue
             value = "no value" if getattr(parameter, "is_flag", False) else "a value"
             for option in (*parameter.opts, *parameter.secondary_opts):
                 yield f"{name} {option} takes {value}"
-                yield from (f"{name} {option}={choice}" for choice in getattr(parameter.type, "choices", ()))
+                yield from (
+                    f"{name} {option}={choice}" for choice in getattr(parameter.type, "choices", ())
+                )
             if parameter.required:
                 yield f"{name} needs {parameter.opts[0]}"
         if isinstance(command, click.Group):
@@ -288,7 +320,9 @@ def command_facts() -> Iterator[str]:
             yield from keys_of(f"list {what}: --json", rows)
             for row in rows:
                 about = (row.get("wire") or row.get("of") or "") if what != "links" else ""
-                yield " ".join(filter(None, ("listed", what, about, row.get("message") or "", row["name"])))
+                yield " ".join(
+                    filter(None, ("listed", what, about, row.get("message") or "", row["name"]))
+                )
 
 
 def proxy_facts() -> Iterator[str]:
@@ -301,17 +335,26 @@ def proxy_facts() -> Iterator[str]:
         yield from (f"toxic {name} has {field}" for field in toxic.__struct_fields__)
     with (
         socket.create_server(("127.0.0.1", 0)) as server,
-        subprocess.Popen([*STRAYBIT, "proxy", "--port=0"], stdout=subprocess.PIPE, text=True) as proxy,
+        subprocess.Popen(
+            [*STRAYBIT, "proxy", "--port=0"], stdout=subprocess.PIPE, text=True
+        ) as proxy,
     ):
         try:
             assert proxy.stdout is not None
-            url, upstream = proxy.stdout.readline().split()[-1], f"127.0.0.1:{server.getsockname()[1]}"
+            url, upstream = (
+                proxy.stdout.readline().split()[-1],
+                f"127.0.0.1:{server.getsockname()[1]}",
+            )
             for method, path, body in ROUTES:
                 sent = json.loads(json.dumps(body).replace("UPSTREAM", upstream))
                 answer = urllib3.request(method, url + path, json=sent, redirect=False, timeout=10)
                 route = f"route {method} {path.partition('?')[0]}"
                 yield f"{route} answers {answer.status}"
-                for line in answer.data.splitlines() if "json" in answer.headers.get("content-type", "") else ():
+                for line in (
+                    answer.data.splitlines()
+                    if "json" in answer.headers.get("content-type", "")
+                    else ()
+                ):
                     yield from keys_of(route, json.loads(line))
         finally:
             proxy.terminate()
@@ -322,9 +365,13 @@ def file_facts() -> Iterator[str]:
     suite = STORED / "suite"
     with TemporaryDirectory() as folder, chdir(folder):
         small = ("--backend=sim", "--servers", "3", "3", "--balancers", "1", "2")
-        subprocess.run([*STRAYBIT, "run", "july-2008", *small, "--out=run"], stdout=sys.stderr, check=True)
+        subprocess.run(
+            [*STRAYBIT, "run", "july-2008", *small, "--out=run"], stdout=sys.stderr, check=True
+        )
         aim = ("--census=gossip-1:gossip-2/state", "--field=status", "--defences=none")
-        subprocess.run([*STRAYBIT, "campaign", *aim, "--out=campaign"], stdout=sys.stderr, check=False)
+        subprocess.run(
+            [*STRAYBIT, "campaign", *aim, "--out=campaign"], stdout=sys.stderr, check=False
+        )
         if importlib.util.find_spec("straybit.check"):
             check_shop(
                 suite,
@@ -339,10 +386,23 @@ def file_facts() -> Iterator[str]:
 
 def check_shop(suite: Path, *options: str) -> None:
     """Run `pytest --straybit-check` on the tests of the shop."""
-    command = [sys.executable, "-m", "pytest", suite, "-p", "no:cacheprovider", f"--rootdir={suite}"]
+    command = [
+        sys.executable,
+        "-m",
+        "pytest",
+        suite,
+        "-p",
+        "no:cacheprovider",
+        f"--rootdir={suite}",
+    ]
     with serve_shop(suite) as variables:
         environment = os.environ | variables | {"PYTHONPATH": str(suite)}
-        subprocess.run([*command, "--straybit-check", *options], env=environment, stdout=sys.stderr, check=False)
+        subprocess.run(
+            [*command, "--straybit-check", *options],
+            env=environment,
+            stdout=sys.stderr,
+            check=False,
+        )
 
 
 SECTIONS: dict[str, Callable[[], Iterator[str]]] = {

@@ -10,23 +10,43 @@ import pytest
 from straybit.campaign.store import DATABASE, journal_paths, read_campaign
 
 FLIP = "1/gossip-1:gossip-2/up/state/0/version/62"
-LARGE = ("campaign", "--census", "gossip-1:gossip-2/state", "--nodes", "135", "--rounds", "0", "--no-aftershock")
+LARGE = (
+    "campaign",
+    "--census",
+    "gossip-1:gossip-2/state",
+    "--nodes",
+    "135",
+    "--rounds",
+    "0",
+    "--no-aftershock",
+)
 
 
 @pytest.fixture
 def folder(straybit, tmp_path):
-    """A campaign that stopped early, as 0.1 left it, without its journal: its database has the plan."""
+    """A campaign that stopped early, as 0.1 left it, without its journal:
+    its database has the plan.
+    """
     aim = ("--census", "gossip-1:gossip-2/state", "--field", "gossip-1.load", "--defences", "none")
     straybit("campaign", *aim, "--stop-at", "MASKED=3", "--out", "c")
     folder = tmp_path / "c"
     store = read_campaign(folder)
     (folder / DATABASE).unlink()
     with closing(sqlite3.connect(folder / DATABASE)) as database, database:
-        database.execute("CREATE TABLE meta (key TEXT PRIMARY KEY, value TEXT NOT NULL) WITHOUT ROWID")
+        database.execute(
+            "CREATE TABLE meta (key TEXT PRIMARY KEY, value TEXT NOT NULL) WITHOUT ROWID"
+        )
         database.execute("CREATE TABLE trials (number INTEGER PRIMARY KEY, record TEXT NOT NULL)")
-        head = {"schema": "1", "backend": store.backend, "plan": msgspec.json.encode(store.plan).decode()}
+        head = {
+            "schema": "1",
+            "backend": store.backend,
+            "plan": msgspec.json.encode(store.plan).decode(),
+        }
         database.executemany("INSERT INTO meta VALUES (?, ?)", head.items())
-        rows = [(int(trial.id.rpartition("-")[2]), msgspec.json.encode(trial).decode()) for trial in store.trials()]
+        rows = [
+            (int(trial.id.rpartition("-")[2]), msgspec.json.encode(trial).decode())
+            for trial in store.trials()
+        ]
         database.executemany("INSERT INTO trials VALUES (?, ?)", rows)
     for path in journal_paths(folder):
         path.unlink()
@@ -34,7 +54,9 @@ def folder(straybit, tmp_path):
 
 
 def test_a_database_is_enough(folder, straybit):
-    """A database alone is enough to replay a trial, redraw the map, and resume without losing a trial."""
+    """A database alone is enough to replay a trial, redraw the map,
+    and resume without losing a trial.
+    """
     known = read_campaign(folder).trials()
     assert straybit("replay", known[0].id, "--run", "c").ret == 0
     straybit("campaign", "--rebuild", "c").stdout.no_fnmatch_line("*trials in*")
@@ -47,7 +69,9 @@ def test_a_database_is_enough(folder, straybit):
 
 
 def test_a_database_without_a_plan_is_no_campaign(straybit, tmp_path):
-    """A database without a plan, which later versions write as a copy for other programs, is refused."""
+    """A database without a plan,
+    which later versions write as a copy for other programs, is refused.
+    """
     (tmp_path / "c").mkdir()
     (tmp_path / "c" / DATABASE).write_bytes(b"")
     result = straybit("campaign", "--resume", "c")
@@ -56,8 +80,19 @@ def test_a_database_without_a_plan_is_no_campaign(straybit, tmp_path):
 
 
 def test_replay_takes_the_words_that_named_the_default(straybit):
-    """`replay` still accepts `--scenario single` and `--target reference`, the only values that 0.1 had."""
-    words = ("--scenario", "single", "--target", "reference", "--gossip-only", "3", "--backend", "sim")
+    """`replay` still accepts `--scenario single` and `--target reference`,
+    the only values that 0.1 had.
+    """
+    words = (
+        "--scenario",
+        "single",
+        "--target",
+        "reference",
+        "--gossip-only",
+        "3",
+        "--backend",
+        "sim",
+    )
     result = straybit("replay", FLIP, *words, "--stepped")
     assert result.ret == 0
     result.stdout.fnmatch_lines(["outcome DETECTED: noticed by gossip-crc*"])
@@ -65,14 +100,23 @@ def test_replay_takes_the_words_that_named_the_default(straybit):
 
 
 def test_a_large_campaign_needs_a_limit(straybit, tmp_path):
-    """More than 50,000 bits are refused without a limit; with one, the campaign gets as far as making its folder."""
-    straybit(*LARGE).stderr.fnmatch_lines(["Error: 50,??? flips are too many * without a limit*--time*"])
+    """More than 50,000 bits are refused without a limit.
+
+    With one, the campaign gets as far as making its folder.
+    """
+    straybit(*LARGE).stderr.fnmatch_lines(
+        ["Error: 50,??? flips are too many * without a limit*--time*"]
+    )
     (tmp_path / "taken").mkdir()
     (tmp_path / "taken" / "journal.ndjson").touch()
-    straybit(*LARGE, "--stop-at", "DETECTED", "--out", "taken").stderr.fnmatch_lines(["*already contains a campaign*"])
+    straybit(*LARGE, "--stop-at", "DETECTED", "--out", "taken").stderr.fnmatch_lines(
+        ["*already contains a campaign*"]
+    )
 
 
 @pytest.mark.proof
 def test_a_large_campaign_stops_at_its_limit(straybit):
     """A campaign of more than 50,000 bits stops at the limit that is given."""
-    straybit(*LARGE, "--stop-at", "DETECTED").stdout.fnmatch_lines(["stopped: 1 DETECTED, as asked for*"])
+    straybit(*LARGE, "--stop-at", "DETECTED").stdout.fnmatch_lines(
+        ["stopped: 1 DETECTED, as asked for*"]
+    )

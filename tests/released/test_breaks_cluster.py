@@ -1,4 +1,6 @@
-"""Tests for 0.1 that bring their own traffic, create trials themselves, or look into the cluster."""
+"""Tests for 0.1 that bring their own traffic, create trials themselves,
+or look into the cluster.
+"""
 
 import pytest
 
@@ -98,8 +100,16 @@ def test_earlier_answers_keep_their_meaning():
     traffic = today(Store())
     for _ in range(2):
         right, wrong, noticed, lost = traffic.step()
-        assert (right.request, right.wrong, right.noticed_by, right.lost) == ("PUT /b/1", "", "", False)
-        assert (wrong.wrong, wrong.lost) == ("was answered with other bytes than were written", False)
+        assert (right.request, right.wrong, right.noticed_by, right.lost) == (
+            "PUT /b/1",
+            "",
+            "",
+            False,
+        )
+        assert (wrong.wrong, wrong.lost) == (
+            "was answered with other bytes than were written",
+            False,
+        )
         assert (noticed.noticed_by, noticed.wrong, noticed.lost) == ("client:checksum", "", False)
         assert lost.lost
     assert [answer.wrong for answer in traffic.reread()] == ["was answered as if it were not there"]

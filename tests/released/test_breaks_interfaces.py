@@ -1,4 +1,6 @@
-"""What users implement only gains methods with a default: these are the ones that each version required."""
+"""What users implement only gains methods with a default:
+these are the ones that each version required.
+"""
 
 import inspect
 
@@ -34,14 +36,24 @@ class Shop(System):
 
 
 def test_a_system_needs_two_methods():
-    """A system needs only `steady` and `drive`; the other methods have defaults, also behind the guard."""
+    """A system needs only `steady` and `drive`.
+
+    The other methods have defaults, also behind the guard.
+    """
     methods = {name: one for name, one in vars(System).items() if inspect.isfunction(one)}
-    assert {name for name, one in methods.items() if "NotImplementedError" in inspect.getsource(one)} == {
+    assert {
+        name for name, one in methods.items() if "NotImplementedError" in inspect.getsource(one)
+    } == {
         "steady",
         "drive",
     }
     asked = Guard(Shop())
     found = [asked.steady(), asked.reread(), asked.lost(), asked.aftershock()]
     assert [[*one] for one in found] == [[], [], [], []]
-    assert (asked.state(), asked.golden(), asked.felt(None), asked.came("a:b")) == ({}, {}, None, "")
+    assert (asked.state(), asked.golden(), asked.felt(None), asked.came("a:b")) == (
+        {},
+        {},
+        None,
+        "",
+    )
     assert [answer.request for answer in asked.drive("a:b")] == ["GET /price"]

@@ -20,10 +20,14 @@ NAMES = {
     "straybit.campaign.store": "StoreError",
     "straybit.clients": "MODES PARSE Mode Reply S3 S3Like",
     "straybit.cluster": "Cluster Spec",
-    "straybit.control": "Control ControlError ExchangeResult Frame Frames Health Mended NodeRefusedError "
+    "straybit.control": "Control ControlError ExchangeResult Frame Frames Health Mended "
+    "NodeRefusedError "
     "NodeSilentError Sample Scrubbed StoreHealth StoredObject View",
     "straybit.faults": "BitFlip Toxic check_flip check_link toxic_of",
-    "straybit.host": "BitRot FullDisk HostReceipt Hosts Kill Pause Restart SlowDisk WrongClock heal strike struck",
+    "straybit.host": (
+        "BitRot FullDisk HostReceipt Hosts Kill Pause Restart SlowDisk WrongClock heal "
+        "strike struck"
+    ),
     "straybit.journal": "Journal JournalDamaged JournalError JournalRefused read_journal",
     "straybit.ledger": "Digest Ledger Verdict Write digest payload",
     "straybit.ledger_client": "BUCKET LedgerClient Stored",
@@ -32,7 +36,8 @@ NAMES = {
     "straybit.observe": "Follower HostWatch Observation Observers",
     "straybit.oracle": "Believed Entry Originated Wrong wrong_values",
     "straybit.outcome": "DANGEROUS LUCK Evidence Outcome judge by_luck",
-    "straybit.records": "Alarm Detection Error Expectation FalseAlarm Interrupted Local LogLine Phase Receipt "
+    "straybit.records": "Alarm Detection Error Expectation FalseAlarm Interrupted Local LogLine "
+    "Phase Receipt "
     "RestoreStage RunEnded RunStarted Sample SubRun Table Trial TrialKind TrialPhases Verdict",
     "straybit.restore": "Recovery RestoreError Restored Stage restore",
     "straybit.result": "Controls Measurements RunResult Series decide exit_code fold",
@@ -82,8 +87,14 @@ def test_an_earlier_exception_is_the_one_that_is_raised():
     ("code", "error"),
     [
         ("import straybit.faltus", "No module named 'straybit.faltus'"),
-        ("from straybit.faults import Bitflip", "cannot import name 'Bitflip' from 'straybit.faults'"),
-        ("import straybit.trial; straybit.trial.Trail", "module 'straybit.trial' has no attribute 'Trail'"),
+        (
+            "from straybit.faults import Bitflip",
+            "cannot import name 'Bitflip' from 'straybit.faults'",
+        ),
+        (
+            "import straybit.trial; straybit.trial.Trail",
+            "module 'straybit.trial' has no attribute 'Trail'",
+        ),
     ],
 )
 def test_a_misspelt_name_is_still_an_error(code, error):

@@ -2,7 +2,10 @@
 
 
 def test_a_dangerous_outcome_can_be_named_until_the_test_ends(play):
-    """A test may expect a dangerous outcome in or after the block; otherwise the failure shows the `with` line."""
+    """A test may expect a dangerous outcome in or after the block.
+
+    Otherwise the failure shows the `with` line.
+    """
     result = play(
         """
         import pytest
@@ -36,5 +39,7 @@ def test_a_dangerous_outcome_can_be_named_until_the_test_ends(play):
         "--straybit-budgets=recovered=1s",
     )
     result.assert_outcomes(passed=3, failed=1, errors=1)
-    result.stdout.fnmatch_lines(["*: with cluster.trial(*# nobody names this one", "*the test goes on"])
+    result.stdout.fnmatch_lines(
+        ["*: with cluster.trial(*# nobody names this one", "*the test goes on"]
+    )
     result.stdout.fnmatch_lines(["ERROR *::test_in_a_teardown*"])

@@ -20,7 +20,9 @@ HEAD = {
 }
 FIRST = msgspec.convert(HEAD, RunStarted)
 """What 0.1 wrote into the first line of a journal."""
-SECOND = msgspec.convert({**HEAD, "defended": "no defences", "services": [["gossip-1"]]}, RunStarted)
+SECOND = msgspec.convert(
+    {**HEAD, "defended": "no defences", "services": [["gossip-1"]]}, RunStarted
+)
 """The same of 0.2."""
 
 SPREAD = Trial(id="version", outcome=Outcome.SPREAD, why="gossip-3 holds it")
@@ -45,7 +47,9 @@ def test_a_stored_run_is_judged_by_the_rules_of_its_version(records, first, seco
     """A stored run is judged by the rules of the version that wrote it."""
     result = fold([FIRST, *records])
     assert result.verdict is first
-    assert (first is Verdict.MET) == (all(one.met for one in result.expectations) and not result.reasons)
+    assert (first is Verdict.MET) == (
+        all(one.met for one in result.expectations) and not result.reasons
+    )
     assert fold([SECOND, *records]).verdict is second
 
 

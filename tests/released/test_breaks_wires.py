@@ -157,14 +157,23 @@ SAMPLE = b"PUT a 5\nhello" + b"PUT b *\n3\nabc0\n" + b"GET c 0\n"
 
 
 def test_a_parser_with_feed_and_hold_is_read(coded):
-    """A parser with `feed` and `hold` gives the same fields for any cuts, and a reason if it gives up."""
+    """A parser with `feed` and `hold` gives the same fields for any cuts,
+    and a reason if it gives up.
+    """
     short, chunked, empty = read_messages(coded, SAMPLE)
-    assert (short.kind, short.identity, short.fields["key"], short.fields["body"]) == ("command", "a", b"a", b"hello")
+    assert (short.kind, short.identity, short.fields["key"], short.fields["body"]) == (
+        "command",
+        "a",
+        b"a",
+        b"hello",
+    )
     assert (chunked.identity, "body" in chunked.fields, empty.identity) == ("b", False, "c")
     check_wire(coded, SAMPLE, b"OK a 2\nno")
     with pytest.raises(ValueError, match="a line without a size"):
         coded.open().up.read(b"nonsense\n")
-    check_aim(coded, Direction.DOWN, "answer", identity="a*", field="whatever")  # it does not claim to list all fields
+    check_aim(
+        coded, Direction.DOWN, "answer", identity="a*", field="whatever"
+    )  # it does not claim to list all fields
 
 
 def test_long_messages_are_followed_to_their_end(coded):
@@ -175,12 +184,21 @@ def test_long_messages_are_followed_to_their_end(coded):
     body = random.Random(0).randbytes(50_000)
     stream = b"PUT a 50000\n" + body + b"PUT b *\n50000\n" + body + b"0\n"
     reader = Reader(coded, coded.open().up, 0)
-    found = [one for at in range(0, len(stream), 999) for one in _feed(reader, stream[at : at + 999])]
+    found = [
+        one for at in range(0, len(stream), 999) for one in _feed(reader, stream[at : at + 999])
+    ]
     first, second = (start for start, one in found if isinstance(one, Message))
     assert (first, second) == (0, 50_012)
-    parts = [(at + one.at, one.length) for at, one in found if isinstance(one, Part) and one.field == "body"]
+    parts = [
+        (at + one.at, one.length)
+        for at, one in found
+        if isinstance(one, Part) and one.field == "body"
+    ]
     for is_second in (False, True):
-        assert b"".join(stream[at : at + size] for at, size in parts if (at >= second) == is_second) == body
+        assert (
+            b"".join(stream[at : at + size] for at, size in parts if (at >= second) == is_second)
+            == body
+        )
     assert reader.at == len(stream)
 
 
@@ -196,10 +214,16 @@ def test_a_wire_that_cannot_load_does_not_stop_the_list(monkeypatch, capsys):
 
     from straybit.cli.list import command
 
-    installed = {**registry._installed(), "broken": EntryPoint("broken", "nowhere:WIRE", registry.GROUP)}
+    installed = {
+        **registry._installed(),
+        "broken": EntryPoint("broken", "nowhere:WIRE", registry.GROUP),
+    }
     monkeypatch.setattr(registry, "_installed", lambda: installed)
     for what in ("messages", "fields"):
         done = CliRunner().invoke(command, [what, "--json"])
         assert done.exit_code == 0
-        assert "broken is left out: wire 'nowhere:WIRE' cannot be loaded: No module named 'nowhere'" in done.stderr
+        assert (
+            "broken is left out: wire 'nowhere:WIRE' cannot be loaded: No module named 'nowhere'"
+            in done.stderr
+        )
         assert '"http1"' in done.stdout

@@ -1,4 +1,5 @@
-"""A compose file that was written for 0.3, with every key of `x-straybit`: `stored/bank/compose.yaml`.
+"""A compose file that was written for 0.3, with every key of `x-straybit`:
+`stored/bank/compose.yaml`.
 
 `stored/0.3/way-compose.json` is what `straybit follow --json -- python3 -S bank.py` printed for it.
 """
@@ -56,9 +57,13 @@ def test_links_are_listed():
 
 
 def test_a_stored_way_is_the_baseline():
-    """`straybit follow` uses `reset`, `state` and `notices`, and finds the hop as protected as it was."""
+    """`straybit follow` uses `reset`, `state` and `notices`,
+    and finds the hop as protected as it was.
+    """
     baseline = f"--baseline={STORED}/0.3/way-compose.json"
-    way = json.loads(output_of(*STRAYBIT, "follow", "--json", baseline, "--", "python3", "-S", "bank.py"))
+    way = json.loads(
+        output_of(*STRAYBIT, "follow", "--json", baseline, "--", "python3", "-S", "bank.py")
+    )
     (deposit,) = (hop for hop in way["hops"] if hop["message"] == "POST /deposits")
     assert "turned a deposit away" in deposit["noticed_by"]
     assert commands_run() == {"reset", "state"}
@@ -66,6 +71,8 @@ def test_a_stored_way_is_the_baseline():
 
 def test_the_file_is_a_target():
     """A trial sends the `traffic`, and the line that `notices` names is a detection."""
-    printed = output_of(sys.executable, "-m", "pytest", "test_bank.py", "--straybit-target=compose.yaml")
+    printed = output_of(
+        sys.executable, "-m", "pytest", "test_bank.py", "--straybit-target=compose.yaml"
+    )
     assert "1 passed" in printed
     assert commands_run() == {"reset", "state"}

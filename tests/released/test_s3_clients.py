@@ -45,5 +45,7 @@ def test_modes(cluster):
 
 
 def test_each_mode_sends_its_checksum_and_replies_have_their_members(play):
-    """Objects are written, read and deleted, and a damaged upload is rejected in the modes that send a checksum."""
+    """Objects are written, read and deleted,
+    and a damaged upload is rejected in the modes that send a checksum.
+    """
     play(PROGRAM).assert_outcomes(passed=2)

@@ -28,7 +28,9 @@ from straybit_faults.client import ProxyServer
 pytestmark = pytest.mark.slow
 
 VERSIONS = ("0.1", "0.2", "0.3")
-REPLAY_LINES = sorted({(STORED / version / "replay.txt").read_text().strip() for version in VERSIONS})
+REPLAY_LINES = sorted(
+    {(STORED / version / "replay.txt").read_text().strip() for version in VERSIONS}
+)
 
 
 @pytest.fixture(params=VERSIONS)
@@ -41,16 +43,29 @@ def stored(request, tmp_path, monkeypatch):
 
 def in_a_process(*words):
     """Run a command in a process of its own, and return its exit code and what it printed."""
-    done = subprocess.run([*STRAYBIT, *words], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+    done = subprocess.run(
+        [*STRAYBIT, *words],
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        check=False,
+    )
     return done.returncode, done.stdout
 
 
 def lacking(then, now, path=""):
-    """Paths at which `now` lacks something that `then` has, or says something else. New keys are no loss."""
+    """Paths at which `now` lacks something that `then` has, or says something else.
+
+    New keys are no loss.
+    """
     if isinstance(then, dict) and isinstance(now, dict):
         return [lost for key in then for lost in lacking(then[key], now.get(key), f"{path}.{key}")]
     if isinstance(then, list) and isinstance(now, list) and len(then) == len(now):
-        return [lost for n, (a, b) in enumerate(zip(then, now, strict=True)) for lost in lacking(a, b, f"{path}[{n}]")]
+        return [
+            lost
+            for n, (a, b) in enumerate(zip(then, now, strict=True))
+            for lost in lacking(a, b, f"{path}[{n}]")
+        ]
     return [] if then == now else [f"{path}: {now!r} instead of {then!r}"]
 
 
@@ -63,8 +78,12 @@ def test_a_run_says_the_same_when_its_report_is_written_again(stored):
 
 
 @pytest.mark.parametrize("folder", ["pytest", "system"])
-def test_a_run_with_findings_fails_again_when_its_report_is_written_again(folder, straybit, tmp_path):
-    """The journal alone gives a result with the same keys, verdict and trials, and all other files."""
+def test_a_run_with_findings_fails_again_when_its_report_is_written_again(
+    folder, straybit, tmp_path
+):
+    """The journal alone gives a result with the same keys, verdict and trials,
+    and all other files.
+    """
     then = json.loads((STORED / "0.3" / folder / "result.json").read_bytes())
     shutil.copy(STORED / "0.3" / folder / "journal.ndjson", tmp_path)
     assert straybit("report", ".").ret == 1
@@ -76,16 +95,24 @@ def test_a_run_with_findings_fails_again_when_its_report_is_written_again(folder
 
 
 def test_a_finished_campaign_has_the_same_map(stored, straybit):
-    """`straybit diff` reads the folder and the map alone; the map that is drawn again has every bit."""
+    """`straybit diff` reads the folder and the map alone.
+
+    The map that is drawn again has every bit.
+    """
     then = json.loads((stored / "campaign/map.json").read_bytes())
     code, said = in_a_process("diff", "campaign", "campaign/map.json")
     assert code == 0, said
     assert straybit("campaign", "--resume", "campaign").ret in (0, 1)
-    assert lacking(then["fields"], json.loads((stored / "campaign/map.json").read_bytes())["fields"]) == []
+    assert (
+        lacking(then["fields"], json.loads((stored / "campaign/map.json").read_bytes())["fields"])
+        == []
+    )
 
 
 def test_an_interrupted_campaign_goes_on(stored, straybit):
-    """A journal that ends in the middle is continued, and the map becomes that of the finished campaign."""
+    """A journal that ends in the middle is continued,
+    and the map becomes that of the finished campaign.
+    """
     then = json.loads((stored / "campaign/map.json").read_bytes())
     lines = (stored / "campaign/journal.ndjson").read_text().splitlines(keepends=True)
     (stored / "campaign/journal.ndjson").write_text("".join(lines[: len(lines) // 2]))
@@ -93,7 +120,10 @@ def test_an_interrupted_campaign_goes_on(stored, straybit):
         (stored / "campaign" / made).unlink(missing_ok=True)
     assert straybit("campaign", "--resume", "campaign").ret in (0, 1)
     now = json.loads((stored / "campaign/map.json").read_bytes())
-    outcomes = [[cell["outcome"] for field in found["fields"] for cell in field["cells"]] for found in (then, now)]
+    outcomes = [
+        [cell["outcome"] for field in found["fields"] for cell in field["cells"]]
+        for found in (then, now)
+    ]
     assert outcomes[0] == outcomes[1]
 
 
@@ -131,11 +161,16 @@ def test_a_proxy_configuration_is_loaded(tmp_path):
         command = [*STRAYBIT, "proxy", "--port=0", f"--config={config}"]
         with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
             try:
-                host, port = process.stdout.readline().split()[-1].removeprefix("http://").split(":")
+                host, port = (
+                    process.stdout.readline().split()[-1].removeprefix("http://").split(":")
+                )
                 proxy = ProxyServer(host, int(port)).proxies()["shop:stock"]
             finally:
                 process.terminate()
-    assert {toxic.name: toxic.type for toxic in proxy.toxics} == {"slow": "latency", "flip": "bitflip"}
+    assert {toxic.name: toxic.type for toxic in proxy.toxics} == {
+        "slow": "latency",
+        "flip": "bitflip",
+    }
 
 
 @pytest.mark.parametrize("version", ["0.2", "0.3"])
@@ -147,5 +182,9 @@ def test_a_baseline_still_protects(version, tmp_path, warm_pytest):
     shop = tmp_path / "shop.py"
     with serve_shop(tmp_path) as variables:
         assert warm_pytest.run(tmp_path, *options, **variables).ret == 0
-        shop.write_text(shop.read_text().replace('if zlib.crc32(body) != int(answer.headers["X-CRC32"]):', "if False:"))
+        shop.write_text(
+            shop.read_text().replace(
+                'if zlib.crc32(body) != int(answer.headers["X-CRC32"]):', "if False:"
+            )
+        )
         assert warm_pytest.run(tmp_path, *options, **variables).ret == 1

@@ -1,5 +1,6 @@
-"""What `straybit check` and `straybit follow` of 0.3 stored still works. The files are in `stored/0.3/`.
+"""What `straybit check` and `straybit follow` of 0.3 stored still works.
 
+The files are in `stored/0.3/`.
 | file | command |
 |---|---|
 | `way.json` | `straybit follow --through BANK_URL --json -- python -S bank.py` in `bank/` |
@@ -55,7 +56,9 @@ def test_a_way_is_a_baseline_in_the_folder_that_is_written_again():
     Path("out").mkdir()
     shutil.copy(STORED / "0.3/way.json", "out")
     with serve_bank() as url:
-        assert run(*FOLLOW, "--baseline=out/way.json", "--out=out", "--", *DEPOSIT, BANK_URL=url) == 0
+        assert (
+            run(*FOLLOW, "--baseline=out/way.json", "--out=out", "--", *DEPOSIT, BANK_URL=url) == 0
+        )
     assert Path("out/way.svg").is_file()
     assert hops("out/way.json") == hops(STORED / "0.3/way.json")
 
@@ -67,7 +70,9 @@ def test_a_way_fails_the_run_if_a_hop_lost_its_checksum():
 
 
 def test_a_way_fails_the_run_if_a_protected_hop_is_not_seen(capfd):
-    """The way of the compose application is read, and this client lacks its protected hop: it makes no deposit."""
+    """The way of the compose application is read, and this client lacks its protected hop:
+    it makes no deposit.
+    """
     options = ("--through=BANK_URL", "--follow=24.50", f"--baseline={STORED}/0.3/way-compose.json")
     with serve_bank() as url:
         assert run("follow", *options, "--", *DEPOSIT, "balance", BANK_URL=url) == 1
@@ -83,7 +88,10 @@ def test_the_command_that_repeats_a_flip_of_a_test_still_works(warm_pytest, tmp_
 
 
 def test_the_command_that_repeats_a_finding_of_a_command_still_works():
-    """The same flip passes again; without a limit, that fails neither the run nor a test in junit.xml."""
+    """The same flip passes again.
+
+    Without a limit, that fails neither the run nor a test in junit.xml.
+    """
     with serve_bank() as url:
         assert run(*REPEAT_COMMAND[1:], BANK_URL=url) == 0
     flip = REPEAT_COMMAND[2].removeprefix("--repeat=")
@@ -94,6 +102,10 @@ def test_the_command_that_repeats_a_finding_of_a_command_still_works():
 
 def test_the_command_that_repeats_a_finding_of_a_system_still_works():
     """A subclass of `Replicated` that was written for 0.3 stores the same wrong value again."""
-    (finding,) = (trial for trial in read(STORED / "0.3/system/result.json")["trials"] if trial["kind"] == "fault")
+    (finding,) = (
+        trial
+        for trial in read(STORED / "0.3/system/result.json")["trials"]
+        if trial["kind"] == "fault"
+    )
     assert run(*shlex.split(finding["replay"])[1:], "--out=again") == 1
     assert flips_and_outcomes("again/result.json") == {(*finding["flips"], "SILENT")}

@@ -25,9 +25,14 @@ ADAPTED = {
         "straybit campaign takes reference",
         "straybit replay --target=reference",
     ),
-    "0.2": ("straybit_faults.wires.framed.inf ",),  # math's; it can still be imported, but is not in `__all__`
+    "0.2": (
+        "straybit_faults.wires.framed.inf ",
+    ),  # math's; it can still be imported, but is not in `__all__`
 }
-"""Beginnings of facts that can't be seen from outside, since an adapter accepts the form. `test_breaks_*.py` use it."""
+"""Beginnings of facts that can't be seen from outside, since an adapter accepts the form.
+
+`test_breaks_*.py` use it.
+"""
 
 CHANGED = {
     "0.1": (
@@ -39,19 +44,28 @@ CHANGED = {
     ),
     "0.2": ("baseline.json ",),  # it has another format, and older files are converted
 }
-"""Beginnings of facts that a later version changed on purpose; the changelog names those that users notice."""
+"""Beginnings of facts that a later version changed on purpose.
+
+The changelog names those that users notice.
+"""
 
 
 def recorded(version: str, section: str) -> set[str]:
     """The facts of one section of a released version."""
     _, _, rest = (HERE / f"{version}.txt").read_text().partition(f"# {section}\n")
     left_out = ADAPTED.get(version, ()) + CHANGED.get(version, ())
-    return {fact for fact in rest.partition("\n# ")[0].splitlines() if not fact.startswith(left_out)}
+    return {
+        fact for fact in rest.partition("\n# ")[0].splitlines() if not fact.startswith(left_out)
+    }
 
 
 def broken(then: set[str], now: set[str]) -> list[str]:
     """Facts that no longer hold, and arguments that callers must pass now."""
-    needs = {fact for fact in now if " needs " in fact and f"{fact.partition(' needs ')[0]} can be called" in then}
+    needs = {
+        fact
+        for fact in now
+        if " needs " in fact and f"{fact.partition(' needs ')[0]} can be called" in then
+    }
     gone = {fact for fact in then - now if " needs " not in fact}
     return sorted(gone) + sorted(needs - then)
 
@@ -66,7 +80,9 @@ def test_nothing_that_was_released_is_gone(section):
 
 
 def test_a_removed_name_and_a_new_required_argument_are_found():
-    """The comparison finds both kinds of breaks, and accepts additions and arguments that became optional."""
+    """The comparison finds both kinds of breaks,
+    and accepts additions and arguments that became optional.
+    """
     then = {"a can be called", "a takes b=", "a needs b", "c exists"}
     assert broken(then, then | {"d exists"}) == []
     assert broken(then, {"a can be called", "a takes b=", "c exists"}) == []
@@ -78,5 +94,7 @@ def test_a_removed_key_and_a_changed_type_are_found():
     """The comparison finds both kinds of breaks in JSON, and accepts new keys and other values."""
     then = set(keys_of("way", {"hops": [{"flips": 9}]}))
     assert broken(then, set(keys_of("way", {"hops": [{"flips": 2.0, "new": ""}]}))) == []
-    assert broken(then, set(keys_of("way", {"hops": [{"flips": "9"}]}))) == ["way hops [] flips can be a number"]
+    assert broken(then, set(keys_of("way", {"hops": [{"flips": "9"}]}))) == [
+        "way hops [] flips can be a number"
+    ]
     assert "way hops [] has flips" in broken(then, set(keys_of("way", {"hops": [{"count": 9}]})))

@@ -1,4 +1,7 @@
-"""A short form of each system's check, with real servers. It fails if a finding of docs/systems.md disappears."""
+"""A short form of each system's check, with real servers.
+
+It fails if a finding of docs/systems.md disappears.
+"""
 
 import json
 import shlex
@@ -30,23 +33,34 @@ def place(tmp_path, monkeypatch):
 
 
 def check(*words, code=1):
-    ended = subprocess.run(["straybit", "check", *words], capture_output=True, text=True, check=False)
+    ended = subprocess.run(
+        ["straybit", "check", *words], capture_output=True, text=True, check=False
+    )
     assert ended.returncode == code, ended.stdout + ended.stderr
     return ended
 
 
 def result_of(ended):
-    return json.loads(Path(ended.stdout.split("Report: ")[1].strip()).with_name("result.json").read_text())
+    return json.loads(
+        Path(ended.stdout.split("Report: ")[1].strip()).with_name("result.json").read_text()
+    )
 
 
 FINDINGS = {
     "etcd": (
         "etcd 3.4.",
-        {"entries put/put.value": "SILENT", "proposal put/put.value": "SPREAD", "entries put/entry.index": "CRASH"},
+        {
+            "entries put/put.value": "SILENT",
+            "proposal put/put.value": "SPREAD",
+            "entries put/entry.index": "CRASH",
+        },
     ),
     "nats": (
         "nats-server 2.9.",
-        {"append stream message/message.data": "SILENT", "append stream message/message.data.length": "CRASH"},
+        {
+            "append stream message/message.data": "SILENT",
+            "append stream message/message.data.length": "CRASH",
+        },
     ),
     "postgres-replication": (
         "postgres 15.",
@@ -79,11 +93,15 @@ def test_the_findings_are_still_there(system):
     assert {f"{row[0]}/{row[1]}": row[2] for row in result["tables"][0]["rows"]} == fields
     assert {one["outcome"] for one in result["trials"] if one["kind"] == "control"} == {"MASKED"}
     assert "did not come" not in ended.stdout
-    assert not [one for trial in result["trials"] for one in trial["receipts"] if "any" in one["link"]]
+    assert not [
+        one for trial in result["trials"] for one in trial["receipts"] if "any" in one["link"]
+    ]
 
 
 def test_a_system_of_ones_own_and_the_command_that_repeats_a_finding():
-    """A user's own system can be checked with a setting, and the command in its report repeats the finding."""
+    """A user's own system can be checked with a setting,
+    and the command in its report repeats the finding.
+    """
     first = check("valkey_pair:ValkeyPair", "--bits=1", "--field=arg3", "--set", "hz=20")
     (row,) = result_of(first)["tables"][0]["rows"]
     assert "instead of 19.99" in row[4]
@@ -94,13 +112,21 @@ def test_a_system_of_ones_own_and_the_command_that_repeats_a_finding():
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
 def test_nothing_is_left_running(number):
     """Every process of a check ends if the check is interrupted or killed."""
-    with psutil.Popen(["straybit", "check", "valkey_pair:ValkeyPair"], stderr=subprocess.DEVNULL) as process:
+    with psutil.Popen(
+        ["straybit", "check", "valkey_pair:ValkeyPair"], stderr=subprocess.DEVNULL
+    ) as process:
         started = []
 
         def runs():
             started[:] = process.children(recursive=True)
             with suppress(psutil.Error):
-                return sum("--port" in one.cmdline() or "127.0.0.1:" in "".join(one.cmdline()) for one in started) >= 2
+                return (
+                    sum(
+                        "--port" in one.cmdline() or "127.0.0.1:" in "".join(one.cmdline())
+                        for one in started
+                    )
+                    >= 2
+                )
 
         def ended(one):
             with suppress(psutil.NoSuchProcess):
@@ -121,7 +147,9 @@ def test_a_server_that_does_not_start_is_reported_in_one_line():
 
 @pytest.fixture
 def check_here(monkeypatch, capsys):
-    """Run `straybit check` in this process, which has imported everything, and return what it printed."""
+    """Run `straybit check` in this process, which has imported everything,
+    and return what it printed.
+    """
 
     def run(*words, code=1):
         monkeypatch.setattr(sys, "argv", ["straybit", "check", *words])
@@ -164,7 +192,9 @@ def address():
     ],
 )
 def test_what_cannot_be_checked_is_refused_in_one_line(refusal, address, words, error):
-    """An unknown system, a foreign option, TLS and a flip outside of an object are refused with the reason."""
+    """An unknown system, a foreign option,
+    TLS and a flip outside of an object are refused with the reason.
+    """
     assert error in refusal(*words.format(address=address).split())
 
 
@@ -172,7 +202,15 @@ def test_s3_has_a_row_for_each_client():
     """The table shows which kinds of clients get damage stored or returned by rclone."""
     rows = result_of(check("s3", "--bits=1"))["tables"][0]["rows"]
     cells = {row[0]: row[1:3] for row in rows}
-    assert [*cells] == ["default", "signed-only", "crc32", "sha256", "content-md5", "none", "multipart"]
+    assert [*cells] == [
+        "default",
+        "signed-only",
+        "crc32",
+        "sha256",
+        "content-md5",
+        "none",
+        "multipart",
+    ]
     assert cells["default"] == ["STORED, but noticed (checksum)", "refused (checksum)"]
     assert cells["content-md5"] == ["refused (BadDigest)", "RETURNED"]
     assert cells["none"] == ["STORED", "RETURNED"]
@@ -193,12 +231,17 @@ def serve(address, *words):
 
 
 def test_a_running_endpoint_is_left_as_it_was(check_here, refusal, address, monkeypatch):
-    """Neither a check nor a refusal changes the buckets and objects that an endpoint already has."""
+    """Neither a check nor a refusal changes the buckets and objects
+    that an endpoint already has.
+    """
     Path("data/mine").mkdir(parents=True)
     Path("data/mine/t001").write_text("19.99")
     url = f"http://{address}"
     with serve(address, "s3", "--auth-key=key,secret"):
-        assert "STORED" in check_here("s3", url, "--repeat=2/multipart:s3/up/request=PUT+@/0/body/9").stdout
+        assert (
+            "STORED"
+            in check_here("s3", url, "--repeat=2/multipart:s3/up/request=PUT+@/0/body/9").stdout
+        )
         assert "the bucket mine exists already" in refusal("s3", f"{url}/mine")
         monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "wrong")
         assert "refuses the keys" in refusal("s3", url)

@@ -15,7 +15,9 @@ sys.path.insert(0, str(Path(__file__).parent))
 
 @pytest.fixture(scope="session")
 def forks():
-    """One fork server for all these tests, since it takes longer to start than most of them take."""
+    """One fork server for all these tests,
+    since it takes longer to start than most of them take.
+    """
     with closing(LazyForkServer(start.PROGRAMS)) as forks:
         yield forks
 

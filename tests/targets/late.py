@@ -1,4 +1,6 @@
-"""Shops that silently accept a wrong price, which causes a different kind of damage later in each."""
+"""Shops that silently accept a wrong price,
+which causes a different kind of damage later in each.
+"""
 
 import socket
 import sys
@@ -37,7 +39,10 @@ class Late(System):
 
     def start(self, backend):
         self.server = ("127.0.0.1", backend.port())
-        backend.run("till", [sys.executable, "-ISc", TILL, str(self.server[1]), str(backend.folder / "price")])
+        backend.run(
+            "till",
+            [sys.executable, "-ISc", TILL, str(self.server[1]), str(backend.folder / "price")],
+        )
         self.till = backend.link("client:till", self.server, "turns")
         return quick(self)
 

@@ -1,4 +1,6 @@
-"""Short waits for servers that do nothing between requests, so that waiting longer would show nothing more."""
+"""Short waits for servers that do nothing between requests,
+so that waiting longer would show nothing more.
+"""
 
 BUDGETS = {"detected": 0.5, "recovered": 0.5}
 

@@ -25,7 +25,10 @@ def test_a_sound_target_passes(recwarn):
     [
         ({"client": "true"}, r"drive\('client:server'\) sends nothing over that link"),
         ({"state": f"{CLIENT} INCR asked"}, r"state\(\) changes although nothing is wrong"),
-        ({"client": f"{CLIENT} APPEND price 9"}, r"the system is not steady: .* printed ':\d+', and ':\d+' before"),
+        (
+            {"client": f"{CLIENT} APPEND price 9"},
+            r"the system is not steady: .* printed ':\d+', and ':\d+' before",
+        ),
     ],
     ids=["silent", "restless", "unsteady"],
 )
@@ -41,11 +44,17 @@ def test_a_defect_is_named(changes, why):
     [
         (
             {"state": ""},
-            r"SET price was changed from '19.99' to '\S+', and the target reported nothing: return what is",
+            (
+                r"SET price was changed from '19.99' to '\S+', and the target reported nothing: "
+                r"return what is"
+            ),
         ),
         (
             {"client": DEAF},
-            r"the reply to GET price was changed from '19.99' to '\S+', and the target reported nothing: let drive",
+            (
+                r"the reply to GET price was changed from '19.99' to '\S+', "
+                r"and the target reported nothing: let drive"
+            ),
         ),
     ],
     ids=["blind", "deaf"],
@@ -68,5 +77,7 @@ class TwoLinks:
 @pytest.mark.slow
 def test_every_link_has_to_be_driven():
     """The error names the link that carries no traffic."""
-    with pytest.raises(AssertionError, match=r"drive\('client:spare'\) sends nothing over that link"):
+    with pytest.raises(
+        AssertionError, match=r"drive\('client:spare'\) sends nothing over that link"
+    ):
         check_target(TwoLinks())

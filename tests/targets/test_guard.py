@@ -1,4 +1,7 @@
-"""Errors in a target are reported in one line with its name, the method and advice; no process is left."""
+"""Errors in a target are reported in one line with its name, the method and advice.
+
+No process is left.
+"""
 
 import re
 import shlex
@@ -22,7 +25,10 @@ from straybit.trial.errors import TargetError
 SERVER = [
     sys.executable,
     "-ISc",
-    "import signal, socket, sys; socket.create_server(('127.0.0.1', int(sys.argv[1]))); signal.pause()",
+    (
+        "import signal, socket, sys; socket.create_server(('127.0.0.1', int(sys.argv[1]))); "
+        "signal.pause()"
+    ),
 ]
 
 
@@ -56,7 +62,11 @@ FLIP = Flip.parse("1/client:shop/up/at/0/3/1")
 def nothing_left():
     """Every process that a target started is gone."""
     yield
-    assert not [child for child in psutil.Process().children(recursive=True) if "create_server" in str(child.cmdline())]
+    assert not [
+        child
+        for child in psutil.Process().children(recursive=True)
+        if "create_server" in str(child.cmdline())
+    ]
 
 
 def late(*_):
@@ -84,8 +94,16 @@ def test_a_target_that_does_not_start(start_target, target, says):
 @pytest.mark.parametrize(
     ("target", "limit_s", "says"),
     [
-        (shop(start=late), 0.1, "Shop.start did not return within 0.1 s; put a timeout on what it waits for"),
-        (shop(start=lambda self, _: self, steady=lambda _: ["it is shut"]), 1.0, "Shop is not steady: it is shut"),
+        (
+            shop(start=late),
+            0.1,
+            "Shop.start did not return within 0.1 s; put a timeout on what it waits for",
+        ),
+        (
+            shop(start=lambda self, _: self, steady=lambda _: ["it is shut"]),
+            1.0,
+            "Shop is not steady: it is shut",
+        ),
     ],
     ids=["hangs", "never steady"],
 )
@@ -100,7 +118,11 @@ def test_a_target_that_does_not_start_in_time(start_target, target, limit_s, say
 @pytest.mark.parametrize(
     ("method", "answer", "says"),
     [
-        ("drive", lambda *_: [Answer(request="x"), "y"], "Shop.drive returned .*; return a list of Answer"),
+        (
+            "drive",
+            lambda *_: [Answer(request="x"), "y"],
+            "Shop.drive returned .*; return a list of Answer",
+        ),
         ("drive", lambda *_: {}["no"], "Shop.drive raised KeyError: 'no'"),
         ("state", lambda _: ["x"], r"Shop.state returned \['x'\]; return {service: {fact: value}}"),
         ("notices", late, "Shop.notices did not return within 0.5 s"),
@@ -145,14 +167,18 @@ def test_a_service_that_dies_at_the_start_shows_its_last_output(start_target):
 
     dead = shop(start=start, steady=lambda _: ["no till answers"])
     with (
-        pytest.raises(TargetError, match="Shop is not steady: no till answers; till ended: .*no paper"),
+        pytest.raises(
+            TargetError, match="Shop is not steady: no till answers; till ended: .*no paper"
+        ),
         start_target(dead),
     ):
         pass
 
 
 def test_a_system_that_never_becomes_steady_is_closed(start_target):
-    """A system that never becomes steady is closed, and an error in `close` does not hide the cause."""
+    """A system that never becomes steady is closed,
+    and an error in `close` does not hide the cause.
+    """
     closed = []
     target = shop(steady=lambda _: ["no"], close=lambda _: closed.append(1) or 1 / 0, start=crash)
     with pytest.raises(TargetError, match="Shop is not steady: no"), start_target(target):
@@ -172,7 +198,9 @@ def test_a_service_that_has_died_makes_the_next_trial_invalid(start_target):
     """A dead service makes the next trial invalid, even if `steady` only asks another service."""
     with start_target(shop(start=crash, sent_within_s=0.1)) as system:
         assert LIVE.wait_until(system.backend.exits, 5)
-        with pytest.raises(InvalidTrial, match="not steady before the flip: till ended with status 1"):
+        with pytest.raises(
+            InvalidTrial, match="not steady before the flip: till ended with status 1"
+        ):
             with Trial(system, FLIP, budgets={"recovered": 0.1}):
                 pass
 
@@ -190,8 +218,13 @@ def test_a_job_that_is_done_is_no_dead_service(start_target):
 
 
 def test_processes_that_a_service_started_end_with_it(start_target, tmp_path):
-    """Child processes of a service are stopped with the system, even if they would outlive the service."""
-    code = "import signal, subprocess; print(subprocess.Popen(['sleep', '99']).pid, flush=True); signal.pause()"
+    """Child processes of a service are stopped with the system,
+    even if they would outlive the service.
+    """
+    code = (
+        "import signal, subprocess; print(subprocess.Popen(['sleep', '99']).pid, flush=True); "
+        "signal.pause()"
+    )
 
     def start(self, backend):
         backend.run("shop", [sys.executable, "-ISc", code])
@@ -201,12 +234,16 @@ def test_processes_that_a_service_started_end_with_it(start_target, tmp_path):
         assert LIVE.wait_until(lambda: system.backend.last_words("shop").strip().isdigit(), 5)
         child = psutil.Process(int(system.backend.last_words("shop")))
         folder = system.backend.folder
-    assert LIVE.wait_until(lambda: not child.is_running() or child.status() == psutil.STATUS_ZOMBIE, 5)
+    assert LIVE.wait_until(
+        lambda: not child.is_running() or child.status() == psutil.STATUS_ZOMBIE, 5
+    )
     assert not folder.exists()
 
 
 def test_systems_can_share_a_fork_server(start_target, forks):
-    """The services of a system end with it, and the caller's fork server can then start the next system."""
+    """The services of a system end with it,
+    and the caller's fork server can then start the next system.
+    """
     fork_server = forks.get()
     for _ in range(2):
         with start_target(shop()) as system:
@@ -224,7 +261,9 @@ def test_a_system_stops_its_own_fork_server():
 
 @pytest.mark.slow
 def test_a_system_is_used_again_unless_something_is_wrong_with_it(forks):
-    """A system is reused unless a test left a toxic or a paused service, or a trial found damage."""
+    """A system is reused unless a test left a toxic or a paused service,
+    or a trial found damage.
+    """
     target = shop()
     with closing(Pool()) as pool:
 
@@ -247,7 +286,10 @@ def test_a_system_is_used_again_unless_something_is_wrong_with_it(forks):
     ("changes", "says"),
     [
         ({"client": "date +%N"}, "date .* printed '.*', and '.*' before"),
-        ({"client": "sleep 9", "client_within_s": 0.1}, "sleep 9 was killed: it did not end within 0.1 s"),
+        (
+            {"client": "sleep 9", "client_within_s": 0.1},
+            "sleep 9 was killed: it did not end within 0.1 s",
+        ),
     ],
 )
 def test_a_client_that_cannot_tell_right_from_wrong(start_target, changes, says):
@@ -260,18 +302,24 @@ def test_a_client_that_cannot_tell_right_from_wrong(start_target, changes, says)
 
 @pytest.mark.slow
 def test_a_client_that_hangs_leaves_no_process_behind(start_target, tmp_path):
-    """A client that hangs is killed together with its shell and children, since many clients are scripts."""
+    """A client that hangs is killed together with its shell and children,
+    since many clients are scripts.
+    """
     command = Command(server=shlex.join([*SERVER, "{port}"]), client="true", wire="raw")
     script = f"sleep 60 & echo $! >{shlex.quote(str(tmp_path / 'pid'))}; wait"
 
     def has_ended():
         try:
-            return psutil.Process(int((tmp_path / "pid").read_text())).status() == psutil.STATUS_ZOMBIE
+            return (
+                psutil.Process(int((tmp_path / "pid").read_text())).status() == psutil.STATUS_ZOMBIE
+            )
         except psutil.NoSuchProcess:
             return True
 
     with start_target(command) as system:
-        system._command = msgspec.structs.replace(command, client=shlex.join(["sh", "-c", script]), client_within_s=1.0)
+        system._command = msgspec.structs.replace(
+            command, client=shlex.join(["sh", "-c", script]), client_within_s=1.0
+        )
         assert "did not end within 1 s" in "; ".join(system.steady())
         assert LIVE.wait_until(has_ended, 5)
 
@@ -312,4 +360,8 @@ def test_services_can_share_a_machine(start_target):
         return self
 
     with start_target(shop(start=start)) as system:
-        assert [system.backend.server(name) for name in ("shop", "till", "stock")] == ["shop", "box", "box"]
+        assert [system.backend.server(name) for name in ("shop", "till", "stock")] == [
+            "shop",
+            "box",
+            "box",
+        ]

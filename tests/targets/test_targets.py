@@ -1,4 +1,6 @@
-"""Systems that straybit did not build: started, asked, damaged and ended like the reference cluster."""
+"""Systems that straybit did not build:
+started, asked, damaged and ended like the reference cluster.
+"""
 
 import re
 import sys
@@ -33,8 +35,12 @@ class TestValkeyCluster:
         return {"recovered": 2.0}  # it never recovers
 
     def test_one_bit_of_an_epoch_reaches_every_node(self, cluster):
-        """Nothing protects the heartbeats: the receiver believes the epoch, and tells the others."""
-        with cluster.trial(BitFlip("any:valkey-2", message="ping", field="currentEpoch", bit=40)) as trial:
+        """Nothing protects the heartbeats:
+        the receiver believes the epoch, and tells the others.
+        """
+        with cluster.trial(
+            BitFlip("any:valkey-2", message="ping", field="currentEpoch", bit=40)
+        ) as trial:
             trial.expect_outcome("SPREAD")
         assert trial.record.sticky
         assert "currentEpoch = 1099511627779 instead of less than 10" in trial.record.why
@@ -66,12 +72,17 @@ class TestS3Server(ShortBudgets):
         return QuickS3Server(command=RCLONE, mode="2008-plain")
 
     @pytest.mark.parametrize(
-        ("direction", "message", "outcome"), [("up", "request", "SILENT"), ("down", "reply", "SILENT")]
+        ("direction", "message", "outcome"),
+        [("up", "request", "SILENT"), ("down", "reply", "SILENT")],
     )
     def test_a_damaged_body_goes_unnoticed(self, cluster, direction, message, outcome):
-        """Without a checksum, a damaged upload is stored and a damaged download is served, both unnoticed."""
+        """Without a checksum, a damaged upload is stored and a damaged download is served,
+        both unnoticed.
+        """
         ordinal = 0 if direction == "up" else 1
-        flip = BitFlip("client:s3", message=message, field="body", bit=9, ordinal=ordinal, direction=direction)
+        flip = BitFlip(
+            "client:s3", message=message, field="body", bit=9, ordinal=ordinal, direction=direction
+        )
         with cluster.trial(flip) as trial:
             trial.expect_outcome(outcome)
         assert trial.record.sticky is (direction == "up")
@@ -99,10 +110,14 @@ class TestCommand(ShortBudgets):
         assert re.fullmatch("server holds line 1 = .* instead of 19.99", trial.record.why)
 
     @pytest.mark.slow
-    @pytest.mark.parametrize("straybit_target", [msgspec.structs.replace(PRICE, client_within_s=1.0)], ids=["1s"])
+    @pytest.mark.parametrize(
+        "straybit_target", [msgspec.structs.replace(PRICE, client_within_s=1.0)], ids=["1s"]
+    )
     def test_a_client_that_has_to_be_killed_hangs(self, cluster):
         """The server waits for seven words instead of three, and the client for its answer."""
-        flip = BitFlip("client:server", message="command", identity="SET price", field="count", bit=2)
+        flip = BitFlip(
+            "client:server", message="command", identity="SET price", field="count", bit=2
+        )
         with cluster.trial(flip) as trial:
             trial.expect_outcome("HANG")
         assert trial.record.why == "a client waited for an answer until it was killed"
@@ -118,10 +133,17 @@ class TestCommand(ShortBudgets):
 
     @pytest.mark.slow
     def test_a_bit_that_the_value_does_not_have(self, cluster, monkeypatch):
-        """A bit beyond the value makes the trial invalid, since only the message shows the value's length."""
+        """A bit beyond the value makes the trial invalid,
+        since only the message shows the value's length.
+        """
         monkeypatch.setattr(cluster, "sent_within_s", 0.1)  # the client runs at least once
-        flip = BitFlip("client:server", message="command", identity="SET price", field="arg2", bit=999)
-        with pytest.raises(InvalidTrial, match=r"arg2 has bits 0\.\.39, not 999"), cluster.trial(flip):
+        flip = BitFlip(
+            "client:server", message="command", identity="SET price", field="arg2", bit=999
+        )
+        with (
+            pytest.raises(InvalidTrial, match=r"arg2 has bits 0\.\.39, not 999"),
+            cluster.trial(flip),
+        ):
             pass
 
 

@@ -7,7 +7,10 @@ import pytest
 
 @pytest.fixture
 def dead_http_proxy(monkeypatch):
-    """The environment of a machine behind an HTTP proxy, whose port refuses everybody; its number."""
+    """The environment of a machine behind an HTTP proxy, whose port refuses everybody.
+
+    Its number.
+    """
     for name in ("HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "NO_PROXY"):
         monkeypatch.delenv(name, raising=False)
         monkeypatch.delenv(name.lower(), raising=False)

@@ -1,4 +1,6 @@
-"""The import arrows of the design: `harness` imports `faults` and `nodes`, `faults` imports neither."""
+"""The import arrows of the design:
+`harness` imports `faults` and `nodes`, `faults` imports neither.
+"""
 
 import ast
 import subprocess
@@ -25,7 +27,9 @@ def imports(source: str) -> set[str]:
     found: set[str] = set()
     nodes: list[ast.AST] = [ast.parse(source)]
     for node in nodes:
-        nodes += (child for child in ast.iter_child_nodes(node) if not isinstance(child, ast.expr))  # no import there
+        nodes += (
+            child for child in ast.iter_child_nodes(node) if not isinstance(child, ast.expr)
+        )  # no import there
         if isinstance(node, ast.Import):
             found |= {alias.name for alias in node.names}
         elif isinstance(node, ast.ImportFrom) and node.module:
@@ -36,14 +40,22 @@ def imports(source: str) -> set[str]:
 def strays(package: str, source: str) -> set[str]:
     """Imports of our own packages that the design does not allow in `package`."""
     ours = {name for name in imports(source) if name.split(".")[0] in PACKAGES}
-    return {name for name in ours if not any(f"{name}.".startswith(f"{ok}.") for ok in ALLOWED[package])}
+    return {
+        name for name in ours if not any(f"{name}.".startswith(f"{ok}.") for ok in ALLOWED[package])
+    }
 
 
 def test_every_module_keeps_to_the_arrows():
     """No module imports against the direction of the design."""
-    modules = [(package, path) for package, top in PACKAGES.items() for path in (ROOT / top / package).rglob("*.py")]
+    modules = [
+        (package, path)
+        for package, top in PACKAGES.items()
+        for path in (ROOT / top / package).rglob("*.py")
+    ]
     assert len(modules) > 20
-    found = {str(path.relative_to(ROOT)): strays(package, path.read_text()) for package, path in modules}
+    found = {
+        str(path.relative_to(ROOT)): strays(package, path.read_text()) for package, path in modules
+    }
     assert {path: names for path, names in found.items() if names} == {}
 
 
@@ -62,13 +74,18 @@ LAYERS = (
     FRONT_DOORS,
     ("cli", "pytest_plugin", "testing", "straybit"),
 )
-"""Folders and modules of `harness/straybit`, the lowest first: imports point downwards, or stay on one layer."""
+"""Folders and modules of `harness/straybit`, the lowest first:
+imports point downwards, or stay on one layer.
+"""
 
 
 def modules_of(package: str) -> dict[str, Path]:
     """Every module of a package by its dotted name."""
     top = ROOT / PACKAGES[package]
-    paths = {".".join(path.relative_to(top).with_suffix("").parts): path for path in (top / package).rglob("*.py")}
+    paths = {
+        ".".join(path.relative_to(top).with_suffix("").parts): path
+        for path in (top / package).rglob("*.py")
+    }
     return {name.removesuffix(".__init__"): path for name, path in paths.items()}
 
 
@@ -79,11 +96,18 @@ def is_other_front_door(module: str, imported: str) -> bool:
 
 
 def upwards(module: str, source: str, modules: Collection[str]) -> set[str]:
-    """Imports of `module` that point to a higher layer, or to the reference cluster's programs from outside it."""
+    """Imports of `module` that point to a higher layer,
+    or to the reference cluster's programs from outside it.
+    """
     ranks = {name: rank for rank, names in enumerate(LAYERS) for name in names}
     rank = ranks[(module.split(".")[1:] or ["straybit"])[0]]
     knows_nodes = module.startswith(
-        ("straybit.scenarios", "straybit.cli", "straybit.campaign.reference", "straybit.targets.reference")
+        (
+            "straybit.scenarios",
+            "straybit.cli",
+            "straybit.campaign.reference",
+            "straybit.targets.reference",
+        )
     )
     found = set()
     for name in imports(source):
@@ -98,15 +122,22 @@ def upwards(module: str, source: str, modules: Collection[str]) -> set[str]:
 
 
 def test_the_harness_imports_downwards():
-    """The harness imports only lower layers, and only scenarios, commands and the reference target import nodes."""
+    """The harness imports only lower layers,
+    and only scenarios, commands and the reference target import nodes.
+    """
     modules = modules_of("straybit")
-    found = {line for name, path in modules.items() for line in upwards(name, path.read_text(), modules)}
+    found = {
+        line for name, path in modules.items() for line in upwards(name, path.read_text(), modules)
+    }
     assert found == set()
 
 
 def test_an_import_upwards_is_found():
     """The check finds an engine that imports its target."""
-    source = "from straybit.targets.reference.cluster import Cluster\nfrom straybit_nodes.topology import Topology"
+    source = (
+        "from straybit.targets.reference.cluster import Cluster\n"
+        "from straybit_nodes.topology import Topology"
+    )
     found = upwards("straybit.trial.trial", source, modules_of("straybit"))
     assert found == {
         "straybit.trial.trial straybit.targets.reference.cluster",
@@ -123,26 +154,40 @@ def test_a_front_door_that_imports_another_is_found():
 
 def test_a_stray_import_is_found():
     """The check finds an import against the design, even inside a function."""
-    assert strays("straybit_faults", "def f():\n    from straybit_nodes import topology") == {"straybit_nodes.topology"}
-    assert strays("straybit_nodes", "from straybit_faults.flip import Flip") == {"straybit_faults.flip.Flip"}
+    assert strays("straybit_faults", "def f():\n    from straybit_nodes import topology") == {
+        "straybit_nodes.topology"
+    }
+    assert strays("straybit_nodes", "from straybit_faults.flip import Flip") == {
+        "straybit_faults.flip.Flip"
+    }
     assert strays("straybit_nodes", "from straybit_faults.wire import Field") == set()
 
 
 def test_nodes_ask_their_machine_for_time_and_random_numbers():
-    """Only `machine.py` imports `time` and `secrets`: on virtual time nodes have a machine of another kind."""
+    """Only `machine.py` imports `time` and `secrets`:
+    on virtual time nodes have a machine of another kind.
+    """
     nodes = ROOT / "nodes" / "straybit_nodes"
     own = {nodes / "machine.py", nodes / "__main__.py"}
-    found = {path.name: imports(path.read_text()) & {"time", "secrets"} for path in {*nodes.rglob("*.py")} - own}
-    assert {path: names for path, names in found.items() if names} == {}, "use straybit_nodes.machine instead"
+    found = {
+        path.name: imports(path.read_text()) & {"time", "secrets"}
+        for path in {*nodes.rglob("*.py")} - own
+    }
+    assert {path: names for path, names in found.items() if names} == {}, (
+        "use straybit_nodes.machine instead"
+    )
 
 
 def circular(modules: dict[str, Path]) -> list[str]:
-    """Return modules that import each other in a circle, the first one also last; none if there is no circle.
+    """Return modules that import each other in a circle, the first one also last.
 
+    None if there is no circle.
     An import counts wherever it stands, and so do those for types only.
     """
     graph = {
-        name: {one if one in modules else one.rpartition(".")[0] for one in imports(path.read_text())}
+        name: {
+            one if one in modules else one.rpartition(".")[0] for one in imports(path.read_text())
+        }
         & modules.keys() - {name}
         for name, path in modules.items()
     }
@@ -169,12 +214,18 @@ def test_a_circle_is_found(tmp_path):
 @pytest.mark.slow
 def test_commands_start_without_pytest():
     """Importing it would add a fifth to the time that a command takes to start."""
-    script = "import sys, straybit.cli.check, straybit.cli.follow, straybit.cli.replay; print('pytest' in sys.modules)"
+    script = (
+        "import sys, straybit.cli.check, straybit.cli.follow, straybit.cli.replay; "
+        "print('pytest' in sys.modules)"
+    )
     assert subprocess.check_output([sys.executable, "-c", script], text=True) == "False\n"
 
 
 @pytest.mark.slow
 def test_a_command_is_checked_without_the_reference_cluster_and_docker():
     """Importing them would slow down the start of `straybit check COMMAND`."""
-    script = "import sys, straybit.cli.check; print({'docker', 'straybit.targets.reference.cluster'} & {*sys.modules})"
+    script = (
+        "import sys, straybit.cli.check; "
+        "print({'docker', 'straybit.targets.reference.cluster'} & {*sys.modules})"
+    )
     assert subprocess.check_output([sys.executable, "-c", script], text=True) == "set()\n"

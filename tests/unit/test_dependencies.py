@@ -24,7 +24,9 @@ def imported_packages():
 
 
 def test_the_declared_dependencies_are_the_imported_ones():
-    """Every imported package is declared, even if another one brings it along, and nothing else is."""
+    """Every imported package is declared, even if another one brings it along,
+    and nothing else is.
+    """
     providers = packages_distributions()
     required = imported_packages() - NOT_REQUIRED.keys()
     imported = {providers[name][0].lower().replace("_", "-") for name in required}
@@ -34,5 +36,7 @@ def test_the_declared_dependencies_are_the_imported_ones():
 
 def test_every_dependency_has_a_minimum():
     """Each requirement has the form from which `make test-lowest` reads its lowest version."""
-    malformed = [text for text in REQUIREMENTS if not re.fullmatch(r"[a-z0-9-]+>=[0-9.]+,<[0-9.]+", text)]
+    malformed = [
+        text for text in REQUIREMENTS if not re.fullmatch(r"[a-z0-9-]+>=[0-9.]+,<[0-9.]+", text)
+    ]
     assert malformed == []

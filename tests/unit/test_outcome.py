@@ -69,7 +69,9 @@ def test_each_row(facts, outcome):
 
 
 def test_every_outcome_has_a_row():
-    """The table has one row per outcome, in the order of precedence, and the cases above reach them all."""
+    """The table has one row per outcome, in the order of precedence,
+    and the cases above reach them all.
+    """
     assert [row.outcome for row in TABLE] == list(Outcome)
     assert {outcome for _, outcome in ROWS} == set(Outcome)
 
@@ -90,9 +92,13 @@ def test_worse_evidence_never_gives_a_better_outcome(facts, data):
 
 @given(evidence)
 def test_only_clean_evidence_is_green(facts):
-    """DETECTED and MASKED mean that nothing wrong was held or served anywhere, and that the cluster recovered."""
+    """DETECTED and MASKED mean that nothing wrong was held or served anywhere,
+    and that the cluster recovered.
+    """
     if judge(facts) in (Outcome.DETECTED, Outcome.MASKED):
-        assert not any([facts.wrong, facts.spread, facts.latent, facts.crashed, facts.hung, facts.degraded])
+        assert not any(
+            [facts.wrong, facts.spread, facts.latent, facts.crashed, facts.hung, facts.degraded]
+        )
         assert facts.delivered
         assert facts.recovered
 
@@ -101,7 +107,9 @@ def test_only_clean_evidence_is_green(facts):
 def test_silent_means_nobody_noticed(facts):
     """A detection that names the trial turns SILENT into NOTICED, and nothing else does."""
     if judge(facts) is Outcome.SILENT:
-        assert judge(msgspec.structs.replace(facts, detected_by=("client:etag",))) is Outcome.NOTICED
+        assert (
+            judge(msgspec.structs.replace(facts, detected_by=("client:etag",))) is Outcome.NOTICED
+        )
 
 
 def test_dangerous_ones():
@@ -110,7 +118,9 @@ def test_dangerous_ones():
 
 
 def test_luck_is_no_catch():
-    """A detection is luck only if it consists of parse errors, of a node or a client, without a real check."""
+    """A detection is luck only if it consists of parse errors,
+    of a node or a client, without a real check.
+    """
     assert by_luck(["parse"])
     assert by_luck(["client:parse", "parse"])
     assert not by_luck(["client:parse", "client:checksum"])

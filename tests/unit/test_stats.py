@@ -18,7 +18,9 @@ def test_sample_sizes_of_the_paper(confidence, error, trials):
 
 
 def test_a_small_population_needs_fewer():
-    """With the finite population correction, 95%/5% needs 278 of 1,000, and never more than the population."""
+    """With the finite population correction, 95%/5% needs 278 of 1,000,
+    and never more than the population.
+    """
     assert sample_size(0.05, 0.95, population=1000) == 278
     unbounded = 1.96**2 / 4 / 0.1**2
     for population in range(1, 200):
@@ -58,7 +60,9 @@ def test_intervals_agree_with_scipy(events, trials, low, high):
     assert events == 0 or interval(events, trials) == wilson(events, trials)
 
 
-@pytest.mark.parametrize(("trials", "high"), [(1, 0.975), (2, 0.841886117), (7, 0.4096163972), (1000, 0.003682083897)])
+@pytest.mark.parametrize(
+    ("trials", "high"), [(1, 0.975), (2, 0.841886117), (7, 0.4096163972), (1000, 0.003682083897)]
+)
 def test_an_interval_without_events_agrees_with_scipy(trials, high):
     """The bound is that of `binomtest(0, trials).proportion_ci(0.95, method="exact")`."""
     assert interval(0, trials) == pytest.approx((0.0, high))
@@ -100,7 +104,9 @@ def test_nonsense_is_refused(call):
     ],
 )
 def test_durations(values, p50, p95):
-    """The median and the 95th percentile (interpolated linearly) are those of SciPy's `scoreatpercentile`."""
+    """The median and the 95th percentile (interpolated linearly) are those of SciPy's
+    `scoreatpercentile`.
+    """
     found = summarise(values)
     assert (found.count, found.worst) == (len(values), max(values))
     assert [found.p50, found.p95] == pytest.approx([p50, p95])

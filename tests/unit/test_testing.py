@@ -63,7 +63,11 @@ def eager(data: bytes) -> Message | int:
 def fragile(data: bytes) -> Message | int:
     """Fails with another exception than ValueError if there is no value."""
     end = data.find(b"\n") + 1
-    return Message("line", end, (Field("name", 0, len(data[:end].split()[0])),)) if end else len(data) + 1
+    return (
+        Message("line", end, (Field("name", 0, len(data[:end].split()[0])),))
+        if end
+        else len(data) + 1
+    )
 
 
 def undeclared(data: bytes) -> Message | int:

@@ -13,7 +13,10 @@ PROJECT = tomllib.loads((Path(__file__).parents[2] / "pyproject.toml").read_text
 
 @pytest.mark.parametrize("text", PROJECT["dependencies"])
 def test_the_installed_version_is_the_expected_one(text):
-    """A dependency is within its declared range; in `make test-lowest`, it is exactly at its minimum."""
+    """A dependency is within its declared range.
+
+    In `make test-lowest`, it is exactly at its minimum.
+    """
     if os.environ.get("STRAYBIT_LOWEST"):
         text = text.replace(">=", "==")
     requirement = Requirement(text)

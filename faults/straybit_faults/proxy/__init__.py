@@ -1,1 +1,3 @@
-"""The proxy: Toxiproxy's API on its own epoll loop, with toxics that can change single bits and whole messages."""
+"""The proxy: Toxiproxy's API on its own epoll loop,
+with toxics that can change single bits and whole messages.
+"""

@@ -10,7 +10,10 @@ LOCALHOST = ("127.0.0.1", "::1")
 
 
 def resolve(host: str) -> tuple[str, ...]:
-    """Resolve a host name to its numeric addresses, in the order to try them. Raises OSError, UnicodeError."""
+    """Resolve a host name to its numeric addresses, in the order to try them.
+
+    Raises OSError, UnicodeError.
+    """
     found = socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)
     return tuple(dict.fromkeys(str(one[4][0]) for one in found))
 
@@ -25,7 +28,10 @@ def known_addresses(upstream: str) -> tuple[str, ...]:
 
 
 def parse_address(text: str) -> tuple[str, int]:
-    """Parse `host:port`, `[::1]:port` or `:port`; `localhost` and an empty host mean 127.0.0.1. Raises ValueError."""
+    """Parse `host:port`, `[::1]:port` or `:port`; `localhost` and an empty host mean 127.0.0.1.
+
+    Raises ValueError.
+    """
     host, colon, port = text.rpartition(":")
     if not colon:
         raise ValueError(f"address {text}: missing port in address; give HOST:PORT")
@@ -52,7 +58,8 @@ def is_numeric(host: str) -> bool:
 def is_safe_name(host: str, server: str) -> bool:
     """Return whether clients of `server`, an IP address, may call it by this host name.
 
-    A web page can make its own name point to this machine (DNS rebinding), and so reach a server on loopback.
+    A web page can make its own name point to this machine (DNS rebinding),
+    and so reach a server on loopback.
     Names without a dot, such as those of containers, cannot belong to a web page.
     """
     return re.fullmatch(r"[\w-]+", host) is not None or not ipaddress.ip_address(server).is_loopback

@@ -68,12 +68,16 @@ class Alteration:
                 length = min(run.length, DRAWN_FROM)
             field = Field(self.field.name, self.field.at, length, self.field.cls, self.field.number)
             self.waiting = self.toxic.changes(field, self.decision.draws)
-        here = [change for change in self.waiting if run.first <= change.at < run.first + run.length]
+        here = [
+            change for change in self.waiting if run.first <= change.at < run.first + run.length
+        ]
         self.waiting = [change for change in self.waiting if change not in here]
         for change in here:
             yield run.at + change.at - run.first, change
 
-    def change(self, data: bytearray | memoryview, place: int, change: Change, *, offset: int) -> Changed | None:
+    def change(
+        self, data: bytearray | memoryview, place: int, change: Change, *, offset: int
+    ) -> Changed | None:
         """Change the byte at `place` in `data`; return None if it already has the new value."""
         before = data[place]
         mask = change.mask if change.value is None else change.value ^ before
@@ -93,5 +97,7 @@ class Alteration:
 
     @property
     def field_name(self) -> str | None:
-        """Return the field's name as the toxic was given it, since ordinals are counted for that name."""
+        """Return the field's name as the toxic was given it,
+        since ordinals are counted for that name.
+        """
         return None if self.field is None else self.toxic.field or self.field.name

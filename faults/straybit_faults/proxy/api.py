@@ -2,7 +2,8 @@
 
 A handler reads its request, has the data thread run one short command, and answers,
 so a slow client delays neither data nor other clients.
-A client that does not send a complete request or read its answer within `PATIENCE_S` is disconnected.
+A client that does not send a complete request
+or read its answer within `PATIENCE_S` is disconnected.
 """
 
 from __future__ import annotations
@@ -49,7 +50,9 @@ from straybit_faults.proxy.server import Server
 from straybit_faults.traffic import ObservedTraffic
 
 VERSION = "2.12.0"
-"""The version of Toxiproxy's API that is implemented; clients choose between PATCH and POST by it."""
+"""The version of Toxiproxy's API that is implemented;
+clients choose between PATCH and POST by it.
+"""
 
 MAX_BODY = 4_194_304
 """Maximum size of a request body in bytes; enough for thousands of proxies in one populate."""
@@ -61,7 +64,10 @@ STOP_S = 2.0
 """Time limit for stopping the thread; the process exits after that in any case."""
 
 PORTION = 512
-"""Receipts or events encoded at a time; this limits how long the data thread waits for the interpreter lock."""
+"""Receipts or events encoded at a time.
+
+This limits how long the data thread waits for the interpreter lock.
+"""
 
 METRICS_TYPE = "text/plain; version=0.0.4; charset=utf-8"
 
@@ -75,27 +81,43 @@ _METRIC_LABELS = ("direction", "proxy", "listener", "upstream")
 
 
 class ApiCall(NamedTuple):
-    """A call that the data thread handles; `run` gets the server, the names in the path, and the body."""
+    """A call that the data thread handles.
+
+    `run` gets the server, the names in the path, and the body.
+    """
 
     status: int
     run: Callable[..., object]
     body: type | None = None
 
 
-_PROXY, _TOXICS, _TOXIC = "/proxies/{proxy}", "/proxies/{proxy}/toxics", "/proxies/{proxy}/toxics/{toxic}"
+_PROXY, _TOXICS, _TOXIC = (
+    "/proxies/{proxy}",
+    "/proxies/{proxy}/toxics",
+    "/proxies/{proxy}/toxics/{toxic}",
+)
 
 COMMANDS = {
     ("GET", "/proxies"): ApiCall(
-        200, lambda server: {name: describe_proxy(one) for name, one in sorted(server.proxies.items())}
+        200,
+        lambda server: {name: describe_proxy(one) for name, one in sorted(server.proxies.items())},
     ),
-    ("POST", "/proxies"): ApiCall(201, lambda server, body: describe_proxy(server.create(body)), ProxyBody),
+    ("POST", "/proxies"): ApiCall(
+        201, lambda server, body: describe_proxy(server.create(body)), ProxyBody
+    ),
     ("GET", _PROXY): ApiCall(200, lambda server, name: describe_proxy(server.proxy(name))),
-    ("POST|PATCH", _PROXY): ApiCall(200, lambda server, *what: describe_proxy(server.update(*what)), ProxyBody),
+    ("POST|PATCH", _PROXY): ApiCall(
+        200, lambda server, *what: describe_proxy(server.update(*what)), ProxyBody
+    ),
     ("DELETE", _PROXY): ApiCall(204, Server.delete),
     ("GET", _TOXICS): ApiCall(200, lambda server, name: describe_toxics(server.proxy(name))),
-    ("POST", _TOXICS): ApiCall(200, lambda server, *what: describe_toxic(*server.add_toxic(*what)), ToxicBody),
+    ("POST", _TOXICS): ApiCall(
+        200, lambda server, *what: describe_toxic(*server.add_toxic(*what)), ToxicBody
+    ),
     ("GET", _TOXIC): ApiCall(200, lambda server, *names: describe_toxic(*server.toxic(*names))),
-    ("POST|PATCH", _TOXIC): ApiCall(200, lambda server, *what: describe_toxic(*server.update_toxic(*what)), ToxicPatch),
+    ("POST|PATCH", _TOXIC): ApiCall(
+        200, lambda server, *what: describe_toxic(*server.update_toxic(*what)), ToxicPatch
+    ),
     ("DELETE", _TOXIC): ApiCall(204, Server.remove_toxic),
     ("POST", "/reset"): ApiCall(204, Server.reset),
 }
@@ -106,11 +128,18 @@ class Api:
     """Serves the API on a bound socket until `stop` is called."""
 
     def __init__(
-        self, server: Server, listener: socket.socket, *, names: Collection[str] = (), patience_s: float = PATIENCE_S
+        self,
+        server: Server,
+        listener: socket.socket,
+        *,
+        names: Collection[str] = (),
+        patience_s: float = PATIENCE_S,
     ) -> None:
         self.server = server
         self.names = {"localhost", *(name.lower() for name in names)}
-        """Host names that clients may use to reach the server, besides IP addresses and those of `is_safe_name`."""
+        """Host names that clients may use to reach the server,
+        besides IP addresses and those of `is_safe_name`.
+        """
         self.address = listener.getsockname()[0]
         self.patience_s = patience_s
         self.next_error_at = 0.0
@@ -127,7 +156,9 @@ class Api:
         )
         self.thread = threading.Thread(target=self._run, name="api", daemon=True)
         self.served: dict[web.RequestHandler, float] = {}
-        """When each connection was last answered, or was accepted; infinite for event streams, which have no limit."""
+        """When each connection was last answered, or was accepted;
+        infinite for event streams, which have no limit.
+        """
 
     def start(self) -> None:
         """Start to accept calls. No event loop may be running in the calling thread."""
@@ -158,15 +189,20 @@ class Api:
         return app
 
     def _log_error(self, loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
-        """Log an event instead of writing to stderr as asyncio does, which would block if nobody reads it.
+        """Log an event instead of writing to stderr as asyncio does,
+        which would block if nobody reads it.
 
-        Logs at most one event per second: without free descriptors, accept() fails thousands of times in a row.
+        Logs at most one event per second:
+        without free descriptors, accept() fails thousands of times in a row.
         """
         if loop.time() < self.next_error_at:
             return
         self.next_error_at = loop.time() + 1.0
         error = context.get("exception")
-        event, reason = "full" if isinstance(error, OSError) else "error", f"API: {context['message']}: {error!r}"
+        event, reason = (
+            "full" if isinstance(error, OSError) else "error",
+            f"API: {context['message']}: {error!r}",
+        )
         self.server.loop.submit(lambda: self.server.events.add(Event(event=event, reason=reason)))
 
     async def _sweep(self) -> None:
@@ -184,12 +220,17 @@ class Api:
 
     @web.middleware
     async def _guard(self, request: web.Request, handler: Handler) -> web.StreamResponse:
-        """Handle every call: reject browsers, add a request id, and return errors in Toxiproxy's format."""
+        """Handle every call: reject browsers, add a request id,
+        and return errors in Toxiproxy's format.
+        """
         if request.headers.get("User-Agent", "").startswith("Mozilla/"):
             return web.Response(status=403, text="User agent not allowed\n")
         host = _host(request)
         if host not in self.names and not is_numeric(host) and not is_safe_name(host, self.address):
-            why = f"host {host!r} is not allowed: start the proxy with --allow-host {host} to allow it"
+            why = (
+                f"host {host!r} is not allowed: "
+                f"start the proxy with --allow-host {host} to allow it"
+            )
             return web.Response(status=403, text=f"{why}\n")
         try:
             response = await handler(request)
@@ -204,14 +245,19 @@ class Api:
         except Exception as error:
             response = _error(ApiError(500, f"{type(error).__name__}: {error}"))
             reason = f"{request.method} {request.path}: {error!r}"
-            self.server.loop.submit(lambda: self.server.events.add(Event(event="error", reason=reason)))
+            self.server.loop.submit(
+                lambda: self.server.events.add(Event(event="error", reason=reason))
+            )
         if not response.prepared:
             response.headers["X-Toxiproxy-Request-Id"] = f"{next(_identifiers):020x}"
         self.served[request.protocol] = self.loop.time()
         return response
 
     async def call(self, command: Callable[[Server], T]) -> T:
-        """Run `command` in the data thread and return its result. Raises ApiError if the command does."""
+        """Run `command` in the data thread and return its result.
+
+        Raises ApiError if the command does.
+        """
         future: Future[T] = Future()
         future.set_running_or_notify_cancel()  # the command runs even if the client disconnects
 
@@ -225,7 +271,10 @@ class Api:
         return await asyncio.wrap_future(future)
 
     async def _execute(self, command: ApiCall, request: web.Request) -> web.Response:
-        """Run a command from the table; if it has no answer, the query of GET /traffic also returns the traffic."""
+        """Run a command from the table.
+
+        If it has no answer, the query of GET /traffic also returns the traffic.
+        """
         arguments: list[object] = [*request.match_info.values()]
         if command.body is not None:
             arguments.append(await self._body(request, command.body))
@@ -242,12 +291,17 @@ class Api:
         """POST /populate."""
         try:
             bodies = await self._body(request, list[ProxyBody])
-            proxies = await self.call(lambda server: [describe_proxy(p) for p in server.populate(bodies)])
+            proxies = await self.call(
+                lambda server: [describe_proxy(p) for p in server.populate(bodies)]
+            )
         except ApiError as error:
-            return _json({"error": str(error), "status": error.status, "proxies": error.proxies}, error.status)
+            return _json(
+                {"error": str(error), "status": error.status, "proxies": error.proxies},
+                error.status,
+            )
         return _json({"proxies": proxies}, 201)
 
-    # -- straybit's additions ------------------------------------------------------------------------------------
+    # -- straybit's additions ----------------------------------------------------------------------
 
     async def metrics(self, request: web.Request) -> web.Response:
         """GET /metrics."""
@@ -255,9 +309,16 @@ class Api:
         return web.Response(body=generate_latest(counters), headers={"Content-Type": METRICS_TYPE})
 
     async def receipts(self, request: web.Request) -> web.Response:
-        """GET /receipts[?proxy=NAME][&toxic=NAME][&connection=N][&delivered=true|false][&since=SEQ], oldest first."""
+        """GET
+        /receipts[?proxy=NAME][&toxic=NAME][&connection=N][&delivered=true|false][&since=SEQ],
+        oldest first.
+        """
         wanted = read_query(request.query, ReceiptQuery)
-        receipts = [one for one in await self.call(lambda server: server.book.since(wanted.since)) if wanted.wants(one)]
+        receipts = [
+            one
+            for one in await self.call(lambda server: server.book.since(wanted.since))
+            if wanted.wants(one)
+        ]
         portions = []
         for start in range(0, len(receipts), PORTION):
             portions.append(msgspec.json.encode(receipts[start : start + PORTION])[1:-1])
@@ -265,20 +326,28 @@ class Api:
         return web.Response(body=b"[" + b",".join(portions) + b"]", content_type="application/json")
 
     async def traffic(self, request: web.Request) -> web.Response:
-        """GET /traffic[?since=SEQ][&receipts=SEQ]: the traffic of links with the toxic `observe`, and all receipts.
+        """GET /traffic[?since=SEQ][&receipts=SEQ]:
+        the traffic of links with the toxic `observe`, and all receipts.
 
         The answer includes everything that clients sent before the call.
         """
         query = read_query(request.query, TrafficQuery)
-        await self.call(lambda _: None)  # by its next turn, the data thread has read all data that was ready before
+        await self.call(
+            lambda _: None
+        )  # by its next turn, the data thread has read all data that was ready before
 
         def read(server: Server) -> ObservedTraffic:
-            return ObservedTraffic(server.traffic.since(query.since), server.book.since(query.receipts))
+            return ObservedTraffic(
+                server.traffic.since(query.since), server.book.since(query.receipts)
+            )
 
         return _json(await self.call(read))
 
     async def events(self, request: web.Request) -> web.StreamResponse:
-        """GET /events[?since=SEQ][&follow=true]: NDJSON; a gap in the numbers means that older events were dropped."""
+        """GET /events[?since=SEQ][&follow=true]: NDJSON.
+
+        A gap in the numbers means that older events were dropped.
+        """
         query = read_query(request.query, EventQuery)
         response = web.StreamResponse(headers={"Content-Type": "application/x-ndjson"})
         self.served[request.protocol] = inf
@@ -293,9 +362,13 @@ class Api:
             await self.call(lambda _: listeners.append(wake))
             while True:
                 news.clear()
-                events = (await self.call(lambda server: server.events.since(query.since)))[:PORTION]
+                events = (await self.call(lambda server: server.events.since(query.since)))[
+                    :PORTION
+                ]
                 if events:
-                    await response.write(b"".join(msgspec.json.encode(event) + b"\n" for event in events))
+                    await response.write(
+                        b"".join(msgspec.json.encode(event) + b"\n" for event in events)
+                    )
                     query.since = events[-1].seq + 1
                 elif query.follow:
                     await news.wait()
@@ -311,23 +384,39 @@ class Api:
         except web.HTTPRequestEntityTooLarge as error:
             raise ApiError(413, f"bad request body: more than {MAX_BODY} bytes") from error
         except TimeoutError as error:
-            raise ApiError(408, f"bad request body: still incomplete after {self.patience_s:g} s") from error
+            raise ApiError(
+                408, f"bad request body: still incomplete after {self.patience_s:g} s"
+            ) from error
         body = read_body(text, kind)
-        proxies = [one for one in (body if isinstance(body, list) else [body]) if isinstance(one, ProxyBody)]
+        proxies = [
+            one
+            for one in (body if isinstance(body, list) else [body])
+            if isinstance(one, ProxyBody)
+        ]
         if proxies:
             await self.loop.run_in_executor(None, look_up_hosts, proxies)
         return body
 
 
 class Counters(Collector):
-    """The bytes that each proxy has received and sent in each direction. Must be created in the data thread."""
+    """The bytes that each proxy has received and sent in each direction.
+
+    Must be created in the data thread.
+    """
 
     def __init__(self, proxies: Iterable[Proxy]) -> None:
-        received = CounterMetricFamily("toxiproxy_proxy_received_bytes", "Bytes received", labels=_METRIC_LABELS)
-        sent = CounterMetricFamily("toxiproxy_proxy_sent_bytes", "Bytes sent", labels=_METRIC_LABELS)
+        received = CounterMetricFamily(
+            "toxiproxy_proxy_received_bytes", "Bytes received", labels=_METRIC_LABELS
+        )
+        sent = CounterMetricFamily(
+            "toxiproxy_proxy_sent_bytes", "Bytes sent", labels=_METRIC_LABELS
+        )
         for proxy in proxies:
             for name, direction in DIRECTIONS.items():
-                labels, counts = (name, proxy.name, proxy.listen, proxy.upstream), proxy.counts(direction)
+                labels, counts = (
+                    (name, proxy.name, proxy.listen, proxy.upstream),
+                    proxy.counts(direction),
+                )
                 received.add_metric(labels, counts[0])
                 sent.add_metric(labels, counts[1])
         self._families = (received, sent)
@@ -338,7 +427,10 @@ class Counters(Collector):
 
 
 def _host(request: web.Request) -> str:
-    """Return the host name in the request. A page that uses DNS rebinding cannot send an allowed one."""
+    """Return the host name in the request.
+
+    A page that uses DNS rebinding cannot send an allowed one.
+    """
     try:
         parts = urlsplit(f"//{request.headers.get('Host', 'localhost')}")
         return (parts.hostname or "") if parts.username is None else ""
@@ -347,9 +439,13 @@ def _host(request: web.Request) -> str:
 
 
 def _json(value: object, status: int = 200) -> web.Response:
-    return web.Response(status=status, body=msgspec.json.encode(value), content_type="application/json")
+    return web.Response(
+        status=status, body=msgspec.json.encode(value), content_type="application/json"
+    )
 
 
 def _error(error: ApiError) -> web.Response:
     body = msgspec.json.encode({"error": str(error), "status": error.status}) + b"\n"
-    return web.Response(status=error.status, body=body, headers={"Content-Type": "text/plain; charset=utf-8"})
+    return web.Response(
+        status=error.status, body=body, headers={"Content-Type": "text/plain; charset=utf-8"}
+    )

@@ -61,7 +61,9 @@ class ProxyBody(msgspec.Struct, kw_only=True):
 
 
 class TrafficQuery(msgspec.Struct, kw_only=True, forbid_unknown_fields=True):
-    """The query of GET /traffic: traffic numbered `since` or later, and receipts from `receipts` on."""
+    """The query of GET /traffic:
+    traffic numbered `since` or later, and receipts from `receipts` on.
+    """
 
     since: Natural = 0
     receipts: Natural = 0
@@ -97,7 +99,10 @@ _JSON = msgspec.json.Decoder()
 
 
 def read_body(text: bytes, kind: type[T]) -> T:
-    """Decode JSON as Go does: keys in any case, and null treated as missing. Raises ApiError 400."""
+    """Decode JSON as Go does: keys in any case, and null treated as missing.
+
+    Raises ApiError 400.
+    """
     try:
         value = _as_go_reads(_JSON.decode(text))
         if value is None:
@@ -108,7 +113,10 @@ def read_body(text: bytes, kind: type[T]) -> T:
 
 
 def look_up_hosts(bodies: Iterable[ProxyBody]) -> None:
-    """Replace host names to listen on with addresses; this blocks until a name server answers. Raises ApiError."""
+    """Replace host names to listen on with addresses; this blocks until a name server answers.
+
+    Raises ApiError.
+    """
     left = MAX_NAMES
     for body in bodies:
         try:
@@ -137,7 +145,9 @@ def read_query(query: Mapping[str, str], kind: type[T]) -> T:
 
 def _as_go_reads(value: object) -> object:
     if isinstance(value, dict):
-        return {key.casefold(): _as_go_reads(item) for key, item in value.items() if item is not None}
+        return {
+            key.casefold(): _as_go_reads(item) for key, item in value.items() if item is not None
+        }
     return [_as_go_reads(item) for item in value] if isinstance(value, list) else value
 
 
@@ -152,18 +162,30 @@ def describe_proxy(proxy: Proxy) -> Json:
         **_drop_unset(
             lease_s=proxy.lease_s,
             protocol=None if proxy.protocol == "tcp" else proxy.protocol,
-            wire=proxy.wire.name if proxy.wire is not None else "auto" if proxy.recognises else None,
+            wire=proxy.wire.name
+            if proxy.wire is not None
+            else "auto"
+            if proxy.recognises
+            else None,
         ),
     }
 
 
 def describe_toxics(proxy: Proxy) -> list[Json]:
     """Return a proxy's toxics as JSON: upstream ones first, then in the order they were added."""
-    return [describe_toxic(proxy, one) for way in Direction for one in proxy.armed.values() if one.direction is way]
+    return [
+        describe_toxic(proxy, one)
+        for way in Direction
+        for one in proxy.armed.values()
+        if one.direction is way
+    ]
 
 
 def describe_toxic(proxy: Proxy, armed: Armed[Any]) -> Json:
-    """Return a toxic as JSON; `unread` counts the connections on which it may not find its message, by reason."""
+    """Return a toxic as JSON.
+
+    `unread` counts the connections on which it may not find its message, by reason.
+    """
     return {
         "attributes": armed.attributes.to_dict(),
         "name": armed.name,

@@ -13,7 +13,8 @@ PROC = Path("/proc")
 def find_caller(client: socket.SocketType) -> int | None:
     """Return the process group that opened an accepted connection.
 
-    Return None if the caller has closed it, or is not in the proxy's session, or if there is no /proc.
+    Return None if the caller has closed it, or is not in the proxy's session,
+    or if there is no /proc.
     """
     with suppress(OSError):
         name = _name_of(client.getpeername()[1], client.getsockname()[1])

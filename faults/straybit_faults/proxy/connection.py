@@ -22,10 +22,15 @@ from straybit_faults.wire import Direction, Wire
 from straybit_faults.wires import find_wire, recognise_wire
 
 LINGER_S = 1.0
-"""How long the sockets of a closed connection are kept open, so that its receipts can still be marked as delivered."""
+"""How long the sockets of a closed connection are kept open,
+so that its receipts can still be marked as delivered.
+"""
 
 MAX_GREETING = 65_536
-"""Number of bytes that an upstream may send before the first request; if it sends more, the protocol is unknown."""
+"""Number of bytes that an upstream may send before the first request.
+
+If it sends more, the protocol is unknown.
+"""
 
 UNNAMED = (
     "the connection was open already, so replies to earlier requests may still be on their way; "
@@ -79,10 +84,12 @@ class TcpConnection:
         self.loop.add(self.client.fileno(), self.up.ready, self.up.wants)
         self.loop.add(self.upstream.fileno(), self.down.ready, self.down.wants)
 
-    # -- requests from streams -----------------------------------------------------------------------------------
+    # -- requests from streams ---------------------------------------------------------------------
 
     def handle_end(self, stream: TcpStream) -> None:
-        """Handle the end of `stream`: close the receiver's half, or the connection if both directions have ended."""
+        """Handle the end of `stream`:
+        close the receiver's half, or the connection if both directions have ended.
+        """
         self.finished_streams += 1
         if self.finished_streams == 2:
             self.close()
@@ -96,18 +103,26 @@ class TcpConnection:
             stream.back.stop()
 
     def handle_error(self, stream: TcpStream, error: OSError) -> None:
-        """Handle a read error from the sender of `stream`: a refused connection, or a reset that is passed on."""
+        """Handle a read error from the sender of `stream`:
+        a refused connection, or a reset that is passed on.
+        """
         if self.redial(error):
             return
         if stream is self.down and not stream.received and error.errno != errno.ECONNRESET:
-            self.proxy.event("refused", connection=self.number, reason=f"{self.proxy.upstream}: {error.strerror}")
+            self.proxy.event(
+                "refused", connection=self.number, reason=f"{self.proxy.upstream}: {error.strerror}"
+            )
             self.close()
         else:
             self.reset(stream.source)
 
     def redial(self, error: OSError) -> bool:
-        """Connect to the next address of the upstream, if there is one and `error` means that this one refused."""
-        was_open = self.up.sent or self.down.received or error.errno in (errno.ECONNRESET, errno.EPIPE)
+        """Connect to the next address of the upstream,
+        if there is one and `error` means that this one refused.
+        """
+        was_open = (
+            self.up.sent or self.down.received or error.errno in (errno.ECONNRESET, errno.EPIPE)
+        )
         if not self.addresses or was_open or self.closed:
             return False
         try:
@@ -122,7 +137,7 @@ class TcpConnection:
         self.loop.add(upstream.fileno(), self.down.ready, self.down.wants)
         return True
 
-    # -- toxics --------------------------------------------------------------------------------------------------
+    # -- toxics ------------------------------------------------------------------------------------
 
     def arm(self) -> None:
         """Apply the proxy's toxics to both directions."""
@@ -133,10 +148,14 @@ class TcpConnection:
             wires.add(self.proxy.wire.name)
         if wires or self.guesses or any(matchers.values()):
             for stream in streams:
-                stream.record = stream.record or Recorder(stream, server.book, server.events, self.proxy.name)
+                stream.record = stream.record or Recorder(
+                    stream, server.book, server.events, self.proxy.name
+                )
                 stream.editor = stream.editor or Editor(stream.record, stream.received)
             if self.up.editor is not None:
-                self.up.editor.back = self.down.editor  # only callers wait for an answer in the middle of a message
+                self.up.editor.back = (
+                    self.down.editor
+                )  # only callers wait for an answer in the middle of a message
         self._seek(wires)
         for stream in streams:
             editor = stream.editor
@@ -145,11 +164,13 @@ class TcpConnection:
             if self.closed:
                 return
             stream.arm(  # a wire that waits for a request will read both directions
-                None if editor is None or (editor.is_idle and not self.sought and not self.guesses) else editor,
+                None
+                if editor is None or (editor.is_idle and not self.sought and not self.guesses)
+                else editor,
                 self.proxy.timing_for(self, stream.direction),
             )
 
-    # -- wires ---------------------------------------------------------------------------------------------------
+    # -- wires -------------------------------------------------------------------------------------
 
     def _seek(self, wires: set[str]) -> None:
         """Start to read with wires that do not read this connection yet.
@@ -177,9 +198,14 @@ class TcpConnection:
             self.down.editor.seek = self._hear if self.guesses else None
 
     def _refusal(self, wire: Wire) -> str | None:
-        """Return why a wire can never read this connection, which was opened earlier, or None if it can."""
+        """Return why a wire can never read this connection,
+        which was opened earlier, or None if it can.
+        """
         if not getattr(wire, "opening", b""):
-            return "the connection was open already; create the proxy with this wire to follow all connections"
+            return (
+                "the connection was open already; "
+                "create the proxy with this wire to follow all connections"
+            )
         try:
             list(Reader(wire, wire.open().up, 0).feed(memoryview(self.up.opening)))
         except UnreadableError as error:
@@ -187,7 +213,9 @@ class TcpConnection:
         return None
 
     def _hear(self, data: memoryview) -> None:
-        """Keep what the upstream sends first, since the wire that reads it is not known before the first request."""
+        """Keep what the upstream sends first,
+        since the wire that reads it is not known before the first request.
+        """
         if not self.guesses:
             return  # this is the answer to the first request, not a greeting
         self.greeting += bytes(data)
@@ -214,7 +242,10 @@ class TcpConnection:
                 self._follow(wire, unnamed=UNNAMED)
 
     def _follow(self, wire: Wire, greeting: bytes = b"", *, unnamed: str = "") -> None:
-        """Read with `wire` from here on. If replies cannot be matched to requests, `unnamed` says why."""
+        """Read with `wire` from here on.
+
+        If replies cannot be matched to requests, `unnamed` says why.
+        """
         conversation = wire.open()
         self.followed.add(wire.name)
         self.greeting = b""
@@ -231,7 +262,7 @@ class TcpConnection:
                 stream.record.unread[name] = reason
         self.proxy.event("lost", connection=self.number, reason=f"{name}: {reason}")
 
-    # -- the end -------------------------------------------------------------------------------------------------
+    # -- the end -----------------------------------------------------------------------------------
 
     def close(self) -> None:
         """Close both ends; receipts can still be marked as delivered for a second."""
@@ -256,7 +287,10 @@ class TcpConnection:
         self._close_sockets()
 
     def _leave(self) -> bool:
-        """Stop all reading, sending and timers; return False if the connection was closed already."""
+        """Stop all reading, sending and timers.
+
+        Return False if the connection was closed already.
+        """
         if self.closed:
             return False
         self.closed = True

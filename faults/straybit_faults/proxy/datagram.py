@@ -1,6 +1,8 @@
-"""A UDP proxy: each client is a flow with its own socket to the upstream, and each datagram passes the toxics.
+"""A UDP proxy: each client is a flow with its own socket to the upstream,
+and each datagram passes the toxics.
 
-A flow ends after `idle_s` without a datagram, or when there are too many flows and it is the least recently used.
+A flow ends after `idle_s` without a datagram,
+or when there are too many flows and it is the least recently used.
 Each datagram is a separate stream: wires begin to read at its first byte.
 `latency` delays each datagram independently, so jitter changes their order.
 Of Toxiproxy's other toxics, only `timeout` is supported.
@@ -33,13 +35,18 @@ from straybit_faults.wire import Direction
 from straybit_faults.wires import find_wire
 
 MAX_FLOWS = 1_024
-"""Maximum number of clients of one proxy; a new one replaces the one that has been silent longest."""
+"""Maximum number of clients of one proxy.
+
+A new one replaces the one that has been silent longest.
+"""
 
 IDLE_S = 60.0
 """Time without a datagram after which a flow is closed."""
 
 MAX_WAITING = 16_384
-"""Maximum number of delayed datagrams per proxy; beyond that, `latency` drops them and other toxics do not wait."""
+"""Maximum number of delayed datagrams per proxy;
+beyond that, `latency` drops them and other toxics do not wait.
+"""
 
 _DATAGRAM = 65_536
 _ROUNDS = 64
@@ -74,7 +81,9 @@ class UdpProxy(Proxy):
     def open_listener(self, host: str, port: int) -> socket.socket:
         """Return a bound socket. Raises OSError, and ApiError if the upstream is a host name."""
         if not self.addresses:
-            raise ApiError.bad_body(f"the upstream of a udp proxy needs a numeric address, not {self.upstream}")
+            raise ApiError.bad_body(
+                f"the upstream of a udp proxy needs a numeric address, not {self.upstream}"
+            )
         listener = socket.socket(family_of(host), socket.SOCK_DGRAM)
         try:
             listener.setblocking(False)
@@ -126,7 +135,9 @@ class UdpProxy(Proxy):
         if flow is None:
             if len(self.flows) >= self.max_flows:
                 self._forget_oldest()
-                self.event("full", reason=f"more than {self.max_flows} flows: the oldest was forgotten")
+                self.event(
+                    "full", reason=f"more than {self.max_flows} flows: the oldest was forgotten"
+                )
             try:
                 flow = Flow(self, address, self.number)
             except OSError as error:
@@ -140,7 +151,9 @@ class UdpProxy(Proxy):
         return flow
 
     def mark_used(self, flow: Flow) -> None:
-        """Mark a flow as the most recently used, and close those that have been silent for `idle_s`."""
+        """Mark a flow as the most recently used,
+        and close those that have been silent for `idle_s`.
+        """
         self.flows.move_to_end(flow.address)
         flow.used = time.monotonic()
         while next(iter(self.flows.values())).used < flow.used - self.idle_s:
@@ -148,7 +161,9 @@ class UdpProxy(Proxy):
 
     def report_full(self, connection: int) -> None:
         """Log that a datagram of this flow cannot be delayed, because too many are waiting."""
-        self.event("full", connection=connection, reason=f"more than {self.max_waiting} datagrams waiting")
+        self.event(
+            "full", connection=connection, reason=f"more than {self.max_waiting} datagrams waiting"
+        )
 
     def _forget_oldest(self) -> None:
         self.flows.popitem(last=False)[1].close()
@@ -188,7 +203,11 @@ class Flow:
                 return
             except OSError as error:
                 self.refusals += 1
-                self.proxy.event("refused", connection=self.number, reason=f"{self.proxy.upstream}: {error.strerror}")
+                self.proxy.event(
+                    "refused",
+                    connection=self.number,
+                    reason=f"{self.proxy.upstream}: {error.strerror}",
+                )
                 continue
             self.proxy.mark_used(self)
             self.pass_on(bytearray(data), Direction.DOWN)
@@ -221,7 +240,9 @@ class Flow:
         if not wait:
             self._send(data, direction, receipts)
         elif len(self.proxy.waiting) < self.proxy.max_waiting:
-            _Wait(self.proxy, time.monotonic() + wait, lambda: self._send(data, direction, receipts))
+            _Wait(
+                self.proxy, time.monotonic() + wait, lambda: self._send(data, direction, receipts)
+            )
         else:
             self.proxy.report_full(self.number)
 
@@ -237,21 +258,31 @@ class Flow:
             else:
                 listener.sendto(data, self.address)
         except OSError as error:
-            self.proxy.event("dropped", connection=self.number, reason=f"not sent: {error.strerror}")
+            self.proxy.event(
+                "dropped", connection=self.number, reason=f"not sent: {error.strerror}"
+            )
             return
         self.proxy.past[direction][1] += len(data)
         if receipts:
             self._certify(receipts, port, is_here=ip_address(host).is_loopback, dropped=dropped)
 
-    def _certify(self, receipts: list[Receipt], port: int, *, is_here: bool, dropped: int | None) -> None:
-        """Mark receipts as sent, and as delivered unless the receiver refused or dropped the datagram."""
+    def _certify(
+        self, receipts: list[Receipt], port: int, *, is_here: bool, dropped: int | None
+    ) -> None:
+        """Mark receipts as sent, and as delivered unless the receiver refused
+        or dropped the datagram.
+        """
         now = time.monotonic()
         refusals = self.refusals
         for receipt in receipts:
             receipt.sent = now
 
         def settle() -> None:
-            is_taken = _drops(port) == dropped and not (is_here and dropped is None) and self.refusals == refusals
+            is_taken = (
+                _drops(port) == dropped
+                and not (is_here and dropped is None)
+                and self.refusals == refusals
+            )
             for receipt in receipts:
                 receipt.delivered = now if is_taken else None
 
@@ -261,7 +292,8 @@ class Flow:
 class Datagram:
     """One datagram, in the role of the stream that an editor changes.
 
-    Toxics of the wire `datagram` may replace it with several datagrams or none; with other wires it remains one.
+    Toxics of the wire `datagram` may replace it with several datagrams or none;
+    with other wires it remains one.
     """
 
     closing = False
@@ -282,7 +314,9 @@ class Datagram:
         names = {matcher.attributes.wire for matcher in matchers}
         for wire in map(find_wire, sorted(names, key=lambda name: name != "datagram")):
             conversation = wire.open()
-            self.editor.follow(wire, conversation.up if self.direction is Direction.UP else conversation.down)
+            self.editor.follow(
+                wire, conversation.up if self.direction is Direction.UP else conversation.down
+            )
         for reader in self.editor.readers:
             reader.window = _DATAGRAM
         self.editor.arm(matchers)
@@ -354,7 +388,8 @@ class _Wait:
 
 
 def _drops(port: int) -> int | None:
-    """Return how many datagrams local sockets bound to `port` have dropped, None if there is no such socket.
+    """Return how many datagrams local sockets bound to `port` have dropped,
+    None if there is no such socket.
 
     The numbers come from proc(5); on systems other than Linux, the result is always 0.
     """

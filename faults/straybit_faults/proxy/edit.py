@@ -19,14 +19,24 @@ from straybit_faults.wire import Message, Part
 
 
 class Edit:
-    """The state of one message. `start` and `end` are its stream offsets; `end` is None while unknown.
+    """The state of one message.
 
+    `start` and `end` are its stream offsets; `end` is None while unknown.
     `steps` are the toxics that have not acted yet.
-    `copies` are the messages to send instead, once the message is complete; a duplicate is the same object twice.
-    `runs` maps each field to the positions of its bytes in the message; only to the latest if it is not held.
+    `copies` are the messages to send instead, once the message is complete;
+    a duplicate is the same object twice.
+    `runs` maps each field to the positions of its bytes in the message;
+    only to the latest if it is not held.
     """
 
-    def __init__(self, reader: Reader, start: int, message: Message, steps: list[Alteration], record: Recorder) -> None:
+    def __init__(
+        self,
+        reader: Reader,
+        start: int,
+        message: Message,
+        steps: list[Alteration],
+        record: Recorder,
+    ) -> None:
         self.reader = reader
         self.start = start
         self.message = message
@@ -40,7 +50,9 @@ class Edit:
         for field in message.fields:
             length = ENDLESS if field.length is None else field.length
             comes_in_parts = message.open and field.at + length > (message.size or 0)
-            self.runs.setdefault(field.name, [] if comes_in_parts else [FieldPiece(0, field.at, length)])
+            self.runs.setdefault(
+                field.name, [] if comes_in_parts else [FieldPiece(0, field.at, length)]
+            )
 
     @property
     def needs_whole(self) -> bool:
@@ -48,7 +60,10 @@ class Edit:
         return any(step.needs_whole for step in self.steps)
 
     def extend(self, start: int, part: Part) -> FieldPiece | None:
-        """Record a part of an open message; return the position of the field's bytes in it, if any."""
+        """Record a part of an open message.
+
+        Return the position of the field's bytes in it, if any.
+        """
         if part.last:
             self.end = start + part.size
         if not part.length:
@@ -69,7 +84,9 @@ class Edit:
         while self.steps:
             step = self.steps[0]
             if not self.copies:
-                self.record.missed(step, "the message was not sent: another toxic dropped or replaced it")
+                self.record.missed(
+                    step, "the message was not sent: another toxic dropped or replaced it"
+                )
             elif not isinstance(step.toxic, Whole):
                 self._flip(step, self.copies[0])
             elif not self._replace(step, step.toxic, wake):
@@ -99,7 +116,9 @@ class Edit:
             self.record.missed(step, f"{self.message.kind} {step.decision.ordinal}: {error}")
             return
         if step.waiting or not changes:
-            self.record.missed(step, f"{self.message.kind} {step.decision.ordinal}: its {field.name} is too short")
+            self.record.missed(
+                step, f"{self.message.kind} {step.decision.ordinal}: its {field.name} is too short"
+            )
             return
         for at, change in changes:
             place = copy.place(at)
@@ -108,16 +127,22 @@ class Edit:
         if step.toxic.repair and not self._can_repair(step, copy):
             for one in reversed(step.done):
                 copy.data[one.place or 0] = one.before
-            self.record.missed(step, "not flipped: the message has no checksum, or repairing it would undo the flip")
+            self.record.missed(
+                step,
+                "not flipped: the message has no checksum, or repairing it would undo the flip",
+            )
         elif step.done:
             copy.carried.append(step)
         else:
-            self.record.missed(step, f"{field.name} has the value already, or was removed by another toxic")
+            self.record.missed(
+                step, f"{field.name} has the value already, or was removed by another toxic"
+            )
 
     def _can_repair(self, step: Alteration, copy: Copy) -> bool:
         """Return whether the change is still there after recomputing the checksum.
 
-        If a change makes the message claim that it has no checksum, there is nothing to recompute and the change stays.
+        If a change makes the message claim that it has no checksum,
+        there is nothing to recompute and the change stays.
         """
         repaired = bytearray(copy.data)
         if self.reader.wire.reseal(repaired):
@@ -152,7 +177,9 @@ class Edit:
         after = [copy] if is_control else list(claim.answer)
         if copy not in after and not toxic.exchanges:
             for earlier in copy.carried:
-                self.record.missed(earlier, f"its message was not sent: {step.matcher.name} dropped or replaced it")
+                self.record.missed(
+                    earlier, f"its message was not sent: {step.matcher.name} dropped or replaced it"
+                )
         if claim.decision is not None or after != [copy]:
             if after:
                 after[0].start = after[0].start if toxic.exchanges else self.start
@@ -163,7 +190,9 @@ class Edit:
         return True
 
     def _complete(self, copy: Copy) -> None:
-        """Recompute the checksum if a toxic requires it, and locate the changed bytes that are still there."""
+        """Recompute the checksum if a toxic requires it,
+        and locate the changed bytes that are still there.
+        """
         before = bytes(copy.data)
         asked = any(one.toxic.repair and not one.decision.control for one in copy.carried)
         is_repaired = asked and self.reader.wire.reseal(copy.data)
@@ -171,4 +200,6 @@ class Edit:
             one.is_repaired = is_repaired or (one.toxic.repair and one.decision.control)
             for changed in one.done:
                 place = copy.place(changed.offset - copy.start)
-                changed.place = place if place is not None and before[place] == copy.data[place] else None
+                changed.place = (
+                    place if place is not None and before[place] == copy.data[place] else None
+                )

@@ -1,19 +1,25 @@
-"""The editor: the stage of a direction in which wires find messages and toxics change their content.
+"""The editor: the stage of a direction in which wires find messages
+and toxics change their content.
 
 Theory of operation.
-The editor receives bytes in a buffer that may be changed in place, and passes them on in the same order.
+The editor receives bytes in a buffer that may be changed in place,
+and passes them on in the same order.
 A `Reader` for each wire determines which bytes belong to which message.
-When a message begins, every toxic aimed at that wire decides about it, and the decisions form one `Edit`.
+When a message begins, every toxic aimed at that wire decides about it,
+and the decisions form one `Edit`.
 Toxics that only change bytes need not wait for the rest of the message:
 they add patches, each for one offset of the stream, which are applied when the byte is passed on.
-If one toxic needs the complete message, the message is held until it is complete; then all toxics act on it in order.
+If one toxic needs the complete message, the message is held until it is complete;
+then all toxics act on it in order.
 
 Bytes are held back for two reasons only: a reader does not know yet which message they belong to,
 or their message is held.
 Without toxics, nothing is held back, and readers only keep track of their position.
-A toxic counts the messages that begin after it was added, and changes a message only if none of it has been sent.
+A toxic counts the messages that begin after it was added,
+and changes a message only if none of it has been sent.
 
-To observe all messages of a link, start in `_begin`: it receives each message first, with its wire and stream offset.
+To observe all messages of a link, start in `_begin`:
+it receives each message first, with its wire and stream offset.
 """
 
 from __future__ import annotations
@@ -63,7 +69,9 @@ class Editor:
         self.matchers: dict[Matcher, int] = {}
         """Toxics in order, each with the stream offset from which it counts messages."""
         self.searching: dict[Matcher, bytes] = {}
-        """Toxics that search all bytes for their content, each with the last bytes if the content may begin there."""
+        """Toxics that search all bytes for their content,
+        each with the last bytes if the content may begin there.
+        """
         self.patches: list[tuple[int, Change, Alteration]] = []
         self.open: dict[Reader, Edit] = {}
         """Edits of messages that are passed on in parts."""
@@ -71,7 +79,9 @@ class Editor:
         """Edits of held messages, in the order of the stream; they do not overlap."""
         self.finished = False
         self.seek: Callable[[memoryview], None] | None = None
-        """Called with the next bytes before they are read, since a wire may start to read at them."""
+        """Called with the next bytes before they are read,
+        since a wire may start to read at them.
+        """
         self._timer: Timer | None = None
         self._came = 0.0  # when the latest bytes in `kept` arrived
 
@@ -87,13 +97,16 @@ class Editor:
 
     @property
     def only_reads(self) -> bool:
-        """Return whether no byte will be changed or held back, so that a copy of the bytes is enough."""
+        """Return whether no byte will be changed or held back,
+        so that a copy of the bytes is enough.
+        """
         return not (self.matchers or self.patches or self.kept or self.seek or self.finished)
 
-    # -- wires and toxics ----------------------------------------------------------------------------------------
+    # -- wires and toxics --------------------------------------------------------------------------
 
     def follow(self, wire: Wire, parser: Parser, past: bytes = b"", *, unnamed: str = "") -> None:
-        """Add a wire that reads from the next byte on, or from the beginning of `past`, which was passed on already.
+        """Add a wire that reads from the next byte on, or from the beginning of `past`,
+        which was passed on already.
 
         `unnamed` is the reason why its messages have no identity, if there is one.
         """
@@ -106,13 +119,19 @@ class Editor:
         """Replace the toxics; pending changes of removed ones are dropped."""
         before = self.matchers
         self.matchers = {matcher: before.get(matcher, self.fed) for matcher in matchers}
-        self.searching = {one: self.searching.get(one, b"") for one in self.matchers if one.attributes.content}
+        self.searching = {
+            one: self.searching.get(one, b"") for one in self.matchers if one.attributes.content
+        }
         if before.keys() - self.matchers.keys():
             self._disarm()
         new = [matcher for matcher in self.matchers if matcher not in before]
         wires = {matcher.attributes.wire for matcher in new}
         for reader in self.readers:
-            if reader.at == ENDLESS and reader.wire.name in wires and getattr(reader.wire, "anywhere", False):
+            if (
+                reader.at == ENDLESS
+                and reader.wire.name in wires
+                and getattr(reader.wire, "anywhere", False)
+            ):
                 reader.at = self.fed  # for a new toxic, the rest of the stream is one message
         for matcher in new:
             self._aim_at_offset(matcher)
@@ -129,7 +148,7 @@ class Editor:
                 self._let_go(edit, "")
         self.drain()
 
-    # -- bytes ---------------------------------------------------------------------------------------------------
+    # -- bytes -------------------------------------------------------------------------------------
 
     def push(self, data: memoryview) -> None:
         """Take bytes, which may be changed in place; pass on those that need not be held back."""
@@ -163,13 +182,16 @@ class Editor:
         return max(0, min(ahead, default=ENDLESS) - self.base)
 
     def _note_bulk(self, reader: Reader, first: int, last: int) -> None:
-        """Mark content as bulk if it is far inside a message, the parser has not seen it, and no other wire reads."""
+        """Mark content as bulk if it is far inside a message, the parser has not seen it,
+        and no other wire reads.
+        """
         first = max(first, self.start + KEPT, reader.looked)
         if first < last and len(self.readers) == 1:
             self.bulk.append((first, last))
 
     def skip(self, count: int, copy: memoryview | None = None) -> None:
-        """Count bytes that bypassed the editor, at most `count_bypassable`, or any if it gets a `copy` of them.
+        """Count bytes that bypassed the editor, at most `count_bypassable`,
+        or any if it gets a `copy` of them.
 
         A copy is only enough while the editor `only_reads`.
         """
@@ -187,9 +209,18 @@ class Editor:
             stop = known if edit is None else min(known, edit.start)
             if stop > self.base:
                 self._release(self._take(stop - self.base))
-            if edit is None or edit.end is None or edit.end > known or not self._settle(edit, edit.end - edit.start):
+            if (
+                edit is None
+                or edit.end is None
+                or edit.end > known
+                or not self._settle(edit, edit.end - edit.start)
+            ):
                 break
-        if self.kept and self._timer is None and not (self.held and self.held[0].copies is not None):
+        if (
+            self.kept
+            and self._timer is None
+            and not (self.held and self.held[0].copies is not None)
+        ):
             come = self.fed
             self._timer = self.stream.at(self._came + PATIENCE_S, lambda: self._lose_patience(come))
 
@@ -224,7 +255,9 @@ class Editor:
         if self._timer is not None:
             self._timer.cancel()
         steps = self._steps()
-        for copy in (copy for edit in self.held for copy in edit.copies or ()):  # changed, but never sent
+        for copy in (
+            copy for edit in self.held for copy in edit.copies or ()
+        ):  # changed, but never sent
             steps += copy.carried
             for changed in (changed for step in copy.carried for changed in step.done):
                 changed.place = None
@@ -255,17 +288,22 @@ class Editor:
     def _lose_patience(self, come: int) -> None:
         """Stop waiting for the rest of a message if no bytes have arrived since."""
         self._timer = None
-        known, reason = self._known(self.fed), f"the rest of a message did not come within {PATIENCE_S:g} s"
+        known, reason = (
+            self._known(self.fed),
+            f"the rest of a message did not come within {PATIENCE_S:g} s",
+        )
         is_stalled = self.fed == come
         if is_stalled and known < self.fed:
-            reader = next(reader for reader in self.readers if reader.at == known and not reader.is_late)
+            reader = next(
+                reader for reader in self.readers if reader.at == known and not reader.is_late
+            )
             reader.is_late = True  # it reads on, and later messages can be changed again
             self.record.lost(reader.wire.name, reason)
         elif is_stalled and self.held and self.held[0].copies is None:
             self._let_go(self.held[0], reason)
         self.drain()
 
-    # -- messages ------------------------------------------------------------------------------------------------
+    # -- messages ----------------------------------------------------------------------------------
 
     def _read(self, data: memoryview) -> None:
         for reader in tuple(self.readers):
@@ -354,8 +392,13 @@ class Editor:
         if edit.end is not None and edit.end - edit.start > MAX_HELD:
             return _TOO_LARGE
         for other in self.held:
-            if edit.start < (other.end or edit.start + 1) and other.start < (edit.end or other.start + 1):
-                return f"the wire {other.reader.wire.name} already holds back the same bytes for another toxic"
+            if edit.start < (other.end or edit.start + 1) and other.start < (
+                edit.end or other.start + 1
+            ):
+                return (
+                    f"the wire {other.reader.wire.name} already holds back the same bytes for "
+                    "another toxic"
+                )
         return None
 
     def _continue(self, reader: Reader, start: int, part: Part) -> None:
@@ -372,7 +415,11 @@ class Editor:
         if part.last:
             del self.open[reader]
             if not edit.is_held:
-                reason = "its field was shorter" if part.size else "the sender left out the rest of the message"
+                reason = (
+                    "its field was shorter"
+                    if part.size
+                    else "the sender left out the rest of the message"
+                )
                 self._finish([step for step in edit.steps if step.waiting != []], reason)
 
     def _let_go(self, edit: Edit, reason: str) -> None:
@@ -385,7 +432,9 @@ class Editor:
         self._stream(edit, reason)
 
     def _stream(self, edit: Edit, reason: str) -> None:
-        """Add patches for the toxics that only change bytes; report the others as missed because of `reason`."""
+        """Add patches for the toxics that only change bytes;
+        report the others as missed because of `reason`.
+        """
         self._finish([step for step in edit.steps if step.needs_whole], reason)
         edit.steps = [step for step in edit.steps if not step.needs_whole]
         for step in edit.steps:
@@ -399,7 +448,10 @@ class Editor:
                 self._place(step, edit.start, run)
 
     def _place(self, step: Alteration, start: int, run: FieldPiece) -> None:
-        """Add patches for changes to a run of a field's bytes; the message begins at stream offset `start`."""
+        """Add patches for changes to a run of a field's bytes.
+
+        The message begins at stream offset `start`.
+        """
         try:
             patches = [(start + at, change, step) for at, change in step.locate(run)]
         except ValueError as error:
@@ -415,37 +467,59 @@ class Editor:
     def _aim_at_offset(self, matcher: Matcher) -> None:
         toxic: Content = matcher.attributes
         connection = self.stream.number - matcher.since
-        if toxic.offset is not None and toxic.offset >= self.base and toxic.connection in (None, connection):
+        if (
+            toxic.offset is not None
+            and toxic.offset >= self.base
+            and toxic.connection in (None, connection)
+        ):
             self._aim_at_bytes(matcher, toxic.offset, 1, f"{connection}/{toxic.offset}")
 
     def _aim_at_content(self, matcher: Matcher, data: bytes) -> None:
-        """Search the next bytes. No byte is held back for that, so a flip may be too late if two reads split it."""
+        """Search the next bytes.
+
+        No byte is held back for that, so a flip may be too late if two reads split it.
+        """
         toxic: Content = matcher.attributes
         before = self.searching[matcher]
         place = matcher.look(before + data, len(before))
         self.searching[matcher] = keep_beginning(toxic.content, before + data)
         if place is not None:
-            self._aim_at_bytes(matcher, self.fed - len(before) + place, len(toxic.content), str(matcher.seen))
+            self._aim_at_bytes(
+                matcher, self.fed - len(before) + place, len(toxic.content), str(matcher.seen)
+            )
             self._name_found()
 
     def _aim_at_bytes(self, matcher: Matcher, start: int, length: int, identity: str) -> None:
-        """Treat the bytes from stream offset `start` on as a toxic's field; `identity` selects its random numbers."""
+        """Treat the bytes from stream offset `start` on as a toxic's field.
+
+        `identity` selects its random numbers.
+        """
         toxic: Content = matcher.attributes
         one = draw(toxic.seed, self.stream.direction, f"{self.record.proxy}/{identity}")
-        step = Alteration(matcher, Decision(0, toxic.control, (one,) * toxic.drawn), field=Field("", 0, length))
+        step = Alteration(
+            matcher, Decision(0, toxic.control, (one,) * toxic.drawn), field=Field("", 0, length)
+        )
         self._place(step, start, FieldPiece(0, 0, length))
 
     def _name_found(self) -> None:
-        """Record the message and field in which content was found, if it lies in the latest message."""
+        """Record the message and field in which content was found,
+        if it lies in the latest message.
+        """
         message = self._last
         for offset, _, step in self.patches:
             at = offset - self.start
-            if message and step.toxic.content and 0 <= at < (ENDLESS if message.open else message.size or ENDLESS):
-                sizes = {one: ENDLESS if one.length is None else one.length for one in message.fields}
+            if (
+                message
+                and step.toxic.content
+                and 0 <= at < (ENDLESS if message.open else message.size or ENDLESS)
+            ):
+                sizes = {
+                    one: ENDLESS if one.length is None else one.length for one in message.fields
+                }
                 around = (one for one, size in sizes.items() if one.at <= at < one.at + size)
                 step.found_in = message, min(around, key=sizes.__getitem__, default=None)
 
-    # -- changing bytes ------------------------------------------------------------------------------------------
+    # -- changing bytes ----------------------------------------------------------------------------
 
     def _patch(self, data: memoryview) -> list[Alteration]:
         """Apply patches to the next bytes; return the toxics that have finished."""
@@ -457,7 +531,9 @@ class Editor:
             step.last = self.out + place
             step.change(data, place, change, offset=offset)
             if not (step.done or step.patches or step.waiting):  # none of its bytes has changed
-                self.record.missed(step, f"the byte at offset {offset} has the value {data[place]} already")
+                self.record.missed(
+                    step, f"the byte at offset {offset} has the value {data[place]} already"
+                )
             if not step.patches and not step.waiting and step.done:
                 done.append(step)
         return done
@@ -471,10 +547,15 @@ class Editor:
         self._send(data)
 
     def _settle(self, edit: Edit, size: int) -> bool:
-        """Let the toxics act on the next message, which is complete; return False while one of them has to wait."""
+        """Let the toxics act on the next message, which is complete.
+
+        Return False while one of them has to wait.
+        """
         if edit.copies is None:
             copy = Copy(edit.message, bytes(self.kept[:size]), edit.runs, start=edit.start)
-            copy.carried += self._patch(memoryview(copy.data))  # patches by offset, and those of other wires
+            copy.carried += self._patch(
+                memoryview(copy.data)
+            )  # patches by offset, and those of other wires
             edit.copies = [copy]
         if not edit.advance(self.drain):
             return False
@@ -492,8 +573,13 @@ class Editor:
         self.base += size
         if edit in self.held:  # false if the connection broke during sending
             self.held.remove(edit)
-        carried = [step for copy in edit.copies for step in copy.carried if not step.decision.control]
-        if any(isinstance(step.toxic, Whole) and step.toxic.ends for step in carried) and not self.finished:
+        carried = [
+            step for copy in edit.copies for step in copy.carried if not step.decision.control
+        ]
+        if (
+            any(isinstance(step.toxic, Whole) and step.toxic.ends for step in carried)
+            and not self.finished
+        ):
             self.finished = True
             self.kept.clear()
             self.stream.closing = True
@@ -505,7 +591,9 @@ class Editor:
 
         Does nothing in the middle of a message: the sender then waits until its own timeout.
         """
-        if not self.kept and any(reader.wire is wire and reader.at == self.base for reader in self.readers):
+        if not self.kept and any(
+            reader.wire is wire and reader.at == self.base for reader in self.readers
+        ):
             self._send(memoryview(data))
 
     def _send(self, data: memoryview) -> None:
@@ -514,7 +602,9 @@ class Editor:
             self.next.push(data)
 
     def _finish(self, steps: Iterable[Alteration], reason: str) -> None:
-        """Write receipts for the changes of toxics, and report toxics without any as missed because of `reason`."""
+        """Write receipts for the changes of toxics,
+        and report toxics without any as missed because of `reason`.
+        """
         for step in steps:
             if step.is_over:
                 continue

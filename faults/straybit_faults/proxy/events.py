@@ -16,7 +16,10 @@ from straybit_faults.wire import Direction
 T = TypeVar("T")
 
 MAX_TRAFFIC = 67_108_864
-"""Maximum size of the traffic log in bytes; a reader that falls further behind sees a gap in the numbers."""
+"""Maximum size of the traffic log in bytes.
+
+A reader that falls further behind sees a gap in the numbers.
+"""
 
 OVERHEAD = 256
 """Memory in bytes that a passage needs in addition to its data."""
@@ -26,7 +29,10 @@ class Log(Generic[T]):
     """A log of records in order, numbered from 0."""
 
     most: ClassVar[int | None] = 65_536
-    """Maximum number of records kept; a reader that falls further behind sees a gap in the numbers."""
+    """Maximum number of records kept.
+
+    A reader that falls further behind sees a gap in the numbers.
+    """
 
     def __init__(self) -> None:
         self.records: deque[T] = deque(maxlen=self.most)
@@ -75,7 +81,10 @@ class EventLog(Log[Event]):
 
 
 class TrafficLog(Log[TrafficEvent]):
-    """The passages that the toxic `observe` has recorded on all links, in order; GET /traffic reads them."""
+    """The passages that the toxic `observe` has recorded on all links, in order.
+
+    GET /traffic reads them.
+    """
 
     most = None  # limited by size in bytes instead
 
@@ -94,13 +103,19 @@ class TrafficLog(Log[TrafficEvent]):
         omitted: int = 0,
         t: float | None = None,
     ) -> None:
-        """Append a passage that happened at `t`, by default now, and remove the oldest ones beyond the limit.
+        """Append a passage that happened at `t`, by default now,
+        and remove the oldest ones beyond the limit.
 
-        Bytes that are not recorded are added to the previous passage if possible, so they take no memory.
+        Bytes that are not recorded are added to the previous passage if possible,
+        so they take no memory.
         """
         if omitted and not data and self.next > self._read:
             last = self.records[-1]
-            if last.omitted and (last.proxy, last.connection, last.direction) == (proxy, connection, direction):
+            if last.omitted and (last.proxy, last.connection, last.direction) == (
+                proxy,
+                connection,
+                direction,
+            ):
                 self.records[-1] = msgspec.structs.replace(last, omitted=last.omitted + omitted)
                 return
         self.add(
@@ -120,6 +135,9 @@ class TrafficLog(Log[TrafficEvent]):
             self.size -= len(self.records.popleft().data) + OVERHEAD
 
     def since(self, seq: int) -> list[TrafficEvent]:
-        """Return the passages numbered `seq` and later, oldest first. They don't change any more."""
+        """Return the passages numbered `seq` and later, oldest first.
+
+        They don't change any more.
+        """
         self._read = self.next
         return super().since(seq)

@@ -1,4 +1,5 @@
-"""The loop of the data thread: it handles descriptors, timers and commands from other threads, one after another.
+"""The loop of the data thread:
+it handles descriptors, timers and commands from other threads, one after another.
 
 Code that runs in the loop must never block.
 Other threads pass commands to `submit`, and a pipe wakes the loop.
@@ -54,8 +55,13 @@ class Loop:
         os.set_blocking(self._wake_write, False)
         self.add(self._wake_read, lambda _: self._drain())
 
-    def add(self, fd: int, ready: Callable[[int], None], wants: Wants = lambda: (True, False)) -> None:
-        """Watch `fd`. After each event, `ready` must read or write until it would block or `wants` says no."""
+    def add(
+        self, fd: int, ready: Callable[[int], None], wants: Wants = lambda: (True, False)
+    ) -> None:
+        """Watch `fd`.
+
+        After each event, `ready` must read or write until it would block or `wants` says no.
+        """
         self.handlers[fd] = ready
         self.poller.add(fd, wants)
 
@@ -78,9 +84,11 @@ class Loop:
 
     @contextmanager
     def woken_by_signals(self) -> Iterator[None]:
-        """Make every signal end the loop's wait, so that Python runs its handler. Only for the main thread.
+        """Make every signal end the loop's wait, so that Python runs its handler.
 
-        Otherwise, a signal that arrives just before the wait, or in another thread, waits for the next event.
+        Only for the main thread.
+        Otherwise, a signal that arrives just before the wait,
+        or in another thread, waits for the next event.
         """
         before = signal.set_wakeup_fd(self._wake_write, warn_on_full_buffer=False)
         try:

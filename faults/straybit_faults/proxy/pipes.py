@@ -9,7 +9,10 @@ import sys
 CAN_SPLICE = sys.platform == "linux"
 
 MOST = 64
-"""Maximum number of pipes. Each uses 1 MiB of kernel memory when full; unprivileged users get no more of that size."""
+"""Maximum number of pipes.
+
+Each uses 1 MiB of kernel memory when full; unprivileged users get no more of that size.
+"""
 
 _SIZE = 1_048_576
 _DEFAULT_SIZE = 65_536
@@ -55,7 +58,9 @@ class PipePool:
         return pipe
 
     def give(self, pipe: Pipe) -> None:
-        """Return a pipe to the pool, or close it if it still holds data from a closed connection."""
+        """Return a pipe to the pool,
+        or close it if it still holds data from a closed connection.
+        """
         if pipe.filled:
             pipe.close()
             self.made -= 1

@@ -10,7 +10,8 @@ from collections.abc import Callable
 READ, WRITE, ERROR, HANGUP = 0x1, 0x4, 0x8 | 0x10, 0x2000 | 0x2
 """The bits of an event, as in epoll: readable, writable, broken, and hung up or urgent data.
 
-With the last one, a short read does not mean that no data is left: a read ends before urgent data (tcp(7)).
+With the last one, a short read does not mean that no data is left:
+a read ends before urgent data (tcp(7)).
 """
 
 Wants = Callable[[], tuple[bool, bool]]
@@ -27,7 +28,9 @@ class EpollPoller:
 
     def __init__(self) -> None:
         self._epoll = select.epoll()
-        self._mask = select.EPOLLIN | select.EPOLLOUT | select.EPOLLRDHUP | select.EPOLLPRI | select.EPOLLET
+        self._mask = (
+            select.EPOLLIN | select.EPOLLOUT | select.EPOLLRDHUP | select.EPOLLPRI | select.EPOLLET
+        )
         self.close = self._epoll.close
 
     def add(self, fd: int, _: Wants) -> None:
@@ -41,7 +44,8 @@ class EpollPoller:
         """Return up to 512 events; may return slightly early, but never late.
 
         epoll takes milliseconds and rounds up, which is too coarse for a latency toxic.
-        This method therefore uses epoll for whole milliseconds, and select(2) on epoll's descriptor for the rest.
+        This method therefore uses epoll for whole milliseconds,
+        and select(2) on epoll's descriptor for the rest.
         """
         if timeout is None or timeout <= 0:
             return self._epoll.poll(timeout, _MOST)
@@ -86,7 +90,9 @@ class SelectorPoller:
             reads, writes = wants()
             self._watch(fd, selectors.EVENT_READ * reads | selectors.EVENT_WRITE * writes)
         ready = self._selector.select(timeout)
-        return [(key.fd, (READ if mask & 1 else 0) | (WRITE if mask & 2 else 0)) for key, mask in ready]
+        return [
+            (key.fd, (READ if mask & 1 else 0) | (WRITE if mask & 2 else 0)) for key, mask in ready
+        ]
 
 
 Poller = EpollPoller | SelectorPoller

@@ -27,9 +27,12 @@ class Caller(Protocol):
 
 
 class Proxy(ABC):
-    """The base class. `listen` and `upstream` are as the client wrote them; once enabled, `listen` is the real address.
+    """The base class.
 
-    `wire` is the protocol of all connections, which is read from their first byte; None if it was not declared.
+    `listen` and `upstream` are as the client wrote them;
+    once enabled, `listen` is the real address.
+    `wire` is the protocol of all connections, which is read from their first byte;
+    None if it was not declared.
     If `recognises` is set, the protocol is chosen by the first bytes of each connection.
 
     Must only be used in the data thread.
@@ -49,7 +52,9 @@ class Proxy(ABC):
         self.listener: socket.socket | None = None
         self.lease_s: float | None = None
         self.expires = inf
-        self.past = {direction: [0, 0] for direction in Direction}  # bytes received and sent on closed connections
+        self.past = {
+            direction: [0, 0] for direction in Direction
+        }  # bytes received and sent on closed connections
 
     def set_upstream(self, upstream: str) -> None:
         """Set the upstream. Raises ValueError."""
@@ -62,7 +67,7 @@ class Proxy(ABC):
         """Return whether the proxy is listening."""
         return self.listener is not None
 
-    # -- the listener --------------------------------------------------------------------------------------------
+    # -- the listener ------------------------------------------------------------------------------
 
     def start(self) -> None:
         """Start listening. Raises ApiError if the address cannot be bound."""
@@ -114,15 +119,23 @@ class Proxy(ABC):
     def check(self, kind: str, toxic: Toxic) -> None:
         """Raise ApiError for a toxic of type `kind` that can never act on this proxy."""
         wire = toxic.wire if isinstance(toxic, Content) else None
-        if self.wire is None or wire in (None, self.wire.name) or getattr(find_wire(wire), "anywhere", False):
+        if (
+            self.wire is None
+            or wire in (None, self.wire.name)
+            or getattr(find_wire(wire), "anywhere", False)
+        ):
             return
-        raise ApiError.bad_body(f"{self.name} speaks {self.wire.name}, so no message of {wire} will ever come")
+        raise ApiError.bad_body(
+            f"{self.name} speaks {self.wire.name}, so no message of {wire} will ever come"
+        )
 
     def unread(self, armed: Armed[Any]) -> dict[str, int]:
-        """Return the reasons why the toxic may not find its message, with the number of connections."""
+        """Return the reasons why the toxic may not find its message,
+        with the number of connections.
+        """
         return {}
 
-    # -- toxics --------------------------------------------------------------------------------------------------
+    # -- toxics ------------------------------------------------------------------------------------
 
     def find_caller(self, number: int) -> int | None:
         """Return the process group that opened the connection with this number, if it is known."""
@@ -130,25 +143,39 @@ class Proxy(ABC):
 
     def matchers_for(self, connection: Caller, direction: Direction) -> list[Matcher]:
         """Return the content toxics that act on one direction of a connection."""
-        return [armed for armed in self._active(connection, direction) if isinstance(armed, Matcher)]
+        return [
+            armed for armed in self._active(connection, direction) if isinstance(armed, Matcher)
+        ]
 
     def timing_for(self, connection: Caller, direction: Direction) -> list[Armed[Any]]:
         """Return the other toxics that act on this direction, in the order they were added."""
-        return [armed for armed in self._active(connection, direction) if not isinstance(armed, Matcher)]
+        return [
+            armed for armed in self._active(connection, direction) if not isinstance(armed, Matcher)
+        ]
 
     def _active(self, connection: Caller, direction: Direction) -> Iterator[Armed[Any]]:
         for armed in self.armed.values():
-            here = armed.direction is direction and armed.concerns(connection.number, connection.source)
+            here = armed.direction is direction and armed.concerns(
+                connection.number, connection.source
+            )
             if here and self._chance(connection, armed):
                 yield armed
 
     def _chance(self, connection: Caller, armed: Armed[Any]) -> bool:
-        """Decide once per connection and toxic whether it acts; later updates to the toxic do not change this."""
+        """Decide once per connection and toxic whether it acts;
+        later updates to the toxic do not change this.
+        """
         if armed.toxicity >= 1:
             return True
-        one = draw(self.server.seed, armed.direction, f"{self.name}/{armed.name}/{connection.number}")
+        one = draw(
+            self.server.seed, armed.direction, f"{self.name}/{armed.name}/{connection.number}"
+        )
         return one.verdict(armed.toxicity) == "hit"
 
-    def event(self, event: str, *, connection: int | None = None, reason: str | None = None) -> None:
+    def event(
+        self, event: str, *, connection: int | None = None, reason: str | None = None
+    ) -> None:
         """Log an event."""
-        self.server.events.add(Event(event=event, proxy=self.name, connection=connection, reason=reason))
+        self.server.events.add(
+            Event(event=event, proxy=self.name, connection=connection, reason=reason)
+        )

@@ -13,13 +13,19 @@ ENDLESS = 1 << 62
 """The end of a message that extends to the end of the stream, as a stream offset."""
 
 MAX_HELD = 2_097_152
-"""Maximum number of bytes of a message that are held back; twice the size of the largest gossip frame."""
+"""Maximum number of bytes of a message that are held back;
+twice the size of the largest gossip frame.
+"""
 
 WINDOW = 1_024
-"""Number of bytes first passed to a parser; most messages need no more, and bulk data is not copied."""
+"""Number of bytes first passed to a parser;
+most messages need no more, and bulk data is not copied.
+"""
 
 WIDEST = 32_768
-"""Maximum number of bytes first passed to a parser that has needed more than `WINDOW` for the previous message."""
+"""Maximum number of bytes first passed to a parser that has needed more than `WINDOW`
+for the previous message.
+"""
 
 
 class UnreadableError(Exception):
@@ -31,7 +37,8 @@ class Reader:
 
     All bytes before the stream offset `at` belong to recognised messages;
     later bytes are held back until the next message is recognised.
-    If the identities that the parser finds are unreliable, `unnamed` says why, and messages get none.
+    If the identities that the parser finds are unreliable, `unnamed` says why,
+    and messages get none.
     """
 
     def __init__(self, wire: Wire, parser: Parser, at: int, *, unnamed: str = "") -> None:
@@ -41,7 +48,9 @@ class Reader:
         self.looked = at  # stream offset after the last byte that the parser was shown
         self.window = WINDOW
         self.is_late = False
-        """Whether the editor has stopped waiting for the next message, because its rest did not arrive in time."""
+        """Whether the editor has stopped waiting for the next message,
+        because its rest did not arrive in time.
+        """
         self.parser = parser
         self._pass_over = getattr(parser, "pass_over", None)
         self._fed = at  # stream offset after the last byte that was fed
@@ -51,7 +60,9 @@ class Reader:
         self._idle = 0  # number of consecutive results without any bytes
 
     def stop(self, reason: str) -> None:
-        """Tell the parser that nothing more will be read, so that the other direction does not rely on it."""
+        """Tell the parser that nothing more will be read,
+        so that the other direction does not rely on it.
+        """
         if hasattr(self.parser, "stop"):
             self.parser.stop(reason)
 
@@ -61,14 +72,20 @@ class Reader:
         return bool(self._head)
 
     def skip(self, count: int) -> bool:
-        """Skip the next bytes if they all belong to a recognised message; otherwise return False."""
+        """Skip the next bytes if they all belong to a recognised message.
+
+        Otherwise return False.
+        """
         if self._fed + count > self.at:
             return False
         self._fed += count
         return True
 
-    def feed(self, data: memoryview, *, brief: bool = False) -> Iterator[tuple[int, Message | Part]]:
-        """Take the next bytes of the stream; yield the messages and parts that begin in them, with their offsets.
+    def feed(
+        self, data: memoryview, *, brief: bool = False
+    ) -> Iterator[tuple[int, Message | Part]]:
+        """Take the next bytes of the stream;
+        yield the messages and parts that begin in them, with their offsets.
 
         With `brief`, messages that only continue the previous one may be left out.
         Raises UnreadableError if the wire cannot read on.
@@ -83,7 +100,11 @@ class Reader:
         while self.at < self._fed:
             index = self.at - start
             try:
-                if brief and self._pass_over is not None and (passed := self._pass_over(data[index:])):
+                if (
+                    brief
+                    and self._pass_over is not None
+                    and (passed := self._pass_over(data[index:]))
+                ):
                     self.at, self._need = self.at + passed, 1
                     continue
                 text = bytes(data[index : index + window])
@@ -93,13 +114,18 @@ class Reader:
                 text = bytes(data[index : index + window])
                 spoken = recognise_wire(text) or recognise_wire(b"", text) if self.at == 0 else None
                 is_other = spoken not in (None, self.wire.name)
-                raise UnreadableError(f"the connection speaks {spoken}" if is_other else str(error)) from error
+                raise UnreadableError(
+                    f"the connection speaks {spoken}" if is_other else str(error)
+                ) from error
             except Exception as error:
                 raise UnreadableError(f"the wire failed: {error!r}") from error
             if isinstance(found, int):
                 self._need = max(found, len(text) + 1)
                 if self._need > MAX_HELD:
-                    reason = f"{self._need} bytes of a message would have to be held back, at most {MAX_HELD} can"
+                    reason = (
+                        f"{self._need} bytes of a message would have to be held back, "
+                        f"at most {MAX_HELD} can"
+                    )
                     raise UnreadableError(reason)
                 if self._need > len(data) - index:
                     self._head += data[index:]

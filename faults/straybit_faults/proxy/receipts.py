@@ -16,7 +16,10 @@ from straybit_faults.toxics import Timer
 
 FIRST_POLL_S = 0.001
 LAST_POLL_S = 0.02
-"""Intervals between checks of a socket with receipts; a receiver may delay its acknowledgement by 40 ms."""
+"""Intervals between checks of a socket with receipts.
+
+A receiver may delay its acknowledgement by 40 ms.
+"""
 
 _SIOCOUTQ = 0x5411
 _SIOCOUTQNSD = 0x894B
@@ -46,19 +49,26 @@ class DeliveryWatch:
         self.wait = FIRST_POLL_S
         self.is_there = False
         self.arrived = 0
-        """Number of bytes that the receiver certainly got: if it resets the connection, it acknowledges nothing."""
+        """Number of bytes that the receiver certainly got:
+        if it resets the connection, it acknowledges nothing.
+        """
 
     def add(self, offset: int, receipt: Receipt) -> None:
-        """Track the receipt of byte number `offset`, counted in the stream that the receiver gets."""
+        """Track the receipt of byte number `offset`,
+        counted in the stream that the receiver gets.
+        """
         self.unsent.append((offset, receipt))
 
     def begin(self) -> float:
-        """Prepare to send, and return the time: the receiver may act on the bytes before that call returns."""
+        """Prepare to send, and return the time:
+        the receiver may act on the bytes before that call returns.
+        """
         self.is_there = bool(self.unsent) and is_there(self.sender.sink)
         return time.monotonic()
 
     def mark_sent(self, began: float) -> None:
-        """Mark receipts as sent if their bytes were passed to the kernel, by a call that began at that time.
+        """Mark receipts as sent if their bytes were passed to the kernel,
+        by a call that began at that time.
 
         The end of the call would be too late: the receiver can react before the call returns.
         """
@@ -73,7 +83,9 @@ class DeliveryWatch:
             self.poll()
 
     def poll(self) -> None:
-        """Mark receipts as delivered if the receiver has acknowledged their bytes; check the others again later."""
+        """Mark receipts as delivered if the receiver has acknowledged their bytes;
+        check the others again later.
+        """
         if self.timer is not None:
             self.timer.cancel()
             self.timer = None

@@ -6,7 +6,16 @@ from typing import Any, Protocol
 
 import google_crc32c
 
-from straybit_faults.flip import MAX_BITS, Aim, DataAim, FieldAim, Flip, FlipIdError, Link, OffsetAim
+from straybit_faults.flip import (
+    MAX_BITS,
+    Aim,
+    DataAim,
+    FieldAim,
+    Flip,
+    FlipIdError,
+    Link,
+    OffsetAim,
+)
 from straybit_faults.proxy.alteration import Alteration
 from straybit_faults.proxy.events import Event, EventLog, Log
 from straybit_faults.receipt import Receipt
@@ -32,13 +41,19 @@ class EditorStream(LineClock, Protocol):
         """Return the number of bytes sent to the receiver or queued for it."""
 
     def add(self, offset: int, receipt: Receipt) -> None:
-        """Track the receipt of byte number `offset`, counted in the stream that the receiver gets."""
+        """Track the receipt of byte number `offset`,
+        counted in the stream that the receiver gets.
+        """
 
 
 class Recorder:
-    """Writes receipts for applied changes and events for missed ones, and remembers why toxics find no message."""
+    """Writes receipts for applied changes and events for missed ones,
+    and remembers why toxics find no message.
+    """
 
-    def __init__(self, stream: EditorStream, book: Log[Receipt], events: EventLog, proxy: str) -> None:
+    def __init__(
+        self, stream: EditorStream, book: Log[Receipt], events: EventLog, proxy: str
+    ) -> None:
         self.stream = stream
         self.proxy = proxy
         self.unread: dict[str, str] = {}
@@ -54,9 +69,11 @@ class Recorder:
         return self.unread.get(wire) or (None if toxic.identity is None else self.unnamed.get(wire))
 
     def applied(self, step: Alteration, data: bytes | bytearray | memoryview, start: int) -> None:
-        """Write the receipt for a toxic's changes to `data`, which is passed on from stream offset `start`.
+        """Write the receipt for a toxic's changes to `data`,
+        which is passed on from stream offset `start`.
 
-        Changes that are not passed on are left out; if none is left, the toxic is reported as missed.
+        Changes that are not passed on are left out;
+        if none is left, the toxic is reported as missed.
         """
         step.is_over = True
         is_flip = not isinstance(step.toxic, Whole)
@@ -84,14 +101,23 @@ class Recorder:
         self._add(Event(event="lost", reason=f"{wire}: {reason}"))
 
     def _add(self, event: Event, matcher: Matcher | None = None) -> None:
-        """Add an event of this connection; for a toxic, connections are counted from when it was added."""
-        event.proxy, event.direction, event.connection = self.proxy, self.stream.direction, self.stream.number
+        """Add an event of this connection.
+
+        For a toxic, connections are counted from when it was added.
+        """
+        event.proxy, event.direction, event.connection = (
+            self.proxy,
+            self.stream.direction,
+            self.stream.number,
+        )
         if matcher is not None:
             event.toxic = matcher.name
             event.connection -= matcher.since
         self._events.add(event)
 
-    def _receipt(self, step: Alteration, data: bytes | bytearray | memoryview, start: int) -> Receipt:
+    def _receipt(
+        self, step: Alteration, data: bytes | bytearray | memoryview, start: int
+    ) -> Receipt:
         message, field, span = step.message, step.field, step.span
         receipt = _new_receipt(step.matcher, self._book, self.stream.number)
         receipt.control = step.decision.control
@@ -100,11 +126,15 @@ class Recorder:
         if message is not None:
             receipt.message, receipt.identity = message.kind, message.identity
             receipt.field = step.field_name
-            receipt.ordinal = step.toxic.ordinal_of(step.matcher, step.decision, receipt.field or "")
+            receipt.ordinal = step.toxic.ordinal_of(
+                step.matcher, step.decision, receipt.field or ""
+            )
         if step.found_in is not None:
             message, field = step.found_in
             receipt.message, receipt.identity = message.kind, message.identity
-            receipt.field, receipt.field_class = (None, None) if field is None else (field.name, field.cls)
+            receipt.field, receipt.field_class = (
+                (None, None) if field is None else (field.name, field.cls)
+            )
         elif field is not None and not step.toxic.content:
             receipt.field_class, receipt.field_size = field.cls, field.length
             receipt.number_size = field.length if field.is_number else None
@@ -118,13 +148,17 @@ class Recorder:
             receipt.field_bit = receipt.field_bits[0] if receipt.field_bits else None
             place = (first.place or 0) if first.offset >= start else 0
         if span is not None and start <= span[0] and span[1] <= start + len(data):
-            receipt.crc = f"{google_crc32c.value(bytes(data[span[0] - start : span[1] - start])):08x}"
+            receipt.crc = (
+                f"{google_crc32c.value(bytes(data[span[0] - start : span[1] - start])):08x}"
+            )
         near = max(0, place - CONTEXT // 2)
         receipt.context = bytes(data[near : near + CONTEXT]).hex()
         receipt.context_at = max(start, receipt.offset) - place + near
         aim = _aim(step, receipt)
         if receipt.link and aim is not None:
-            receipt.flip = str(Flip(Link.parse(receipt.link), receipt.direction, aim, receipt.control))
+            receipt.flip = str(
+                Flip(Link.parse(receipt.link), receipt.direction, aim, receipt.control)
+            )
         return receipt
 
 
@@ -136,14 +170,20 @@ def _aim(step: Alteration, receipt: Receipt) -> Aim | None:
     if kind is None:
         mask = step.done[0].mask
         if mask & (mask - 1) or receipt.connection < 0:
-            return None  # only one bit by offset, and no connection opened before the toxic was armed
+            return (
+                None  # only one bit by offset, and no connection opened before the toxic was armed
+            )
         return OffsetAim(receipt.connection, receipt.offset, _lowest(mask))
     if isinstance(toxic, Whole):
-        is_named = toxic.has_flip_id and step.is_taken  # the id of a swap names only the first message
+        is_named = (
+            toxic.has_flip_id and step.is_taken
+        )  # the id of a swap names only the first message
         return DataAim(kind, ordinal, toxic.fault, toxic.identity) if is_named else None
     if len(receipt.field_bits) > MAX_BITS:
         return None
-    return FieldAim(kind, ordinal, receipt.field or "", receipt.field_bits, step.is_repaired, toxic.identity)
+    return FieldAim(
+        kind, ordinal, receipt.field or "", receipt.field_bits, step.is_repaired, toxic.identity
+    )
 
 
 def _new_receipt(armed: Armed[Any], book: Log[Receipt], number: int) -> Receipt:

@@ -38,7 +38,10 @@ ENOUGH = 65_536
 _SIGNALS = (signal.SIGTERM, signal.SIGINT)
 
 _SWITCH_S = 0.0001
-"""Time after which the API's thread yields to the data thread; Python's default of 5 ms would add latency to data."""
+"""Time after which the API's thread yields to the data thread.
+
+Python's default of 5 ms would add latency to data.
+"""
 
 
 class ProxyStartError(RuntimeError):
@@ -57,13 +60,18 @@ def run_proxy(
     console: TextIO | None = None,
     verbose: bool = False,
 ) -> None:
-    """Serve the API on `host`:`port` and run proxies until SIGTERM or SIGINT; then drain and return.
+    """Serve the API on `host`:`port` and run proxies until SIGTERM or SIGINT.
 
+    Then drain and return.
     If `port` is 0, a free port is chosen.
-    `owner_fd` is the read end of a pipe: when its other end is closed, the proxy stops as after SIGTERM.
-    `console` shows the addresses of the API and all proxies as soon as calls are answered; with `verbose`, all events.
-    `config` is a JSON file of proxies, in the format of POST /populate, which are created before the first call.
-    `wires` are loaded from MODULE:ATTR; `names` are host names that clients may use to reach the API.
+    `owner_fd` is the read end of a pipe:
+    when its other end is closed, the proxy stops as after SIGTERM.
+    `console` shows the addresses of the API and all proxies as soon as calls are answered;
+    with `verbose`, all events.
+    `config` is a JSON file of proxies, in the format of POST /populate,
+    which are created before the first call.
+    `wires` are loaded from MODULE:ATTR;
+    `names` are host names that clients may use to reach the API.
     Raises ProxyStartError.
     """
     try:
@@ -71,7 +79,9 @@ def run_proxy(
             add_wire(wire)
     except UnknownWireError as error:
         raise ProxyStartError(str(error)) from error
-    logging.getLogger().addHandler(logging.NullHandler())  # a full stderr pipe would block the proxy
+    logging.getLogger().addHandler(
+        logging.NullHandler()
+    )  # a full stderr pipe would block the proxy
     with ExitStack() as stack:
         for number in _SIGNALS:
             stack.callback(signal.signal, number, signal.getsignal(number))
@@ -106,14 +116,20 @@ def _announce(server: Server, listener: socket.socket, console: Console, *, verb
         console.print(f"{proxy.name}: {proxy.listen} -> {proxy.upstream}")
     if verbose:
         server.verbose = True
-        server.events.listeners.append(lambda event: console.print(describe_event(event, server.book.records)))
+        server.events.listeners.append(
+            lambda event: console.print(describe_event(event, server.book.records))
+        )
 
 
 def _bind(host: str, port: int) -> socket.socket:
     try:
         return listen("127.0.0.1" if host == "localhost" else host, port, 1024)
     except (OSError, OverflowError) as error:
-        why = os.strerror(error.errno).lower() if isinstance(error, OSError) and error.errno else error
+        why = (
+            os.strerror(error.errno).lower()
+            if isinstance(error, OSError) and error.errno
+            else error
+        )
         where = f"{host}:{port}: {why}; choose another with --port"
         raise ProxyStartError(f"the proxy's API cannot listen on {where}") from error
 
@@ -124,7 +140,9 @@ def _populate(server: Server, config: Path) -> None:
         look_up_hosts(bodies)
         server.populate(bodies)
     except OSError as error:
-        raise ProxyStartError(f"the configuration {config} cannot be read: {error.strerror}") from error
+        raise ProxyStartError(
+            f"the configuration {config} cannot be read: {error.strerror}"
+        ) from error
     except ApiError as error:
         raise ProxyStartError(f"the configuration {config} cannot be used: {error}") from error
 
@@ -153,7 +171,7 @@ def _wait_or_stop(server: Server, deadline: float) -> None:
         server.loop.stop()
 
 
-# -- console output ----------------------------------------------------------------------------------------------------
+# -- console output --------------------------------------------------------------------------------
 
 MAX_LINES = 65_536
 """Maximum number of lines waiting to be printed; further lines are dropped."""
@@ -163,7 +181,9 @@ CLOSE_S = 0.5
 
 
 class Console:
-    """Prints lines to the descriptor `fd` in a separate thread, so that a slow reader never delays data."""
+    """Prints lines to the descriptor `fd` in a separate thread,
+    so that a slow reader never delays data.
+    """
 
     def __init__(self, fd: int) -> None:
         self._fd = fd
@@ -188,7 +208,10 @@ class Console:
 
 
 def describe_event(event: Event, receipts: Sequence[Receipt]) -> str:
-    """Return the newest event as one line; if it is an applied flip, the last of `receipts` is its receipt."""
+    """Return the newest event as one line.
+
+    If it is an applied flip, the last of `receipts` is its receipt.
+    """
     what = " ".join(word for word in (event.toxic, event.event) if word)
     where = "" if event.connection is None else f" on connection {event.connection}"
     why = event.reason if event.receipt is None else _describe_flip(receipts[-1])
@@ -196,7 +219,15 @@ def describe_event(event: Event, receipts: Sequence[Receipt]) -> str:
 
 
 def _describe_flip(receipt: Receipt) -> str:
-    message = None if receipt.message is None else f"{receipt.message} {receipt.identity or receipt.ordinal}"
+    message = (
+        None
+        if receipt.message is None
+        else f"{receipt.message} {receipt.identity or receipt.ordinal}"
+    )
     changes = [f"byte {at} {before:#04x} -> {after:#04x}" for at, before, after in receipt.bytes]
-    words = [message, receipt.field, *(["control, nothing changed"] if receipt.control else changes)]
+    words = [
+        message,
+        receipt.field,
+        *(["control, nothing changed"] if receipt.control else changes),
+    ]
     return ", ".join(word for word in words if word)

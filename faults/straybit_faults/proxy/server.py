@@ -12,7 +12,13 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from straybit_faults.proxy.address import format_address, parse_address
-from straybit_faults.proxy.bodies import DIRECTIONS, ProxyBody, ToxicBody, ToxicPatch, describe_proxy
+from straybit_faults.proxy.bodies import (
+    DIRECTIONS,
+    ProxyBody,
+    ToxicBody,
+    ToxicPatch,
+    describe_proxy,
+)
 from straybit_faults.proxy.datagram import UdpProxy
 from straybit_faults.proxy.errors import ApiError
 from straybit_faults.proxy.events import Event
@@ -43,7 +49,7 @@ class Server(Shared):
         self.proxies: dict[str, Proxy] = {}
         loop.failed = self._log_error
 
-    # -- proxies -------------------------------------------------------------------------------------------------
+    # -- proxies -----------------------------------------------------------------------------------
 
     def proxy(self, name: str) -> Proxy:
         """Return the proxy called `name`. Raises ApiError 404."""
@@ -60,7 +66,9 @@ class Server(Shared):
         _check_addresses(body)
         kind = PROTOCOLS.get(body.protocol or "tcp")
         if kind is None:
-            raise ApiError.bad_body(f"protocol must be one of {', '.join(PROTOCOLS)}, not {body.protocol!r}")
+            raise ApiError.bad_body(
+                f"protocol must be one of {', '.join(PROTOCOLS)}, not {body.protocol!r}"
+            )
         proxy = kind(self, body.name, body.listen or "127.0.0.1:0", body.upstream)
         proxy.wire, proxy.recognises = _read_wire(body.wire), body.wire == AUTO
         for armed in toxics:
@@ -126,7 +134,7 @@ class Server(Shared):
                 proxy.rearm()
             proxy.start()
 
-    # -- toxics --------------------------------------------------------------------------------------------------
+    # -- toxics ------------------------------------------------------------------------------------
 
     def toxic(self, proxy: str, name: str) -> tuple[Proxy, Armed[Any]]:
         """Return a proxy and its toxic called `name`. Raises ApiError 404."""
@@ -144,7 +152,10 @@ class Server(Shared):
         return proxy, armed
 
     def update_toxic(self, name: str, toxic: str, body: ToxicPatch) -> tuple[Proxy, Armed[Any]]:
-        """Change a toxic's toxicity and the given attributes; return its proxy, too. Raises ApiError."""
+        """Change a toxic's toxicity and the given attributes; return its proxy, too.
+
+        Raises ApiError.
+        """
         proxy, armed = self.toxic(name, toxic)
         values = {**armed.attributes.to_dict(), **body.attributes}
         attributes = _read_or_refuse(read_attributes, armed.kind, values, armed.direction)
@@ -159,7 +170,10 @@ class Server(Shared):
         return proxy, armed
 
     def remove_toxic(self, name: str, toxic: str, *, event: str = "removed") -> None:
-        """Remove a toxic from a proxy, release the data it held back, and log `event`. Raises ApiError."""
+        """Remove a toxic from a proxy, release the data it held back, and log `event`.
+
+        Raises ApiError.
+        """
         proxy, _ = self.toxic(name, toxic)
         del proxy.armed[toxic]
         proxy.rearm()
@@ -172,7 +186,10 @@ class Server(Shared):
         self._renew(armed)
 
     def _arm(self, proxy: Proxy, armed: Armed[Any]) -> None:
-        """Add a toxic, or replace the one of its name, also on live connections. Raises ApiError."""
+        """Add a toxic, or replace the one of its name, also on live connections.
+
+        Raises ApiError.
+        """
         proxy.check(armed.kind, armed.attributes)
         proxy.armed[armed.name] = armed
         if not isinstance(armed, Matcher):
@@ -182,7 +199,7 @@ class Server(Shared):
             _join_group(armed, {proxy, *self.proxies.values()})
         proxy.rearm()
 
-    # -- leases --------------------------------------------------------------------------------------------------
+    # -- leases ------------------------------------------------------------------------------------
 
     def _renew(self, leased: Proxy | Armed[Any]) -> None:
         """Restart the time after which a proxy or toxic is removed, if it has a lease."""
@@ -236,10 +253,17 @@ def _read_toxic(body: ToxicBody, proxy: str, since: int) -> Armed[Any]:
 
 
 def _join_group(new: Matcher, proxies: Iterable[Proxy]) -> None:
-    """Make a toxic share the counts of the others in its group, since one of them may have acted already."""
+    """Make a toxic share the counts of the others in its group,
+    since one of them may have acted already.
+    """
     if new.attributes.group is None:
         return
-    others = (one for proxy in proxies for one in proxy.armed.values() if isinstance(one, Matcher) and one is not new)
+    others = (
+        one
+        for proxy in proxies
+        for one in proxy.armed.values()
+        if isinstance(one, Matcher) and one is not new
+    )
     fellows = [*(one for one in others if one.attributes.group == new.attributes.group), new]
     new.matched, new.taken = fellows[0].matched, fellows[0].taken
     for one in fellows:
@@ -265,7 +289,9 @@ def _check_addresses(body: ProxyBody) -> None:
 
 def _listens(proxy: Proxy, listen: str) -> bool:
     """Return whether a proxy listens on that address, or will when it is enabled."""
-    return listen in ("", proxy.listen) or (proxy.enabled and format_address(*parse_address(listen)) == proxy.listen)
+    return listen in ("", proxy.listen) or (
+        proxy.enabled and format_address(*parse_address(listen)) == proxy.listen
+    )
 
 
 def _read_wire(name: str | None) -> Wire | None:

@@ -31,7 +31,10 @@ class Shared:
         self._resolvers = ThreadPoolExecutor(_RESOLVERS, thread_name_prefix="resolver")
 
     def resolve(self, host: str, found: Callable[[Future[tuple[str, ...]]], None]) -> None:
-        """Look up the addresses of a host name in another thread; `found` is called in the data thread."""
+        """Look up the addresses of a host name in another thread.
+
+        `found` is called in the data thread.
+        """
         answer = self._resolvers.submit(resolve, host)
         answer.add_done_callback(lambda _: self.loop.submit(lambda: found(answer)))
 

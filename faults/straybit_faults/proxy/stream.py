@@ -2,15 +2,18 @@
 
 Theory of operation.
 A direction is always in one of two modes:
-*read* reads into a buffer shared by all connections and passes the bytes to the first toxic, or sends them at once;
+*read* reads into a buffer shared by all connections and passes the bytes to the first toxic,
+or sends them at once;
 *splice* moves bytes through a pooled pipe inside the kernel.
 Splicing starts when a read has filled the buffer and no toxic needs the bytes that follow.
-It ends before the next byte that a toxic needs (a flip by offset needs only one), and after several short reads.
+It ends before the next byte that a toxic needs (a flip by offset needs only one),
+and after several short reads.
 A wire without toxics does not end splicing: it gets a copy of the bytes, from a peek at the socket.
 While a wire finds large messages, it only gets their heads.
 Events are edge-triggered, so `resume` reads until the socket is empty or the receiver blocks.
 Unsent data is at most one buffer (`left`) or one pipe, and nothing more is read until it is sent.
-A short read means that the socket is empty, unless the peer has hung up: then the end must also be read.
+A short read means that the socket is empty, unless the peer has hung up:
+then the end must also be read.
 Only a read can detect the end of the stream, because a splice also stops at urgent data.
 """
 
@@ -38,7 +41,9 @@ from straybit_faults.toxics.base import renew_chain
 from straybit_faults.wire import Direction
 
 BUFFER = 65_536
-"""Size of one read in bytes, and the most that a stalled connection without toxics or a wire keeps in memory."""
+"""Size of one read in bytes,
+and the most that a stalled connection without toxics or a wire keeps in memory.
+"""
 
 _BROKEN = 0x8  # EPOLLERR alone
 _IN = READ | ERROR | HANGUP
@@ -51,13 +56,21 @@ _SHORT_READS = 4  # number of consecutive short reads that ends splicing
 _SPLICE_FLAGS = 1 | 2  # SPLICE_F_MOVE | SPLICE_F_NONBLOCK
 
 _LARGE = 262_144
-"""Size of one read in bytes if stages need the data. Splicing fewer bytes than these takes longer than copying them."""
+"""Size of one read in bytes if stages need the data.
+
+Splicing fewer bytes than these takes longer than copying them.
+"""
 
 _LARGEST = 1_048_576
-"""Size of one read in bytes if only an editor needs the data; each read costs as much as parsing several messages."""
+"""Size of one read in bytes if only an editor needs the data.
+
+Each read costs as much as parsing several messages.
+"""
 
 _HEAD = 32_768
-"""Size of one read in bytes after a message of at least `_LARGE` bytes; enough for the fields that wires look at."""
+"""Size of one read in bytes after a message of at least `_LARGE` bytes;
+enough for the fields that wires look at.
+"""
 
 _head = memoryview(bytearray(_HEAD))
 _largest = memoryview(bytearray(_LARGEST))
@@ -86,7 +99,9 @@ class Ends(Protocol):
         """Handle an error while reading from the sender."""
 
     def redial(self, error: OSError) -> bool:
-        """Connect to the next address of the upstream, if there is one and `error` means that this one refused."""
+        """Connect to the next address of the upstream,
+        if there is one and `error` means that this one refused.
+        """
 
     def reset(self) -> None:
         """Close both ends with RST."""
@@ -94,7 +109,9 @@ class Ends(Protocol):
 
 @dataclass(slots=True, eq=False)
 class TcpStream:
-    """Bytes from `source` to `sink`; both the last stage of its own chain and the `Line` of its stages."""
+    """Bytes from `source` to `sink`;
+    both the last stage of its own chain and the `Line` of its stages.
+    """
 
     connection: Ends
     direction: Direction
@@ -142,10 +159,12 @@ class TcpStream:
             back.flush()
 
     def wants(self) -> tuple[bool, bool]:
-        """Return whether `source` is to be read, and whether the other direction waits to write to it."""
+        """Return whether `source` is to be read,
+        and whether the other direction waits to write to it.
+        """
         return not (self.ended or self.is_blocked or self.held >= self.room), self.back.is_blocked
 
-    # -- modes ---------------------------------------------------------------------------------------------------
+    # -- modes -------------------------------------------------------------------------------------
 
     def resume(self) -> None:
         """Pass bytes on until none are left, the receiver blocks, or other connections are due.
@@ -159,7 +178,12 @@ class TcpStream:
 
     def _read(self) -> None:
         for _ in _ROUNDS:
-            if self.left is not None or self.ended or self.held >= self.room or self.connection.closed:
+            if (
+                self.left is not None
+                or self.ended
+                or self.held >= self.room
+                or self.connection.closed
+            ):
                 return
             buffer = self.buffer
             if buffer is _largest and self.editor is not None:
@@ -209,7 +233,9 @@ class TcpStream:
                     if editor is not None and most < _LARGE - _HEAD:
                         seen = _buffer_for(editor)[: pipe.size]
                         most = self.source.recv_into(seen, 0, socket.MSG_PEEK)
-                    count = most and os.splice(source, pipe.writer, min(pipe.size, most), flags=_SPLICE_FLAGS)
+                    count = most and os.splice(
+                        source, pipe.writer, min(pipe.size, most), flags=_SPLICE_FLAGS
+                    )
                     if not count:
                         self._leave_splice()
                         break
@@ -266,7 +292,7 @@ class TcpStream:
             self.left = bytearray()
         self.left += data
 
-    # -- the end of the chain ------------------------------------------------------------------------------------
+    # -- the end of the chain ----------------------------------------------------------------------
 
     @property
     def is_blocked(self) -> bool:
@@ -286,7 +312,12 @@ class TcpStream:
     @property
     def accepted(self) -> int:
         """Return the number of bytes sent to the receiver or queued for it."""
-        return self.sent + self.held + len(self.left or b"") + (self.pipe.filled if self.pipe is not None else 0)
+        return (
+            self.sent
+            + self.held
+            + len(self.left or b"")
+            + (self.pipe.filled if self.pipe is not None else 0)
+        )
 
     def push(self, data: bytes | bytearray | memoryview) -> None:
         """Send bytes, and keep what the socket does not accept yet."""
@@ -337,7 +368,7 @@ class TcpStream:
         else:
             self.resume()
 
-    # -- toxics --------------------------------------------------------------------------------------------------
+    # -- toxics ------------------------------------------------------------------------------------
 
     def arm(self, editor: Editor | None, toxics: Iterable[Armed[Any]]) -> None:
         """Replace the editor and the toxics that change no messages."""
@@ -354,7 +385,8 @@ class TcpStream:
         self.buffer = _large if self.stages else _shared if will_splice else _largest
         self.connection.loop.soon.append(self.resume)
         if self.watch is not None:
-            self.watch.poll()  # clients often remove a toxic and then ask whether its change was delivered
+            # clients often remove a toxic and then ask whether its change was delivered
+            self.watch.poll()
 
     def drop(self) -> None:
         """Release all resources, because the connection is closed."""
@@ -368,12 +400,14 @@ class TcpStream:
         self.left = None
 
     def add(self, offset: int, receipt: Receipt) -> None:
-        """Track the receipt of byte number `offset`, counted in the stream that the receiver gets."""
+        """Track the receipt of byte number `offset`,
+        counted in the stream that the receiver gets.
+        """
         if self.watch is None:
             self.watch = DeliveryWatch(self)
         self.watch.add(offset, receipt)
 
-    # -- the line, as stages see it ------------------------------------------------------------------------------
+    # -- the line, as stages see it ----------------------------------------------------------------
 
     @property
     def number(self) -> int:
@@ -402,9 +436,15 @@ class TcpStream:
 
     def bulk(self, count: int) -> list[tuple[int, int]]:
         """Return which of the last `count` bytes are bulk; see `Bulk.take`."""
-        return [] if self.editor is None else self.editor.bulk.take(self.editor.fed - count, self.editor.fed)
+        return (
+            []
+            if self.editor is None
+            else self.editor.bulk.take(self.editor.fed - count, self.editor.fed)
+        )
 
     def log(self) -> Callable[..., None]:
         """Return a function that adds passages to the traffic log."""
         proxy = self.connection.proxy
-        return partial(proxy.server.traffic.record, proxy.name, self.connection.number, self.direction)
+        return partial(
+            proxy.server.traffic.record, proxy.name, self.connection.number, self.direction
+        )

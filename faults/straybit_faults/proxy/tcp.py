@@ -1,7 +1,8 @@
 """A TCP proxy: a listener, and a connection to the upstream for each client.
 
 Connections use `socket.SocketType`, the built-in base of `socket.socket`.
-Half of the cost of a new connection is Python code, and the subclass would add more for every open and close.
+Half of the cost of a new connection is Python code,
+and the subclass would add more for every open and close.
 """
 
 from __future__ import annotations
@@ -28,7 +29,10 @@ from straybit_faults.toxics.reorder import Reorder
 from straybit_faults.wire import Direction
 
 BACKLOG = 4_096
-"""Maximum number of connections waiting to be accepted; the kernel limits it to net.core.somaxconn."""
+"""Maximum number of connections waiting to be accepted.
+
+The kernel limits it to net.core.somaxconn.
+"""
 
 RESERVED = 32
 """File descriptors reserved for the API and for the upstreams of accepted connections."""
@@ -52,15 +56,21 @@ class TcpProxy(Proxy):
         self.is_paused = False
         self._family = socket.AF_INET
         self._arrivals = select.poll()
-        """Tells whether another client waits, in a tenth of the time that a failing `accept` takes."""
+        """Tells whether another client waits,
+        in a tenth of the time that a failing `accept` takes.
+        """
 
-    # -- the listener --------------------------------------------------------------------------------------------
+    # -- the listener ------------------------------------------------------------------------------
 
     def check(self, kind: str, toxic: Toxic) -> None:
         """Raise ApiError also for toxics that only apply to datagrams."""
         super().check(kind, toxic)
-        if isinstance(toxic, Delay | Reorder) or (isinstance(toxic, Content) and toxic.wire == "datagram"):
-            raise ApiError.bad_body("the wire datagram and the toxics delay and reorder are for udp links")
+        if isinstance(toxic, Delay | Reorder) or (
+            isinstance(toxic, Content) and toxic.wire == "datagram"
+        ):
+            raise ApiError.bad_body(
+                "the wire datagram and the toxics delay and reorder are for udp links"
+            )
 
     def open_listener(self, host: str, port: int) -> socket.socket:
         """Return a listening socket. Raises OSError."""
@@ -104,7 +114,9 @@ class TcpProxy(Proxy):
                 client.close()
                 self._pause("the remaining file descriptors are reserved for the API")
                 return
-            self._dial(client, address[0].removeprefix("::ffff:"))  # an IPv4 address on a listener for both kinds
+            self._dial(
+                client, address[0].removeprefix("::ffff:")
+            )  # an IPv4 address on a listener for both kinds
             if not self._arrivals.poll(0):
                 return
         self.server.loop.soon.append(self.ready)
@@ -124,33 +136,46 @@ class TcpProxy(Proxy):
         if self.addresses:
             self._connect(client, number, source, self.addresses)
         else:
-            self.server.resolve(self.target[0], lambda found: self._on_lookup(client, number, source, found))
+            self.server.resolve(
+                self.target[0], lambda found: self._on_lookup(client, number, source, found)
+            )
 
-    def _on_lookup(self, client: socket.SocketType, number: int, source: str, found: Future[tuple[str, ...]]) -> None:
+    def _on_lookup(
+        self, client: socket.SocketType, number: int, source: str, found: Future[tuple[str, ...]]
+    ) -> None:
         if found.exception() is not None or self.listener is None:
             self.event("refused", connection=number, reason=f"{self.upstream}: {found.exception()}")
             client.close()
         else:
             self._connect(client, number, source, found.result())
 
-    def _connect(self, client: socket.SocketType, number: int, source: str, addresses: tuple[str, ...]) -> None:
+    def _connect(
+        self, client: socket.SocketType, number: int, source: str, addresses: tuple[str, ...]
+    ) -> None:
         try:
             upstream, left = self.dial(addresses)
         except OSError as error:
             is_full = error.errno in _FULL
-            reason = f"no socket for the upstream: {error}" if is_full else f"{self.upstream}: {error.strerror}"
+            reason = (
+                f"no socket for the upstream: {error}"
+                if is_full
+                else f"{self.upstream}: {error.strerror}"
+            )
             self.event("full" if is_full else "refused", connection=number, reason=reason)
             client.close()
             return
-        connection = TcpConnection(self, client, upstream, number, source, self.gone, self.dial, left)
+        connection = TcpConnection(
+            self, client, upstream, number, source, self.gone, self.dial, left
+        )
         if not connection.closed:
             self.connections[number] = connection
         if self.server.verbose:
             self.event("connected", connection=number, reason=f"from {source}")
 
     def dial(self, addresses: tuple[str, ...]) -> tuple[socket.SocketType, tuple[str, ...]]:
-        """Begin to connect to the first address that does not fail at once; return the socket and the addresses left.
+        """Begin to connect to the first address that does not fail at once.
 
+        Return the socket and the addresses left.
         Raises OSError if all of them fail.
         """
         host, left = addresses[0], addresses[1:]
@@ -185,7 +210,9 @@ class TcpProxy(Proxy):
         return received + sum(s.received for s in live), sent + sum(s.sent for s in live)
 
     def unread(self, armed: Armed[Any]) -> dict[str, int]:
-        """Return the reasons why the toxic may not find its message, with the number of connections."""
+        """Return the reasons why the toxic may not find its message,
+        with the number of connections.
+        """
         reasons = (_reason(connection, armed) for connection in self.connections.values())
         return armed.unread + Counter(filter(None, reasons))
 
@@ -204,10 +231,19 @@ def _reason(connection: TcpConnection, armed: Armed[Any]) -> str | None:
     record = (connection.up if armed.direction is Direction.UP else connection.down).record
     if record is None or not isinstance(armed.attributes, Content):
         return None
-    return record.explain(armed.attributes) if armed.concerns(connection.number, connection.source) else None
+    return (
+        record.explain(armed.attributes)
+        if armed.concerns(connection.number, connection.source)
+        else None
+    )
 
 
 def listen(host: str, port: int, backlog: int) -> socket.socket:
-    """Return a TCP socket that listens on a numeric host; `::` includes IPv4. Raises OSError, OverflowError."""
+    """Return a TCP socket that listens on a numeric host; `::` includes IPv4.
+
+    Raises OSError, OverflowError.
+    """
     family = family_of(host)
-    return socket.create_server((host, port), family=family, backlog=backlog, dualstack_ipv6=host == "::")
+    return socket.create_server(
+        (host, port), family=family, backlog=backlog, dualstack_ipv6=host == "::"
+    )

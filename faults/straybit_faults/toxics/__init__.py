@@ -1,11 +1,15 @@
-"""Toxics: one per module. Each class's attributes are the toxic's attributes, and all classes are registered here.
+"""Toxics: one per module.
 
+Each class's attributes are the toxic's attributes, and all classes are registered here.
 Choose the base class by what the toxic acts on:
 
-- On timing, or on the connection: `Toxic`, whose `stage` is a `Stage` that sees bytes as they pass (`limit_data.py`).
-  If it passes them on later, use a `HoldingStage`, which keeps the queue and the timer (`bandwidth.py`).
+- On timing, or on the connection:
+  `Toxic`, whose `stage` is a `Stage` that sees bytes as they pass (`limit_data.py`).
+  If it passes them on later, use a `HoldingStage`,
+  which keeps the queue and the timer (`bandwidth.py`).
 - On bytes of a field, without changing the length: `Content`. Implement `changes` (`setbyte.py`),
-  and `aimed` if the place is not random, so that one outside the field is refused when the toxic is added.
+  and `aimed` if the place is not random,
+  so that one outside the field is refused when the toxic is added.
 - On a whole message, to drop, repeat, or replace it: `Whole`. Implement `replace` (`duplicate.py`).
 
 The last two inherit the attributes that aim at a message, and the proxy writes their receipts.
@@ -19,7 +23,18 @@ from straybit_faults.toxics.base import Armed, LineClock, Next, Stage, Timer, To
 from straybit_faults.toxics.content import Content, Matcher
 from straybit_faults.toxics.whole import Whole
 
-__all__ = ["TOXICS", "Armed", "Content", "LineClock", "Matcher", "Next", "Stage", "Timer", "Toxic", "Whole"]
+__all__ = [
+    "TOXICS",
+    "Armed",
+    "Content",
+    "LineClock",
+    "Matcher",
+    "Next",
+    "Stage",
+    "Timer",
+    "Toxic",
+    "Whole",
+]
 
 _CLASSES = {
     "bandwidth": "Bandwidth",

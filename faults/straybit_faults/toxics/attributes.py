@@ -24,7 +24,8 @@ def read_attributes(kind: str, values: dict[str, Any], direction: Direction) -> 
                 raise ValueError(f"{name} must fit in 64 bits")
         elif issubclass(record, Content):
             raise ValueError(
-                f"{kind} has no attribute {name!r}; {suggest_alternatives(name, record.__struct_fields__)}"
+                f"{kind} has no attribute {name!r}; "
+                f"{suggest_alternatives(name, record.__struct_fields__)}"
             )
     try:
         toxic = msgspec.convert(values, record)

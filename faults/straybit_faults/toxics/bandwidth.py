@@ -26,7 +26,11 @@ class _BandwidthStage(HoldingStage["Bandwidth"]):
         if rate <= 0:
             return None
         self.mark += self.hand_on(round((self.line.now() - self.mark) * rate)) / rate
-        return self.mark + min(len(self.queue[0]) / rate, max(TICK_S, 1 / rate)) if self.queue else None
+        return (
+            self.mark + min(len(self.queue[0]) / rate, max(TICK_S, 1 / rate))
+            if self.queue
+            else None
+        )
 
 
 class Bandwidth(Toxic, kw_only=True):

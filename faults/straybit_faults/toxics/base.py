@@ -1,4 +1,6 @@
-"""The parts of a toxic: a record of its attributes, and the stage that acts on one direction of a connection."""
+"""The parts of a toxic: a record of its attributes,
+and the stage that acts on one direction of a connection.
+"""
 
 from __future__ import annotations
 
@@ -52,7 +54,9 @@ class ToxicLine(LineClock, Protocol):
     """Number of bytes held in all stages; reading stops above `room`."""
 
     closing: bool
-    """Whether to close the connection as soon as the receiver was told that this direction has ended."""
+    """Whether to close the connection as soon as the receiver was told
+    that this direction has ended.
+    """
 
     def random(self) -> float:
         """Return a random number in [0, 1) from the server's generator."""
@@ -64,7 +68,9 @@ class ToxicLine(LineClock, Protocol):
         """Close the whole connection with RST to both ends."""
 
     def bulk(self, count: int) -> list[tuple[int, int]]:
-        """Return which of the last `count` bytes that were passed on are content far inside a message."""
+        """Return which of the last `count` bytes
+        that were passed on are content far inside a message.
+        """
 
     def log(self) -> Callable[..., None]:
         """Return a function that adds passages to the traffic log."""
@@ -79,8 +85,10 @@ class Armed(Generic[T]):
 
     A change of its attributes replaces it by a new record.
     `since` is the number of the first connection that was opened after the toxic was added.
-    `matched` counts the messages that match its aim, changed or not; None if it is not aimed at messages.
-    `source` limits it to clients from an address or network, `connections` to certain numbers, counted from `since`.
+    `matched` counts the messages that match its aim, changed or not;
+    None if it is not aimed at messages.
+    `source` limits it to clients from an address or network,
+    `connections` to certain numbers, counted from `since`.
     """
 
     proxy: str
@@ -97,9 +105,14 @@ class Armed(Generic[T]):
     """When the toxic is removed, unless it is updated before."""
     matched: int | None = None
     unread: Counter[str] = field(default_factory=Counter, init=False)
-    """The reasons why it may not have found its message on connections that are closed, and how many there were."""
+    """The reasons why it may not have found its message on connections that are closed,
+    and how many there were.
+    """
     stream: str = ""
-    """The direction as the client wrote it, repeated in the API's answers; empty if no client set it."""
+    """The direction as the client wrote it, repeated in the API's answers.
+
+    Empty if no client set it.
+    """
     flip: str = ""
     """The flip id that the client gave it, for its receipts."""
     on_data: Callable[[float], None] | None = None
@@ -122,7 +135,9 @@ class Stage(Generic[T]):
     """Bytes that may be held in this direction before reading from the sender stops."""
 
     observes: ClassVar[bool] = False
-    """Whether the stage comes before content toxics, and so receives the bytes as they were sent."""
+    """Whether the stage comes before content toxics,
+    and so receives the bytes as they were sent.
+    """
 
     timer: Timer | None = None
 
@@ -175,9 +190,11 @@ class Stage(Generic[T]):
 def renew_chain(
     line: Next, stages: Iterable[Stage[Any]], toxics: Iterable[Armed[Any]], editor: object | None
 ) -> tuple[list[Stage[Any]], Any]:
-    """Replace the `stages` before the end of `line` by those of `toxics`; return them, and the first part of the chain.
+    """Replace the `stages` before the end of `line` by those of `toxics`.
 
-    A stage whose toxic was removed releases its data. Bytes pass observers, then the editor, then all other stages.
+    Return them, and the first part of the chain.
+    A stage whose toxic was removed releases its data.
+    Bytes pass observers, then the editor, then all other stages.
     """
     armed = {one.name: one for one in toxics}
     there = {stage.armed.name: stage for stage in stages}
@@ -202,7 +219,9 @@ class Toxic(msgspec.Struct, kw_only=True):
     stage: ClassVar[type[Stage[Any]]] = Stage
 
     def check(self, direction: Direction) -> None:
-        """Raise ValueError for attributes that contradict each other or can never apply in `direction`."""
+        """Raise ValueError for attributes that contradict each other
+        or can never apply in `direction`.
+        """
 
     def to_dict(self) -> dict[str, Any]:
         """Return the attributes that are set, as the API lists them."""

@@ -14,7 +14,9 @@ from straybit_faults.toxics.content import Change, Content
 from straybit_faults.wire import Direction, Field, FieldClass, Message
 
 MAX_DRAWN = 3
-"""Maximum number of random bits in one message (Sangchoolie et al., TDSC 2020: more are rarely worse)."""
+"""Maximum number of random bits in one message (Sangchoolie et al., TDSC 2020:
+more are rarely worse).
+"""
 
 
 class BitFlip(Content, kw_only=True, omit_defaults=True):
@@ -67,12 +69,19 @@ class BitFlip(Content, kw_only=True, omit_defaults=True):
             if place < (field.length or 0):
                 break
             place -= field.length or 0
-        places = [(place, draws[0].bit()), *((one.byte(field.length or 0), one.bit()) for one in draws[1:])]
+        places = [
+            (place, draws[0].bit()),
+            *((one.byte(field.length or 0), one.bit()) for one in draws[1:]),
+        ]
         return field, _changes(places)
 
     def _candidates(self, message: Message) -> list[Field]:
         """Return the fields to choose from."""
-        return [field for field in drop_namesakes(message.fields) if field.length and field.cls in self._classes()]
+        return [
+            field
+            for field in drop_namesakes(message.fields)
+            if field.length and field.cls in self._classes()
+        ]
 
     def _classes(self) -> list[FieldClass]:
         return self.classes if self.classes is not None else [FieldClass.PAYLOAD]

@@ -28,7 +28,9 @@ Share = Annotated[float, msgspec.Meta(ge=0, le=1)]
 
 
 class Change(msgspec.Struct, frozen=True):
-    """A change to the byte at offset `at` of a field: set it to `value` if given, otherwise XOR it with `mask`."""
+    """A change to the byte at offset `at` of a field:
+    set it to `value` if given, otherwise XOR it with `mask`.
+    """
 
     at: int
     mask: int = 0
@@ -36,7 +38,9 @@ class Change(msgspec.Struct, frozen=True):
 
 
 class Decision(msgspec.Struct, frozen=True):
-    """The decision to act on a message: its ordinal, whether it is a control, and the random numbers for it."""
+    """The decision to act on a message:
+    its ordinal, whether it is a control, and the random numbers for it.
+    """
 
     ordinal: int
     control: bool
@@ -44,8 +48,9 @@ class Decision(msgspec.Struct, frozen=True):
 
 
 class Content(Toxic, kw_only=True, omit_defaults=True):
-    """A toxic's aim. `control` does everything except change the bytes; `until` is the first ordinal to skip.
+    """A toxic's aim.
 
+    `control` does everything except change the bytes; `until` is the first ordinal to skip.
     Toxics of one `group` count their messages together, on whichever proxies they are.
     `process` limits a toxic to the connections that this process group has opened.
     """
@@ -72,9 +77,14 @@ class Content(Toxic, kw_only=True, omit_defaults=True):
     process: Natural | None = None
 
     def check(self, direction: Direction) -> None:
-        """Raise ValueError for an incomplete aim, and for one that no message of the wire can match."""
+        """Raise ValueError for an incomplete aim,
+        and for one that no message of the wire can match.
+        """
         if [self.offset, self.message, self.find, self.text].count(None) != 3:
-            raise ValueError("aim by offset, by wire and message, or by content: exactly one of the three is needed")
+            raise ValueError(
+                "aim by offset, by wire and message, or by content: "
+                "exactly one of the three is needed"
+            )
         if self.message is None and (self.group is not None or self.process is not None):
             raise ValueError("group and process need a wire and a message")
         if self.content:
@@ -82,7 +92,9 @@ class Content(Toxic, kw_only=True, omit_defaults=True):
             _forbid(self, aim, "connection", "wire", "identity", "field", "every", "until", "rate")
             return
         if self.offset is not None:
-            _forbid(self, "offset", "wire", "identity", "ordinal", "field", "every", "until", "rate")
+            _forbid(
+                self, "offset", "wire", "identity", "ordinal", "field", "every", "until", "rate"
+            )
             return
         _forbid(self, "message", "connection")
         if self.wire is None:
@@ -110,7 +122,9 @@ class Content(Toxic, kw_only=True, omit_defaults=True):
 
     @property
     def is_about_bytes(self) -> bool:
-        """Return whether the toxic is aimed at bytes of the stream, whatever message they belong to."""
+        """Return whether the toxic is aimed at bytes of the stream,
+        whatever message they belong to.
+        """
         return self.message is None
 
     @property
@@ -119,7 +133,10 @@ class Content(Toxic, kw_only=True, omit_defaults=True):
         return []
 
     def wants(self, state: dict[str, Any], decision: Decision | None, connection: int) -> bool:
-        """Return whether the toxic needs a message; `decision` is None if the message was not selected."""
+        """Return whether the toxic needs a message.
+
+        `decision` is None if the message was not selected.
+        """
         return decision is not None
 
     def target(self, message: Message) -> Field | None:
@@ -127,11 +144,15 @@ class Content(Toxic, kw_only=True, omit_defaults=True):
         return message.field(self.field) if self.field is not None else None
 
     def fits(self, message: Message) -> bool:
-        """Return whether a randomly chosen message can be changed; any other passes without being reported."""
+        """Return whether a randomly chosen message can be changed.
+
+        Any other passes without being reported.
+        """
         return self.field is None or self.target(message) is not None
 
     def pick(self, message: Message, draws: Sequence[Draw]) -> tuple[Field, list[Change] | None]:
-        """Return the field and its changes, or None for the changes if the field's length must be known first.
+        """Return the field and its changes,
+        or None for the changes if the field's length must be known first.
 
         Raises ValueError.
         """
@@ -147,12 +168,17 @@ class Content(Toxic, kw_only=True, omit_defaults=True):
         return matcher.carried[owner] - 1 if drawn else decision.ordinal
 
     def changes(self, field: Field, draws: Sequence[Draw]) -> list[Change]:
-        """Return the changes to `field`, whose length may be None. Raises ValueError if it has no such bit."""
+        """Return the changes to `field`, whose length may be None.
+
+        Raises ValueError if it has no such bit.
+        """
         raise NotImplementedError  # implemented by each toxic; a Struct cannot also be an ABC
 
     @property
     def draws_place(self) -> bool:
-        """Return whether the position is random, which requires the length of the field or of its first part."""
+        """Return whether the position is random,
+        which requires the length of the field or of its first part.
+        """
         return not self.aimed
 
     @property
@@ -163,7 +189,9 @@ class Content(Toxic, kw_only=True, omit_defaults=True):
 
 @dataclass(eq=False)
 class Matcher(Armed[Any]):
-    """An active content toxic: it counts messages over all connections, and selects those that match its aim."""
+    """An active content toxic:
+    it counts messages over all connections, and selects those that match its aim.
+    """
 
     taken: int = field(default=0, init=False)
     carried: Counter[str] = field(default_factory=Counter, init=False)
@@ -172,8 +200,12 @@ class Matcher(Armed[Any]):
     """Data that a toxic acting on whole messages keeps between messages."""
     fellows: Sequence[Matcher] = field(default=(), init=False)
     """All toxics of its group, including this one."""
-    caller_of: Callable[[int], int | None] = field(default_factory=lambda: lambda _: None, init=False)
-    """Returns the process group that opened the connection with a number, if the toxic has a group or a process."""
+    caller_of: Callable[[int], int | None] = field(
+        default_factory=lambda: lambda _: None, init=False
+    )
+    """Returns the process group that opened the connection with a number,
+    if the toxic has a group or a process.
+    """
 
     def __post_init__(self) -> None:
         self.matched = None if self.attributes.offset is not None else 0
@@ -186,7 +218,8 @@ class Matcher(Armed[Any]):
     def consider(self, message: Message, connection: int) -> Decision | None:
         """Return a decision if the toxic is to act on the message, otherwise None.
 
-        A message counts if it has the right kind and, where the aim names them, the identity and the owner's entry.
+        A message counts if it has the right kind and, where the aim names them,
+        the identity and the owner's entry.
         """
         toxic: Content = self.attributes
         if message.kind != toxic.message or not _carries(toxic, message):
@@ -199,7 +232,9 @@ class Matcher(Armed[Any]):
         for one in fellows:
             one.matched = ordinal + 1
         if toxic.field is None and message.sender is not None:
-            self.carried.update({field.name.partition(".")[0] for field in message.fields if "." in field.name})
+            self.carried.update(
+                {field.name.partition(".")[0] for field in message.fields if "." in field.name}
+            )
         if self.taken >= _limit(toxic) or (toxic.until is not None and ordinal >= toxic.until):
             return None
         decision = self._decide(toxic, message, ordinal, connection)
@@ -208,8 +243,9 @@ class Matcher(Armed[Any]):
         return decision
 
     def look(self, data: bytes, known: int) -> int | None:
-        """Count the occurrences of the content in `data`; return the offset of the one to change, if it is there.
+        """Count the occurrences of the content in `data`.
 
+        Return the offset of the one to change, if it is there.
         Places within the first `known` bytes were counted before.
         """
         toxic: Content = self.attributes
@@ -221,7 +257,9 @@ class Matcher(Armed[Any]):
                     return place
         return None
 
-    def _decide(self, toxic: Content, message: Message, ordinal: int, connection: int) -> Decision | None:
+    def _decide(
+        self, toxic: Content, message: Message, ordinal: int, connection: int
+    ) -> Decision | None:
         identity = message.identity or f"{self.proxy}/{connection}/{ordinal}"
         if toxic.rate is None:
             start = toxic.ordinal or 0
@@ -232,7 +270,11 @@ class Matcher(Armed[Any]):
             return None
         draws = self._draws(toxic, identity)
         verdict = draws[0].verdict(toxic.rate, toxic.control_rate)
-        return None if verdict == "pass" else Decision(ordinal, toxic.control or verdict == "control", draws)
+        return (
+            None
+            if verdict == "pass"
+            else Decision(ordinal, toxic.control or verdict == "control", draws)
+        )
 
     def _draws(self, toxic: Content, identity: str) -> tuple[Draw, ...]:
         names = (f"{identity}/{index}" if index else identity for index in range(toxic.drawn))
@@ -256,4 +298,6 @@ def _forbid(toxic: Content, aim: str, *names: str) -> None:
     """Raise ValueError if any of the attributes `names` is set: `aim` would override it."""
     for name in names:
         if getattr(toxic, name) is not None:
-            raise ValueError(f"{aim} and {name} belong to different ways to aim: leave one of them out")
+            raise ValueError(
+                f"{aim} and {name} belong to different ways to aim: leave one of them out"
+            )

@@ -10,7 +10,9 @@ from straybit_faults.wire import Message
 
 
 class FieldPiece(NamedTuple):
-    """A part of a field: `length` bytes from the field's byte `first` on, located at offset `at` of the message."""
+    """A part of a field: `length` bytes from the field's byte `first` on,
+    located at offset `at` of the message.
+    """
 
     first: int
     at: int
@@ -36,10 +38,13 @@ class Changed(msgspec.Struct):
 class Copy:
     """The bytes of a message to pass on, and the toxics that changed them.
 
-    All positions, including those in `runs`, refer to the original message, which begins at stream offset `start`.
+    All positions, including those in `runs`, refer to the original message,
+    which begins at stream offset `start`.
     """
 
-    def __init__(self, message: Message, data: bytes, runs: dict[str, list[FieldPiece]], *, start: int) -> None:
+    def __init__(
+        self, message: Message, data: bytes, runs: dict[str, list[FieldPiece]], *, start: int
+    ) -> None:
         self.message = message
         self.original = data
         self.data = bytearray(data)

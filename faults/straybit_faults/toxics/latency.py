@@ -1,4 +1,6 @@
-"""`latency`: delays data by `latency` +/- `jitter` milliseconds and keeps its bandwidth and order."""
+"""`latency`: delays data by `latency` +/- `jitter` milliseconds
+and keeps its bandwidth and order.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +15,9 @@ class _LatencyStage(HoldingStage["Latency"]):
 
     def __init__(self, armed: Armed[Latency], line: ToxicLine) -> None:
         super().__init__(armed, line)
-        self.arrivals: deque[tuple[float, float]] = deque()  # time and random number of each piece in the queue
+        self.arrivals: deque[tuple[float, float]] = (
+            deque()
+        )  # time and random number of each piece in the queue
         self.last = 0.0  # when the last byte was passed on; the order is kept despite jitter
 
     def take(self, data: bytes | bytearray | memoryview) -> None:
@@ -34,7 +38,10 @@ class _LatencyStage(HoldingStage["Latency"]):
 
 
 class Latency(Toxic, kw_only=True):
-    """Both are in milliseconds; a sum below 0 counts as 0. The end of the stream is not delayed further."""
+    """Both are in milliseconds; a sum below 0 counts as 0.
+
+    The end of the stream is not delayed further.
+    """
 
     stage = _LatencyStage
     latency: int = 0

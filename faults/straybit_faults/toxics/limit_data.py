@@ -18,7 +18,10 @@ class _LimitDataStage(Stage["LimitData"]):
 
 
 class LimitData(Toxic, kw_only=True):
-    """`bytes` is per connection, counted from when the toxic is added; a negative value counts as 0."""
+    """`bytes` is per connection, counted from when the toxic is added.
+
+    A negative value counts as 0.
+    """
 
     stage = _LimitDataStage
     bytes: int = 0

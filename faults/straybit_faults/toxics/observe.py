@@ -43,8 +43,9 @@ class _ObserveStage(Stage["Observe"]):
 
 
 class Observe(Toxic, kw_only=True):
-    """Records all bytes. With `brief`, it only counts the content beyond the first 64 KiB of each message.
+    """Records all bytes.
 
+    With `brief`, it only counts the content beyond the first 64 KiB of each message.
     To see connections from their first byte, create the proxy with one in each direction.
     """
 

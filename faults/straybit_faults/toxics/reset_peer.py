@@ -1,4 +1,6 @@
-"""`reset_peer`: drops all data, and resets the connection `timeout` milliseconds after the first data or the end."""
+"""`reset_peer`: drops all data,
+and resets the connection `timeout` milliseconds after the first data or the end.
+"""
 
 from __future__ import annotations
 

@@ -13,7 +13,10 @@ from straybit_faults.wire import Direction, Field
 
 
 class SetByte(Content, kw_only=True):
-    """Set byte `byte` of the field to `value`, or XOR it with `mask` (1..255). What is left out is random."""
+    """Set byte `byte` of the field to `value`, or XOR it with `mask` (1..255).
+
+    What is left out is random.
+    """
 
     byte: Natural | None = None
     value: Annotated[int, msgspec.Meta(ge=0, le=255)] | None = None

@@ -1,4 +1,6 @@
-"""`slicer`: cuts data into pieces of `average_size` +/- `size_variation` bytes, `delay` microseconds apart."""
+"""`slicer`: cuts data into pieces of `average_size` +/- `size_variation` bytes,
+`delay` microseconds apart.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +19,10 @@ class _SlicerStage(HoldingStage["Slicer"]):
 
 
 class Slicer(Toxic, kw_only=True):
-    """Sizes are clamped to an average of at least 1 and a smaller variation; Toxiproxy crashes on others."""
+    """Sizes are clamped to an average of at least 1 and a smaller variation.
+
+    Toxiproxy crashes on others.
+    """
 
     stage = _SlicerStage
     average_size: int = 0

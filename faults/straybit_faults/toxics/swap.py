@@ -5,7 +5,9 @@ from __future__ import annotations
 from straybit_faults.toxics.whole import Claim, Copies, Decision, Memory, Whole
 
 PATIENCE_S = 5.0
-"""How long a message waits for another one; after that it is passed on unchanged and reported as missed."""
+"""How long a message waits for another one;
+after that it is passed on unchanged and reported as missed.
+"""
 
 
 class Swap(Whole, kw_only=True, omit_defaults=True):
@@ -14,7 +16,9 @@ class Swap(Whole, kw_only=True, omit_defaults=True):
     exchanges = True
 
     def wants(self, state: Memory, decision: Decision | None, connection: int) -> bool:
-        """Return whether the message was selected, or is the first one on another connection while a message waits."""
+        """Return whether the message was selected,
+        or is the first one on another connection while a message waits.
+        """
         first: Claim | None = state.get("first")
         if first is None or first.answer is not None:
             return decision is not None
@@ -32,5 +36,7 @@ class Swap(Whole, kw_only=True, omit_defaults=True):
         if claim.decision is None:  # the first has stopped waiting while this message arrived
             return (claim.copy,)
         state["first"] = claim
-        claim.put_off(PATIENCE_S, f"no other {claim.copy.message.kind} came within {PATIENCE_S:g} s")
+        claim.put_off(
+            PATIENCE_S, f"no other {claim.copy.message.kind} came within {PATIENCE_S:g} s"
+        )
         return None

@@ -1,4 +1,6 @@
-"""`timeout`: drops all data, and closes the connection after `timeout` milliseconds, or when the toxic is removed."""
+"""`timeout`: drops all data, and closes the connection after `timeout` milliseconds,
+or when the toxic is removed.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +29,10 @@ class _TimeoutStage(Stage["Timeout"]):
 
 
 class Timeout(Toxic, kw_only=True):
-    """The time starts with the connection, the toxic or its last update; 0 or less waits until the toxic is removed."""
+    """The time starts with the connection, the toxic or its last update.
+
+    0 or less waits until the toxic is removed.
+    """
 
     stage = _TimeoutStage
     timeout: int = 0

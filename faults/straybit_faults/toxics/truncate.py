@@ -1,4 +1,6 @@
-"""`truncate`: cuts a body to `bytes` bytes without changing its length header, then closes the connection."""
+"""`truncate`: cuts a body to `bytes` bytes without changing its length header,
+then closes the connection.
+"""
 
 from __future__ import annotations
 
@@ -7,7 +9,9 @@ from straybit_faults.toxics.whole import Claim, Copies, Memory, Natural, Whole
 
 
 class Truncate(Whole, kw_only=True, omit_defaults=True):
-    """`bytes` is what remains of `field` (default `body`), or of the whole message if it has no such field."""
+    """`bytes` is what remains of `field` (default `body`),
+    or of the whole message if it has no such field.
+    """
 
     ends = True  # the receiver would read later bytes as the rest of the body
     bytes: Natural = 0
@@ -25,9 +29,13 @@ class Truncate(Whole, kw_only=True, omit_defaults=True):
     def replace(self, state: Memory, claim: Claim) -> Copies:
         """Return the message up to the cut."""
         left, copy = self.bytes, claim.copy
-        for _, start, length in copy.runs.get(self.field or "body", [FieldPiece(0, 0, len(copy.original))]):
+        for _, start, length in copy.runs.get(
+            self.field or "body", [FieldPiece(0, 0, len(copy.original))]
+        ):
             if left < length:
                 copy.remove(start + left, len(copy.original))
                 return (copy,)
             left -= length
-        raise ValueError(f"only {self.bytes - left} bytes, so none can be cut to leave {self.bytes}")
+        raise ValueError(
+            f"only {self.bytes - left} bytes, so none can be cut to leave {self.bytes}"
+        )

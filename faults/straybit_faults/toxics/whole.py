@@ -26,7 +26,8 @@ class Claim:
     """A complete message on which a toxic acts; `copy` includes the changes of earlier toxics.
 
     `decision` is None if the toxic was not aimed at the message and only needs to see it.
-    `missed` reports why the toxic could not act; `resume` passes the message on once `answer` is set.
+    `missed` reports why the toxic could not act;
+    `resume` passes the message on once `answer` is set.
     """
 
     copy: Copy
@@ -71,7 +72,10 @@ class Whole(Content, kw_only=True, omit_defaults=True):
 
     @property
     def fault(self) -> str:
-        """Return the fault's name in flip ids; by default the toxic's type, which is the name of its module."""
+        """Return the fault's name in flip ids.
+
+        By default the toxic's type, which is the name of its module.
+        """
         return type(self).__module__.rpartition(".")[2]
 
     @property
@@ -85,8 +89,13 @@ class Whole(Content, kw_only=True, omit_defaults=True):
         if self.is_about_bytes or self.repair:
             raise ValueError(f"{self.fault} is aimed by wire and message, without repair")
         if self.wire == "raw":
-            raise ValueError(f"{self.fault} needs whole messages, but raw treats a stream as one endless message")
+            raise ValueError(
+                f"{self.fault} needs whole messages, but raw treats a stream as one endless message"
+            )
 
     def replace(self, state: Memory, claim: Claim) -> Copies:
-        """Return the messages to send instead, or None to decide later. Raises ValueError if the toxic cannot act."""
+        """Return the messages to send instead, or None to decide later.
+
+        Raises ValueError if the toxic cannot act.
+        """
         raise NotImplementedError  # implemented by each toxic; a Struct cannot also be an ABC

@@ -1,5 +1,13 @@
-"""Wires: one protocol per module, loaded through the entry point group `straybit.wires` when a toxic names one."""
+"""Wires: one protocol per module,
+loaded through the entry point group `straybit.wires` when a toxic names one.
+"""
 
-from straybit_faults.wires.registry import UnknownWireError, add_wire, find_wire, recognise_wire, wire_names
+from straybit_faults.wires.registry import (
+    UnknownWireError,
+    add_wire,
+    find_wire,
+    recognise_wire,
+    wire_names,
+)
 
 __all__ = ["UnknownWireError", "add_wire", "find_wire", "recognise_wire", "wire_names"]

@@ -1,8 +1,12 @@
-"""The wire `amqp`: AMQP 0-9-1, as RabbitMQ speaks it (https://www.rabbitmq.com/resources/specs/amqp0-9-1.pdf).
+"""The wire `amqp`: AMQP 0-9-1,
+as RabbitMQ speaks it (https://www.rabbitmq.com/resources/specs/amqp0-9-1.pdf).
 
-A message of the application is `publish`, `deliver`, `get_ok` or `return`, then a `header`, and any number of `body`.
-Identity: what is done, with the exchange and the routing key, such as `publish shop order.7`, also for header and body.
-Other methods are called `method`; their identity is the name of the queue or exchange, if they have one.
+A message of the application is `publish`, `deliver`, `get_ok` or `return`, then a `header`,
+and any number of `body`.
+Identity: what is done, with the exchange and the routing key,
+such as `publish shop order.7`, also for header and body.
+Other methods are called `method`;
+their identity is the name of the queue or exchange, if they have one.
 """
 
 from __future__ import annotations
@@ -20,22 +24,46 @@ from straybit_faults.wires.framed import Framed, Frames, Kind, Kinds, Part, numb
 from straybit_faults.wires.header_names import header_class
 
 _PROPERTIES = (
-    *("content_type", "content_encoding", "headers", "delivery_mode", "priority", "correlation_id", "reply_to"),
+    *(
+        "content_type",
+        "content_encoding",
+        "headers",
+        "delivery_mode",
+        "priority",
+        "correlation_id",
+        "reply_to",
+    ),
     *("expiration", "message_id", "timestamp", "type", "user_id", "app_id", "cluster_id"),
 )
 _PROPERTY_SIZES = {"delivery_mode": 1, "priority": 1, "timestamp": 8}
 _NUMBERS = {
-    **{b"b": (1, Form.SIGNED), b"B": (1, Form.INTEGER), b"s": (2, Form.SIGNED), b"u": (2, Form.INTEGER)},
-    **{b"I": (4, Form.SIGNED), b"i": (4, Form.INTEGER), b"l": (8, Form.SIGNED), b"L": (8, Form.SIGNED)},
+    **{
+        b"b": (1, Form.SIGNED),
+        b"B": (1, Form.INTEGER),
+        b"s": (2, Form.SIGNED),
+        b"u": (2, Form.INTEGER),
+    },
+    **{
+        b"I": (4, Form.SIGNED),
+        b"i": (4, Form.INTEGER),
+        b"l": (8, Form.SIGNED),
+        b"L": (8, Form.SIGNED),
+    },
     **{b"f": (4, Form.FLOAT), b"d": (8, Form.FLOAT)},
-    **{b"T": (8, None), b"t": (1, None), b"D": (5, None), b"V": (0, None)},  # time, boolean, decimal, no value
+    **{
+        b"T": (8, None),
+        b"t": (1, None),
+        b"D": (5, None),
+        b"V": (0, None),
+    },  # time, boolean, decimal, no value
 }
 """Sizes of values in a table, and how those that are numbers are written."""
 
 
 def _properties_in(data: bytes) -> Iterator[Field]:
-    """Yield the properties of a message, and its headers; a bit in front says whether each property is present.
+    """Yield the properties of a message, and its headers.
 
+    A bit in front says whether each property is present.
     See https://www.rabbitmq.com/amqp-0-9-1-errata.
     """
     flags, at = int.from_bytes(data[:2]), 2
@@ -67,7 +95,7 @@ def _table(data: bytes, at: int, stop: int, owner: str) -> Iterator[Field]:
         at += size
 
 
-# -- frames ------------------------------------------------------------------------------------------------------------
+# -- frames ----------------------------------------------------------------------------------------
 
 
 def _text(name: str, cls: C = C.TYPE) -> tuple[Part, Part]:
@@ -84,7 +112,9 @@ _NAMED = (_METHOD, Part("ticket", 2, C.PROTOCOL), *_text("name"), _REST)  # a qu
 _BASIC: dict[bytes, Kind | Kinds] = {
     b"\0\x28": Kind("publish", (_METHOD, Part("ticket", 2, C.PROTOCOL), *_WHERE, _REST)),
     b"\0\x32": Kind("return", (*_WHY, *_WHERE), error="code"),
-    b"\0\x3c": Kind("deliver", (_METHOD, *_text("consumer"), _TAG, Part("redelivered", 1, C.FLAGS), *_WHERE)),
+    b"\0\x3c": Kind(
+        "deliver", (_METHOD, *_text("consumer"), _TAG, Part("redelivered", 1, C.FLAGS), *_WHERE)
+    ),
     b"\0\x47": Kind("get_ok", (_METHOD, _TAG, Part("redelivered", 1, C.FLAGS), *_WHERE, _REST)),
     b"\0\x50": Kind("ack", (_METHOD, _TAG, _REST)),
     b"\0\x78": Kind("nack", (_METHOD, _TAG, _REST), error="nack"),
@@ -109,7 +139,11 @@ _METHODS: dict[bytes, Kind | Kinds] = {
     b"\0\x32": Kinds(9, _named_methods(50), other=_OTHER),
     b"\0\x3c": Kinds(9, _BASIC | _named_methods(60), other=_OTHER),
 }
-_SIZE = (number("class", 2, C.TYPE), number("weight", 2, C.PROTOCOL), number("body_size", 8, C.LENGTH))
+_SIZE = (
+    number("class", 2, C.TYPE),
+    number("weight", 2, C.PROTOCOL),
+    number("body_size", 8, C.LENGTH),
+)
 _FRAMES = Frames(
     first=b"\1\2\3\x08",
     length_at=3,
@@ -120,13 +154,18 @@ _FRAMES = Frames(
         0,
         {
             b"\1": Kinds(7, _METHODS, other=_OTHER),
-            b"\2": Kind("header", (*_SIZE, Part("properties", -1, C.PROTOCOL, inside=_properties_in))),
+            b"\2": Kind(
+                "header", (*_SIZE, Part("properties", -1, C.PROTOCOL, inside=_properties_in))
+            ),
             b"\3": Kind("body", (Part("body", -1),), piece=7),
             b"\x08": Kind("heartbeat"),
         },
     ),
     otherwise=Frames(
-        first=b"A", length_size=0, length_adds=8, kinds=Kind("protocol", (Part("version", 8, C.PROTOCOL),))
+        first=b"A",
+        length_size=0,
+        length_adds=8,
+        kinds=Kind("protocol", (Part("version", 8, C.PROTOCOL),)),
     ),
 )
 
@@ -144,28 +183,47 @@ class _Session:
     def __init__(self) -> None:
         self.contents: dict[tuple[Direction, bytes], str] = {}
         self.asked: dict[bytes, tuple[bytes, str, bool]] = {}
-        """By channel: the method and the identity of the last request, and whether it was a passive declare."""
+        """By channel: the method and the identity of the last request,
+        and whether it was a passive declare.
+        """
 
     def name(self, message: Message, text: Callable[[Field], bytes]) -> Message:
         """Name a message after its exchange and routing key, or after its queue."""
         if message.kind in ("header", "body"):
             identity = self.contents.get((self.direction, text(message.fields[1])), message.kind)
             return Message(message.kind, message.size, message.layout, identity)
-        kind, words = message.kind, {field.name: text(field) for field in message.fields if field.name in _WORDS}
+        kind, words = (
+            message.kind,
+            {field.name: text(field) for field in message.fields if field.name in _WORDS},
+        )
         channel, error = words.get("channel", b""), message.error
-        names = [words.get(name, b"").decode(errors="backslashreplace") for name in ("exchange", "routing_key", "name")]
+        names = [
+            words.get(name, b"").decode(errors="backslashreplace")
+            for name in ("exchange", "routing_key", "name")
+        ]
         identity = _GENERATED.sub("*", " ".join([kind.removesuffix("_ok"), *filter(None, names)]))
         fields, rest = message.fields, words.get("rest", b"")
         if "routing_key" in words:
             self.contents[self.direction, channel] = identity
             if _GENERATED.search(names[1]):
-                fields = tuple(one.with_class(C.ADDRESS) if one.name == "routing_key" else one for one in fields)
+                fields = tuple(
+                    one.with_class(C.ADDRESS) if one.name == "routing_key" else one
+                    for one in fields
+                )
         if kind in _VERBS:
-            options = rest[1 + sum(rest[:1]) :] if words["method"] == _DECLARE_EXCHANGE else rest  # behind its type
-            self.asked[channel] = words["method"], identity, kind == "declare" and bool(sum(options[:1]) & 1)
+            options = (
+                rest[1 + sum(rest[:1]) :] if words["method"] == _DECLARE_EXCHANGE else rest
+            )  # behind its type
+            self.asked[channel] = (
+                words["method"],
+                identity,
+                kind == "declare" and bool(sum(options[:1]) & 1),
+            )
         elif kind in ("method", "close", "get_ok") and self.direction is Direction.DOWN:
             method, request, is_question = self.asked.pop(channel, (b"", identity, False))
-            if kind == "method" or (kind == "close" and rest == method):  # a close names the method that failed
+            if kind == "method" or (
+                kind == "close" and rest == method
+            ):  # a close names the method that failed
                 identity, error = request, "" if is_question and error == "404" else error
         return msgspec.structs.replace(message, identity=identity, layout=fields, error=error)
 

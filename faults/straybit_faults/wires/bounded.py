@@ -10,9 +10,11 @@ T = TypeVar("T")
 
 
 class Pending(deque[T]):
-    """The requests that wait for an answer, oldest first, if answers come in that order; at most `limit` of them.
+    """The requests that wait for an answer, oldest first, if answers come in that order.
 
-    If there are more, answers can no longer be matched to requests: the queue stays empty, and `lost` is the reason.
+    At most `limit` of them.
+    If there are more, answers can no longer be matched to requests:
+    the queue stays empty, and `lost` is the reason.
     The connection may still be readable, for instance if answers are encrypted.
     """
 

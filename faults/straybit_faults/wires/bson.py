@@ -10,9 +10,28 @@ from straybit_faults.wire import Field, FieldClass
 MAX_DEPTH = 32
 """Maximum depth of nested documents."""
 
-_SIZES = {0x01: 8, 0x08: 1, 0x09: 8, 0x10: 4, 0x12: 8, 0x06: 0, 0x0A: 0, 0xFF: 0, 0x7F: 0, 0x07: 12, 0x11: 8, 0x13: 16}
+_SIZES = {
+    0x01: 8,
+    0x08: 1,
+    0x09: 8,
+    0x10: 4,
+    0x12: 8,
+    0x06: 0,
+    0x0A: 0,
+    0xFF: 0,
+    0x7F: 0,
+    0x07: 12,
+    0x11: 8,
+    0x13: 16,
+}
 """The types with a fixed size: numbers, null, ids, timestamps and decimals."""
-_FORMS = {0x01: Form.FLOAT, 0x08: Form.INTEGER, 0x09: Form.SIGNED, 0x10: Form.SIGNED, 0x12: Form.SIGNED}
+_FORMS = {
+    0x01: Form.FLOAT,
+    0x08: Form.INTEGER,
+    0x09: Form.SIGNED,
+    0x10: Form.SIGNED,
+    0x12: Form.SIGNED,
+}
 """Those that are numbers; 0x08 is a boolean, and 0x09 a time in milliseconds."""
 
 _ID = 0x07
@@ -20,7 +39,9 @@ _ID = 0x07
 Classify = Callable[[str], FieldClass]
 
 
-def fields_in(data: bytes, at: int, classify: Classify, path: str = "", depth: int = 0) -> Iterator[Field]:
+def fields_in(
+    data: bytes, at: int, classify: Classify, path: str = "", depth: int = 0
+) -> Iterator[Field]:
     """Yield the values of the document at `at`, named by their paths, such as `documents.0.price`.
 
     `classify` returns the class of a value by its path; generated ids are not data.
@@ -37,7 +58,13 @@ def fields_in(data: bytes, at: int, classify: Classify, path: str = "", depth: i
         length = int.from_bytes(data[at : at + 4], "little")
         if kind in _SIZES:
             size = _SIZES[kind]
-            yield Field(name, at, size, FieldClass.PROTOCOL if kind == _ID else classify(name), form=_FORMS.get(kind))
+            yield Field(
+                name,
+                at,
+                size,
+                FieldClass.PROTOCOL if kind == _ID else classify(name),
+                form=_FORMS.get(kind),
+            )
         elif kind in (0x03, 0x04):
             size = max(5, length)
             yield from fields_in(data, at, classify, f"{name}.", depth + 1)

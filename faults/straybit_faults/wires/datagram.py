@@ -1,4 +1,6 @@
-"""The wire `datagram`, for UDP links: each datagram is one message with a single field, which holds all its bytes."""
+"""The wire `datagram`, for UDP links:
+each datagram is one message with a single field, which holds all its bytes.
+"""
 
 from __future__ import annotations
 
@@ -14,4 +16,6 @@ class DatagramParser:
         return Message("datagram", len(data), (Field("payload", 0, len(data)),))
 
 
-WIRE = RawWire("datagram", {"datagram": None}, lambda: Conversation(DatagramParser(), DatagramParser()))
+WIRE = RawWire(
+    "datagram", {"datagram": None}, lambda: Conversation(DatagramParser(), DatagramParser())
+)

@@ -1,12 +1,17 @@
-"""Declarative wires, for protocols whose frames have a length, are identified by tags, and have consecutive fields.
+"""Declarative wires, for protocols whose frames have a length, are identified by tags,
+and have consecutive fields.
 
 Theory of operation.
 Each frame begins where the previous one ended.
-It is held back until its length, its tags, and all lengths, counts and delimiters of its fields have been read.
-Then the parser returns it with the positions of all its fields, and the rest of the frame is passed on unread.
-If a frame contradicts its declaration, the parser raises an error: it never guesses where a field might be.
+It is held back until its length, its tags,
+and all lengths, counts and delimiters of its fields have been read.
+Then the parser returns it with the positions of all its fields,
+and the rest of the frame is passed on unread.
+If a frame contradicts its declaration, the parser raises an error:
+it never guesses where a field might be.
 
-The wire `framed` is the simplest declaration: a length of four bytes, followed by that many bytes of payload.
+The wire `framed` is the simplest declaration:
+a length of four bytes, followed by that many bytes of payload.
 """
 
 from __future__ import annotations
@@ -27,9 +32,28 @@ from straybit_faults.numbers import MAX_VARINT, Form, read_number, size_of
 from straybit_faults.released import FixedFrames
 from straybit_faults.wire import Conversation, Direction, Field, FieldClass, Message
 from straybit_faults.wires.bounded import Pending
-from straybit_faults.wires.grammar import Checksum, Expected, Frames, Kind, Kinds, Part, Repeat, Session, number
+from straybit_faults.wires.grammar import (
+    Checksum,
+    Expected,
+    Frames,
+    Kind,
+    Kinds,
+    Part,
+    Repeat,
+    Session,
+    number,
+)
 
-__all__ = ["MAX_ANSWERS", "MAX_FIELDS", "MAX_TEXT", "WIRE", "Checksum", "Expected", "Framed", "FramedParser"]
+__all__ = [
+    "MAX_ANSWERS",
+    "MAX_FIELDS",
+    "MAX_TEXT",
+    "WIRE",
+    "Checksum",
+    "Expected",
+    "Framed",
+    "FramedParser",
+]
 __all__ += ["Frames", "Kind", "Kinds", "Part", "Repeat", "Session", "number"]
 
 MAX_FIELDS = 1_024
@@ -42,7 +66,10 @@ MAX_CONTENT = 16_384
 """Number of bytes of a part with a structure of its own that are searched for fields."""
 
 _KNOWN_FRAMES, _KNOWN_BYTES = 16, 128
-"""Limits of the layouts that a parser remembers. Bulk data comes in many frames that begin alike."""
+"""Limits of the layouts that a parser remembers.
+
+Bulk data comes in many frames that begin alike.
+"""
 
 _MOST_PIECES = 128
 """Maximum number of heads that are compared at a time."""
@@ -58,9 +85,11 @@ MAX_TEXT = 4_096
 class Framed:
     """A protocol: the frames of the caller (`up`) and of the callee (`down`, the same by default).
 
-    `opening` is a regular expression for the first bytes that a caller sends, and `greeting` for those of a callee
+    `opening` is a regular expression for the first bytes that a caller sends,
+    and `greeting` for those of a callee
     that speaks first; see `recognise_wire`.
-    `identity` is an example of the session's identities; `renamed` maps parts to the names that the session gives them.
+    `identity` is an example of the session's identities;
+    `renamed` maps parts to the names that the session gives them.
     `setup` lists kinds, and first words of identities, that are only used to set up a connection.
     `about` says which bytes are data, what is an error, and more.
     """
@@ -89,8 +118,12 @@ class Framed:
         self._parts: dict[str, dict[Part, None]] = {}
         for direction, frames in _reachable(self.up, self.down or self.up):
             for kind in _leaves(frames.kinds):
-                self.kinds[kind.name] = direction if self.kinds.get(kind.name, direction) is direction else None
-                self._parts.setdefault(kind.name, {}).update(dict.fromkeys(_flat((*frames.parts, *kind.parts), set())))
+                self.kinds[kind.name] = (
+                    direction if self.kinds.get(kind.name, direction) is direction else None
+                )
+                self._parts.setdefault(kind.name, {}).update(
+                    dict.fromkeys(_flat((*frames.parts, *kind.parts), set()))
+                )
 
     def open(self) -> Conversation:
         """Return a conversation for a new connection."""
@@ -104,13 +137,21 @@ class Framed:
         at = self.checksum.at
         message[at : at + 4] = bytes(4)
         text = bytes(message)
-        value = google_crc32c.value(text) if self.checksum.algorithm == "crc32c" else zlib.crc32(text)
+        value = (
+            google_crc32c.value(text) if self.checksum.algorithm == "crc32c" else zlib.crc32(text)
+        )
         message[at : at + 4] = value.to_bytes(4, "big")
         return True
 
     def fields(self, kind: str) -> tuple[tuple[str, FieldClass, int | None], ...]:
-        """Return the declared parts, under their own names and those that the session may give them."""
-        named = [(name, one) for one in self._parts[kind] for name in (one.name, *self._get_aliases(one.name))]
+        """Return the declared parts,
+        under their own names and those that the session may give them.
+        """
+        named = [
+            (name, one)
+            for one in self._parts[kind]
+            for name in (one.name, *self._get_aliases(one.name))
+        ]
         return tuple((name.replace("{}", "N"), part.cls, part.bits) for name, part in named)
 
     def _get_aliases(self, part: str) -> Sequence[str]:
@@ -137,24 +178,35 @@ def _reachable(up: Frames, down: Frames) -> list[tuple[Direction, Frames]]:
 def _leaves(kinds: Kind | Kinds | Expected) -> list[Kind]:
     if isinstance(kinds, Kind):
         return [kinds]
-    branches = kinds.kinds.values() if isinstance(kinds, Expected) else (*kinds.values.values(), kinds.other)
+    branches = (
+        kinds.kinds.values()
+        if isinstance(kinds, Expected)
+        else (*kinds.values.values(), kinds.other)
+    )
     return [leaf for branch in branches if branch is not None for leaf in _leaves(branch)]
 
 
 def _flat(parts: Sequence[Part | Repeat], known: set[str]) -> list[Part]:
-    """Return all parts, with one repetition of each. Raises ValueError if one refers to a part that comes later."""
+    """Return all parts, with one repetition of each.
+
+    Raises ValueError if one refers to a part that comes later.
+    """
     found: list[Part] = []
     for part in parts:
         source = part.times if isinstance(part, Repeat) else part.size
         if isinstance(source, str) and source not in known:
-            raise ValueError(f"{part} refers to {source!r}, and there is no part of that name before it")
+            raise ValueError(
+                f"{part} refers to {source!r}, and there is no part of that name before it"
+            )
         found += _flat(part.parts, known) if isinstance(part, Repeat) else [part]
         known |= {one.name for one in found}
     return found
 
 
 class _Link:
-    """State shared by the parsers of one connection: a message can change how the other side's frames are read."""
+    """State shared by the parsers of one connection:
+    a message can change how the other side's frames are read.
+    """
 
     def __init__(self, framed: Framed) -> None:
         self.session = framed.session() if framed.session is not None else None
@@ -180,7 +232,9 @@ class FramedParser:
         self._known: dict[bytes, tuple[Frames, bytes, Kind, Message]] = {}
         """Earlier frames by their first bytes, each with all the bytes that decided its layout."""
         self._piece: tuple[bytes, Frames, Frames] | None = None
-        """If the last frame was a piece of a large content: its head, its format, and the format that was expected."""
+        """If the last frame was a piece of a large content:
+        its head, its format, and the format that was expected.
+        """
 
     def read(self, data: bytes) -> Message | int:
         """Return the next frame."""
@@ -211,11 +265,15 @@ class FramedParser:
             link.up.frames = link.down.frames = kind.then
         if kind.answer is not None:
             (link.down if self is link.up else link.up).answers.add(kind.answer)
-        self._piece = (data[: kind.piece], frames, expected) if 0 < kind.piece <= len(data) else None
+        self._piece = (
+            (data[: kind.piece], frames, expected) if 0 < kind.piece <= len(data) else None
+        )
         return message
 
     def pass_over(self, data: memoryview) -> int:
-        """Return the size of the frames at the start of `data` that are equal pieces, and like the last one."""
+        """Return the size of the frames at the start of `data` that are equal pieces,
+        and like the last one.
+        """
         if self._piece is None:
             return 0
         like, frames, expected = self._piece
@@ -251,8 +309,14 @@ def _equal_pieces(data: memoryview, like: bytes, frames: Frames) -> tuple[int, i
 
     There are none unless that head is `like` in everything but the length.
     """
-    head, start, stop = bytes(data[: len(like)]), frames.length_at, frames.length_at + frames.length_size
-    size = int.from_bytes(head[start:stop], "little" if frames.little else "big") + frames.length_adds
+    head, start, stop = (
+        bytes(data[: len(like)]),
+        frames.length_at,
+        frames.length_at + frames.length_size,
+    )
+    size = (
+        int.from_bytes(head[start:stop], "little" if frames.little else "big") + frames.length_adds
+    )
     if (len(head), head[:start], head[stop:]) != (len(like), like[:start], like[stop:]):
         return 0, 0
     if not len(head) <= size <= frames.largest:
@@ -260,7 +324,9 @@ def _equal_pieces(data: memoryview, like: bytes, frames: Frames) -> tuple[int, i
     if data[size : size + len(head)] != head:
         return size, 1
     count = min(_MOST_PIECES, (len(data) - len(head)) // size + 1)
-    for at in range(len(head)):  # the same byte of all heads at once, which is faster than head by head
+    for at in range(
+        len(head)
+    ):  # the same byte of all heads at once, which is faster than head by head
         count -= len(data[at : count * size : size].tobytes().lstrip(head[at : at + 1]))
     return size, count
 
@@ -276,7 +342,9 @@ def text_of(data: bytes, field: Field, limit: int = MAX_TEXT) -> bytes:
 def locate(parts: Sequence[Part | Repeat], data: bytes, *, little: bool = False) -> Iterator[Field]:
     """Yield the fields of `data`, which is not a frame of its own, as far as they fit in it."""
     if data:
-        yield from _Frame(data, Frames(length_size=0, length_adds=len(data), little=little)).layout(parts)
+        yield from _Frame(data, Frames(length_size=0, length_adds=len(data), little=little)).layout(
+            parts
+        )
 
 
 class _Frame:
@@ -289,14 +357,21 @@ class _Frame:
         self._places: dict[str, tuple[int, int, bool, Form | None]] = {}
         """Offset and size of each part, whether it is nullable, and how it is written."""
         self._next = 0  # offset of the next part
-        self.looked: float = 0  # number of bytes that decide its layout; infinite if it depends on the session
+        self.looked: float = (
+            0  # number of bytes that decide its layout; infinite if it depends on the session
+        )
         self.size = least = max(1, frames.length_at + frames.length_size)
         self.size = self._number(frames.length_at, frames.length_size) + frames.length_adds
         if not least <= self.size <= frames.largest:
-            raise ValueError(f"a frame of {self.size} bytes, where {least}..{frames.largest} can be")
+            raise ValueError(
+                f"a frame of {self.size} bytes, where {least}..{frames.largest} can be"
+            )
 
     def layout(self, parts: Sequence[Part | Repeat]) -> Iterator[Field]:
-        """Yield the fields, located on demand; in a malformed frame, only those before the error."""
+        """Yield the fields, located on demand.
+
+        In a malformed frame, only those before the error.
+        """
         with suppress(ValueError):
             self.read(parts)
         yield from self.fields
@@ -312,14 +387,19 @@ class _Frame:
         return self.data[start:stop]
 
     def error(self, kind: Kind) -> str:
-        """Return the code of an error that a message of this kind reports; the kind's name if it has no code."""
+        """Return the code of an error that a message of this kind reports.
+
+        The kind's name if it has no code.
+        """
         if not kind.error:
             return ""
         field = next((field for field in self.fields if field.name == kind.error), None)
         if field is None:
             return kind.name
         text = self.take(field.at, min(field.length or 0, MAX_TEXT))
-        return str(read_number(text, field.form)) if field.is_number else text.decode(errors="replace")
+        return (
+            str(read_number(text, field.form)) if field.is_number else text.decode(errors="replace")
+        )
 
     def kind(self, kinds: Kind | Kinds | Expected, session: Any) -> Kind:  # noqa: ANN401 - a Session with `expect`
         """Return the kind of message that the tags, or the session, indicate."""
@@ -388,10 +468,14 @@ class _Frame:
         return int.from_bytes(self.take(start, size), self._order)
 
     def _value(self, name: str) -> int:
-        """Return the value of the last part called `name`, 0 if the frame has none or it stands for no value."""
+        """Return the value of the last part called `name`,
+        0 if the frame has none or it stands for no value.
+        """
         start, size, nullable, form = self._places.get(name, (0, 0, False, None))
         if form is not None:
-            return int(read_number(self.take(start, size), form, little=self._order == "little") or 0)
+            return int(
+                read_number(self.take(start, size), form, little=self._order == "little") or 0
+            )
         value = self._number(start, size)
         return 0 if nullable and value == (1 << 8 * size) - 1 else value
 
@@ -399,7 +483,9 @@ class _Frame:
         """Return the number of bytes between `start` and the next delimiter."""
         found = self.data.find(delimiter, start, self.size)
         if found < 0:
-            self.take(start, len(self.data[start : self.size]) + 1)  # more must arrive, or the frame is invalid
+            self.take(
+                start, len(self.data[start : self.size]) + 1
+            )  # more must arrive, or the frame is invalid
         self.looked = max(self.looked, found + len(delimiter))
         return found - start
 
@@ -408,11 +494,16 @@ class _Frame:
         for turn in range(1, times + 1):
             if len(self.fields) >= MAX_FIELDS or (repeat.times is None and self._next >= self.size):
                 return
-            if isinstance(repeat.times, bytes) and self.take(self._next, len(repeat.times)) == repeat.times:
+            if (
+                isinstance(repeat.times, bytes)
+                and self.take(self._next, len(repeat.times)) == repeat.times
+            ):
                 self._next += len(repeat.times)
                 return
             if self._next >= self.size:
-                raise ValueError(f"a frame of {self.size} bytes that lacks one of its {times} repeated parts")
+                raise ValueError(
+                    f"a frame of {self.size} bytes that lacks one of its {times} repeated parts"
+                )
             self.read(repeat.parts, f"{outer}.{turn}" if outer else str(turn))
 
 

@@ -1,4 +1,7 @@
-"""The declarations of which a framed wire is made; `framed` reads messages with them, and exports them."""
+"""The declarations of which a framed wire is made.
+
+`framed` reads messages with them, and exports them.
+"""
 
 from __future__ import annotations
 
@@ -22,8 +25,10 @@ class Part:
     A string is the name of the numeric part that holds the size.
     Bytes are a delimiter that ends the field.
     `at` is the offset of the field in the frame; by default, the field follows the previous part.
-    If `nullable`, a number with all bits set means that there is no value; by default, if it has more than one byte.
-    `form` says how a number is written, unless it is an unsigned integer. VARINT and LENENC have a size of their own.
+    If `nullable`, a number with all bits set means that there is no value;
+    by default, if it has more than one byte.
+    `form` says how a number is written, unless it is an unsigned integer.
+    VARINT and LENENC have a size of their own.
     `inside` yields the fields in a part that has a structure of its own, such as BSON.
     It gets the part's first 16 KiB, and the positions of its fields count from there.
     """
@@ -60,8 +65,9 @@ def number(
 
 
 class Repeat(msgspec.Struct, frozen=True):
-    """Parts that are repeated; `{}` in their names is replaced by the number of the repetition, starting with 1.
+    """Parts that are repeated.
 
+    `{}` in their names is replaced by the number of the repetition, starting with 1.
     `times` is the name of the numeric part that holds the number of repetitions.
     Bytes are a delimiter after the last repetition; None repeats until the end of the frame.
     """
@@ -76,9 +82,12 @@ class Kind(msgspec.Struct, frozen=True):
     `answer` describes the next frame from the other side, if it has its own format.
     `then` describes everything after this frame, in both directions.
     `error` is the name of the part that holds the code of an error, if the message reports one.
-    `lazy` locates the parts only when they are needed, for messages that come by the thousand, such as rows.
-    `piece` is the size of the head, with length and tags, of a frame that carries a piece of a large content.
-    While no toxic needs them, the frames that follow it are passed over if their heads differ only in the length.
+    `lazy` locates the parts only when they are needed,
+    for messages that come by the thousand, such as rows.
+    `piece` is the size of the head, with length and tags,
+    of a frame that carries a piece of a large content.
+    While no toxic needs them,
+    the frames that follow it are passed over if their heads differ only in the length.
     """
 
     name: str
@@ -91,9 +100,11 @@ class Kind(msgspec.Struct, frozen=True):
 
 
 class Kinds(msgspec.Struct, frozen=True):
-    """A tag at byte `at`, and the meaning of its values: a kind of message, or another tag to check.
+    """A tag at byte `at`, and the meaning of its values:
+    a kind of message, or another tag to check.
 
-    All values have the same number of bytes. An unlisted value means `other`, or is an error if there is no `other`.
+    All values have the same number of bytes.
+    An unlisted value means `other`, or is an error if there is no `other`.
     """
 
     at: int
@@ -102,7 +113,8 @@ class Kinds(msgspec.Struct, frozen=True):
 
 
 class Expected(msgspec.Struct, frozen=True):
-    """Kinds without a tag of their own: the session tells them apart by the byte at `at` and its own state.
+    """Kinds without a tag of their own:
+    the session tells them apart by the byte at `at` and its own state.
 
     The session knows them by the keys of `kinds`.
     """
@@ -114,11 +126,13 @@ class Expected(msgspec.Struct, frozen=True):
 class Frames(msgspec.Struct, frozen=True, kw_only=True):
     """How the frames of one direction are delimited and identified.
 
-    `length_at` and `length_size` locate the length field, which is big-endian unless `little` is set.
+    `length_at` and `length_size` locate the length field,
+    which is big-endian unless `little` is set.
     A frame has as many bytes as this field says plus `length_adds`, but at most `largest`;
     if `length_size` is 0, every frame has `length_adds` bytes.
     `parts` are the fields at the start of all frames.
-    `first` holds the valid values of the first byte; a frame that begins with any other is read as `otherwise`.
+    `first` holds the valid values of the first byte;
+    a frame that begins with any other is read as `otherwise`.
     """
 
     parts: tuple[Part | Repeat, ...] = ()
@@ -133,7 +147,9 @@ class Frames(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Checksum(msgspec.Struct, frozen=True):
-    """Four big-endian bytes at `at`: CRC32 or CRC32C of the whole frame, computed with these bytes set to 0."""
+    """Four big-endian bytes at `at`:
+    CRC32 or CRC32C of the whole frame, computed with these bytes set to 0.
+    """
 
     at: int
     algorithm: Literal["crc32", "crc32c"] = "crc32c"
@@ -145,7 +161,8 @@ class Session(Protocol):
     def name(self, message: Message, text: Callable[[Field], bytes]) -> Message:
         """Return `message` with its identity and more descriptive field names.
 
-        `text` returns the first 4 KiB of a field's value, or as many bytes as its second argument says.
+        `text` returns the first 4 KiB of a field's value,
+        or as many bytes as its second argument says.
         If they have not arrived yet, it raises an exception, and `name` is called again later:
         get all texts before changing any state.
         Raises ValueError if the rest of the connection cannot be read.
@@ -153,8 +170,11 @@ class Session(Protocol):
 
     # If a session has an attribute `direction`, it is set to the direction of each message.
 
-    # If any frames have `Expected` kinds, a session also has `expect(kinds: Expected, first: int, size: int) -> str`.
-    # It returns the kind of a frame of that size, given the byte that `kinds` names, and changes no state.
+    # If any frames have `Expected` kinds,
+    # a session also has `expect(kinds: Expected, first: int, size: int) -> str`.
+    # It returns the kind of a frame of that size, given the byte that `kinds` names,
+    # and changes no state.
 
     # If it counts pieces (see `Kind`), it has `pass_over(data: memoryview, count: int) -> int`.
-    # That counts up to `count` frames with equal heads at the start of `data`, and returns how many.
+    # That counts up to `count` frames with equal heads at the start of `data`,
+    # and returns how many.

@@ -1,5 +1,6 @@
-"""The messages of a gRPC call in one direction; they may share a DATA frame, or continue in the next one; pure.
+"""The messages of a gRPC call in one direction.
 
+They may share a DATA frame, or continue in the next one; pure.
 See https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md, "Length-Prefixed-Message".
 """
 
@@ -23,16 +24,21 @@ class Messages:
         self.head = b""  # the beginning of the next one, if its length is not known yet
 
     def skip(self, size: int) -> bool:
-        """Count a frame of this size if it only continues the current message; otherwise return False."""
+        """Count a frame of this size if it only continues the current message.
+
+        Otherwise return False.
+        """
         if self.missing < size:
             return False
         self.missing -= size
         return True
 
     def pass_over(self, data: memoryview, size: int, gap: int, count: int) -> int:
-        """Count up to `count` frames of this `size`, which are `gap` bytes apart in `data`; return how many.
+        """Count up to `count` frames of this `size`, which are `gap` bytes apart in `data`.
 
-        Stops at a frame that has only a part of a message's head, or in which a message both begins and ends.
+        Return how many.
+        Stops at a frame that has only a part of a message's head,
+        or in which a message both begins and ends.
         """
         while self.missing < count * size:  # a message begins in one of them
             number, place = divmod(self.missing, size)
@@ -46,8 +52,15 @@ class Messages:
         return count
 
     def needs(self, start: bytes, size: int) -> int:
-        """Return how many bytes of a frame with this `size` are needed. `start` has its first 5 bytes."""
-        is_one = not self.missing and not self.head and int.from_bytes(start[1:HEAD], "big") + HEAD >= size
+        """Return how many bytes of a frame with this `size` are needed.
+
+        `start` has its first 5 bytes.
+        """
+        is_one = (
+            not self.missing
+            and not self.head
+            and int.from_bytes(start[1:HEAD], "big") + HEAD >= size
+        )
         return min(size, LOOKED_AT) if is_one else size
 
     def read(self, data: bytes, size: int) -> list[Field]:

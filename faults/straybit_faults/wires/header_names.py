@@ -6,7 +6,9 @@ import re
 
 from straybit_faults.wire import FieldClass
 
-_NO_DATA = re.compile(r"authorization|cookie|token$|api.?key|trace.?(?:parent|state|id)", re.IGNORECASE)
+_NO_DATA = re.compile(
+    r"authorization|cookie|token$|api.?key|trace.?(?:parent|state|id)", re.IGNORECASE
+)
 
 
 def header_class(name: str) -> FieldClass:

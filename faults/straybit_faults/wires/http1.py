@@ -1,14 +1,17 @@
-"""The wire `http1`: requests (up), replies and 1xx replies (down) of HTTP/1.x, according to RFC 9112.
+"""The wire `http1`: requests (up), replies and 1xx replies (down) of HTTP/1.x,
+according to RFC 9112.
 
 Kinds: `request`, `reply`, `continue` (any 1xx but 101).
-Fields: `method`, `target`, `version`, `status`, `reason`, `header.NAME` (in lower case; the value is trimmed)
+Fields: `method`, `target`, `version`, `status`, `reason`, `header.NAME` (in lower case;
+the value is trimmed)
 and `body`, which comes in parts if it is chunked.
 Identity: `METHOD target`; a reply has the identity of its request.
 
 The parsers share a queue of requests, because a reply to HEAD has no body (RFC 9112, 6.3).
 A client that sent `Expect: 100-continue` may leave out the body if it gets a final reply first.
 Such a message is open until the client sends the body, or the next request.
-A connection becomes unreadable after CONNECT, an upgrade, or anything else that would require guessing.
+A connection becomes unreadable after CONNECT, an upgrade,
+or anything else that would require guessing.
 """
 
 from __future__ import annotations
@@ -31,12 +34,18 @@ MAX_LINE = 4_096
 """Maximum size in bytes of a chunk's size line, and of all trailers together."""
 
 MAX_PIPELINED = 1_024
-"""Maximum number of requests without a reply; beyond that, replies can no longer be matched to requests."""
+"""Maximum number of requests without a reply;
+beyond that, replies can no longer be matched to requests.
+"""
 
 _REQUEST = re.compile(rb"([!#$%&'*+.^_`|~0-9A-Za-z-]+) ([^ \r\n]+) (HTTP/1\.[0-9])\r?\n")
-_VALUE = rb"[^\r\n]*(?:\r?\n[ \t][^\r\n]*)*"  # a line that begins with a space continues the one before
+_VALUE = (
+    rb"[^\r\n]*(?:\r?\n[ \t][^\r\n]*)*"  # a line that begins with a space continues the one before
+)
 _HEADERS = re.compile(rb"(?:[!#$%&'*+.^_`|~0-9A-Za-z-]+[ \t]*:" + _VALUE + rb"\r?\n)*\r?\n")
-_FRAMING = re.compile(rb"\n(content-length|transfer-encoding)([ \t]*):(" + _VALUE + rb")", re.IGNORECASE)
+_FRAMING = re.compile(
+    rb"\n(content-length|transfer-encoding)([ \t]*):(" + _VALUE + rb")", re.IGNORECASE
+)
 _HEADER = re.compile(rb"([!#$%&'*+.^_`|~0-9A-Za-z-]+)[ \t]*:[ \t]*(" + _VALUE + rb")\r?\n")
 _EXPECTS = re.compile(rb"\nexpect[ \t]*:[ \t]*100-continue[ \t]*\r?\n", re.IGNORECASE)
 _HOST = re.compile(rb"\nhost[ \t]*:[ \t]*([^\r\n]*)", re.IGNORECASE)
@@ -75,14 +84,18 @@ class _Request:
 
 
 class _Requests(Pending[_Request]):
-    """The requests that wait for a reply, and for each side that can no longer be read, the reason."""
+    """The requests that wait for a reply,
+    and for each side that can no longer be read, the reason.
+    """
 
     lost_up = ""
     lost_down = ""
 
 
 class _Parser(ABC):
-    """Parses one direction; subclasses name each message and determine how its body is delimited."""
+    """Parses one direction; subclasses name each message
+    and determine how its body is delimited.
+    """
 
     line: ClassVar[re.Pattern[bytes]]
     """Matches the complete first line."""
@@ -98,7 +111,9 @@ class _Parser(ABC):
         self._late = 0  # size of a body that may come later, or never
 
     def read(self, data: bytes) -> Message | Part | int:
-        """Return the next message, a part of its body, or a blank line, which belongs to no message."""
+        """Return the next message, a part of its body, or a blank line,
+        which belongs to no message.
+        """
         if self._in_chunks:
             return self._chunk(data)
         if self._late:
@@ -109,9 +124,11 @@ class _Parser(ABC):
 
     @abstractmethod
     def describe(self, line: re.Match[bytes], headers: bytes) -> tuple[str, str, int | None, bytes]:
-        """Return a message's kind and identity, its body's length, and what the sender waits for before the body.
+        """Return a message's kind and identity, its body's length,
+        and what the sender waits for before the body.
 
-        `headers` begins with the end of the first line. The length is None if the body ends with the stream.
+        `headers` begins with the end of the first line.
+        The length is None if the body ends with the stream.
         """
 
     def _message(self, data: bytes) -> Message | int:
@@ -133,9 +150,13 @@ class _Parser(ABC):
         self._late = max(0, length or 0) if awaits else 0
         size = None if length is None else end.end() + max(0, length) - self._late
         layout = self._layout(line, data, end.end(), length)
-        return Message(kind, size, layout, identity, open=self._in_chunks or self._late > 0, awaits=awaits)
+        return Message(
+            kind, size, layout, identity, open=self._in_chunks or self._late > 0, awaits=awaits
+        )
 
-    def _layout(self, line: re.Match[bytes], data: bytes, stop: int, length: int | None) -> Iterator[Field]:
+    def _layout(
+        self, line: re.Match[bytes], data: bytes, stop: int, length: int | None
+    ) -> Iterator[Field]:
         """Yield the parts of the first line, the non-empty headers, and the body."""
         for index, (name, cls) in enumerate(self.parts, 1):
             if line[index]:
@@ -144,13 +165,20 @@ class _Parser(ABC):
             size = len(match[2].rstrip())
             if size:
                 name = match[1].decode().lower()
-                found = FieldClass.CHECKSUM if name.startswith("x-amz-checksum-") else _CLASSES.get(name)
+                found = (
+                    FieldClass.CHECKSUM
+                    if name.startswith("x-amz-checksum-")
+                    else _CLASSES.get(name)
+                )
                 yield Field(f"header.{name}", match.start(2), size, found or header_class(name))
         if length != 0:
             yield Field("body", stop, None if length == _CHUNKED else length)
 
     def _chunk(self, data: bytes) -> Part | int:
-        """Return the next chunk (RFC 9112, 7.1); the line end after its data is counted, but not checked."""
+        """Return the next chunk (RFC 9112, 7.1).
+
+        The line end after its data is counted, but not checked.
+        """
         line = data.find(b"\n") + 1
         size = _SIZE.match(data) if line else None
         if (line and size is None) or (not line and len(data) > MAX_LINE):
@@ -170,12 +198,16 @@ class _Parser(ABC):
 
 
 def _body_length(headers: bytes) -> int | None:
-    """Return the body's length according to the headers (RFC 9112, 6.3), or None if they do not state it."""
+    """Return the body's length according to the headers (RFC 9112, 6.3),
+    or None if they do not state it.
+    """
     codings: list[bytes] = []
     lengths: set[bytes] = set()
     for name, space, value in _FRAMING.findall(headers):
         if space:
-            raise ValueError(f"a space after {name.decode()}, where receivers disagree about the body's length")
+            raise ValueError(
+                f"a space after {name.decode()}, where receivers disagree about the body's length"
+            )
         items = [item.strip().lower() for item in value.split(b",")]
         if name[:1] in b"Tt":
             codings += items
@@ -194,11 +226,17 @@ def _body_length(headers: bytes) -> int | None:
 class _Up(_Parser):
     line = _REQUEST
     begin = re.compile(rb"[!#$%&'*+.^_`|~0-9A-Za-z-]{0,32}(?: [^\r\n]*)?\r?\Z")
-    parts = (("method", FieldClass.TYPE), ("target", FieldClass.ADDRESS), ("version", FieldClass.PROTOCOL))
+    parts = (
+        ("method", FieldClass.TYPE),
+        ("target", FieldClass.ADDRESS),
+        ("version", FieldClass.PROTOCOL),
+    )
     _unsent: _Request | None = None  # the request whose body may never come
 
     def read(self, data: bytes) -> Message | Part | int:
-        """Return the next message, chunk or late body; end a message whose body the client left out."""
+        """Return the next message, chunk or late body;
+        end a message whose body the client left out.
+        """
         if self.requests.lost_up:
             raise ValueError(self.requests.lost_up)
         request = self._unsent
@@ -232,8 +270,9 @@ class _Up(_Parser):
         return "request", request.identity, length, b"HTTP/1.1 100 Continue\r\n\r\n"
 
     def _is_next(self, data: bytes, refused: _Request) -> bool | None:
-        """Return whether `data` begins the next request instead of the body of a refused one; None if it is too short.
+        """Return whether `data` begins the next request instead of the body of a refused one.
 
+        None if it is too short.
         Raises ValueError if it may be either: a body can look like a request.
         """
         if self._in_chunks and _SIZE.match(data):
@@ -260,7 +299,11 @@ def _host(headers: bytes) -> bytes:
 class _Down(_Parser):
     line = re.compile(rb"(HTTP/1\.[0-9]) ([1-9][0-9][0-9])(?: ([^\r\n]*))?\r?\n")
     begin = re.compile(rb"(?:H(?:T(?:T(?:P(?:/(?:1[^\r\n]*)?)?)?)?)?)?\r?\Z")
-    parts = (("version", FieldClass.PROTOCOL), ("status", FieldClass.TYPE), ("reason", FieldClass.PAYLOAD))
+    parts = (
+        ("version", FieldClass.PROTOCOL),
+        ("status", FieldClass.TYPE),
+        ("reason", FieldClass.PAYLOAD),
+    )
 
     def stop(self, reason: str) -> None:
         """Tell the other side that it can no longer know which uploads are refused."""
@@ -269,7 +312,9 @@ class _Down(_Parser):
     def describe(self, line: re.Match[bytes], headers: bytes) -> tuple[str, str, int | None, bytes]:
         status = line[2]
         if self.requests.lost or (self.requests.lost_up and not self.requests):
-            raise ValueError(self.requests.lost or f"the request cannot be read: {self.requests.lost_up}")
+            raise ValueError(
+                self.requests.lost or f"the request cannot be read: {self.requests.lost_up}"
+            )
         if status == b"101":
             self.requests.lost_up = "an upgrade, after which bytes are not HTTP/1"
             raise ValueError(self.requests.lost_up)
@@ -286,10 +331,12 @@ class _Down(_Parser):
         return "reply", request.identity, None if length == _OTHER_CODING else length, b""
 
 
-# -- what the messages mean --------------------------------------------------------------------------------------------
+# -- what the messages mean ------------------------------------------------------------------------
 
 _QUERY = re.compile(rb"[?&]([^=&#]+)=([^&#]+)")
-_ACCESS = re.compile(r"^(?:x-amz-|x-goog-|signature|sig$|expires|awsaccesskeyid)|password|secret", re.IGNORECASE)
+_ACCESS = re.compile(
+    r"^(?:x-amz-|x-goog-|signature|sig$|expires|awsaccesskeyid)|password|secret", re.IGNORECASE
+)
 """Parts of a signed URL, and credentials that `header_class` does not know. They are not data."""
 
 
@@ -306,7 +353,9 @@ def _data(message: WholeMessage) -> Iterator[Value]:
 
 
 def _error(message: WholeMessage) -> str:
-    """Return the status if it is an error. 404 and 410 are not: a flipped name just looks like a missing one."""
+    """Return the status if it is an error. 404 and 410 are not:
+    a flipped name just looks like a missing one.
+    """
     status = message.data[9:12].decode("latin-1") if message.kind == "reply" else ""
     return status if status.startswith(("4", "5")) and status not in ("404", "410") else ""
 
@@ -317,12 +366,15 @@ class Http1Wire(Wire):
     name = "http1"
     kinds: ClassVar = {"request": Direction.UP, "reply": Direction.DOWN, "continue": Direction.DOWN}
     identity = "PUT /bucket/key"
-    opening = rb"(?:\r?\n)?[A-Z]+ (?:[^ \r\n]+ HTTP/1\.[01]\r?\n|(?:/|https?://)[^ \r\n]*\Z)"  # or a long target
+    # or a long target
+    opening = rb"(?:\r?\n)?[A-Z]+ (?:[^ \r\n]+ HTTP/1\.[01]\r?\n|(?:/|https?://)[^ \r\n]*\Z)"
     about = ProtocolInfo(
         values=_data,
         error=_error,
         schemes={"http": 80, "https": 443},
-        remedy="use https, or send a digest of the body: Content-MD5, or x-amz-checksum-crc32c with S3",
+        remedy=(
+            "use https, or send a digest of the body: Content-MD5, or x-amz-checksum-crc32c with S3"
+        ),
     )
 
     def open(self) -> Conversation:
@@ -331,9 +383,14 @@ class Http1Wire(Wire):
         return Conversation(_Up(requests), _Down(requests))
 
     def fields(self, kind: str) -> tuple[tuple[str, FieldClass, int | None], ...]:
-        """Return the first line's parts, any header (`header.NAME`, in lower case), and the body."""
+        """Return the first line's parts, any header (`header.NAME`,
+        in lower case), and the body.
+        """
         names = (_Up if kind == "request" else _Down).parts
-        rest = (("header.NAME", FieldClass.PAYLOAD), *(() if kind == "continue" else (("body", FieldClass.PAYLOAD),)))
+        rest = (
+            ("header.NAME", FieldClass.PAYLOAD),
+            *(() if kind == "continue" else (("body", FieldClass.PAYLOAD),)),
+        )
         return tuple((name, cls, None) for name, cls in (*names, *rest))
 
 

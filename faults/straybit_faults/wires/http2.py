@@ -1,8 +1,10 @@
 """The wire `http2`: HTTP/2 without TLS (RFC 9113), and gRPC.
 
 Kinds have the names of the frames in lower case: `headers`, `data`, `settings`, ...
-Identity: the path of a gRPC call, such as `/shop.Orders/Place`, or else method and path, as in `POST /orders`.
-Fields: `header.NAME`, unless it refers to an earlier header; `body`, or the numbers of a gRPC message, as in `field.3`.
+Identity: the path of a gRPC call, such as `/shop.Orders/Place`,
+or else method and path, as in `POST /orders`.
+Fields: `header.NAME`, unless it refers to an earlier header;
+`body`, or the numbers of a gRPC message, as in `field.3`.
 A flipped header changes later requests on the connection as well, since they refer to it.
 """
 
@@ -22,7 +24,9 @@ from straybit_faults.wires.framed import Framed, Frames, Kind, Kinds, Part, numb
 from straybit_faults.wires.grpc_messages import HEAD, Messages
 from straybit_faults.wires.header_names import header_class
 
-MAX_STREAMS = 4_096  # open requests on a connection that are remembered, and as many that have ended
+MAX_STREAMS = (
+    4_096  # open requests on a connection that are remembered, and as many that have ended
+)
 MAX_CONTENT = 1 << 20  # bytes of a frame that are searched for headers or messages
 
 _END_STREAM, _END_HEADERS, _PADDED, _PRIORITY = 0x01, 0x04, 0x08, 0x20
@@ -31,7 +35,9 @@ _NO_ERRORS = (0, 8)  # codes of RST_STREAM: NO_ERROR and CANCEL
 _BEFORE_CONTENT = {"data": 0, "headers": 0, "continuation": 0, "push_promise": 4, "rst_stream": 0}
 """Frames that belong to a request, and the size of what precedes their content."""
 
-_NAMES = "data headers priority rst_stream settings push_promise ping goaway window_update continuation"
+_NAMES = (
+    "data headers priority rst_stream settings push_promise ping goaway window_update continuation"
+)
 _CONTENT = (Part("content", cls=C.PROTOCOL),)
 _KINDS = {bytes([code]): Kind(name, _CONTENT) for code, name in enumerate(_NAMES.split())}
 _KINDS[b"\0"] = Kind("data", (Part("body"),), piece=9)
@@ -42,7 +48,9 @@ _HEAD = (number("length", 3, C.LENGTH), _TYPE, _FLAGS, number("stream", 4, C.PRO
 _TAGS = Kinds(3, _KINDS, other=Kind("other", _CONTENT))
 _FRAMES = Frames(length_size=3, length_adds=9, largest=0xFFFFFF + 9, parts=_HEAD, kinds=_TAGS)
 _OPENING = Kind("preface", (Part("preface", cls=C.PROTOCOL),), then=_FRAMES)
-_FIRST = Frames(first=b"P", length_size=0, length_adds=len(_PREFACE), kinds=_OPENING, otherwise=_FRAMES)
+_FIRST = Frames(
+    first=b"P", length_size=0, length_adds=len(_PREFACE), kinds=_OPENING, otherwise=_FRAMES
+)
 
 MAX_BLOCK = 1 << 20
 """Maximum number of bytes in a block of headers, and in the table of earlier ones."""
@@ -51,7 +59,10 @@ _NO_DATA = frozenset({"content-type", "te", "grpc-status"})
 
 
 class HeaderBlocks:
-    """Decodes the header blocks of one direction (RFC 7541). A block may continue in the next frame."""
+    """Decodes the header blocks of one direction (RFC 7541).
+
+    A block may continue in the next frame.
+    """
 
     def __init__(self) -> None:
         self._decoder = Decoder(MAX_BLOCK)
@@ -59,7 +70,10 @@ class HeaderBlocks:
         self._begun = b""
 
     def read(self, piece: bytes, *, is_last: bool) -> tuple[dict[str, str], list[Field]]:
-        """Return the headers of a block that ends with `piece`, and the values in that piece. Raises ValueError."""
+        """Return the headers of a block that ends with `piece`, and the values in that piece.
+
+        Raises ValueError.
+        """
         earlier, block = len(self._begun), self._begun + piece
         if len(block) > MAX_BLOCK:
             raise ValueError(f"headers of more than {MAX_BLOCK} bytes")
@@ -74,7 +88,10 @@ class HeaderBlocks:
 
 
 def _locate_headers(block: memoryview, names: Iterable[str]) -> Iterator[Field]:
-    """Yield the values of headers, which the decoder does not locate. A repeated header may be just an index."""
+    """Yield the values of headers, which the decoder does not locate.
+
+    A repeated header may be just an index.
+    """
     at = 0
     for name in names:
         while block[at] & 0xE0 == 0x20:  # an update of the table size
@@ -82,12 +99,16 @@ def _locate_headers(block: memoryview, names: Iterable[str]) -> Iterator[Field]:
         first = block[at]
         index, size = decode_integer(block[at:], 7 if first & 0x80 else 6 if first & 0x40 else 4)
         at, length = at + size, 0
-        for _ in range(0 if first & 0x80 else 1 if index else 2):  # the name, if it is new, and the value
+        for _ in range(
+            0 if first & 0x80 else 1 if index else 2
+        ):  # the name, if it is new, and the value
             length, size = decode_integer(block[at:], 7)
             at += size + length
         if length:
             is_data = name == ":path" or not (name in _NO_DATA or name.startswith(":"))
-            yield Field(f"header.{name}", at - length, length, header_class(name) if is_data else C.PROTOCOL)
+            yield Field(
+                f"header.{name}", at - length, length, header_class(name) if is_data else C.PROTOCOL
+            )
 
 
 class _Stream:
@@ -99,8 +120,13 @@ class _Stream:
         self.messages = {direction: Messages() for direction in Direction}
 
     def note(self, headers: dict[str, str]) -> str:
-        """Take the name of the request from its headers. Return the code of an error that they report."""
-        if self.identity is None and (path := headers.get(":path")):  # a later path belongs to a PUSH_PROMISE
+        """Take the name of the request from its headers.
+
+        Return the code of an error that they report.
+        """
+        if self.identity is None and (
+            path := headers.get(":path")
+        ):  # a later path belongs to a PUSH_PROMISE
             self.is_grpc = headers.get("content-type", "").startswith("application/grpc")
             self.identity = path if self.is_grpc else f"{headers.get(':method', '')} {path}"
         status, grpc = headers.get(":status", ""), headers.get("grpc-status", "0")
@@ -121,7 +147,9 @@ class _Session:
         self.blocks = {direction: HeaderBlocks() for direction in Direction}
 
     def _stream(self, key: bytes) -> _Stream:
-        return self.streams.get(key) or self.ended.get(key) or self.streams.setdefault(key, _Stream())
+        return (
+            self.streams.get(key) or self.ended.get(key) or self.streams.setdefault(key, _Stream())
+        )
 
     def name(self, message: Message, text: Callable[..., bytes]) -> Message:
         """Name a frame after its request, and find its headers or its gRPC messages."""
@@ -140,7 +168,9 @@ class _Session:
                 return Message(kind, message.size, fields, stream.identity)
             limit = messages.needs(text(body, HEAD), size)
         content = text(body, limit)
-        start = padding + _BEFORE_CONTENT[kind] + 5 * (kind == "headers" and bool(flags & _PRIORITY))
+        start = (
+            padding + _BEFORE_CONTENT[kind] + 5 * (kind == "headers" and bool(flags & _PRIORITY))
+        )
         if start:
             content = content[start : len(content) - padding * sum(content[:1])]
             size = len(content)
@@ -149,10 +179,15 @@ class _Session:
             code = int.from_bytes(content, "big")
             error = "" if code in _NO_ERRORS else f"RST_STREAM {code}"
         elif kind != "data":
-            headers, found = self.blocks[self.direction].read(content, is_last=bool(flags & _END_HEADERS))
+            headers, found = self.blocks[self.direction].read(
+                content, is_last=bool(flags & _END_HEADERS)
+            )
             error = stream.note(headers)
         else:
-            fields, found = fields[:4], messages.read(content, size) if stream.is_grpc else [Field("body", 0, size)]
+            fields, found = (
+                fields[:4],
+                messages.read(content, size) if stream.is_grpc else [Field("body", 0, size)],
+            )
         fields += tuple(one.move(body.at + start) for one in found)
         return Message(kind, message.size, fields, stream.identity, error=error)
 
@@ -169,13 +204,16 @@ WIRE = Framed(
     _FIRST,
     down=_FRAMES,
     opening=re.escape(_PREFACE),
-    greeting=rb"\x00..\x04\x00\x00{4}",  # settings, which a server may send before the client has begun
+    # settings, which a server may send before the client has begun
+    greeting=rb"\x00..\x04\x00\x00{4}",
     setup=("preface", "settings", "ping", "priority", "window_update", "goaway"),
     session=_Session,
     identity="/shop.Orders/Place",
     renamed={"content": "header.NAME", "body": "field.N"},
     about=ProtocolInfo(
-        values=lambda message: (one for one in payload(message) if not one.field.startswith("header.")),
+        values=lambda message: (
+            one for one in payload(message) if not one.field.startswith("header.")
+        ),
         schemes={"grpc": 50051},
         usual=("data", "data"),
         readable="connect without TLS, for example with grpc.insecure_channel",

@@ -43,15 +43,19 @@ class LineKind(msgspec.Struct, frozen=True):
     def names(self) -> list[str]:
         """Return the names of all fields."""
         groups = [*re.compile(self.pattern).groupindex]
-        more = [name for name, group in (("headers", "head"), (self.body, "size")) if group in groups]
+        more = [
+            name for name, group in (("headers", "head"), (self.body, "size")) if group in groups
+        ]
         return [*groups, *more]
 
 
 @dataclass(eq=False)
 class Lines:
-    """A protocol: the lines of the caller (`up`) and of the callee (`down`); the first pattern that matches counts.
+    """A protocol: the lines of the caller (`up`) and of the callee (`down`).
 
-    `classes` has the classes of fields that are not data. For the other attributes, see `framed.Framed`.
+    The first pattern that matches counts.
+    `classes` has the classes of fields that are not data.
+    For the other attributes, see `framed.Framed`.
     """
 
     name: str
@@ -71,13 +75,17 @@ class Lines:
         self.kinds: dict[str, Direction | None] = {}
         for direction, lines in ((Direction.UP, self.up), (Direction.DOWN, self.down)):
             for line in lines:
-                self.kinds[line.kind] = direction if self.kinds.get(line.kind, direction) is direction else None
+                self.kinds[line.kind] = (
+                    direction if self.kinds.get(line.kind, direction) is direction else None
+                )
         self.kinds.update(TLS.kinds)
 
     def open(self) -> Conversation:
         """Return a conversation for a new connection."""
         session = self.session()
-        return Conversation(LineParser(self, session, Direction.UP), LineParser(self, session, Direction.DOWN))
+        return Conversation(
+            LineParser(self, session, Direction.UP), LineParser(self, session, Direction.DOWN)
+        )
 
     def reseal(self, message: bytearray) -> bool:
         """Return False, since there is no checksum."""
@@ -85,7 +93,9 @@ class Lines:
 
     def fields(self, kind: str) -> tuple[tuple[str, FieldClass, int | None], ...]:
         """Return the groups of all lines of that kind."""
-        names = dict.fromkeys(name for line in (*self.up, *self.down) if line.kind == kind for name in line.names)
+        names = dict.fromkeys(
+            name for line in (*self.up, *self.down) if line.kind == kind for name in line.names
+        )
         if not names and kind in TLS.kinds:
             return TLS.fields(kind)
         return tuple((name, self.class_of(name), None) for name in names)
@@ -102,7 +112,9 @@ class LineParser:
     def __init__(self, wire: Lines, session: Session, direction: Direction) -> None:
         lines = wire.up if direction is Direction.UP else wire.down
         self._wire = wire
-        self._lines = [(line, re.compile(line.pattern, re.IGNORECASE | re.DOTALL)) for line in lines]
+        self._lines = [
+            (line, re.compile(line.pattern, re.IGNORECASE | re.DOTALL)) for line in lines
+        ]
         self._session = session
         self._direction = direction
         self._sealed: Parser | None = None
@@ -114,7 +126,9 @@ class LineParser:
         if self._sealed is not None:
             return self._sealed.read(data)
         stop = data.find(END, 0, MAX_LINE)
-        if stop < 0 and len(data) < MAX_LINE and not 0x80 <= data[0] < 0xC0:  # no text begins with these bytes
+        if (
+            stop < 0 and len(data) < MAX_LINE and not 0x80 <= data[0] < 0xC0
+        ):  # no text begins with these bytes
             return len(data) + 1
         for line, pattern in self._lines:
             found = pattern.fullmatch(data, 0, stop) if stop >= 0 else None
@@ -139,7 +153,13 @@ class LineParser:
                 fields.append(Field("headers", end, head, self._wire.class_of("headers")))
             fields.append(Field(line.body, end + head, size - head, self._wire.class_of(line.body)))
             end += size + len(END)
-        error = (groups.get(line.error) or line.kind.encode()).decode(errors="replace") if line.error else ""
+        error = (
+            (groups.get(line.error) or line.kind.encode()).decode(errors="replace")
+            if line.error
+            else ""
+        )
         if hasattr(self._session, "direction"):
             vars(self._session)["direction"] = self._direction
-        return self._session.name(Message(line.kind, end, tuple(fields), error=error), partial(text_of, data))
+        return self._session.name(
+            Message(line.kind, end, tuple(fields), error=error), partial(text_of, data)
+        )

@@ -1,8 +1,11 @@
-"""The wire `memcached`: its text protocol (https://github.com/memcached/memcached/blob/master/doc/protocol.txt).
+"""The wire `memcached`: its text protocol
+(https://github.com/memcached/memcached/blob/master/doc/protocol.txt).
 
 Kinds: `command` and `login` (up), `value` and `reply` (down).
-Identity: a command with its first key, such as `set order:7`; each `value` has its own key, as in `get order:7`.
-A login looks like the first `set` of a connection, so such a `set` counts as one if its value is a name and a word.
+Identity: a command with its first key, such as `set order:7`;
+each `value` has its own key, as in `get order:7`.
+A login looks like the first `set` of a connection,
+so such a `set` counts as one if its value is a name and a word.
 """
 
 from __future__ import annotations
@@ -24,9 +27,14 @@ _KEY = rb" (?P<key>\S+)"
 _QUIET = rb"(?P<quiet> noreply)?"
 _STORE = rb"(?P<name>set|add|replace|append|prepend|cas)" + _KEY
 _UP = (
-    LineKind("command", _STORE + rb" (?P<flags>\d+) (?P<exptime>-?\d+) (?P<size>\d{1,10})(?P<cas> \d+)?" + _QUIET),
+    LineKind(
+        "command",
+        _STORE + rb" (?P<flags>\d+) (?P<exptime>-?\d+) (?P<size>\d{1,10})(?P<cas> \d+)?" + _QUIET,
+    ),
     LineKind("command", rb"(?P<name>ms)" + _KEY + rb" (?P<size>\d{1,10})(?P<options>( .*)?)"),
-    LineKind("command", rb"(?P<name>delete|incr|decr|touch)" + _KEY + rb"(?: (?P<value>\d+))?" + _QUIET),
+    LineKind(
+        "command", rb"(?P<name>delete|incr|decr|touch)" + _KEY + rb"(?: (?P<value>\d+))?" + _QUIET
+    ),
     LineKind("command", rb"(?P<name>gats?) (?P<exptime>-?\d+)" + _KEY + rb"(?: (?P<keys>.*))?"),
     LineKind("command", rb"(?P<name>gets?)" + _KEY + rb"(?: (?P<keys>.*))?"),
     LineKind("command", rb"(?P<name>m[gdan])" + _KEY + rb"(?P<options>( .*)?)"),
@@ -35,7 +43,9 @@ _UP = (
 _DOWN = (
     LineKind("value", rb"VALUE" + _KEY + rb" (?P<flags>\d+) (?P<size>\d{1,10})(?P<cas> \d+)?"),
     LineKind("value", rb"VA (?P<size>\d{1,10})(?P<options>( .*)?)"),
-    LineKind("reply", rb"(?P<status>ERROR|CLIENT_ERROR|SERVER_ERROR)(?P<text>( .*)?)", error="status"),
+    LineKind(
+        "reply", rb"(?P<status>ERROR|CLIENT_ERROR|SERVER_ERROR)(?P<text>( .*)?)", error="status"
+    ),
     LineKind("reply", rb"(?P<status>HD|EN|NF|NS|EX)(?P<options>( .*)?)"),
     LineKind("reply", rb"(?P<value>\d+)"),
     LineKind("reply", rb"(?P<status>[A-Z_]+)(?P<text>( .*)?)"),
@@ -51,12 +61,18 @@ class _Session:
 
     def name(self, message: Message, text: Callable[[Field], bytes]) -> Message:
         """Name a message after its command and key."""
-        words = {one.name: text(one).decode(errors="backslashreplace") for one in message.fields if one.name in _WORDS}
+        words = {
+            one.name: text(one).decode(errors="backslashreplace")
+            for one in message.fields
+            if one.name in _WORDS
+        }
         if message.kind == "command":
             return self._ask(message, words, text)
         identity = self.waiting[0] if self.waiting else None
         if "key" in words:  # one of several
-            return msgspec.structs.replace(message, identity=f"{(identity or 'get').split(' ')[0]} {words['key']}")
+            return msgspec.structs.replace(
+                message, identity=f"{(identity or 'get').split(' ')[0]} {words['key']}"
+            )
         echo, status = _ECHO.search(words.get("options", "")), words.get("status")
         if echo and not (identity or "").endswith(f" {echo[1]}"):
             identity = f"mg {echo[1]}" if message.kind == "value" else None  # of a quiet command
@@ -66,11 +82,18 @@ class _Session:
             self.waiting.popleft()
         return msgspec.structs.replace(message, identity=identity, unnamed=self.waiting.lost)
 
-    def _ask(self, message: Message, words: dict[str, str], text: Callable[[Field], bytes]) -> Message:
+    def _ask(
+        self, message: Message, words: dict[str, str], text: Callable[[Field], bytes]
+    ) -> Message:
         name = words["name"]
         identity = f"{name} {words['key']}" if "key" in words else name
         value = message.fields[-1]
-        if self.is_new and name == "set" and (value.length or 0) < MAX_LOGIN and _LOGIN.fullmatch(text(value)):
+        if (
+            self.is_new
+            and name == "set"
+            and (value.length or 0) < MAX_LOGIN
+            and _LOGIN.fullmatch(text(value))
+        ):
             fields = tuple(one.with_class(FieldClass.PROTOCOL) for one in message.fields)
             message = msgspec.structs.replace(message, kind="login", layout=fields)
         self.is_new = False
@@ -83,9 +106,14 @@ class _Session:
 _WORDS = frozenset({"name", "key", "quiet", "options", "status"})
 _LOGIN = re.compile(rb"[\w.@+-]+ \S+")
 _ECHO = re.compile(r" k(\S+)")
-"""The key in the reply to a meta command. Quiet ones are not waited for, but reply to a hit or a failure."""
+"""The key in the reply to a meta command.
+
+Quiet ones are not waited for, but reply to a hit or a failure.
+"""
 _META = frozenset({"mg", "ms", "md", "ma", "mn"})
-_PROTOCOL = dict.fromkeys(("name", "status", "cas", "quiet", "options", "text"), FieldClass.PROTOCOL)
+_PROTOCOL = dict.fromkeys(
+    ("name", "status", "cas", "quiet", "options", "text"), FieldClass.PROTOCOL
+)
 
 WIRE = Lines(
     "memcached",
@@ -93,12 +121,16 @@ WIRE = Lines(
     _DOWN,
     session=_Session,
     identity="set order:7",
-    opening=rb"(set|add|replace|append|prepend|cas) \S+ \d+ -?\d+ \d+|(gets?|gats?|delete|incr|decr|touch|m[gsda]) \S+|"
+    opening=rb"(set|add|replace|append|prepend|cas) \S+ \d+ -?\d+ \d+|(gets?|gats?|delete|incr|"
+    rb"decr|touch|"
+    rb"m[gsda]) \S+|"
     rb"(version|stats|flush_all|verbosity|mn)\b[^\r\n]*\r\n",
     setup=("login", "version", "verbosity", "stats", "quit"),
     classes={"flags": FieldClass.FLAGS, **_PROTOCOL},
     about=ProtocolInfo(
         schemes={"memcached": 11211},
-        remedy="memcached has no checksum on the wire: use TLS, or store a checksum with each value",
+        remedy=(
+            "memcached has no checksum on the wire: use TLS, or store a checksum with each value"
+        ),
     ),
 )

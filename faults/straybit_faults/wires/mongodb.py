@@ -1,8 +1,11 @@
-"""The wire `mongodb`: MongoDB (https://www.mongodb.com/docs/manual/reference/mongodb-wire-protocol/).
+"""The wire `mongodb`: MongoDB
+(https://www.mongodb.com/docs/manual/reference/mongodb-wire-protocol/).
 
-Kinds: `message` for commands and replies; a client's handshake may use the older `query` and `answer`.
+Kinds: `message` for commands and replies;
+a client's handshake may use the older `query` and `answer`.
 Fields are the paths of values, such as `documents.0.price` and `cursor.firstBatch.0.name`.
-Identity: the command with its database and collection, such as `insert shop.orders`, also for its replies.
+Identity: the command with its database and collection,
+such as `insert shop.orders`, also for its replies.
 """
 
 from __future__ import annotations
@@ -21,7 +24,8 @@ from straybit_faults.wires.bson import fields_in
 from straybit_faults.wires.framed import Framed, Frames, Kind, Kinds, Part, number
 
 _DATA = re.compile(
-    r"(?:documents|(?:updates|deletes)\.\d+\.[qu]|filter|query|update|pipeline|cursor\.\w+Batch|values?|upserted)\."
+    r"(?:documents|(?:updates|deletes)\.\d+\.[qu]|filter|query|update|pipeline|cursor\.\w+Batch|"
+    r"values?|upserted)\."
     r"|(?:n|nModified|limit|skip)$"
 )
 """Paths of data; everything else is part of the protocol, such as sessions and times."""
@@ -46,7 +50,10 @@ def _sections(data: bytes) -> Iterator[Field]:
             name, order = data[at + 5 : max(0, place - 1)].decode(errors="backslashreplace"), 0
             while 0 < place < min(len(data), at + 1 + size):
                 yield from fields_in(data, place, _class, f"{name}.{order}.")
-                place, order = place + max(5, int.from_bytes(data[place : place + 4], "little")), order + 1
+                place, order = (
+                    place + max(5, int.from_bytes(data[place : place + 4], "little")),
+                    order + 1,
+                )
         at += 1 + max(4, size)
 
 
@@ -67,12 +74,22 @@ _FRAMES = Frames(
     kinds=Kinds(
         12,
         {
-            b"\xdd\7\0\0": Kind("message", (_FLAGS, Part("sections", cls=C.PROTOCOL, inside=_sections))),
+            b"\xdd\7\0\0": Kind(
+                "message", (_FLAGS, Part("sections", cls=C.PROTOCOL, inside=_sections))
+            ),
             b"\xdc\7\0\0": Kind("compressed", (Part("data", cls=C.PROTOCOL),)),
             b"\xd4\7\0\0": Kind(  # only for the handshake
-                "query", (_FLAGS, Part("name", b"\0", C.TYPE), Part("range", 8, C.PROTOCOL), _document("query"))
+                "query",
+                (
+                    _FLAGS,
+                    Part("name", b"\0", C.TYPE),
+                    Part("range", 8, C.PROTOCOL),
+                    _document("query"),
+                ),
             ),
-            b"\1\0\0\0": Kind("answer", (_FLAGS, Part("range", 16, C.PROTOCOL), _document("reply"))),
+            b"\1\0\0\0": Kind(
+                "answer", (_FLAGS, Part("range", 16, C.PROTOCOL), _document("reply"))
+            ),
         },
     ),
 )
@@ -93,11 +110,19 @@ class _Session:
         if not is_reply and found:
             first = next(iter(found))
             command = first.partition(".")[0]
-            names = [found[one] for one in ("$db", "collection" if command == "getMore" else first) if one in found]
+            names = [
+                found[one]
+                for one in ("$db", "collection" if command == "getMore" else first)
+                if one in found
+            ]
             names = names if first == command else names[:1]
-            where = ".".join(text(one).decode(errors="replace") for one in names if not one.is_number)
+            where = ".".join(
+                text(one).decode(errors="replace") for one in names if not one.is_number
+            )
             identity = f"{command} {where}".rstrip()
-        if identity is not None and (not is_reply or int.from_bytes(head.get("flags", b""), "little") & _MORE_TO_COME):
+        if identity is not None and (
+            not is_reply or int.from_bytes(head.get("flags", b""), "little") & _MORE_TO_COME
+        ):
             self.asked[head["request_id"]] = identity
 
         def value(name: str) -> float | None:
@@ -124,7 +149,10 @@ def _data(message: WholeMessage) -> Iterator[Value]:
         yield Value(name, one.field, one.at, one.length)
 
 
-_SETUP = "hello ismaster saslStart saslContinue authenticate ping buildInfo endSessions killCursors getParameter"
+_SETUP = (
+    "hello ismaster saslStart saslContinue authenticate ping buildInfo endSessions killCursors "
+    "getParameter"
+)
 WIRE = Framed(
     "mongodb",
     _FRAMES,

@@ -1,8 +1,11 @@
-"""The wire `mysql`: MySQL and MariaDB (https://dev.mysql.com/doc/dev/mysql-server/latest/PAGE_PROTOCOL.html).
+"""The wire `mysql`: MySQL and MariaDB
+(https://dev.mysql.com/doc/dev/mysql-server/latest/PAGE_PROTOCOL.html).
 
 Commands have the documentation's names: `query`, `prepare`, `execute`, ...
-A result consists of `columns`, a `column` for each, rows, and `end` or `ok`. Each value has the name `column.NAME`.
-Identity: the statement without its details, such as `SELECT ... FROM account`, also for the whole answer.
+A result consists of `columns`, a `column` for each, rows, and `end` or `ok`.
+Each value has the name `column.NAME`.
+Identity: the statement without its details,
+such as `SELECT ... FROM account`, also for the whole answer.
 After the client has begun to use TLS, messages are those of the wire `tls`.
 """
 
@@ -21,7 +24,9 @@ from straybit_faults.wires.tls import SETUP as TLS_SETUP
 
 
 def _text(name: str, cls: C = C.PAYLOAD) -> tuple[Part, Part]:
-    return number(f"{name}.length", cls=C.LENGTH, form=Form.LENENC), Part(name, f"{name}.length", cls)
+    return number(f"{name}.length", cls=C.LENGTH, form=Form.LENENC), Part(
+        name, f"{name}.length", cls
+    )
 
 
 _HEADER = (number("length", 3, C.LENGTH), number("sequence", 1, C.PROTOCOL))
@@ -29,17 +34,34 @@ _TYPE, _REST = Part("type", 1, C.TYPE), Part("rest", cls=C.PROTOCOL)
 _ID, _SQL = Part("statement", 4, C.PROTOCOL), Part("sql")
 _STATUS, _WARNINGS = number("status", 2, C.FLAGS), number("warnings", 2, C.FLAGS)
 _AUTHENTICATION = Kind("authentication", (_REST,))
-_NAMES = [part for name in ("catalog", "schema", "table", "source", "name", "column") for part in _text(name, C.TYPE)]
+_NAMES = [
+    part
+    for name in ("catalog", "schema", "table", "source", "name", "column")
+    for part in _text(name, C.TYPE)
+]
 _SIZES = (Part("more", -13, C.TYPE), Part("sizes", 7, C.TYPE))
 _QUERY = Kind("query", (_TYPE, _SQL))
 
 _OTHERS = {
-    **{1: "quit", 2: "init_db", 4: "field_list", 9: "statistics", 13: "debug", 14: "ping", 17: "change_user"},
+    **{
+        1: "quit",
+        2: "init_db",
+        4: "field_list",
+        9: "statistics",
+        13: "debug",
+        14: "ping",
+        17: "change_user",
+    },
     **{25: "close", 26: "reset", 27: "set_option", 28: "fetch", 31: "reset_connection"},
 }
 _COMMANDS: dict[bytes, Kind | Kinds] = {
-    **{bytes([code]): Kind(name, (_TYPE, _ID if code in (25, 26, 28) else _REST)) for code, name in _OTHERS.items()},
-    b"\x03": Kinds(5, {b"\0\1": Kind("query", (_TYPE, Part("attributes", 2, C.FLAGS), _SQL))}, _QUERY),  # MySQL 8
+    **{
+        bytes([code]): Kind(name, (_TYPE, _ID if code in (25, 26, 28) else _REST))
+        for code, name in _OTHERS.items()
+    },
+    b"\x03": Kinds(
+        5, {b"\0\1": Kind("query", (_TYPE, Part("attributes", 2, C.FLAGS), _SQL))}, _QUERY
+    ),  # MySQL 8
     b"\x16": Kind("prepare", (_TYPE, _SQL)),
     b"\x17": Kind("execute", (_TYPE, _ID, Part("options", 5, C.FLAGS), Part("values"))),
     b"\x18": Kind("send_long_data", (_TYPE, _ID, number("number", 2, C.TYPE), Part("data"))),
@@ -48,27 +70,48 @@ _VERSION = (Part("version", b"\0", C.PROTOCOL), Part("challenge", 18, C.PROTOCOL
 _ANSWERS = (
     Kind("greeting", (_TYPE, *_VERSION, Part("high_flags", 2, C.FLAGS), _REST)),
     _AUTHENTICATION,
-    Kind("ok", (_TYPE, *(number(one, form=Form.LENENC) for one in (COUNT, "new_id")), _STATUS, _WARNINGS, _REST)),
-    Kind("columns", (number("columns", cls=C.LENGTH, form=Form.LENENC), Part("described", 1, C.FLAGS), _REST)),
+    Kind(
+        "ok",
+        (
+            _TYPE,
+            *(number(one, form=Form.LENENC) for one in (COUNT, "new_id")),
+            _STATUS,
+            _WARNINGS,
+            _REST,
+        ),
+    ),
+    Kind(
+        "columns",
+        (number("columns", cls=C.LENGTH, form=Form.LENENC), Part("described", 1, C.FLAGS), _REST),
+    ),
     Kind("column", (*_NAMES, *_SIZES, _TYPE, number("flags", 1, C.FLAGS), _REST)),
     Kind("row", (Repeat(None, _text("column{}")),)),
     Kind("binary_row", (_TYPE, Part("values"))),
     Kind("end", (_TYPE, _WARNINGS, _STATUS)),
-    Kind("prepared", (_TYPE, _ID, number("columns", 2, C.LENGTH), number("params", 2, C.LENGTH), _REST)),
+    Kind(
+        "prepared",
+        (_TYPE, _ID, number("columns", 2, C.LENGTH), number("params", 2, C.LENGTH), _REST),
+    ),
     Kind("wants_file", (_TYPE, _REST)),
     Kind("text", (Part("text"),)),
 )
 _WHY = (_TYPE, number("code", 2, C.TYPE), Part("mark", 1, C.TYPE), Part("state", 5), _REST)
 # MariaDB reports the progress of a long statement as an error with the code 65535.
-_ERROR = Kinds(5, {b"\xff\xff": Kind("progress", (_TYPE, _REST))}, Kind("error", _WHY, error="state"))
+_ERROR = Kinds(
+    5, {b"\xff\xff": Kind("progress", (_TYPE, _REST))}, Kind("error", _WHY, error="state")
+)
 
 
 def _packets(kinds: Kinds | Expected) -> Frames:
-    return Frames(length_size=3, length_adds=4, little=True, largest=LONGEST, parts=_HEADER, kinds=kinds)
+    return Frames(
+        length_size=3, length_adds=4, little=True, largest=LONGEST, parts=_HEADER, kinds=kinds
+    )
 
 
 _DOWN = _packets(Expected(4, {"error": _ERROR, **{kind.name: kind for kind in _ANSWERS}}))
-_TLS = Kind("ssl_request", (_REST,), then=msgspec.structs.replace(RECORDS, otherwise=_DOWN))  # after the greeting
+_TLS = Kind(
+    "ssl_request", (_REST,), then=msgspec.structs.replace(RECORDS, otherwise=_DOWN)
+)  # after the greeting
 _COMMAND = Kinds(4, _COMMANDS, other=Kind("command", (_TYPE, _REST)))
 _CONTINUED: dict[str, Kind | Kinds] = {
     "login": Kinds(0, {b"\x20\0\0": _TLS}, other=Kind("login", (Part("flags", 4, C.FLAGS), _REST))),
@@ -92,7 +135,9 @@ WIRE = Framed(
     },
     about=ProtocolInfo(
         values=data_in_sql,
-        is_setup=lambda message: "@@" in message.identity or "information_schema" in message.identity.lower(),
+        is_setup=lambda message: (
+            "@@" in message.identity or "information_schema" in message.identity.lower()
+        ),
         opaque=OPAQUE,
         schemes={"mysql": 3306, "mariadb": 3306},
         usual=("query", "row"),

@@ -20,7 +20,10 @@ MAX_STATEMENTS = 1_024
 LONGEST = 0xFFFFFF + 4
 """Size of the longest packet. Only rows can be that long."""
 
-_COMPRESS, _ATTRIBUTES = 0x400_0020, 0x800_0000  # flags of a login: zlib or zstd, and query attributes
+_COMPRESS, _ATTRIBUTES = (
+    0x400_0020,
+    0x800_0000,
+)  # flags of a login: zlib or zstd, and query attributes
 _IS_UNSIGNED, _MORE_RESULTS, _CURSOR = 0x20, 0x08, 0x40  # flags of a column and of a status
 
 _LATEST = b"\xff" * 4
@@ -28,7 +31,9 @@ _LATEST = b"\xff" * 4
 
 
 class _Statement:
-    """A statement without its details, and the names and types of its parameters and of its columns."""
+    """A statement without its details,
+    and the names and types of its parameters and of its columns.
+    """
 
     def __init__(self, identity: str) -> None:
         self.identity = identity
@@ -50,14 +55,25 @@ class MysqlSession:
         self.stage = ""  # how far the answer has come: `columns`, `rows` or `wants_file`
 
     def expect(self, _: Expected, first: int, size: int) -> str:
-        """Return the kind of a packet; `first` is its number if the client sent it, and otherwise its first byte."""
+        """Return the kind of a packet.
+
+        `first` is its number if the client sent it, and otherwise its first byte.
+        """
         command = self.waiting[0][0] if self.waiting else "login"
         is_login = command in ("login", "change_user")
         if self.direction is Direction.UP:
-            return "login" if first == 1 and not self.waiting else "authentication" if is_login else "data"
+            return (
+                "login"
+                if first == 1 and not self.waiting
+                else "authentication"
+                if is_login
+                else "data"
+            )
         if self.waiting.lost:
             raise ValueError(self.waiting.lost)
-        kind = {0: "prepared" if command == "prepare" else "ok", 0xFB: "wants_file"}.get(first, "columns")
+        kind = {0: "prepared" if command == "prepare" else "ok", 0xFB: "wants_file"}.get(
+            first, "columns"
+        )
         if first == 0xFE and (size == 9 or (size < LONGEST and not is_login)):
             kind = "end" if size == 9 else "ok"
         elif self.definitions or command == "field_list":
@@ -75,19 +91,36 @@ class MysqlSession:
         kind, fields = message.kind, message.fields
         if fields[0].name == "type":  # a record of TLS
             return message
-        if self.stage == "wants_file" and self.direction is Direction.UP:  # no command, even if its number wraps to 0
+        if (
+            self.stage == "wants_file" and self.direction is Direction.UP
+        ):  # no command, even if its number wraps to 0
             kind, fields = "data", (*fields[:HEAD], Field("data", 4, (message.size or 0) - 4))
-        words = defaultdict(bytes, {field.name: text(field) for field in fields if field.name in _WORDS})
-        statement = self._answer(kind, words) if self.direction is Direction.DOWN else self._ask(kind, words)
-        names = name_columns(tuple([name for name, _ in statement.columns])) if kind.endswith("row") else ()
+        words = defaultdict(
+            bytes, {field.name: text(field) for field in fields if field.name in _WORDS}
+        )
+        statement = (
+            self._answer(kind, words)
+            if self.direction is Direction.DOWN
+            else self._ask(kind, words)
+        )
+        names = (
+            name_columns(tuple([name for name, _ in statement.columns]))
+            if kind.endswith("row")
+            else ()
+        )
         if kind == "row":
             fields = rename_fields(fields, HEAD, names)
         elif kind == "binary_row":
-            columns = [(name, type_) for name, (_, type_) in zip(names[1::2], statement.columns, strict=True)]
+            columns = [
+                (name, type_)
+                for name, (_, type_) in zip(names[1::2], statement.columns, strict=True)
+            ]
             fields = (*fields[:-1], *values_in_row(words["values"], fields[-1].at, columns))
         elif kind == "execute" and statement.params:
             named = bool(self.flags & _ATTRIBUTES)
-            statement.params, found = params_in(words["values"], fields[-1].at, statement.params, named)
+            statement.params, found = params_in(
+                words["values"], fields[-1].at, statement.params, named
+            )
             fields = (*fields[:-1], *found)
         return Message(kind, message.size, fields, statement.identity, error=message.error)
 
@@ -112,15 +145,21 @@ class MysqlSession:
 
     def _answer(self, kind: str, words: defaultdict[str, bytes]) -> _Statement:
         """Return the statement that is answered, and remove it if its answer is complete."""
-        command, statement = self.waiting[0] if self.waiting and not self.definitions else ("", self.last)
+        command, statement = (
+            self.waiting[0] if self.waiting and not self.definitions else ("", self.last)
+        )
         self.last = statement
         status = _integer(words["status"])
         if kind == "greeting":
             self.flags &= _integer(words["high_flags"]) << 16 | 0xFFFF
         elif kind == "columns":
             count = int(read_number(words["columns"], Form.LENENC) or 0)
-            is_known = words["described"] == b"\0"  # MariaDB does not repeat descriptions that the client has
-            self.definitions, statement.columns = (0, statement.columns[-count:]) if is_known else (count, [])
+            is_known = (
+                words["described"] == b"\0"
+            )  # MariaDB does not repeat descriptions that the client has
+            self.definitions, statement.columns = (
+                (0, statement.columns[-count:]) if is_known else (count, [])
+            )
             self.stage = kind
         elif kind == "column":
             self.definitions -= self.definitions > 0
@@ -133,18 +172,39 @@ class MysqlSession:
             self.waiting.popleft()
         elif kind == "wants_file":
             self.stage = kind
-        elif kind.endswith("row") or (kind == "end" and self.stage == "columns" and not status & _CURSOR):
+        elif kind.endswith("row") or (
+            kind == "end" and self.stage == "columns" and not status & _CURSOR
+        ):
             self.stage = "rows"
-        elif kind in ("ok", "error", "text") or (kind == "end" and (self.stage or command in _ENDED)):
+        elif kind in ("ok", "error", "text") or (
+            kind == "end" and (self.stage or command in _ENDED)
+        ):
             self.definitions, self.stage = 0, ""
             if self.waiting and not status & _MORE_RESULTS:
                 self.waiting.popleft()
         return statement
 
 
-_ENDED = ("field_list", "fetch", "set_option", "debug")  # commands whose answer ends with `end`, but has no `columns`
+_ENDED = (
+    "field_list",
+    "fetch",
+    "set_option",
+    "debug",
+)  # commands whose answer ends with `end`, but has no `columns`
 _WORDS = frozenset(
-    {"sql", "statement", "params", "values", "columns", "described", "name", "type", "flags", "high_flags", "status"}
+    {
+        "sql",
+        "statement",
+        "params",
+        "values",
+        "columns",
+        "described",
+        "name",
+        "type",
+        "flags",
+        "high_flags",
+        "status",
+    }
 )
 
 
@@ -152,7 +212,7 @@ def _integer(data: bytes) -> int:
     return int.from_bytes(data, "little")
 
 
-# -- values of prepared statements, which are sent in binary form ------------------------------------------------------
+# -- values of prepared statements, which are sent in binary form ----------------------------------
 
 # https://dev.mysql.com/doc/dev/mysql-server/latest/page_protocol_binary_resultset.html
 
@@ -169,15 +229,21 @@ _TIMES = frozenset({7, 10, 11, 12})
 
 
 def values_in_row(data: bytes, at: int, columns: Sequence[Column]) -> Iterator[Field]:
-    """Yield the values of a row; `data` is at offset `at`, and begins with a bitmap of NULLs from bit 2 on."""
+    """Yield the values of a row.
+
+    `data` is at offset `at`, and begins with a bitmap of NULLs from bit 2 on.
+    """
     start = (len(columns) + 9) // 8
     return _values(data, start, int.from_bytes(data[:start], "little") >> 2, at, columns)
 
 
-def params_in(data: bytes, at: int, known: Sequence[Column], named: bool) -> tuple[Sequence[Column], Iterator[Field]]:
+def params_in(
+    data: bytes, at: int, known: Sequence[Column], named: bool
+) -> tuple[Sequence[Column], Iterator[Field]]:
     """Return the types of parameters, which a client only sends the first time, and the parameters.
 
-    If they are `named`, their number comes first, each type has a name, and query attributes may follow them.
+    If they are `named`, their number comes first, each type has a name,
+    and query attributes may follow them.
     """
     count, place = _length(data, 0) if named else (len(known), 0)
     start = place + (count + 7) // 8 + 1
@@ -197,7 +263,9 @@ def _length(data: bytes, place: int) -> tuple[int, int]:
     return int(read_number(data[place:end], Form.LENENC) or 0), end
 
 
-def _values(data: bytes, place: int, missing: int, at: int, columns: Sequence[Column]) -> Iterator[Field]:
+def _values(
+    data: bytes, place: int, missing: int, at: int, columns: Sequence[Column]
+) -> Iterator[Field]:
     for number, (name, type_) in enumerate(columns):
         if missing >> number & 1 or place >= len(data):
             continue
@@ -205,8 +273,12 @@ def _values(data: bytes, place: int, missing: int, at: int, columns: Sequence[Co
         size = _SIZES.get(kind)
         if size is None:
             size, place = _length(data, place)
-            yield Field(name, at + place, size, FieldClass.TYPE if kind in _TIMES else FieldClass.PAYLOAD)
+            yield Field(
+                name, at + place, size, FieldClass.TYPE if kind in _TIMES else FieldClass.PAYLOAD
+            )
         else:
-            form = Form.FLOAT if kind in _FLOATS else Form.INTEGER if type_ & UNSIGNED else Form.SIGNED
+            form = (
+                Form.FLOAT if kind in _FLOATS else Form.INTEGER if type_ & UNSIGNED else Form.SIGNED
+            )
             yield Field(name, at + place, size, form=form)
         place += size

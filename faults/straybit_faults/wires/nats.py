@@ -1,7 +1,9 @@
 """The wire `nats`: NATS (https://docs.nats.io/reference/reference-protocols/nats-protocol).
 
-Kinds: `publish` (up) and `delivery` (down) carry the messages of applications; the others have the protocol's names.
-Identity: the subject, as in `publish orders.new`. An answer has the subject of its request: `delivery reply to price`.
+Kinds: `publish` (up) and `delivery` (down) carry the messages of applications;
+the others have the protocol's names.
+Identity: the subject, as in `publish orders.new`.
+An answer has the subject of its request: `delivery reply to price`.
 """
 
 from __future__ import annotations
@@ -22,7 +24,9 @@ _SIZES = rb"(?:\s+(?P<reply_to>\S+))?\s+(?P<size>\d{1,10})"
 _HEAD = rb"(?:\s+(?P<reply_to>\S+))?\s+(?P<head>\d{1,10})\s+(?P<size>\d{1,10})"
 _BOTH = (LineKind("ping", rb"PING\s*"), LineKind("pong", rb"PONG\s*"))
 _GENERATED = re.compile(r"\b(?![A-Z]?[a-z]{2,}(?:[A-Z][a-z]{2,})*\b)[0-9A-Za-z]{20,}\b")
-"""Identifiers that clients and servers invent; some have no digit, but none is a word in camel case."""
+"""Identifiers that clients and servers invent;
+some have no digit, but none is a word in camel case.
+"""
 
 
 class _Session:
@@ -33,22 +37,35 @@ class _Session:
 
     def name(self, message: Message, text: Callable[[Field], bytes]) -> Message:
         """Name a message after its subject."""
-        words = {one.name: text(one).decode(errors="backslashreplace") for one in message.fields if one.name in _WORDS}
+        words = {
+            one.name: text(one).decode(errors="backslashreplace")
+            for one in message.fields
+            if one.name in _WORDS
+        }
         if "subject" not in words:
             return msgspec.structs.replace(message, identity=message.kind)
         subject = words["subject"]
-        name = f"reply to {self.asked[subject]}" if subject in self.asked else _GENERATED.sub("*", subject)
+        name = (
+            f"reply to {self.asked[subject]}"
+            if subject in self.asked
+            else _GENERATED.sub("*", subject)
+        )
         if subject.startswith("$JS.ACK."):
             name = "acknowledgement"
         fields = message.fields
         if name != subject or subject.startswith("$JS."):  # generated, so it is not data
-            fields = tuple(one.with_class(FieldClass.ADDRESS) if one.name == "subject" else one for one in fields)
+            fields = tuple(
+                one.with_class(FieldClass.ADDRESS) if one.name == "subject" else one
+                for one in fields
+            )
         if "reply_to" in words:
             self.asked[words["reply_to"]] = name
         content = words.get("headers", "") + words.get("payload", "")
         error = _ERROR.match(content) if message.kind == "delivery" else None
         code = "" if error is None else error[error.lastindex or 0]
-        return msgspec.structs.replace(message, identity=f"{message.kind} {name}", layout=fields, error=code)
+        return msgspec.structs.replace(
+            message, identity=f"{message.kind} {name}", layout=fields, error=code
+        )
 
 
 _ERROR = re.compile(
@@ -60,7 +77,10 @@ _ERROR = re.compile(
 """Errors of the server, of services and of JetStream; 404 is a normal answer to a lookup."""
 
 _API = re.compile(r"\$JS\.API\.(?!DIRECT\.GET\.)")
-"""Requests that manage streams and consumers. The exception reads a stored message, such as a value in a bucket."""
+"""Requests that manage streams and consumers.
+
+The exception reads a stored message, such as a value in a bucket.
+"""
 
 _WORDS = frozenset({"subject", "reply_to", "headers", "payload"})
 

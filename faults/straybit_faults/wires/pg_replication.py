@@ -1,10 +1,14 @@
-"""What a PostgreSQL server and its replicas and subscribers send each other, for the wire `postgres`.
+"""What a PostgreSQL server and its replicas and subscribers send each other,
+for the wire `postgres`.
 
 After START_REPLICATION, every message is a `copy_data`. Its identity says what is in it:
-`WAL` (a piece of the log) for a replica, and `BEGIN`, `RELATION shop.account`, `INSERT INTO shop.account`, ... for a
+`WAL` (a piece of the log) for a replica,
+and `BEGIN`, `RELATION shop.account`, `INSERT INTO shop.account`, ... for a
 subscriber. How many there are of `KEEPALIVE`, `STATUS` and `FEEDBACK` depends on time.
-The values of a row are called `column.NAME`, and those that say which row to change or delete `old.NAME`.
-See https://www.postgresql.org/docs/current/protocol-replication.html and protocol-logicalrep-message-formats.html.
+The values of a row are called `column.NAME`,
+and those that say which row to change or delete `old.NAME`.
+See https://www.postgresql.org/docs/current/protocol-replication.html
+and protocol-logicalrep-message-formats.html.
 """
 
 from __future__ import annotations
@@ -43,7 +47,13 @@ _FRAME: dict[bytes, tuple[Part | Repeat, ...]] = {
     b"C": (_FLAGS, *_eight("commit_lsn", "end_lsn", "committed_at")),
 }
 _CHANGES: dict[bytes, tuple[Part | Repeat, ...]] = {
-    b"R": (_TABLE, *_NAMES, Part("key", 1, C.FLAGS), number("columns", 2, C.LENGTH), Repeat("columns", _COLUMN)),
+    b"R": (
+        _TABLE,
+        *_NAMES,
+        Part("key", 1, C.FLAGS),
+        number("columns", 2, C.LENGTH),
+        Repeat("columns", _COLUMN),
+    ),
     **dict.fromkeys((b"I", b"U", b"D"), (_TABLE, _ROWS)),
     b"T": (number("relations", 4, C.LENGTH), _FLAGS, _TABLE, _REST),
 }
@@ -58,7 +68,9 @@ def _messages(wal: Kind | Kinds) -> Kinds:
 
 def _changes(*transaction: Part) -> Kinds:
     changes = {tag: _copied(*_WAL, _CHANGE, *parts) for tag, parts in _FRAME.items()}
-    changes |= {tag: _copied(*_WAL, _CHANGE, *transaction, *parts) for tag, parts in _CHANGES.items()}
+    changes |= {
+        tag: _copied(*_WAL, _CHANGE, *transaction, *parts) for tag, parts in _CHANGES.items()
+    }
     return _messages(Kinds(30, {**changes}, other=_copied(*_WAL, _CHANGE, _REST)))
 
 
@@ -75,9 +87,29 @@ _HEAD = 2
 
 _WHAT = {b"k": "KEEPALIVE", b"r": "STATUS", b"h": "FEEDBACK", b"w": "WAL"}
 _VERBS = {
-    **{b"B": "BEGIN", b"C": "COMMIT", b"R": "RELATION", b"I": "INSERT INTO", b"U": "UPDATE", b"D": "DELETE FROM"},
-    **{b"T": "TRUNCATE", b"Y": "TYPE", b"O": "ORIGIN", b"M": "MESSAGE", b"S": "STREAM START", b"E": "STREAM STOP"},
-    **{b"c": "STREAM COMMIT", b"A": "STREAM ABORT", b"b": "BEGIN PREPARE", b"P": "PREPARE", b"K": "COMMIT PREPARED"},
+    **{
+        b"B": "BEGIN",
+        b"C": "COMMIT",
+        b"R": "RELATION",
+        b"I": "INSERT INTO",
+        b"U": "UPDATE",
+        b"D": "DELETE FROM",
+    },
+    **{
+        b"T": "TRUNCATE",
+        b"Y": "TYPE",
+        b"O": "ORIGIN",
+        b"M": "MESSAGE",
+        b"S": "STREAM START",
+        b"E": "STREAM STOP",
+    },
+    **{
+        b"c": "STREAM COMMIT",
+        b"A": "STREAM ABORT",
+        b"b": "BEGIN PREPARE",
+        b"P": "PREPARE",
+        b"K": "COMMIT PREPARED",
+    },
     **{b"r": "ROLLBACK PREPARED", b"p": "STREAM PREPARE"},
 }
 _WORDS = frozenset({"what", "change", "relation", "schema", "table"})
@@ -94,12 +126,18 @@ class Replication:
 
     def name(self, message: Message, text: Callable[..., bytes]) -> Message:
         """Return the message with its identity, and its values by the names of their columns."""
-        head, data, fields = message.fields[:_HEAD], message.fields[_HEAD], message.fields[_HEAD + 1 :]
+        head, data, fields = (
+            message.fields[:_HEAD],
+            message.fields[_HEAD],
+            message.fields[_HEAD + 1 :],
+        )
         words = {field.name: text(field) for field in fields if field.name in _WORDS}
         change, relation = words.get("change", b""), words.get("relation", b"")
         rows = text(fields[-1], MAX_CONTENT) if fields[-1].name == "rows" else b""
         if change == b"R":
-            columns = name_columns(tuple([text(field) for field in fields if field.name.startswith("name")]))
+            columns = name_columns(
+                tuple([text(field) for field in fields if field.name.startswith("name")])
+            )
             table = (words["schema"] + b"." + words["table"]).decode(errors="replace")
             self.tables[relation] = table, columns
         elif change in (b"S", b"E"):
@@ -109,21 +147,36 @@ class Replication:
         if rows:
             fields = (*fields[:-1], *_values(rows, fields[-1], columns))
         whole = data.with_class(C.PROTOCOL)
-        return msgspec.structs.replace(message, identity=f"{verb} {table}".rstrip(), layout=(*head, whole, *fields))
+        return msgspec.structs.replace(
+            message, identity=f"{verb} {table}".rstrip(), layout=(*head, whole, *fields)
+        )
 
 
 def _values(data: bytes, rows: Field, names: Sequence[str]) -> Iterator[Field]:
-    """Yield the values of one or two rows: the new one, and before it what identifies the old one."""
+    """Yield the values of one or two rows:
+    the new one, and before it what identifies the old one.
+    """
     at = 0
     while at + 3 <= len(data):
-        owner, count, at = "column" if data[at] == ord("N") else "old", int.from_bytes(data[at + 1 : at + 3]), at + 3
+        owner, count, at = (
+            "column" if data[at] == ord("N") else "old",
+            int.from_bytes(data[at + 1 : at + 3]),
+            at + 3,
+        )
         for number_ in range(count):
-            is_there, at = data[at : at + 1] in (b"t", b"b"), at + 1  # neither missing nor unchanged
+            is_there, at = (
+                data[at : at + 1] in (b"t", b"b"),
+                at + 1,
+            )  # neither missing nor unchanged
             if is_there:
                 length = int.from_bytes(data[at : at + 4])
                 if at + 4 + length > (rows.length or 0):
                     return
-                name = names[2 * number_ + 1] if 2 * number_ + 1 < len(names) else f"column{number_ + 1}"
+                name = (
+                    names[2 * number_ + 1]
+                    if 2 * number_ + 1 < len(names)
+                    else f"column{number_ + 1}"
+                )
                 name = owner + name.removeprefix("column")
                 yield Field(f"{name}.length", rows.at + at, 4, C.LENGTH, number=True)
                 yield Field(name, rows.at + at + 4, length)

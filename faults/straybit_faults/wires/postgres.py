@@ -1,12 +1,20 @@
-"""The wire `postgres`: PostgreSQL's protocol 3 (https://www.postgresql.org/docs/current/protocol-message-formats.html).
+"""The wire `postgres`: PostgreSQL's protocol 3
+(https://www.postgresql.org/docs/current/protocol-message-formats.html).
 
-Kinds have the documentation's names in lower case: `query`, `parse`, `bind`, `row_description`, `data_row`, ...
-The values of a `data_row` are called `column.NAME`, those of a `bind` `param1`, `param2`, ..., each with a `.length`.
-A column is called `column3` instead if its name has characters other than letters, digits, `_` and `-`,
-if an earlier column has the same name, or if the wire began to read after the columns were described.
-Identity: the statement without its details, such as `SELECT ... FROM account`, for a request and all its answers;
-`STARTUP` from the first packet until the server is ready. See `pg_replication` for what replicas and subscribers get.
-After a request for TLS was accepted, messages are those of the wire `tls`; GSSAPI sends only `application_data`.
+Kinds have the documentation's names in lower case:
+`query`, `parse`, `bind`, `row_description`, `data_row`, ...
+The values of a `data_row` are called `column.NAME`, those of a `bind` `param1`,
+`param2`, ..., each with a `.length`.
+A column is called `column3` instead if its name has characters other than letters,
+digits, `_` and `-`,
+if an earlier column has the same name,
+or if the wire began to read after the columns were described.
+Identity: the statement without its details, such as `SELECT ... FROM account`,
+for a request and all its answers;
+`STARTUP` from the first packet until the server is ready.
+See `pg_replication` for what replicas and subscribers get.
+After a request for TLS was accepted, messages are those of the wire `tls`;
+GSSAPI sends only `application_data`.
 """
 
 from __future__ import annotations
@@ -28,7 +36,10 @@ from straybit_faults.wires.tls import OPAQUE, RECORDS
 from straybit_faults.wires.tls import SETUP as TLS_SETUP
 
 MAX_STATEMENTS = 1_024
-"""Maximum number of prepared statements remembered for each connection; the same limit applies to portals."""
+"""Maximum number of prepared statements remembered for each connection.
+
+The same limit applies to portals.
+"""
 
 
 def _list(name: str, *parts: Part) -> tuple[Part | Repeat, ...]:
@@ -37,7 +48,11 @@ def _list(name: str, *parts: Part) -> tuple[Part | Repeat, ...]:
 
 
 def _values(name: str) -> tuple[Part | Repeat, ...]:
-    return _list(f"{name}s", number(f"{name}{{}}.length", 4, C.LENGTH), Part(f"{name}{{}}", f"{name}{{}}.length"))
+    return _list(
+        f"{name}s",
+        number(f"{name}{{}}.length", 4, C.LENGTH),
+        Part(f"{name}{{}}", f"{name}{{}}.length"),
+    )
 
 
 _HEADER = (Part("type", 1, C.TYPE), number("length", 4, C.LENGTH))
@@ -78,7 +93,10 @@ _REPLIES: dict[bytes, Kind | Kinds | Expected] = {
     b"C": Kind("command_complete", (Part("tag", b"\0"),)),
     b"E": Kind("error_response", _REPORT),
     b"N": Kind("notice_response", _REPORT),
-    b"A": Kind("notification_response", (number("process", 4), Part("channel", b"\0"), Part("payload", b"\0"))),
+    b"A": Kind(
+        "notification_response",
+        (number("process", 4), Part("channel", b"\0"), Part("payload", b"\0")),
+    ),
     b"t": Kind("parameter_description", _TYPES),
     b"1": Kind("parse_complete"),
     b"2": Kind("bind_complete"),
@@ -86,7 +104,10 @@ _REPLIES: dict[bytes, Kind | Kinds | Expected] = {
     b"I": Kind("empty_query_response"),
     b"n": Kind("no_data"),
     b"s": Kind("portal_suspended"),
-    b"V": Kind("function_call_response", (number("value.length", 4, C.LENGTH), Part("value", "value.length"))),
+    b"V": Kind(
+        "function_call_response",
+        (number("value.length", 4, C.LENGTH), Part("value", "value.length")),
+    ),
     **dict.fromkeys((b"G", b"H", b"W"), _COPY),
     **_BOTH,
 }
@@ -110,7 +131,10 @@ _REQUESTS: dict[bytes, Kind | Kinds | Expected] = {
     b"S": Kind("sync"),
     b"H": Kind("flush"),
     b"X": Kind("terminate"),
-    b"F": Kind("function_call", (number("function", 4), *_FORMATS, *_values("param"), number("result", 2, C.FLAGS))),
+    b"F": Kind(
+        "function_call",
+        (number("function", 4), *_FORMATS, *_values("param"), number("result", 2, C.FLAGS)),
+    ),
     b"f": Kind("copy_fail", (Part("reason", b"\0"),)),
     b"p": Kind("password", (_SECRET,)),
     **_BOTH,
@@ -122,19 +146,27 @@ def _typed_frames(kinds: dict[bytes, Kind | Kinds | Expected]) -> Frames:
 
 
 _DOWN = _typed_frames(_REPLIES)
-_SEALED = Frames(  # https://www.postgresql.org/docs/current/protocol-flow.html, "GSSAPI Session Encryption"
-    largest=16_384, parts=(number("length", 4, C.LENGTH), Part("fragment")), kinds=Kind("application_data")
+# https://www.postgresql.org/docs/current/protocol-flow.html, "GSSAPI Session Encryption"
+_SEALED = Frames(
+    largest=16_384,
+    parts=(number("length", 4, C.LENGTH), Part("fragment")),
+    kinds=Kind("application_data"),
 )
 
 
 def _encryption(accepted: bytes, then: Frames) -> Frames:
-    """Return the one byte that answers a request for encryption; an old server sends an error instead."""
+    """Return the one byte that answers a request for encryption.
+
+    An old server sends an error instead.
+    """
     return Frames(
         first=accepted + b"N",
         length_size=0,
         length_adds=1,
         parts=(Part("answer", 1, C.FLAGS),),
-        kinds=Kinds(0, {accepted: Kind("encryption_accepted", then=then)}, other=Kind("encryption_refused")),
+        kinds=Kinds(
+            0, {accepted: Kind("encryption_accepted", then=then)}, other=Kind("encryption_refused")
+        ),
         otherwise=_DOWN,
     )
 
@@ -153,7 +185,9 @@ _UP = Frames(  # the first packet has no type, so it begins with a zero of its l
                 {
                     b"\x16\x2e": Kind("cancel_request", (_CODE, *_KEY)),
                     b"\x16\x2f": Kind("ssl_request", (_CODE,), answer=_encryption(b"S", RECORDS)),
-                    b"\x16\x30": Kind("gssenc_request", (_CODE,), answer=_encryption(b"G", _SEALED)),
+                    b"\x16\x30": Kind(
+                        "gssenc_request", (_CODE,), answer=_encryption(b"G", _SEALED)
+                    ),
                 },
             ),
         },
@@ -184,7 +218,9 @@ _ENDS = {
 """The kinds of messages that end the answer to each request."""
 
 _DATA_ENDS = frozenset({"copy_done", "copy_fail"})
-_COMPLETE = frozenset({"command_complete", "empty_query_response", "function_call_response", "error_response"})
+_COMPLETE = frozenset(
+    {"command_complete", "empty_query_response", "function_call_response", "error_response"}
+)
 
 
 class _Request(msgspec.Struct, frozen=True):
@@ -205,7 +241,9 @@ class _Session:
         self.last = _Statement()
         self.waiting: Pending[_Request] = Pending()
         self.copies = ""  # who sends copied data: the `client`, the `server`, or nobody
-        self.completed = ""  # the last message that completed or failed a statement since the server was ready
+        self.completed = (
+            ""  # the last message that completed or failed a statement since the server was ready
+        )
 
     def expect(self, *_: object) -> str:
         """Return what `copy_data` holds."""
@@ -222,7 +260,9 @@ class _Session:
         if kind == "startup":
             self.completed = kind
             self.waiting.add(_Request("query", _Statement("STARTUP")))
-        while self.waiting and self.waiting[0].kind in _DATA_ENDS:  # of a copy that had failed already
+        while (
+            self.waiting and self.waiting[0].kind in _DATA_ENDS
+        ):  # of a copy that had failed already
             self.waiting.popleft()
         if not self.waiting or kind in ("terminate", "notification_response"):
             return msgspec.structs.replace(message, unnamed=self.waiting.lost)
@@ -240,7 +280,9 @@ class _Session:
         """Return the statement that a request refers to."""
         if kind in {"query", "parse"}:
             sql = words.get("sql", b"")
-            statement = _Statement("WITH ... FROM pg_type" if sql.startswith(_TYPE_SEARCH) else abridge(sql))
+            statement = _Statement(
+                "WITH ... FROM pg_type" if sql.startswith(_TYPE_SEARCH) else abridge(sql)
+            )
             if statement.identity == "START_REPLICATION ...":
                 statement.replication = Replication(sql)
         elif kind in {"describe", "close"}:
@@ -248,7 +290,9 @@ class _Session:
         elif kind == "bind":
             statement = self._find(b"S", words.get("statement", b""))
         else:
-            statement = self._find(b"P", words.get("portal", b"")) if kind == "execute" else self.last
+            statement = (
+                self._find(b"P", words.get("portal", b"")) if kind == "execute" else self.last
+            )
         replaced = None
         if kind == "parse":
             key = b"S", words.get("statement", b"")
@@ -258,7 +302,9 @@ class _Session:
             self.known[b"P", words.get("portal", b"")] = statement
         if kind in _DATA_ENDS and self.copies == "client":
             self.copies = ""
-        elif kind in _DATA_ENDS or (kind in _ENDS and not (kind == "sync" and self.copies == "client")):
+        elif kind in _DATA_ENDS or (
+            kind in _ENDS and not (kind == "sync" and self.copies == "client")
+        ):
             self.waiting.add(_Request(kind, statement, replaced))
         return statement
 
@@ -280,7 +326,9 @@ class _Session:
             self.waiting.popleft()
 
     def _ready(self) -> None:
-        """Remove the request that the server has finished; after an error, it has skipped everything until `sync`."""
+        """Remove the request that the server has finished;
+        after an error, it has skipped everything until `sync`.
+        """
         kind = self.waiting[0].kind
         if kind == "sync" or (self.completed and _ENDS.get(kind) is _READY):
             self.waiting.popleft()
@@ -289,17 +337,26 @@ class _Session:
             while self.waiting and (request := self.waiting.popleft()).kind != "sync":
                 skipped.append(request)
             for request in reversed(skipped):
-                if request.replaced is not None and self.known.get(request.replaced[0]) is request.statement:
+                if (
+                    request.replaced is not None
+                    and self.known.get(request.replaced[0]) is request.statement
+                ):
                     self.known[request.replaced[0]] = request.replaced[1]
         self.completed = ""
 
     def _copy_in(self) -> None:
-        """Forget each `sync` that the client sent before the end of the data, since the server ignores it."""
+        """Forget each `sync` that the client sent before the end of the data,
+        since the server ignores it.
+        """
         requests = [*self.waiting]
         end = next((at for at, request in enumerate(requests) if request.kind in _DATA_ENDS), None)
         self.copies = "client" if end is None else ""
         self.waiting.clear()
-        self.waiting += [one for at, one in enumerate(requests) if one.kind != "sync" or (end is not None and at > end)]
+        self.waiting += [
+            one
+            for at, one in enumerate(requests)
+            if one.kind != "sync" or (end is not None and at > end)
+        ]
 
 
 def _row(message: Message, columns: Sequence[str]) -> Iterator[Field]:
@@ -311,10 +368,13 @@ _ASKING = frozenset({*_ENDS, "flush"})
 _COPYING = frozenset({"copy_data", *_DATA_ENDS})
 _WORDS = frozenset({"sql", "statement", "portal", "what", "name"})
 _TYPE_SEARCH = b"WITH RECURSIVE typeinfo_tree("
-"""How asyncpg begins to look up types. Only nested queries name the catalogue, and `abridge` leaves those out."""
+"""How asyncpg begins to look up types.
+
+Only nested queries name the catalogue, and `abridge` leaves those out.
+"""
 
 
-# -- what the messages mean --------------------------------------------------------------------------------------------
+# -- what the messages mean ------------------------------------------------------------------------
 
 _CATALOGUE = re.compile(r"\b(?:pg_|information_schema\b)", re.IGNORECASE)
 _SETTING = re.compile(rb"\bset_config\(\s*'search_path'|\bpg_is_in_recovery\(", re.IGNORECASE)
@@ -322,7 +382,9 @@ _SETTING = re.compile(rb"\bset_config\(\s*'search_path'|\bpg_is_in_recovery\(", 
 
 
 def _is_setup(message: WholeMessage) -> bool:
-    """Return whether a message explores the server, as drivers do to look up types, or has the effect of SET."""
+    """Return whether a message explores the server, as drivers do to look up types,
+    or has the effect of SET.
+    """
     asks = message.kind in ("query", "parse") and _SETTING.search(message.data, 0, 200)
     return bool(asks or _CATALOGUE.search(message.identity))
 
@@ -335,7 +397,10 @@ def _error(message: WholeMessage) -> str:
 
 _SQLSTATE = re.compile(rb"\0C([0-9A-Z]{5})\0")
 
-_SETUP = "STARTUP SET SHOW KEEPALIVE STATUS FEEDBACK gssenc_request encryption_accepted encryption_refused terminate"
+_SETUP = (
+    "STARTUP SET SHOW KEEPALIVE STATUS FEEDBACK gssenc_request encryption_accepted "
+    "encryption_refused terminate"
+)
 WIRE = Framed(
     "postgres",
     _UP,
@@ -347,7 +412,14 @@ WIRE = Framed(
     renamed={
         "column{}": "column.NAME",
         "column{}.length": "column.NAME.length",
-        "rows": ("column.NAME", "column.NAME.length", "columnN", "old.NAME", "old.NAME.length", "oldN"),
+        "rows": (
+            "column.NAME",
+            "column.NAME.length",
+            "columnN",
+            "old.NAME",
+            "old.NAME.length",
+            "oldN",
+        ),
     },
     about=ProtocolInfo(
         values=partial(data_in_sql, standard=True),

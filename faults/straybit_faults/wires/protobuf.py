@@ -1,7 +1,9 @@
-"""Where the values in a message of Protocol Buffers are (https://protobuf.dev/programming-guides/encoding/); pure.
+"""Where the values in a message of Protocol Buffers are
+(https://protobuf.dev/programming-guides/encoding/); pure.
 
 The bytes have no names, and text, bytes and nested messages look the same.
-So fields are named by their numbers, and a value that is not text counts as nested if it parses as fields.
+So fields are named by their numbers,
+and a value that is not text counts as nested if it parses as fields.
 """
 
 from __future__ import annotations
@@ -29,23 +31,33 @@ _HEAD = 5 + MAX_VARINT
 
 _FIXED = {1: 8, 5: 4}
 _LARGEST = 1e15
-"""Numbers of 8 or 4 bytes count as floats if that gives a plausible magnitude, otherwise as integers."""
+"""Numbers of 8 or 4 bytes count as floats if that gives a plausible magnitude,
+otherwise as integers.
+"""
 
 
 def message_fields(data: bytes, at: int, stop: int) -> list[Field]:
-    """Return the first fields of a message; if it has another format, return all of it as `body`."""
+    """Return the first fields of a message.
+
+    If it has another format, return all of it as `body`.
+    """
     try:
         return [*islice(fields_in(data, at, stop), MAX_FIELDS)]
     except ValueError:
         return [Field("body", at, min(stop, len(data)) - at)]
 
 
-def fields_in(data: bytes, at: int, stop: int, path: str = "field.", depth: int = 0) -> Iterator[Field]:
-    """Yield the fields between `at` and `stop`, such as `field.3` and `field.4.1`. The end may be missing.
+def fields_in(
+    data: bytes, at: int, stop: int, path: str = "field.", depth: int = 0
+) -> Iterator[Field]:
+    """Yield the fields between `at` and `stop`, such as `field.3` and `field.4.1`.
 
+    The end may be missing.
     Raises ValueError if this is not a message.
     """
-    last = stop if stop <= len(data) else len(data) - _HEAD  # a number that is cut off cannot be read
+    last = (
+        stop if stop <= len(data) else len(data) - _HEAD
+    )  # a number that is cut off cannot be read
     while at < last:
         tag, at = read_varint(data, at)
         name, kind = f"{path}{tag >> 3}", tag & 7
@@ -60,7 +72,9 @@ def fields_in(data: bytes, at: int, stop: int, path: str = "field.", depth: int 
         elif kind == 2:
             length, at = read_varint(data, at)
             end = at + length
-            yield from _nested(data, at, end, f"{name}.", depth) or [Field(name, at, min(length, len(data) - at))]
+            yield from _nested(data, at, end, f"{name}.", depth) or [
+                Field(name, at, min(length, len(data) - at))
+            ]
         else:
             raise ValueError(f"type {kind} of field {tag >> 3}")
         if end > stop:
@@ -88,7 +102,11 @@ def read_varint(data: bytes, at: int) -> tuple[int, int]:
 
 def _form(data: bytes) -> Form:
     value = read_number(data, Form.FLOAT, little=True) if len(data) in (4, 8) else None
-    usual = value is not None and isfinite(value) and (value == 0 or 1 / _LARGEST < abs(value) < _LARGEST)
+    usual = (
+        value is not None
+        and isfinite(value)
+        and (value == 0 or 1 / _LARGEST < abs(value) < _LARGEST)
+    )
     return Form.FLOAT if usual else Form.SIGNED
 
 

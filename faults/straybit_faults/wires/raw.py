@@ -1,6 +1,7 @@
 """The wires `raw` and `turns`, for bytes without a known protocol.
 
-`raw` treats a stream as one message, `stream`. `turns` ends a message (`data`) when the other side begins to send.
+`raw` treats a stream as one message, `stream`.
+`turns` ends a message (`data`) when the other side begins to send.
 Both have a single field, `payload`, which holds all bytes of the message.
 """
 
@@ -60,7 +61,12 @@ def _data(message: WholeMessage) -> Iterator[Value]:
             yield Value("text", "payload", run.start(), len(run[0]))
             continue
         for word in _WORD.finditer(run[0]):
-            yield Value("numbers" if word[1] else "text", "payload", run.start() + word.start(), len(word[0]))
+            yield Value(
+                "numbers" if word[1] else "text",
+                "payload",
+                run.start() + word.start(),
+                len(word[0]),
+            )
 
 
 @dataclass(eq=False)

@@ -1,4 +1,6 @@
-"""Finds wires by name, both installed ones (entry points of the group `straybit.wires`) and those added at runtime."""
+"""Finds wires by name, both installed ones (entry points of the group `straybit.wires`)
+and those added at runtime.
+"""
 
 from __future__ import annotations
 
@@ -34,7 +36,8 @@ def _installed() -> dict[str, EntryPoint]:
 
 
 def add_wire(where: str) -> Wire:
-    """Register the wire at `MODULE:ATTR` under its name, in this process and in the proxies that it starts later.
+    """Register the wire at `MODULE:ATTR` under its name,
+    in this process and in the proxies that it starts later.
 
     Raises UnknownWireError.
     """
@@ -58,7 +61,8 @@ def find_wire(name: str) -> Wire:
     entry = _installed().get(name)
     if entry is None:
         raise UnknownWireError(
-            f"there is no wire {name!r}; {suggest_alternatives(name, wire_names(), 'installed are')}"
+            f"there is no wire {name!r}; "
+            f"{suggest_alternatives(name, wire_names(), 'installed are')}"
         )
     return _load(entry)
 
@@ -91,8 +95,12 @@ def _load(entry: EntryPoint) -> Wire:
         for attribute in ("opening", "greeting"):
             re.compile(getattr(wire, attribute, b""))
     except Exception as error:
-        raise UnknownWireError(f"wire {entry.value!r} cannot be loaded: {error}; give MODULE:ATTR") from error
+        raise UnknownWireError(
+            f"wire {entry.value!r} cannot be loaded: {error}; give MODULE:ATTR"
+        ) from error
     missing = [name for name in vars(Wire) if not name.startswith("_") and not hasattr(wire, name)]
     if missing:
-        raise UnknownWireError(f"wire {entry.value!r} cannot be loaded: a wire needs {', '.join(missing)}")
+        raise UnknownWireError(
+            f"wire {entry.value!r} cannot be loaded: a wire needs {', '.join(missing)}"
+        )
     return wire

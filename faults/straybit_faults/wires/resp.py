@@ -1,15 +1,19 @@
-"""The wire `resp`: Redis' protocol, RESP2 and RESP3 (https://redis.io/docs/latest/develop/reference/protocol-spec/).
+"""The wire `resp`: Redis' protocol,
+RESP2 and RESP3 (https://redis.io/docs/latest/develop/reference/protocol-spec/).
 
 Kinds: `command` (up), `reply` and `push` (down).
-A replica gets a `snapshot`, then a `replicated` message for each command that its primary carried out.
+A replica gets a `snapshot`,
+then a `replicated` message for each command that its primary carried out.
 Fields of a command: `count` (of its arguments), `name`, `arg1`, `arg2`, ...
-Fields of a reply: `type`, and either `value` or `item0`, `item1`, ... in order; a missing value counts, too.
+Fields of a reply: `type`, and either `value` or `item0`, `item1`, ... in order;
+a missing value counts, too.
 Identity of a command: its name in capitals and its first argument, such as `SET order:7`.
 `AUTH` with only a password is called `AUTH default`, after the user that it logs in.
 A reply has the identity of its command, as long as each command has exactly one reply.
 The identity of a push message consists of its first two items.
 
-A message is recognised as soon as the length of its last part is known, so a large last value is not held back.
+A message is recognised as soon as the length of its last part is known,
+so a large last value is not held back.
 """
 
 from __future__ import annotations
@@ -24,7 +28,9 @@ from straybit_faults.wires.bounded import Pending
 from straybit_faults.wires.snapshot import values_at
 
 SMALL = 4_096
-"""A last value of up to this many bytes is waited for, because it may be the key that an identity needs."""
+"""A last value of up to this many bytes is waited for,
+because it may be the key that an identity needs.
+"""
 
 MAX_LINE = 65_536
 MAX_DEPTH = 16
@@ -65,7 +71,8 @@ class RespParser:
 
     def __init__(self, commands: _Commands, kind: str) -> None:
         self.commands = commands
-        self._kind = kind  # a client sends `command`; a server `reply`, and to a replica `snapshot`, then `replicated`
+        # a client sends `command`; a server `reply`, and to a replica `snapshot`, then `replicated`
+        self._kind = kind
         self._mark = b""  # ends the current snapshot
         self._begin()
 
@@ -75,7 +82,9 @@ class RespParser:
         self._parts: list[tuple[int, int]] = []  # offset and length of each value
 
     def read(self, data: bytes) -> Message | Part | int:
-        """Return the next message, a part of a snapshot, or an empty command, which belongs to no message."""
+        """Return the next message, a part of a snapshot, or an empty command,
+        which belongs to no message.
+        """
         if self._kind != "command":
             if self.commands.unreadable:
                 raise ValueError(self.commands.unreadable)
@@ -118,7 +127,10 @@ class RespParser:
         return Message("snapshot", stop + 2 + length, (Field("value", stop + 2, length),))
 
     def _part(self, data: bytes) -> int:
-        """Read one part, or the header of a nested one; return how many bytes that needs, 0 if it is done."""
+        """Read one part, or the header of a nested one.
+
+        Return how many bytes that needs, 0 if it is done.
+        """
         pos, kind = self._pos, data[self._pos : self._pos + 1]
         if not kind:
             return len(data) + 1
@@ -134,7 +146,9 @@ class RespParser:
         if kind in _SIZED:
             self._read_count(kind, data, stop)
             return 0
-        start, length = (stop + 2, _number(data, pos, stop)) if kind in _BULKS else (pos + 1, stop - pos - 1)
+        start, length = (
+            (stop + 2, _number(data, pos, stop)) if kind in _BULKS else (pos + 1, stop - pos - 1)
+        )
         after = stop + 2 if kind in _SCALARS or length < 0 else start + length + 2
         if after > len(data) and (sum(self._stack) > 1 or length <= SMALL):
             return after
@@ -144,7 +158,9 @@ class RespParser:
         return 0
 
     def _inline(self, data: bytes) -> int:
-        """Read a command typed by hand: words on one line, which may end without a carriage return."""
+        """Read a command typed by hand:
+        words on one line, which may end without a carriage return.
+        """
         stop = data.find(b"\n")
         if _INLINE.match(data) is None or (stop < 0 and len(data) > MAX_LINE):
             raise ValueError(f"{data[:20]!r} where a command should be")
@@ -179,10 +195,19 @@ class RespParser:
             if is_reply:
                 fields.append(Field(f"item{index}" if is_list else "value", at, length))
             elif index:
-                fields.append(Field(f"arg{index}", at, length, FieldClass.PROTOCOL if is_login else FieldClass.PAYLOAD))
+                fields.append(
+                    Field(
+                        f"arg{index}",
+                        at,
+                        length,
+                        FieldClass.PROTOCOL if is_login else FieldClass.PAYLOAD,
+                    )
+                )
             else:
                 fields.append(Field("name", at, length, FieldClass.TYPE))
-        return Message(kind, self._pos, tuple(fields), identity, unnamed="" if identity else self.commands.lost)
+        return Message(
+            kind, self._pos, tuple(fields), identity, unnamed="" if identity else self.commands.lost
+        )
 
     def _identity(self, kind: str, data: bytes) -> str | None:
         if kind == "reply":
@@ -209,7 +234,10 @@ class RespParser:
             if not self.commands.replicates:
                 self.commands.unreadable = "the connection of a replica, which was open already"
         else:
-            self.commands.replicates = self.commands.replicates or command.partition(" ")[0] in ("SYNC", "PSYNC")
+            self.commands.replicates = self.commands.replicates or command.partition(" ")[0] in (
+                "SYNC",
+                "PSYNC",
+            )
             self.commands.add(command)
 
 
@@ -220,12 +248,15 @@ def _number(data: bytes, pos: int, stop: int) -> int:
     return int(text)
 
 
-# -- what the messages mean --------------------------------------------------------------------------------------------
+# -- what the messages mean ------------------------------------------------------------------------
 
 _OPTIONS = frozenset(
-    b"EX PX EXAT PXAT KEEPTTL NX XX GT LT CH INCR GET ANY MATCH COUNT TYPE LIMIT WITHSCORES WITHVALUES WITHDIST "
-    b"BYSCORE BYLEX REV BY ASC DESC ALPHA STORE WEIGHTS AGGREGATE MAXLEN MINID NOMKSTREAM STREAMS BLOCK GROUP NOACK "
-    b"FIELDS REPLACE ABSTTL IDLE TIME RETRYCOUNT FORCE JUSTID LEFT RIGHT BEFORE AFTER ASYNC SYNC * ~ = $ > + -".split()
+    b"EX PX EXAT PXAT KEEPTTL NX XX GT LT CH INCR GET ANY MATCH COUNT TYPE LIMIT WITHSCORES "
+    b"WITHVALUES WITHDIST "
+    b"BYSCORE BYLEX REV BY ASC DESC ALPHA STORE WEIGHTS AGGREGATE MAXLEN MINID NOMKSTREAM STREAMS "
+    b"BLOCK GROUP NOACK "
+    b"FIELDS REPLACE ABSTTL IDLE TIME RETRYCOUNT FORCE JUSTID LEFT RIGHT BEFORE AFTER ASYNC SYNC "
+    b"* ~ = $ > + -".split()
 )
 """Words of commands; a flip there is a syntax error, whatever the data."""
 
@@ -233,7 +264,19 @@ _CODE = frozenset({"EVAL", "EVALSHA", "EVAL_RO", "EVALSHA_RO", "FCALL", "FCALL_R
 """Commands whose first two arguments are a program, or its name, and a number of keys."""
 
 _ABOUT_SERVERS = frozenset(
-    {"ACL", "CLUSTER", "COMMAND", "CONFIG", "DEBUG", "FUNCTION", "INFO", "LATENCY", "MEMORY", "MODULE", "PING"}
+    {
+        "ACL",
+        "CLUSTER",
+        "COMMAND",
+        "CONFIG",
+        "DEBUG",
+        "FUNCTION",
+        "INFO",
+        "LATENCY",
+        "MEMORY",
+        "MODULE",
+        "PING",
+    }
     | {"REPLCONF", "SCRIPT", "SENTINEL", "WAIT"}
 )
 """Commands without data."""
@@ -249,7 +292,11 @@ def _data(message: WholeMessage) -> Iterator[Value]:
     """Yield keys, arguments and replies, but not a status such as `OK`."""
     if message.kind == "snapshot":
         start = next(field.at for field in message.fields)
-        yield from (Value(name, "value", at, end - at) for name, at, end in values_at(message.data, start) if end > at)
+        yield from (
+            Value(name, "value", at, end - at)
+            for name, at, end in values_at(message.data, start)
+            if end > at
+        )
         return
     command = message.identity.partition(" ")[0]
     if command in _ABOUT_SERVERS or message.data[:1] == b"!":
@@ -257,7 +304,9 @@ def _data(message: WholeMessage) -> Iterator[Value]:
     fields = [field for field in message.fields if field.cls is FieldClass.PAYLOAD]
     texts = [message.data[field.at : field.at + (field.length or 0)] for field in fields]
     if message.kind in ("reply", "push"):
-        is_unasked = message.kind == "push" or message.identity == "reply"  # in RESP2, events are unnamed replies
+        is_unasked = (
+            message.kind == "push" or message.identity == "reply"
+        )  # in RESP2, events are unnamed replies
         event = _EVENT.fullmatch(texts[0]) if is_unasked and len(texts) > 1 else None
         if event is not None and event["confirms"]:
             return
@@ -277,10 +326,15 @@ def _type_of(message: WholeMessage, field: Field) -> bytes:
 
 
 def _options(message: WholeMessage, command: str, texts: list[bytes]) -> set[int]:
-    """Return the places of the arguments that are words of the command. go-redis writes them all in lower case."""
+    """Return the places of the arguments that are words of the command. go-redis writes them all
+    in lower case.
+    """
     if command in _HASHES:
         return set()
-    name = next((message.data[field.at : field.at + 1] for field in message.fields if field.name == "name"), b"")
+    name = next(
+        (message.data[field.at : field.at + 1] for field in message.fields if field.name == "name"),
+        b"",
+    )
     words = [text.upper() for text in texts] if name.islower() and len(texts) > 2 else texts
     first = 0 if command.startswith("XREAD") else 1  # other commands begin with a key
     return {index for index in range(first, len(words)) if words[index] in _OPTIONS}
@@ -289,7 +343,9 @@ def _options(message: WholeMessage, command: str, texts: list[bytes]) -> set[int
 def _reply_name(message: WholeMessage, texts: list[bytes], index: int) -> str:
     if message.data[:1] == b":":
         return COUNT
-    return _hash_name(message.identity.partition(" ")[0], texts, index) or ("value" if len(texts) == 1 else "item")
+    return _hash_name(message.identity.partition(" ")[0], texts, index) or (
+        "value" if len(texts) == 1 else "item"
+    )
 
 
 def _argument_name(command: str, texts: list[bytes], index: int) -> str:
@@ -307,16 +363,23 @@ def _hash_name(command: str, texts: list[bytes], index: int) -> str:
     start = _HASHES.get(command)
     if start is None or index < start:
         return ""
-    return "name" if (index - start) % 2 == 0 else texts[index - 1].decode(errors="backslashreplace")
+    return (
+        "name" if (index - start) % 2 == 0 else texts[index - 1].decode(errors="backslashreplace")
+    )
 
 
 def _error(message: WholeMessage) -> str:
-    """Return the first word of an error, such as `WRONGTYPE`. The reply to EXEC has errors among its items."""
+    """Return the first word of an error, such as `WRONGTYPE`.
+
+    The reply to EXEC has errors among its items.
+    """
     if message.data[:1] in (b"-", b"!"):
         line = message.data.split(b"\r\n")[message.data[:1] == b"!"]
     else:
         errors = (field for field in message.fields if _type_of(message, field) == b"-")
-        line = next((message.data[field.at : field.at + (field.length or 0)] for field in errors), b"")
+        line = next(
+            (message.data[field.at : field.at + (field.length or 0)] for field in errors), b""
+        )
     return line.lstrip(b"-").split(b" ")[0].decode("latin-1")
 
 
@@ -325,7 +388,10 @@ _ABOUT = ProtocolInfo(
     error=_error,
     schemes={"redis": 6379, "rediss": 6379, "valkey": 6379, "valkeys": 6379},
     state="straybit.state.sources:redis_state",
-    remedy="Redis and Valkey have no checksum on the wire: use TLS (rediss://), or store a checksum with each value",
+    remedy=(
+        "Redis and Valkey have no checksum on the wire: "
+        "use TLS (rediss://), or store a checksum with each value"
+    ),
 )
 
 
@@ -348,12 +414,18 @@ class RespWire(Wire):
         return Conversation(RespParser(commands, "command"), RespParser(commands, "reply"))
 
     def fields(self, kind: str) -> tuple[tuple[str, FieldClass, int | None], ...]:
-        """Return the name and arguments of a command, or the type and the value or items of a reply."""
+        """Return the name and arguments of a command,
+        or the type and the value or items of a reply.
+        """
         if kind == "snapshot":
             return (("value", FieldClass.PAYLOAD, None),)
-        names = ("name", "argN") if kind in ("command", "replicated") else ("type", "value", "itemN")
+        names = (
+            ("name", "argN") if kind in ("command", "replicated") else ("type", "value", "itemN")
+        )
         classes = {"count": FieldClass.LENGTH, "name": FieldClass.TYPE, "type": FieldClass.TYPE}
-        return tuple((name, classes.get(name, FieldClass.PAYLOAD), None) for name in ("count", *names))
+        return tuple(
+            (name, classes.get(name, FieldClass.PAYLOAD), None) for name in ("count", *names)
+        )
 
 
 WIRE = RespWire()

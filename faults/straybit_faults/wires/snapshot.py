@@ -1,4 +1,6 @@
-"""Snapshots of Redis and Valkey (RDB files): where their data is (https://rdb.fnordig.de/file_format.html); pure."""
+"""Snapshots of Redis and Valkey (RDB files):
+where their data is (https://rdb.fnordig.de/file_format.html); pure.
+"""
 
 from __future__ import annotations
 
@@ -49,16 +51,32 @@ _FACTS = {
 }
 """Entries without data, and the functions that read their parts."""
 _FACT_BYTES = {0xF9: 1, 0xFC: 8, 0xFD: 4}
-"""The same with a fixed size: how often a key is used, and when it expires in milliseconds or seconds."""
+"""The same with a fixed size:
+how often a key is used, and when it expires in milliseconds or seconds.
+"""
 
 _WHOLE = dict.fromkeys((0, 9, 10, 11, 12, 13, 16, 17, 20), (_text,))
 """Types that are written as one text: strings, and small lists, sets and hashes."""
-_TYPES = {**_WHOLE, 1: (_text,), 2: (_text,), 14: (_text,), 4: (_text, _text), 5: (_text, _score), 18: (_number, _text)}
-"""The parts of an element of each type. Unless a type is written as one text, it begins with its number of elements."""
+_TYPES = {
+    **_WHOLE,
+    1: (_text,),
+    2: (_text,),
+    14: (_text,),
+    4: (_text, _text),
+    5: (_text, _score),
+    18: (_number, _text),
+}
+"""The parts of an element of each type.
+
+Unless a type is written as one text, it begins with its number of elements.
+"""
 
 
 def data_at(snapshot: bytes, at: int = 0) -> int:
-    """Return where the data begins, after the facts about the server; `at` if this is not a snapshot."""
+    """Return where the data begins, after the facts about the server.
+
+    `at` if this is not a snapshot.
+    """
     if not snapshot.startswith((b"REDIS", b"VALKEY"), at):
         return at
     place = at + _HEADER

@@ -1,4 +1,6 @@
-"""What the wires of databases have in common: names of statements and of columns, and the data in a statement."""
+"""What the wires of databases have in common:
+names of statements and of columns, and the data in a statement.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +25,9 @@ _VARIABLE = re.compile(r"@@\w")
 
 @lru_cache(maxsize=256)
 def abridge(sql: bytes) -> str:
-    """Return a statement without its details: `SELECT ... FROM account`, `INSERT INTO account`, `BEGIN`."""
+    """Return a statement without its details:
+    `SELECT ... FROM account`, `INSERT INTO account`, `BEGIN`.
+    """
     text = _DETAILS.sub(" ", sql.decode(errors="replace")).replace("`", "")
     nested = 1
     while nested:
@@ -44,7 +48,9 @@ _PLAIN = re.compile(rb"[A-Za-z0-9_-]+")
 def name_columns(names: tuple[bytes, ...]) -> tuple[str, ...]:
     """Return the field names of a row: the length and the value of each column."""
     columns = [
-        f"column.{name.decode()}" if _PLAIN.fullmatch(name) and names.index(name) == at else f"column{at + 1}"
+        f"column.{name.decode()}"
+        if _PLAIN.fullmatch(name) and names.index(name) == at
+        else f"column{at + 1}"
         for at, name in enumerate(names)
     ]
     return tuple(name for title in columns for name in (f"{title}.length", title))
@@ -59,7 +65,8 @@ def rename_fields(fields: Sequence[Field], head: int, names: Sequence[str]) -> t
 
 _COMMENT = rb"--[^\n]*|/\*.*?(?:\*/|\Z)"
 _WITH_DATA = re.compile(
-    rb"(?>\s+|%s)*(?:SELECT|INSERT|REPLACE|UPDATE|DELETE|MERGE|VALUES|WITH|CALL|EXECUTE)\b" % _COMMENT,
+    rb"(?>\s+|%s)*(?:SELECT|INSERT|REPLACE|UPDATE|DELETE|MERGE|VALUES|WITH|CALL|EXECUTE)\b"
+    % _COMMENT,
     re.IGNORECASE | re.DOTALL,
 )
 _ESCAPED = rb"[^'\\]*(?:(?:''|\\.)[^'\\]*)*"
@@ -69,7 +76,8 @@ def _literal(text: bytes) -> re.Pattern[bytes]:
     """Return a pattern for literals, given one for what stands between the quotes of a text."""
     return re.compile(
         _COMMENT  # matched so that its content is skipped
-        + rb"""|(?:["`]?\b(?P<name>\w+)["`]?\s*(?:=|<>|!=|<=?|>=?|\bI?LIKE\b)\s*)?"""  # compared with, or assigned to
+        # compared with, or assigned to
+        + rb"""|(?:["`]?\b(?P<name>\w+)["`]?\s*(?:=|<>|!=|<=?|>=?|\bI?LIKE\b)\s*)?"""
         rb"""(?:'(?P<text>%s)(?:'|\\?\Z)(?P<table>\s*::\s*reg(?:class|type))?"""
         rb"""|(?<![\w$."`])(?P<number>-?\d+(?:\.\d+)?)(?:e[+-]?\d+)?(?![\w."`]))""" % text,
         re.IGNORECASE | re.DOTALL,
@@ -81,9 +89,11 @@ _STANDARD_LITERAL = _literal(rb"(?<=\bE')%s|[^']*(?:''[^']*)*" % _ESCAPED)
 
 
 def data_in_sql(message: WholeMessage, *, standard: bool = False) -> Iterator[Value]:
-    """Yield the values of rows, parameters and copied data, literals, and the numbers in a result unless they are 0.
+    """Yield the values of rows, parameters and copied data, literals,
+    and the numbers in a result unless they are 0.
 
-    With `standard`, a backslash escapes only in `E'...'`, as in PostgreSQL; otherwise in every text, as in MySQL.
+    With `standard`, a backslash escapes only in `E'...'`, as in PostgreSQL;
+    otherwise in every text, as in MySQL.
     """
     for field in message.fields:
         if field.name == "sql" and message.kind in ("query", "parse", "prepare"):
@@ -100,8 +110,9 @@ _NEXT_ROW = re.compile(rb"\)\s*,\s*\(")
 
 
 def _literals(message: WholeMessage, sql: Field, literal: re.Pattern[bytes]) -> Iterator[Value]:
-    """Yield the texts and numbers in a statement. Keywords and names are not data: a flip there is a syntax error.
+    """Yield the texts and numbers in a statement.
 
+    Keywords and names are not data: a flip there is a syntax error.
     They are numbered within each row, as restores insert thousands of rows in one statement.
     """
     stop = sql.at + (sql.length or 0)

@@ -1,4 +1,7 @@
-"""The wire `tls`: the records of TLS 1.0 to 1.3 (RFC 8446, 5.1). Their content is encrypted after the first few."""
+"""The wire `tls`: the records of TLS 1.0 to 1.3 (RFC 8446, 5.1).
+
+Their content is encrypted after the first few.
+"""
 
 from __future__ import annotations
 
@@ -37,5 +40,7 @@ WIRE = Framed(
     RECORDS,
     opening=rb"\x16\x03[\x00-\x04]..\x01",
     setup=SETUP,
-    about=ProtocolInfo(error=lambda message: "alert" if message.kind == "alert" else "", opaque=OPAQUE),
+    about=ProtocolInfo(
+        error=lambda message: "alert" if message.kind == "alert" else "", opaque=OPAQUE
+    ),
 )

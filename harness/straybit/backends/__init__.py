@@ -1,4 +1,6 @@
-"""Backends run services and provide their clock: as processes, in containers, or in virtual time."""
+"""Backends run services and provide their clock:
+as processes, in containers, or in virtual time.
+"""
 
 from __future__ import annotations
 
@@ -19,14 +21,19 @@ class BackendError(RuntimeError):
 
 @contextmanager
 def clean_up_on_error(clean_up: Callable[[], object]) -> Iterator[None]:
-    """Call `clean_up` if the block fails or is interrupted. If that fails too, raise one BackendError for both."""
+    """Call `clean_up` if the block fails or is interrupted.
+
+    If that fails too, raise one BackendError for both.
+    """
     try:
         yield
     except BaseException as error:
         try:
             clean_up()
         except BackendError as second:
-            both = BackendError(f"{str(error) or type(error).__name__}; cleaning up failed, too: {second}")
+            both = BackendError(
+                f"{str(error) or type(error).__name__}; cleaning up failed, too: {second}"
+            )
             both.left = second.left
             raise both from error
         raise

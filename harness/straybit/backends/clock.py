@@ -24,11 +24,14 @@ T = TypeVar("T")
 class Clock:
     """Real time, with threads.
 
-    A clock on virtual time overrides the methods from `now` to `watch_host`; the others are built on these.
+    A clock on virtual time overrides the methods from `now` to `watch_host`;
+    the others are built on these.
     """
 
     def now(self) -> float:
-        """Return seconds of a monotonic clock, which the cluster's views, logs and receipts also use."""
+        """Return seconds of a monotonic clock,
+        which the cluster's views, logs and receipts also use.
+        """
         return time.monotonic()
 
     def pause(self, seconds: float) -> None:
@@ -48,11 +51,19 @@ class Clock:
         return Workers(size, name)
 
     def watch_host(self, stall_s: float) -> HostWatch:
-        """Return a watch on the machine, not yet started. It reports stalls of more than `stall_s`."""
+        """Return a watch on the machine, not yet started.
+
+        It reports stalls of more than `stall_s`.
+        """
         return HostWatch(stall_s)
 
-    def wait_until(self, done: Callable[[], bool], within_s: float, *, every_s: float = 0.05) -> bool:
-        """Return whether `done()` became true within `within_s`. It is called at least once, and `every_s` apart."""
+    def wait_until(
+        self, done: Callable[[], bool], within_s: float, *, every_s: float = 0.05
+    ) -> bool:
+        """Return whether `done()` became true within `within_s`.
+
+        It is called at least once, and `every_s` apart.
+        """
         deadline = self.now() + within_s
         retrying = tenacity.Retrying(
             retry=tenacity.retry_if_result(lambda ok: not ok),
@@ -63,14 +74,22 @@ class Clock:
         )
         return bool(retrying(done))
 
-    def together(self, calls: Sequence[Callable[[], T]], *, at_once: int | None = None) -> tuple[T, ...]:
-        """Make all calls concurrently, or `at_once` at a time; return results in order. Raises the first error."""
+    def together(
+        self, calls: Sequence[Callable[[], T]], *, at_once: int | None = None
+    ) -> tuple[T, ...]:
+        """Make all calls concurrently, or `at_once` at a time; return results in order.
+
+        Raises the first error.
+        """
         with closing(self.workers(at_once or len(calls) or 1, "straybit-together")) as workers:
             return tuple(workers.each(lambda call: call(), calls))
 
     @contextmanager
     def often(self, look: Callable[[], object], every_s: float) -> Iterator[None]:
-        """Call `look` every `every_s` seconds during the block, one at a time. Raises the first error at the end."""
+        """Call `look` every `every_s` seconds during the block, one at a time.
+
+        Raises the first error at the end.
+        """
         stop, workers = self.event(), self.workers(1, "straybit-often")
         errors: list[Exception] = []
 

@@ -1,4 +1,6 @@
-"""Check what this machine can run: whether each backend has what it needs, and what to do if not."""
+"""Check what this machine can run:
+whether each backend has what it needs, and what to do if not.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +28,9 @@ OLDEST_API = "1.41"
 
 
 class Finding(msgspec.Struct, frozen=True):
-    """The result of one check: whether it is `ok`, what was found, and what to do about it, if anything."""
+    """The result of one check:
+    whether it is `ok`, what was found, and what to do about it, if anything.
+    """
 
     backend: str
     what: str
@@ -43,7 +47,11 @@ def examine() -> tuple[Finding, ...]:
 def _python() -> Finding:
     seen = ".".join(map(str, sys.version_info[:3]))
     linux = sys.platform == "linux"
-    note = "" if linux else "without epoll the proxy is slower, and a killed harness leaves its processes longer"
+    note = (
+        ""
+        if linux
+        else "without epoll the proxy is slower, and a killed harness leaves its processes longer"
+    )
     return Finding("process", "python", True, f"{seen} on {sys.platform}", note)
 
 
@@ -66,7 +74,9 @@ def _docker() -> tuple[Finding, ...]:
 
 
 def _missing(what: str, line: str) -> Finding:
-    """Split an error message of the backend: the problem comes before the last semicolon, the advice after it."""
+    """Split an error message of the backend:
+    the problem comes before the last semicolon, the advice after it.
+    """
     seen, _, help_ = line.rpartition("; ")
     return Finding("docker", what, False, seen or line, help_ if seen else "")
 
@@ -76,7 +86,9 @@ def _compose() -> Finding:
         return Finding("docker", "compose plugin", True, compose_version())
     except BackendError as error:
         found = _missing("compose plugin", str(error))
-    return msgspec.structs.replace(found, help=f"install the compose plugin, version {OLDEST_COMPOSE} or newer")
+    return msgspec.structs.replace(
+        found, help=f"install the compose plugin, version {OLDEST_COMPOSE} or newer"
+    )
 
 
 def _engine(engine: Engine) -> Iterator[Finding]:
@@ -84,12 +96,18 @@ def _engine(engine: Engine) -> Iterator[Finding]:
     yield _version(engine, info)
     if any("rootless" in option for option in info.get("SecurityOptions") or []):
         limited = bool(info.get("MemoryLimit")) and bool(info.get("PidsLimit"))
-        help_ = "" if limited else "delegate the cgroup controllers memory and pids to your user, or run it as root"
+        help_ = (
+            ""
+            if limited
+            else "delegate the cgroup controllers memory and pids to your user, or run it as root"
+        )
         yield Finding("docker", "rootless", limited, "the engine runs without root", help_)
     if doubt := explain_other_clock(info):
         yield _missing("clock", doubt)
     why = explain_no_proxies(engine)
-    works = "`straybit follow` works, but no trials" if doubt else "`straybit follow` and trials work"
+    works = (
+        "`straybit follow` works, but no trials" if doubt else "`straybit follow` and trials work"
+    )
     yield Finding("compose", "your own application", not why, why or works)
 
 

@@ -11,14 +11,18 @@ from dataclasses import dataclass
 from straybit.target import Exit
 
 OUTSIDE = frozenset({signal.SIGKILL, signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGQUIT})
-"""Signals that a crashing process does not send itself: they come from a user, or from a kernel short of memory."""
+"""Signals that a crashing process does not send itself:
+they come from a user, or from a kernel short of memory.
+"""
 
 
 def ended_from_outside(status: int) -> str:
-    """Return the external cause of a service's unexpected end, or an empty string if the service itself caused it.
+    """Return the external cause of a service's unexpected end,
+    or an empty string if the service itself caused it.
 
     `status` is as in `Exit`. A node exits with 0 only if it is told to stop.
-    Shells and Java exit with 128 plus the number of the signal that ended their child, or themselves.
+    Shells and Java exit with 128 plus the number of the signal that ended their child,
+    or themselves.
     """
     if status == 0:
         return "somebody else ended it"
@@ -28,7 +32,10 @@ def ended_from_outside(status: int) -> str:
 
 @dataclass
 class _Life:
-    """The state of a service since its last start. `asked` means that the harness has told it to end."""
+    """The state of a service since its last start.
+
+    `asked` means that the harness has told it to end.
+    """
 
     since: float = float("-inf")
     starts: int = 0
@@ -42,7 +49,8 @@ class ExitTracker:
     """Keeps track of services, and calls `on_exit` once for each unexpected exit.
 
     Events may arrive late, twice, in any order and on any thread.
-    `harness` names services that are not under test: their exit is the host's fault, and proves nothing about a flip.
+    `harness` names services that are not under test:
+    their exit is the host's fault, and proves nothing about a flip.
     """
 
     def __init__(self, harness: Iterable[str] = ()) -> None:
@@ -56,7 +64,7 @@ class ExitTracker:
         self.lost = False
         """Whether the engine is gone. Nothing is known about any service from then on."""
 
-    # -- questions -------------------------------------------------------------------------------------------------
+    # -- questions ---------------------------------------------------------------------------------
 
     def running(self, name: str) -> bool:
         """See Services.running."""
@@ -86,16 +94,28 @@ class ExitTracker:
         return self._lives[name].starts
 
     def wait(self, names: Iterable[str], within_s: float) -> bool:
-        """Return whether all of these services end in time. If the engine is lost, they count as ended."""
+        """Return whether all of these services end in time.
+
+        If the engine is lost, they count as ended.
+        """
         wanted = list(names)
         with self._mutex:
-            return self._changed.wait_for(lambda: self.lost or all(map(self.ended, wanted)), within_s)
+            return self._changed.wait_for(
+                lambda: self.lost or all(map(self.ended, wanted)), within_s
+            )
 
     def wait_past(self, name: str, start: int, within_s: float) -> bool:
-        """Return whether, within `within_s`, that start of the service ends or the whole system begins to stop."""
+        """Return whether, within `within_s`,
+        that start of the service ends or the whole system begins to stop.
+        """
         with self._mutex:
             return self._changed.wait_for(
-                lambda: self.lost or self._closing or self.ended(name) is not None or self.starts(name) != start,
+                lambda: (
+                    self.lost
+                    or self._closing
+                    or self.ended(name) is not None
+                    or self.starts(name) != start
+                ),
                 within_s,
             )
 
@@ -103,17 +123,23 @@ class ExitTracker:
         """Keep track of services that run already."""
         self._lives |= {name: _Life() for name in names}
 
-    # -- what the harness does -------------------------------------------------------------------------------------
+    # -- what the harness does ---------------------------------------------------------------------
 
     def starting(self, name: str, t: float | None = None) -> None:
-        """Record that a service is about to start, or did at `t`. Later events about its previous start are ignored."""
+        """Record that a service is about to start, or did at `t`.
+
+        Later events about its previous start are ignored.
+        """
         with self._mutex:
             earlier = self._lives.get(name, _Life())
             self._lives[name] = _Life(since=t or time.monotonic(), starts=earlier.starts + 1)
             self._changed.notify_all()
 
     def ending(self, name: str) -> bool:
-        """Record that a service is about to be stopped, so that its exit is expected. Return whether it was paused."""
+        """Record that a service is about to be stopped, so that its exit is expected.
+
+        Return whether it was paused.
+        """
         with self._mutex:
             life = self._lives[name]
             life.asked, life.paused, was = True, False, life.paused
@@ -130,23 +156,30 @@ class ExitTracker:
             self._closing = True
             self._changed.notify_all()
 
-    # -- events ----------------------------------------------------------------------------------------------------
+    # -- events ------------------------------------------------------------------------------------
 
     def short_of_memory(self, name: str, t: float) -> None:
-        """Record that the kernel killed a process of the service for lack of memory, at `t` on the monotonic clock."""
+        """Record that the kernel killed a process of the service for lack of memory,
+        at `t` on the monotonic clock.
+        """
         with self._mutex:
             life = self._lives.get(name)
             if life is not None and t >= life.since:
                 life.short_of_memory = True
 
     def is_news(self, name: str, t: float) -> bool:
-        """Return whether an exit at `t` would be of the service's last start, unexpected, and not known yet."""
+        """Return whether an exit at `t` would be of the service's last start, unexpected,
+        and not known yet.
+        """
         with self._mutex:
             life = self._lives.get(name)
             return life is not None and t >= life.since and life.exit is None and not life.asked
 
     def died(self, name: str, status: int, t: float, *, oom: bool = False) -> None:
-        """Record that a service ended at `t`; `status` is as in `Exit`. Exits of an earlier start are ignored."""
+        """Record that a service ended at `t`; `status` is as in `Exit`.
+
+        Exits of an earlier start are ignored.
+        """
         with self._mutex:
             life = self._lives.get(name)
             if life is None or t < life.since or life.exit is not None:
@@ -162,8 +195,15 @@ class ExitTracker:
             self.on_exit(life.exit)
 
     def cause(self, name: str, status: int) -> str:
-        """Return why an unexpected exit proves nothing about a flip; empty if the service has crashed."""
-        return "it is part of straybit, and ended unexpectedly" if name in self._harness else ended_from_outside(status)
+        """Return why an unexpected exit proves nothing about a flip.
+
+        Empty if the service has crashed.
+        """
+        return (
+            "it is part of straybit, and ended unexpectedly"
+            if name in self._harness
+            else ended_from_outside(status)
+        )
 
     def lose(self, name: str, why: str) -> None:
         """Record the loss of evidence that verdicts need, although `name` has not ended."""

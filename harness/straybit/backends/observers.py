@@ -1,4 +1,6 @@
-"""Collect observations of a cluster, from its logs and other sources, in a list that callers can wait on."""
+"""Collect observations of a cluster, from its logs and other sources,
+in a list that callers can wait on.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +18,10 @@ from straybit.target import Exit
 LOOK_EVERY_S = 0.02
 """Interval for reading the logs during a wait. Reading 20 files takes about 0.2 ms."""
 LIMIT = 1_000_000
-"""Maximum number of observations to keep. The oldest tenth is dropped first, and counted in `dropped`."""
+"""Maximum number of observations to keep.
+
+The oldest tenth is dropped first, and counted in `dropped`.
+"""
 READ_BYTES = 1 << 20
 """Maximum number of bytes to read from one file at a time; the rest is read next time."""
 
@@ -37,17 +42,23 @@ class Observation(msgspec.Struct, frozen=True):
 
 
 class Follower:
-    """Reads what was appended to each service's NDJSON log since the last call; a file may be created later.
+    """Reads what was appended to each service's NDJSON log since the last call.
 
+    A file may be created later.
     With `news`, what exists already is skipped, except for the last `tail_bytes` of each file.
     Lines of one file stay in order; an incomplete line is left for later.
     `gaps` counts, for each service, how often its log had been truncated, or could not be read.
     """
 
-    def __init__(self, files: Mapping[str, Path], *, news: bool = False, tail_bytes: int = 0) -> None:
+    def __init__(
+        self, files: Mapping[str, Path], *, news: bool = False, tail_bytes: int = 0
+    ) -> None:
         self._files = dict(files)
         self.gaps: Counter[str] = Counter()
-        self._at = {service: max(0, _size(path) - tail_bytes) if news else 0 for service, path in files.items()}
+        self._at = {
+            service: max(0, _size(path) - tail_bytes) if news else 0
+            for service, path in files.items()
+        }
 
     def look(self) -> Iterator[Observation]:
         """Yield the new complete lines, service by service."""
@@ -71,15 +82,18 @@ class Follower:
             self.gaps[service] += not is_new
             return []
         whole, newline, _ = data.rpartition(b"\n")
-        if not newline and len(data) == READ_BYTES:  # of a line that is too long, each piece counts as unreadable
+        if (
+            not newline and len(data) == READ_BYTES
+        ):  # of a line that is too long, each piece counts as unreadable
             whole = data
         self._at[service] += len(whole) + len(newline)
         return whole.split(b"\n") if whole or newline else []
 
 
 class Observers:
-    """Reads the logs on demand, and accepts observations from other sources. Usable from several threads.
+    """Reads the logs on demand, and accepts observations from other sources.
 
+    Usable from several threads.
     `gaps` counts the gaps in each log; see `Follower`.
     """
 
@@ -102,8 +116,12 @@ class Observers:
             self.catch_up()
             return self.dropped + len(self._seen)
 
-    def seen(self, kind: str | None = None, source: str | None = None, *, since: int = 0) -> list[Observation]:
-        """Return the observations from `since` on, in order of arrival, optionally of one kind or source."""
+    def seen(
+        self, kind: str | None = None, source: str | None = None, *, since: int = 0
+    ) -> list[Observation]:
+        """Return the observations from `since` on,
+        in order of arrival, optionally of one kind or source.
+        """
         with self._lock:
             self.catch_up()
             part = self._seen[max(0, since - self.dropped) :]
@@ -112,7 +130,9 @@ class Observers:
     def wait_for(
         self, predicate: Callable[[Observation], bool], timeout_s: float, *, since: int = 0
     ) -> Observation | None:
-        """Return the first observation from `since` on that `predicate` accepts, or None after `timeout_s`."""
+        """Return the first observation from `since` on that `predicate` accepts,
+        or None after `timeout_s`.
+        """
         found: list[Observation] = []
 
         def look() -> bool:

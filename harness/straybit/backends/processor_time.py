@@ -1,4 +1,7 @@
-"""The share of processor time that other programs take on this machine, from /proc; 0 where there is no /proc."""
+"""The share of processor time that other programs take on this machine, from /proc.
+
+0 where there is no /proc.
+"""
 
 from __future__ import annotations
 
@@ -11,20 +14,31 @@ import msgspec
 
 PROC = Path("/proc")
 ENGINES = ("containerd", "dockerd")
-"""Beginnings of the names of container engines. What runs in containers may be part of the system under test."""
+"""Beginnings of the names of container engines.
+
+What runs in containers may be part of the system under test.
+"""
 KERNEL = "kthreadd"
-"""The parent of the kernel's threads. They write and reclaim what the system under test has used."""
+"""The parent of the kernel's threads.
+
+They write and reclaim what the system under test has used.
+"""
 QUEUED = 2.0
-"""Average number of our processes that wait for a processor, above which neighbours count as other programs."""
+"""Average number of our processes that wait for a processor,
+above which neighbours count as other programs.
+"""
 
 
 class Spent(msgspec.Struct, frozen=True):
-    """Processor time since the machine started, in ticks: `busy` and `idle` in all, and by process id.
+    """Processor time since the machine started, in ticks:
+    `busy` and `idle` in all, and by process id.
 
     `ours` are this process, container engines, the kernel, and all that these started.
-    `neighbours` are the rest of this process group and all that they started, such as other workers of pytest-xdist.
+    `neighbours` are the rest of this process group and all that they started,
+    such as other workers of pytest-xdist.
     The time of a process includes that of its children that have ended.
-    `waited_s` is how long this process and its descendants had waited for a processor at the monotonic time `at`.
+    `waited_s` is how long this process and its descendants had waited
+    for a processor at the monotonic time `at`.
     """
 
     busy: int = 0
@@ -37,7 +51,8 @@ class Spent(msgspec.Struct, frozen=True):
     def others_since(self, before: Spent) -> float:
         """Return the share of all processors, from 0 to 1, that other programs took since `before`.
 
-        Neighbours are always busy in a parallel run, so they count only if our processes had to queue.
+        Neighbours are always busy in a parallel run,
+        so they count only if our processes had to queue.
         """
         busy, idle = self.busy - before.busy, self.idle - before.idle
         have_queued = _growth(self.waited_s, before.waited_s) > QUEUED * (self.at - before.at)
@@ -46,7 +61,10 @@ class Spent(msgspec.Struct, frozen=True):
         return max(0, busy - ours) / max(1, busy + idle)
 
     def idle_since(self, before: Spent) -> float:
-        """Return the share of all processors, from 0 to 1, that was idle since `before`; 1 if that is unknown."""
+        """Return the share of all processors, from 0 to 1, that was idle since `before`.
+
+        1 if that is unknown.
+        """
         busy, idle = self.busy - before.busy, self.idle - before.idle
         return idle / (busy + idle) if busy + idle else 1.0
 
@@ -58,7 +76,9 @@ def _growth(now: Mapping[int, float], before: Mapping[int, float]) -> float:
 def measure_time(proc: Path = PROC, *, on_process: Callable[[], object] = lambda: None) -> Spent:
     """Return the processor time spent so far. Call `on_process` before reading each process."""
     try:
-        user, nice, system, idle, waiting, *rest = map(int, (proc / "stat").read_text().splitlines()[0].split()[1:9])
+        user, nice, system, idle, waiting, *rest = map(
+            int, (proc / "stat").read_text().splitlines()[0].split()[1:9]
+        )
     except OSError:
         return Spent()
     parents, ticks, group, helpers = {}, {}, set(), set()

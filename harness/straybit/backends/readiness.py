@@ -1,4 +1,6 @@
-"""Wait for services to start: poll at short intervals, within a time limit, and give up if a service dies."""
+"""Wait for services to start:
+poll at short intervals, within a time limit, and give up if a service dies.
+"""
 
 from __future__ import annotations
 
@@ -25,21 +27,36 @@ class Watched(Protocol):
         """Return the last lines that the service wrote."""
 
 
-def await_proxy(proxy: ProxyServer, name: str, watched: Watched, *, budget_s: float, every_s: float = POLL_S) -> None:
+def await_proxy(
+    proxy: ProxyServer, name: str, watched: Watched, *, budget_s: float, every_s: float = POLL_S
+) -> None:
     """Return when the proxy server answers. Raises BackendError."""
     await_call(proxy.version, name, watched, budget_s, every_s, ProxyError)
 
 
 def await_call(
-    look: Callable[[], object], name: str, watched: Watched, budget_s: float, every_s: float, error: type[Exception]
+    look: Callable[[], object],
+    name: str,
+    watched: Watched,
+    budget_s: float,
+    every_s: float,
+    error: type[Exception],
 ) -> None:
-    """Return when `look` no longer raises `error`. Raises BackendError if the service dies or `budget_s` pass."""
+    """Return when `look` no longer raises `error`.
+
+    Raises BackendError if the service dies or `budget_s` pass.
+    """
 
     def gives_up(state: RetryCallState) -> bool:
         return stop_after_delay(budget_s)(state) or watched.ended(name) is not None
 
     try:
-        Retrying(retry=retry_if_exception_type(error), wait=wait_fixed(every_s), stop=gives_up, reraise=True)(look)
+        Retrying(
+            retry=retry_if_exception_type(error),
+            wait=wait_fixed(every_s),
+            stop=gives_up,
+            reraise=True,
+        )(look)
     except error as reason:
         exit = watched.ended(name)
         late = f"was not ready within {budget_s:g} s ({reason})"

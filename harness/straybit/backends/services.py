@@ -11,8 +11,9 @@ PROXY = "proxy"
 
 
 class Services(Protocol):
-    """Controls the processes or containers of one cluster. Each call returns when the operation is complete.
+    """Controls the processes or containers of one cluster.
 
+    Each call returns when the operation is complete.
     Every call raises BackendError if it fails.
     """
 
@@ -29,10 +30,15 @@ class Services(Protocol):
         """Ask the service to stop, and kill it if that takes too long."""
 
     def start(self, name: str) -> None:
-        """Start a service that has ended, with the same ports and data. It is running when this returns."""
+        """Start a service that has ended, with the same ports and data.
+
+        It is running when this returns.
+        """
 
     def pid(self, name: str) -> int:
-        """Return the process id of the service's last process, or of the proxy server, on this machine."""
+        """Return the process id of the service's last process,
+        or of the proxy server, on this machine.
+        """
 
     def exits(self) -> tuple[Exit, ...]:
         """Return the services that ended without being asked to, in order."""

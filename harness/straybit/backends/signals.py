@@ -1,4 +1,6 @@
-"""Requests to stop: handle SIGTERM and SIGHUP on the command line in the same orderly way as Ctrl-C."""
+"""Requests to stop: handle SIGTERM and SIGHUP on the command line
+in the same orderly way as Ctrl-C.
+"""
 
 from __future__ import annotations
 
@@ -11,11 +13,17 @@ from types import FrameType
 
 STOP_SIGNALS = (signal.SIGTERM, signal.SIGHUP)
 TWICE_S = 1.0
-"""`timeout` signals its command and then the whole group. Signals within this time count as one request."""
+"""`timeout` signals its command and then the whole group.
+
+Signals within this time count as one request.
+"""
 
 
 class Terminated(KeyboardInterrupt):
-    """The process was told to stop. Being a KeyboardInterrupt, this triggers the same cleanup as Ctrl-C."""
+    """The process was told to stop.
+
+    Being a KeyboardInterrupt, this triggers the same cleanup as Ctrl-C.
+    """
 
     def __init__(self, number: int) -> None:
         super().__init__(signal.Signals(number).name)
@@ -24,8 +32,9 @@ class Terminated(KeyboardInterrupt):
 
 @contextmanager
 def raise_on_termination() -> Iterator[list[Terminated]]:
-    """Raise Terminated in the main thread on SIGTERM and SIGHUP during the block. Ignored signals stay ignored.
+    """Raise Terminated in the main thread on SIGTERM and SIGHUP during the block.
 
+    Ignored signals stay ignored.
     Yields the list of exceptions raised so far, because not every later error is chained to them.
     """
     received_at = -TWICE_S
@@ -47,13 +56,20 @@ def raise_on_termination() -> Iterator[list[Terminated]]:
 
 
 def interruption(error: BaseException) -> KeyboardInterrupt | None:
-    """Return the interrupt that led to `error`, if there was one; Terminated takes precedence over Ctrl-C."""
+    """Return the interrupt that led to `error`, if there was one.
+
+    Terminated takes precedence over Ctrl-C.
+    """
     found = [each for each in chain(error) if isinstance(each, KeyboardInterrupt)]
-    return next((each for each in found if isinstance(each, Terminated)), found[0] if found else None)
+    return next(
+        (each for each in found if isinstance(each, Terminated)), found[0] if found else None
+    )
 
 
 def chain(error: BaseException) -> Iterator[BaseException]:
-    """Yield an error and all errors that it is chained to, even if `from None` hides them from the traceback."""
+    """Yield an error and all errors that it is chained to,
+    even if `from None` hides them from the traceback.
+    """
     seen: dict[int, BaseException] = {}
     pending: list[BaseException | None] = [error]
     while pending:

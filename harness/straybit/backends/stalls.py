@@ -1,4 +1,6 @@
-"""Watch the machine: if it stalls or is busy with other programs, healthy services look as if they had failed."""
+"""Watch the machine: if it stalls or is busy with other programs,
+healthy services look as if they had failed.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +18,10 @@ STALL = 0.6
 LOOK_S = 1.0
 """Interval for measuring the processor time that other programs take."""
 TAKEN = 0.3
-"""Share of the processors. If other programs take more, a timeout may have expired for no reason."""
+"""Share of the processors.
+
+If other programs take more, a timeout may have expired for no reason.
+"""
 SPARE = 0.05
 """Share of the processors. While less is idle, requests queue up for them."""
 FULL_S = 3.0
@@ -30,10 +35,13 @@ def describe_stall(seconds: float) -> str:
 class HostWatch(WatchAttributes):
     """Measures how late a thread wakes up, and how much processor time other programs take.
 
-    `late_s` is the longest delay, and so the longest stall of this machine; one of more than `stall_s` is an `excuse`.
-    `taken` is the largest share of the processors that other programs took between two looks, `look_s` apart.
+    `late_s` is the longest delay, and so the longest stall of this machine;
+    one of more than `stall_s` is an `excuse`.
+    `taken` is the largest share of the processors that other programs took between two looks,
+    `look_s` apart.
     `full_s` is the longest time without idle processors.
-    `sleep` waits up to the given seconds and returns whether to stop; `clock` returns seconds. Both are for tests.
+    `sleep` waits up to the given seconds and returns whether to stop; `clock` returns seconds.
+    Both are for tests.
     """
 
     def __init__(
@@ -68,7 +76,9 @@ class HostWatch(WatchAttributes):
         """Why the machine may have caused a delay, in words; empty if it cannot have."""
         if self.late_s > self.stall_s:
             return describe_stall(self.late_s)
-        return f"other programs took {self.taken:.0%} of the processors" if self.taken > TAKEN else ""
+        return (
+            f"other programs took {self.taken:.0%} of the processors" if self.taken > TAKEN else ""
+        )
 
     @property
     def overload(self) -> str:
@@ -76,7 +86,11 @@ class HostWatch(WatchAttributes):
 
         A system whose servers all share this machine can fail for that reason alone.
         """
-        return f"the processors were fully busy for {self.full_s:.0f} s" if self.full_s >= FULL_S else ""
+        return (
+            f"the processors were fully busy for {self.full_s:.0f} s"
+            if self.full_s >= FULL_S
+            else ""
+        )
 
     def _watch(self) -> None:
         before, looked = None, self._clock()
@@ -96,7 +110,8 @@ class HostWatch(WatchAttributes):
     def _tick(self) -> float:
         """Measure the delay since the last call, and return the time.
 
-        Reading many processes takes long even without a stall, so this is also called between two processes.
+        Reading many processes takes long even without a stall,
+        so this is also called between two processes.
         """
         now = self._clock()
         self.late_s = max(self.late_s, now - self._due)

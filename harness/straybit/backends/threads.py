@@ -1,11 +1,16 @@
 """Concurrent calls on threads that Ctrl-C can interrupt safely at any time.
 
-Python can raise KeyboardInterrupt between any two steps of Python code, even when a thread pool has just taken
-an internal lock and is not yet prepared to release it. A worker then waits for that lock for ever, and so does
-everyone who waits for the worker. Therefore, Ctrl-C is deferred while work is submitted, which takes microseconds,
-and allowed while waiting for results. It is also deferred during the cleanup of a cluster, so that a second Ctrl-C
+Python can raise KeyboardInterrupt between any two steps of Python code,
+even when a thread pool has just taken
+an internal lock and is not yet prepared to release it.
+A worker then waits for that lock for ever, and so does
+everyone who waits for the worker.
+Therefore, Ctrl-C is deferred while work is submitted, which takes microseconds,
+and allowed while waiting for results.
+It is also deferred during the cleanup of a cluster, so that a second Ctrl-C
 leaves nothing behind.
-`with condition:` has the same gap. `with lock:` does not, if the lock is one of the interpreter's own.
+`with condition:` has the same gap.
+`with lock:` does not, if the lock is one of the interpreter's own.
 """
 
 from __future__ import annotations
@@ -67,7 +72,9 @@ class HeldBack:
                 self._restore_handlers()
 
     def _deliver(self) -> None:
-        """Deliver every deferred signal, even if a handler raises; later exceptions are chained to earlier ones."""
+        """Deliver every deferred signal, even if a handler raises;
+        later exceptions are chained to earlier ones.
+        """
         try:
             if self._pending:
                 signal.raise_signal(self._pending.pop(0))
@@ -101,7 +108,10 @@ class Workers:
         return [future.result() for future in futures]
 
     def submit(self, work: Callable[[], object]) -> None:
-        """Call `work` on a thread, as soon as one is free. Its result and its errors are ignored."""
+        """Call `work` on a thread, as soon as one is free.
+
+        Its result and its errors are ignored.
+        """
         with HeldBack():
             self._pool.submit(work)
 

@@ -1,4 +1,5 @@
-"""Play trials in this process, in a pool of processes, or on a Dask cluster, all through `concurrent.futures`.
+"""Play trials in this process, in a pool of processes,
+or on a Dask cluster, all through `concurrent.futures`.
 
 If a worker dies, only the trials that it was playing are affected.
 They are played again, one at a time, to find a trial that kills its workers:
@@ -25,7 +26,10 @@ from straybit.outcome import Outcome
 AHEAD = 4
 """Trials submitted ahead per lane, so that no worker has to wait for the next one."""
 DEATHS_MAX = 3
-"""Number of workers that a trial may kill before it is INVALID. Dask's `allowed-failures` has the same value."""
+"""Number of workers that a trial may kill before it is INVALID.
+
+Dask's `allowed-failures` has the same value.
+"""
 CONNECT_S = 10.0
 
 
@@ -37,7 +41,10 @@ class Lanes(Protocol):
     """Plays trials concurrently."""
 
     def run(self, backend: str, specs: Iterable[TrialSpec]) -> Generator[Attempts, None, None]:
-        """Play every spec once and yield the results as they finish. Closing the generator drops unfinished trials."""
+        """Play every spec once and yield the results as they finish.
+
+        Closing the generator drops unfinished trials.
+        """
 
     def close(self) -> None:
         """Stop the workers."""
@@ -60,7 +67,10 @@ class Here:
 
 
 class ProcessLanes:
-    """Plays trials in `lanes` processes, each with its own systems. It submits a few ahead of those that run."""
+    """Plays trials in `lanes` processes, each with its own systems.
+
+    It submits a few ahead of those that run.
+    """
 
     def __init__(self, new_player: NewPlayer, lanes: int) -> None:
         self.lanes = lanes
@@ -92,7 +102,10 @@ class ProcessLanes:
                 future.cancel()
 
     def _submit(self, backend: str, spec: TrialSpec) -> Future[Attempts]:
-        """Submit a trial. If a worker has died since the last one, the trial is lost like those that were running."""
+        """Submit a trial.
+
+        If a worker has died since the last one, the trial is lost like those that were running.
+        """
         try:
             return self._pool.submit(play, self._new_player, backend, spec)
         except BrokenProcessPool as error:
@@ -101,7 +114,10 @@ class ProcessLanes:
             return lost
 
     def _play_alone(self, backend: str, spec: TrialSpec) -> Attempts:
-        """Replay a trial whose worker died. No other trial runs meanwhile, which shows whether it kills workers."""
+        """Replay a trial whose worker died.
+
+        No other trial runs meanwhile, which shows whether it kills workers.
+        """
         for _ in range(DEATHS_MAX):
             future = self._submit(backend, spec)
             if not _is_broken(future):
@@ -114,11 +130,17 @@ class ProcessLanes:
         self._pool.shutdown(cancel_futures=True)
 
     def _open_pool(self) -> Executor:
-        """Return a new pool. Its processes are spawned, because a fork would copy locks that our threads hold."""
+        """Return a new pool.
+
+        Its processes are spawned, because a fork would copy locks that our threads hold.
+        """
         return ProcessPoolExecutor(self.lanes, mp_context=multiprocessing.get_context("spawn"))
 
     def _replace_pool(self) -> None:
-        """Replace a pool that is broken because one of its processes has died. Dask's pool never breaks."""
+        """Replace a pool that is broken because one of its processes has died.
+
+        Dask's pool never breaks.
+        """
         self.close()
         self._pool = self._open_pool()
 
@@ -133,19 +155,25 @@ def _give_up(spec: TrialSpec) -> Attempts:
 
 
 def _result(future: Future[Attempts], spec: TrialSpec) -> Attempts:
-    if type(future.exception()).__name__ == "KilledWorker":  # Dask's exception; Dask may not be installed
+    if (
+        type(future.exception()).__name__ == "KilledWorker"
+    ):  # Dask's exception; Dask may not be installed
         return _give_up(spec)
     return future.result()
 
 
 class Dask(ProcessLanes):
-    """Plays trials on the workers of the Dask cluster whose scheduler is at `address`. Dask reassigns lost trials.
+    """Plays trials on the workers of the Dask cluster whose scheduler is at `address`.
 
-    Raises ExecutorError if the scheduler does not answer within `connect_s` seconds, has no workers,
+    Dask reassigns lost trials.
+    Raises ExecutorError if the scheduler does not answer within `connect_s` seconds,
+    has no workers,
     or a worker has another version of straybit.
     """
 
-    def __init__(self, new_player: NewPlayer, address: str, *, connect_s: float = CONNECT_S) -> None:
+    def __init__(
+        self, new_player: NewPlayer, address: str, *, connect_s: float = CONNECT_S
+    ) -> None:
         try:
             from distributed import Client  # noqa: PLC0415 - an extra
         except ImportError:
@@ -173,14 +201,20 @@ class Dask(ProcessLanes):
         """Check that all workers have this version of straybit, and return their number."""
         found = self._client.run(this_version, on_error="return")
         if not found:
-            raise ExecutorError(f"the Dask scheduler at {address} has no worker; `dask worker {address}` starts one")
+            raise ExecutorError(
+                f"the Dask scheduler at {address} has no worker; `dask worker {address}` starts one"
+            )
         here = version("straybit")
         for worker, there in sorted(found.items()):
             if isinstance(there, BaseException):
                 what = " ".join(f"{type(there).__name__}: {there}".split())
                 raise ExecutorError(
-                    f"Dask worker {worker} has no straybit like this one ({what}); install {here} there"
+                    f"Dask worker {worker} has no straybit like this one ({what}); "
+                    f"install {here} there"
                 )
             if there != here:
-                raise ExecutorError(f"Dask worker {worker} has straybit {there}, and this is {here}; install the same")
+                raise ExecutorError(
+                    f"Dask worker {worker} has straybit {there}, and this is {here}; "
+                    "install the same"
+                )
         return len(found)

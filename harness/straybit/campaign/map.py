@@ -1,6 +1,7 @@
 """The map of a message: the outcome of every flip, by field and bit, and the totals. Pure.
 
-The number of dangerous bits comes first and percentages second: padding a message improves only the percentages
+The number of dangerous bits comes first and percentages second:
+padding a message improves only the percentages
 (Schirmeier et al., DSN 2015).
 """
 
@@ -21,7 +22,10 @@ SCHEMA = 1
 
 
 class BitCell(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """One bit that was tried, and the outcome. After the flip, `lost` of `legs` request legs failed."""
+    """One bit that was tried, and the outcome.
+
+    After the flip, `lost` of `legs` request legs failed.
+    """
 
     bit: int
     outcome: Outcome
@@ -50,7 +54,8 @@ class BitCell(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 class FieldRow(MessageField, frozen=True, kw_only=True):
     """One field: its position in the message, how many of its bits were tried, and their outcomes.
 
-    `uncaught` counts bits that no check refused: they were dangerous, had no effect, or were noticed by luck.
+    `uncaught` counts bits that no check refused:
+    they were dangerous, had no effect, or were noticed by luck.
     """
 
     guard: bool
@@ -65,9 +70,11 @@ class FieldRow(MessageField, frozen=True, kw_only=True):
 
 
 class Dangerous(msgspec.Struct, frozen=True, kw_only=True):
-    """Number of dangerous bits in the message. For a sample, `count` is an estimate between `low` and `high`.
+    """Number of dangerous bits in the message.
 
-    `low` and `high` are Wilson's 95% interval. If no dangerous bit was seen, `high` is the upper bound.
+    For a sample, `count` is an estimate between `low` and `high`.
+    `low` and `high` are Wilson's 95% interval.
+    If no dangerous bit was seen, `high` is the upper bound.
     A census has no interval.
     """
 
@@ -78,7 +85,10 @@ class Dangerous(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class TwoByTwo(msgspec.Struct, frozen=True, kw_only=True):
-    """Trials by whether a bit was flipped and whether that was detected; `control_detected` are false alarms."""
+    """Trials by whether a bit was flipped and whether that was detected.
+
+    `control_detected` are false alarms.
+    """
 
     fault_detected: int
     fault_missed: int
@@ -132,7 +142,9 @@ def draw_map(plan: Plan, trials: Iterable[Trial], *, backend: str, defended: str
     controls = [trial for trial in every if trial.kind is TrialKind.CONTROL]
     valid_controls = [trial for trial in controls if trial.outcome is not Outcome.INVALID]
     counts = Counter(trial.outcome for trial in valid)
-    outcomes = {str(outcome): counts[outcome] for outcome in Outcome if outcome is not Outcome.INVALID}
+    outcomes = {
+        str(outcome): counts[outcome] for outcome in Outcome if outcome is not Outcome.INVALID
+    }
     cells = [_cell(trial) for trial in valid]
     fields = tuple(_row(field, cells) for field in plan.message.fields if field.name in plan.sizes)
     return Map(
@@ -164,7 +176,9 @@ def draw_map(plan: Plan, trials: Iterable[Trial], *, backend: str, defended: str
 
 
 def _row(field: RecordedField, tried: Iterable[tuple[str, BitCell]]) -> FieldRow:
-    cells = tuple(sorted((cell for name, cell in tried if name == field.name), key=lambda cell: cell.bit))
+    cells = tuple(
+        sorted((cell for name, cell in tried if name == field.name), key=lambda cell: cell.bit)
+    )
     counts = Counter(cell.outcome for cell in cells)
     return FieldRow(
         name=field.name,
@@ -184,7 +198,10 @@ def _row(field: RecordedField, tried: Iterable[tuple[str, BitCell]]) -> FieldRow
 
 
 def _cell(trial: Trial) -> tuple[str, BitCell]:
-    """Return the field and the bit that a trial flipped. Raises TypeError if the flip names no field."""
+    """Return the field and the bit that a trial flipped.
+
+    Raises TypeError if the flip names no field.
+    """
     aim = Flip.parse(trial.flips[0]).aim
     if not isinstance(aim, FieldAim):
         raise TypeError(f"{trial.flips[0]} names no field")
@@ -205,18 +222,25 @@ def _cell(trial: Trial) -> tuple[str, BitCell]:
 
 
 def _dangerous(plan: Plan, tried: Sequence[tuple[str, BitCell]], *, ended: bool) -> Dangerous:
-    """Count the dangerous bits of a census; estimate those of a sample, or of a campaign that ended early.
+    """Count the dangerous bits of a census;
+    estimate those of a sample, or of a campaign that ended early.
 
-    Each trial is weighted by its field's number of bits, divided by how many of them the plan draws.
-    The interval is Wilson's for the weighted share, with Kish's effective number of trials: (sum w)^2 / sum w^2.
-    The estimate ignores the last trial of a campaign that ended early, since it may be what ended it (`--stop-at`).
+    Each trial is weighted by its field's number of bits,
+    divided by how many of them the plan draws.
+    The interval is Wilson's for the weighted share, with Kish's effective number of trials:
+    (sum w)^2 / sum w^2.
+    The estimate ignores the last trial of a campaign that ended early,
+    since it may be what ended it (`--stop-at`).
     The bits that were seen to be dangerous, or not dangerous, limit the estimate and the interval.
     """
     bits = sum(plan.sizes.values())
     found = sum(cell.dangerous for _, cell in tried)
     if plan.whole and len(tried) == bits:
         return Dangerous(count=found, low=found, high=found, exact=True)
-    weights = [(plan.sizes[name] / plan.drawn[name], cell.dangerous) for name, cell in (tried if ended else tried[:-1])]
+    weights = [
+        (plan.sizes[name] / plan.drawn[name], cell.dangerous)
+        for name, cell in (tried if ended else tried[:-1])
+    ]
     total = sum(weight for weight, _ in weights)
     share = sum(weight for weight, dangerous in weights if dangerous) / total if total else 0.0
     effective = int(total**2 / sum(weight**2 for weight, _ in weights)) if total else 0

@@ -1,4 +1,6 @@
-"""map.html: one file without scripts or network access, made from a map alone; and the campaign's other files."""
+"""map.html: one file without scripts or network access, made from a map alone;
+and the campaign's other files.
+"""
 
 from __future__ import annotations
 
@@ -29,11 +31,19 @@ WIDTH = PER_LINE * CELL_W
 
 
 def map_html(found: Map, *, replay: str = "") -> str:
-    """Return the page. The same map gives the same bytes. `replay` is the command for a trial, with `ID` for its id."""
+    """Return the page.
+
+    The same map gives the same bytes. `replay` is the command for a trial, with `ID` for its id.
+    """
     return template("map.html.j2").render(
         map=found,
         words=map_words,
-        draw={"width": WIDTH, "height": _height(found), "frames": _place_frames, "cells": _place_cells},
+        draw={
+            "width": WIDTH,
+            "height": _height(found),
+            "frames": _place_frames,
+            "cells": _place_cells,
+        },
         outcomes=[outcome for outcome in Outcome if outcome is not Outcome.INVALID],
         not_tested=_NOT_TESTED,
         replay=replay,
@@ -42,7 +52,9 @@ def map_html(found: Map, *, replay: str = "") -> str:
 
 def write_map(found: Map, folder: Path) -> Path:
     """Write map.html, map.json and map.txt, and return the page's path. Raises OSError."""
-    (folder / "map.json").write_bytes(msgspec.json.format(msgspec.json.encode(found), indent=1) + b"\n")
+    (folder / "map.json").write_bytes(
+        msgspec.json.format(msgspec.json.encode(found), indent=1) + b"\n"
+    )
     (folder / "map.txt").write_text(map_words.map_text(found))
     page = folder / "map.html"
     page.write_text(map_html(found, replay=f"straybit replay ID --run {folder}"))
@@ -66,9 +78,17 @@ def _place_frames(row: FieldRow) -> Iterator[tuple[int, int, int]]:
 
 
 def _place_cells(row: FieldRow) -> Iterator[tuple[int, int, int, BitCell | None]]:
-    """Yield (x, y, number, cell) of each bit of a field; the cell is None if the bit was not tried."""
+    """Yield (x, y, number, cell) of each bit of a field.
+
+    The cell is None if the bit was not tried.
+    """
     known = {cell.bit: cell for cell in row.cells}
     for bit in range(row.bits):
         byte, in_byte = Field(row.name, 0, row.length, row.cls, row.number).locate(bit)
         line, column = divmod(row.at + byte, PER_LINE)
-        yield column * CELL_W + 1, line * LINE + HEAD + (7 - in_byte) * CELL_H + 1, bit, known.get(bit)
+        yield (
+            column * CELL_W + 1,
+            line * LINE + HEAD + (7 - in_byte) * CELL_H + 1,
+            bit,
+            known.get(bit),
+        )

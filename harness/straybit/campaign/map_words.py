@@ -29,7 +29,10 @@ def headline(found: Map) -> str:
     if danger.exact:
         count = f"{danger.count:g} of {found.bits} bits are dangerous"
     else:
-        count = f"about {danger.count:g} of {found.bits} bits are dangerous ({danger.low:g} to {danger.high:g})"
+        count = (
+            f"about {danger.count:g} of {found.bits} bits are dangerous ({danger.low:g} to "
+            f"{danger.high:g})"
+        )
     rest = "" if found.complete else f"; {_describe_tried(found)} so far"
     return f"{found.message}: {count}, {setting(found)}{rest}"
 
@@ -40,7 +43,9 @@ def setting(found: Map) -> str:
 
 
 def danger_first(found: Map) -> tuple[FieldRow, ...]:
-    """Return the fields, those with the most dangerous bits first, then in the order of the message."""
+    """Return the fields, those with the most dangerous bits first,
+    then in the order of the message.
+    """
     return tuple(sorted(found.fields, key=lambda row: (-row.dangerous, row.at)))
 
 
@@ -56,7 +61,9 @@ def share_of(found: Map, outcome: Outcome) -> str:
 
 
 def ranges(cells: Sequence[BitCell]) -> str:
-    """Describe each run of neighbouring bits with the same result, such as `63..2 SPREAD, sticky; 1..0 MASKED`."""
+    """Describe each run of neighbouring bits with the same result,
+    such as `63..2 SPREAD, sticky; 1..0 MASKED`.
+    """
     runs: list[list[BitCell]] = []
     for cell in sorted(cells, key=lambda cell: -cell.bit):
         if runs and runs[-1][-1].bit == cell.bit + 1 and _kind(runs[-1][-1]) == _kind(cell):
@@ -72,8 +79,12 @@ def _describe_run(high: BitCell, low: BitCell) -> str:
 
 
 def map_text(found: Map) -> str:
-    """Return the map for a terminal: the number of dangerous bits, then all outcomes, then each field and its bits."""
-    return "\n".join([headline(found), *_facts(found), "", *_table(found), "", _legend(found)]) + "\n"
+    """Return the map for a terminal:
+    the number of dangerous bits, then all outcomes, then each field and its bits.
+    """
+    return (
+        "\n".join([headline(found), *_facts(found), "", *_table(found), "", _legend(found)]) + "\n"
+    )
 
 
 def _kind(cell: BitCell) -> tuple[object, ...]:
@@ -84,22 +95,36 @@ def describe_bit(cell: BitCell) -> str:
     """Return the outcome of a bit in words."""
     words = [str(cell.outcome)]
     words += [f"by {', '.join(cell.by)}" + (" (luck)" if cell.by_luck else "")] if cell.by else []
-    words += ["sticky, even after a restart" if cell.survives_restart else "sticky"] if cell.sticky else []
+    words += (
+        ["sticky, even after a restart" if cell.survives_restart else "sticky"]
+        if cell.sticky
+        else []
+    )
     words += ["requests lost"] if cell.lost else []
     return ", ".join(words)
 
 
 def _facts(found: Map) -> Iterator[str]:
-    shown = [Outcome(name) for name, count in found.outcomes.items() if count or Outcome(name) in DANGEROUS]
+    shown = [
+        Outcome(name)
+        for name, count in found.outcomes.items()
+        if count or Outcome(name) in DANGEROUS
+    ]
     for outcome in shown:
         yield f"  {outcome:<9} {share_of(found, outcome)}"
     two = found.detected
-    controls = f"controls: {two.control_detected} false alarms in {two.control_detected + two.control_quiet}"
+    controls = (
+        f"controls: {two.control_detected} false alarms in "
+        f"{two.control_detected + two.control_quiet}"
+    )
     yield f"  injected: {two.fault_detected} detected, {two.fault_missed} not; {controls}"
     if found.invalid:
         yield f"  {found.invalid} INVALID, not counted"
     nodes = f", {found.nodes} nodes" if found.nodes else ""
-    yield f"  {_describe_tried(found)}; {found.length} bytes, {found.backend}{nodes}, seed {found.seed}"
+    yield (
+        f"  {_describe_tried(found)}; "
+        f"{found.length} bytes, {found.backend}{nodes}, seed {found.seed}"
+    )
 
 
 def _describe_tried(found: Map) -> str:
@@ -114,7 +139,10 @@ def _table(found: Map) -> Iterator[str]:
     for row in rows:
         guard = "*" if row.guard else " "
         count = f"{row.dangerous}/{row.tried}"
-        head = f"{row.name:<{width}} {row.cls:<8}{guard}{count:>9} {row.sticky:>6} {row.takes_requests:>8}"
+        head = (
+            f"{row.name:<{width}} {row.cls:<8}{guard}{count:>9} {row.sticky:>6} "
+            f"{row.takes_requests:>8}"
+        )
         for number, part in enumerate(_strips(row)):
             yield f"{head if number == 0 else ' ' * len(head)}  {part}"
 
@@ -130,5 +158,7 @@ def _strips(row: FieldRow) -> Iterator[str]:
 
 def _legend(found: Map) -> str:
     used = {cell.outcome for row in found.fields for cell in row.cells}
-    words = "  ".join(f"{letter} {outcome}" for outcome, letter in LETTERS.items() if outcome in used)
+    words = "  ".join(
+        f"{letter} {outcome}" for outcome, letter in LETTERS.items() if outcome in used
+    )
     return f"{words}  * guard bits: they decide whether a check runs"

@@ -17,11 +17,17 @@ from straybit_faults.wire import GUARD_CLASSES, FieldClass
 CONTROL_EVERY = 10
 """Number of flips for each control trial."""
 FLIPS_LIMIT = 50_000
-"""Maximum number of flips of a campaign that cannot end early. Their records and map fit into 300 MB of memory."""
+"""Maximum number of flips of a campaign that cannot end early.
+
+Their records and map fit into 300 MB of memory.
+"""
 
 
 class MessageField(msgspec.Struct, frozen=True, kw_only=True):
-    """One field of a message. `at` is its offset in the message, and `length` its size, in bytes."""
+    """One field of a message.
+
+    `at` is its offset in the message, and `length` its size, in bytes.
+    """
 
     name: str
     at: int
@@ -52,7 +58,10 @@ class RecordedField(MessageField, frozen=True, kw_only=True):
 
 
 class Recorded(msgspec.Struct, frozen=True, kw_only=True):
-    """A message as recorded: link, length and fields, in order. `crc` is the CRC32C of the whole message."""
+    """A message as recorded: link, length and fields, in order.
+
+    `crc` is the CRC32C of the whole message.
+    """
 
     aimed: MessageSelector
     length: int
@@ -68,9 +77,11 @@ class Margin(msgspec.Struct, frozen=True):
 
 
 class Plan(msgspec.Struct, frozen=True, kw_only=True):
-    """A campaign's flips, in the order in which they are tried: random, so a campaign that ends early is a fair sample.
+    """A campaign's flips, in the order in which they are tried:
+    random, so a campaign that ends early is a fair sample.
 
-    `whole` means that every bit is tried. `sizes` has the number of bits by field, `drawn` how many of them are tried.
+    `whole` means that every bit is tried.
+    `sizes` has the number of bits by field, `drawn` how many of them are tried.
     """
 
     message: Recorded
@@ -84,11 +95,18 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
     def trials(self) -> tuple[TrialSpec, ...]:
         """Return every trial. The number at the end of its id is its position in the plan."""
         word = setup_word(self.setup, self.flips)
-        return tuple(TrialSpec(id=f"{word}-{n}", flips=(flip,), setup=self.setup) for n, flip in enumerate(self.flips))
+        return tuple(
+            TrialSpec(id=f"{word}-{n}", flips=(flip,), setup=self.setup)
+            for n, flip in enumerate(self.flips)
+        )
 
 
-def describe_message(aimed: MessageSelector, message: wire.Message, frame: bytes, crc: str = "") -> Recorded:
-    """Return what a wire parsed from `frame`, without fields of unknown length: their bits cannot be counted."""
+def describe_message(
+    aimed: MessageSelector, message: wire.Message, frame: bytes, crc: str = ""
+) -> Recorded:
+    """Return what a wire parsed from `frame`, without fields of unknown length:
+    their bits cannot be counted.
+    """
     fields = tuple(
         RecordedField(
             name=field.name,
@@ -105,11 +123,18 @@ def describe_message(aimed: MessageSelector, message: wire.Message, frame: bytes
 
 
 def census(
-    message: Recorded, setup: Setup, *, repair: bool = False, fields: Sequence[str] = (), ends_early: bool = False
+    message: Recorded,
+    setup: Setup,
+    *,
+    repair: bool = False,
+    fields: Sequence[str] = (),
+    ends_early: bool = False,
 ) -> Plan:
-    """Plan to try every bit once, with controls; `fields` limits it to these, by full name or without the owner's.
+    """Plan to try every bit once, with controls.
 
-    Raises ValueError if the message does not have one of the fields, or has too many bits for a campaign
+    `fields` limits it to these, by full name or without the owner's.
+    Raises ValueError if the message does not have one of the fields,
+    or has too many bits for a campaign
     that does not end early.
     """
     chosen = _select_fields(message, fields)
@@ -126,14 +151,22 @@ def sample(
     size: int = 0,
     ends_early: bool = False,
 ) -> Plan:
-    """Plan to try as many bits as `margin` needs, or `size`, drawn with the setup's seed and stratified by field.
+    """Plan to try as many bits as `margin` needs,
+    or `size`, drawn with the setup's seed and stratified by field.
 
     A sample that would be as large as the message becomes a census.
     Raises ValueError as `census` does, and for an invalid margin.
     """
     chosen = _select_fields(message, fields)
     wanted = size or sample_size(margin.error, margin.confidence, population=_count_bits(chosen))
-    return _plan(message, setup, chosen, min(wanted, _count_bits(chosen)), repair=repair, ends_early=ends_early)
+    return _plan(
+        message,
+        setup,
+        chosen,
+        min(wanted, _count_bits(chosen)),
+        repair=repair,
+        ends_early=ends_early,
+    )
 
 
 def _count_bits(fields: Iterable[RecordedField]) -> int:
@@ -143,7 +176,8 @@ def _count_bits(fields: Iterable[RecordedField]) -> int:
 def _draw(fields: Sequence[RecordedField], wanted: int, seed: int) -> list[tuple[str, int]]:
     """Return `wanted` bits, as (field, bit): all of them, or a share of each field.
 
-    A sample that is too small to have a bit of each field is drawn from all bits with equal probability.
+    A sample that is too small to have a bit of each field is drawn
+    from all bits with equal probability.
     """
     every = ((field.name, bit) for field in fields for bit in range(field.bits))
     if wanted == _count_bits(fields):
@@ -154,7 +188,9 @@ def _draw(fields: Sequence[RecordedField], wanted: int, seed: int) -> list[tuple
     drawn = []
     for field in fields:
         rng = Random(f"{seed}/sample/{field.name}")
-        drawn += [(field.name, bit) for bit in sorted(rng.sample(range(field.bits), shares[field.name]))]
+        drawn += [
+            (field.name, bit) for bit in sorted(rng.sample(range(field.bits), shares[field.name]))
+        ]
     return drawn
 
 
@@ -181,20 +217,34 @@ def _select_fields(message: Recorded, names: Sequence[str]) -> tuple[RecordedFie
     if unknown := sorted(set(names) - known):
         there = ", ".join(field.name for field in message.fields)
         raise ValueError(f"message {message.aimed} has no field {unknown[0]!r}; it has {there}")
-    return tuple(field for field in message.fields if not names or field.name in names or field.bare in names)
+    return tuple(
+        field for field in message.fields if not names or field.name in names or field.bare in names
+    )
 
 
 def _plan(
-    message: Recorded, setup: Setup, fields: Sequence[RecordedField], wanted: int, *, repair: bool, ends_early: bool
+    message: Recorded,
+    setup: Setup,
+    fields: Sequence[RecordedField],
+    wanted: int,
+    *,
+    repair: bool,
+    ends_early: bool,
 ) -> Plan:
-    """Draw `wanted` bits of these fields, shuffle them with the seed, and put a control before every tenth."""
+    """Draw `wanted` bits of these fields, shuffle them with the seed,
+    and put a control before every tenth.
+    """
     if wanted > FLIPS_LIMIT and not ends_early:
         why = f"{wanted:,} flips are too many for a campaign without a limit ({FLIPS_LIMIT:,})"
         raise ValueError(f"{why}; use --time, --stop-at, --sample or --field")
     aimed, bits = message.aimed, _draw(fields, wanted, setup.seed)
     order = Random(f"{setup.seed}/order").sample(bits, len(bits))
     # repairing the checksum would undo a flip in it, so those flips are not repaired
-    checksums = {field.name for field in message.fields if field.cls is FieldClass.CHECKSUM and "." not in field.name}
+    checksums = {
+        field.name
+        for field in message.fields
+        if field.cls is FieldClass.CHECKSUM and "." not in field.name
+    }
     flips: list[Flip] = []
     for number, (name, bit) in enumerate(order):
         aim = FieldAim(aimed.kind, aimed.ordinal, name, (bit,), repair and name not in checksums)

@@ -1,4 +1,6 @@
-"""The description of one trial: everything that decides its outcome, small enough to send to another machine."""
+"""The description of one trial:
+everything that decides its outcome, small enough to send to another machine.
+"""
 
 from __future__ import annotations
 
@@ -12,13 +14,18 @@ from straybit_faults.wire import Direction
 
 
 class NeverCameError(ValueError):
-    """No message of this kind passes where the flip would be armed. The message lists the kinds that do."""
+    """No message of this kind passes where the flip would be armed.
+
+    The message lists the kinds that do.
+    """
 
 
 class Setup(msgspec.Struct, frozen=True, kw_only=True):
-    """The system on which trials are played: a `target`, or a gossip-only cluster with these nodes and defences.
+    """The system on which trials are played:
+    a `target`, or a gossip-only cluster with these nodes and defences.
 
-    After the flip, `rounds` quiet rounds follow. `aftershock` looks for latent damage if no effect was seen.
+    After the flip, `rounds` quiet rounds follow.
+    `aftershock` looks for latent damage if no effect was seen.
     """
 
     nodes: int = 3
@@ -30,7 +37,10 @@ class Setup(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class TrialSpec(msgspec.Struct, frozen=True, kw_only=True):
-    """One trial: its id, its flips, and its setup. The same spec has the same outcome on every machine."""
+    """One trial: its id, its flips, and its setup.
+
+    The same spec has the same outcome on every machine.
+    """
 
     id: str
     flips: tuple[str, ...]
@@ -42,7 +52,9 @@ class TrialSpec(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class MessageSelector(msgspec.Struct, frozen=True):
-    """The message to flip: number `ordinal` of `kind` on `link` in that direction, counted from arming."""
+    """The message to flip: number `ordinal` of `kind` on `link` in that direction,
+    counted from arming.
+    """
 
     link: str
     direction: Direction
@@ -60,12 +72,16 @@ class MessageSelector(msgspec.Struct, frozen=True):
         direction = Direction(rest.pop(0)) if rest and rest[0] in {"up", "down"} else Direction.UP
         ordinal = rest[1] if len(rest) == 2 else "0"
         if not rest or len(rest) > 2 or not (ordinal.isascii() and ordinal.isdigit()):
-            raise ValueError(f"{text!r} is not a message: use LINK/KIND, such as gossip-1:gossip-2/state")
+            raise ValueError(
+                f"{text!r} is not a message: use LINK/KIND, such as gossip-1:gossip-2/state"
+            )
         return cls(link, direction, rest[0], int(ordinal))
 
 
 def setup_word(setup: Setup, flips: Iterable[str]) -> str:
-    """Return six hex digits that identify a setup and a plan: the first half of every trial id of a campaign."""
+    """Return six hex digits that identify a setup and a plan:
+    the first half of every trial id of a campaign.
+    """
     members = msgspec.to_builtins(setup)
     if not setup.target:
         del members["target"]  # ids from before there were targets stay valid

@@ -1,4 +1,6 @@
-"""Conditions that end a campaign early: the first outcome of a kind, a number of them, or a time limit. Pure."""
+"""Conditions that end a campaign early:
+the first outcome of a kind, a number of them, or a time limit. Pure.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +16,10 @@ _UNITS = {"": 1.0, "s": 1.0, "m": 60.0, "h": 3600.0}
 
 
 class Stop(msgspec.Struct, frozen=True):
-    """Limits by outcome, and a time limit in seconds. Without limits, a campaign plays its whole plan."""
+    """Limits by outcome, and a time limit in seconds.
+
+    Without limits, a campaign plays its whole plan.
+    """
 
     limits: dict[Outcome, int] = {}
     within_s: float | None = None
@@ -30,7 +35,10 @@ class Stop(msgspec.Struct, frozen=True):
 
 
 def read_stop(texts: Iterable[str], within: str | None) -> Stop:
-    """Parse outcomes, such as `SPREAD` (the first) or `SPREAD=10`, and a duration, such as `5m`. Raises ValueError."""
+    """Parse outcomes, such as `SPREAD` (the first) or `SPREAD=10`, and a duration, such as `5m`.
+
+    Raises ValueError.
+    """
     limits: dict[Outcome, int] = {}
     for text in texts:
         name, _, number = text.partition("=")

@@ -1,4 +1,6 @@
-"""The results of a campaign: read from the journals of its sessions, and copied to a SQLite file for other programs."""
+"""The results of a campaign:
+read from the journals of its sessions, and copied to a SQLite file for other programs.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +33,10 @@ class StoreError(RuntimeError):
 
 
 class Store:
-    """The trials of a plan that have a result, each counted once. `counts` has their outcomes, without controls."""
+    """The trials of a plan that have a result, each counted once.
+
+    `counts` has their outcomes, without controls.
+    """
 
     def __init__(self, plan: Plan, backend: str) -> None:
         self.plan = plan
@@ -40,7 +45,10 @@ class Store:
         self._trials: dict[int, Trial] = {}
 
     def put(self, trial: Trial) -> None:
-        """Keep the last verdict of each trial. An INVALID attempt does not replace an earlier result."""
+        """Keep the last verdict of each trial.
+
+        An INVALID attempt does not replace an earlier result.
+        """
         number = int(trial.id.rpartition("-")[2])
         earlier = self._trials.get(number)
         if earlier is None or trial.outcome is not Outcome.INVALID:
@@ -65,7 +73,10 @@ class Store:
         return tuple(trial for _, trial in sorted(self._trials.items()))
 
     def save(self, folder: Path) -> None:
-        """Write the database again, with a row for each trial; straybit itself never reads it. Raises OSError."""
+        """Write the database again, with a row for each trial; straybit itself never reads it.
+
+        Raises OSError.
+        """
         new = folder / f"{DATABASE}.new"
         new.unlink(missing_ok=True)
         with closing(sqlite3.connect(new)) as database, database:
@@ -78,7 +89,10 @@ class Store:
 
 
 def _row(number: int, trial: Trial) -> tuple[object, ...]:
-    """Return the row of a trial. Its last column is the CRC32C of the others, joined by NUL characters."""
+    """Return the row of a trial.
+
+    Its last column is the CRC32C of the others, joined by NUL characters.
+    """
     record = msgspec.json.encode(trial).decode()
     columns = (number, trial.id, str(trial.kind), " ".join(trial.flips), str(trial.outcome), record)
     return (*columns, google_crc32c.value("\0".join(map(str, columns)).encode()))
@@ -86,7 +100,9 @@ def _row(number: int, trial: Trial) -> tuple[object, ...]:
 
 def journal_paths(folder: Path) -> tuple[Path, ...]:
     """Return the journals of a campaign's sessions, oldest first."""
-    return tuple(sorted(folder.glob("journal*.ndjson"), key=lambda path: (len(path.name), path.name)))
+    return tuple(
+        sorted(folder.glob("journal*.ndjson"), key=lambda path: (len(path.name), path.name))
+    )
 
 
 def read_campaign(folder: Path) -> Store:

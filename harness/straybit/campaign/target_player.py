@@ -1,4 +1,6 @@
-"""Campaigns on a target: record the message to flip, and play one trial after another on a running system."""
+"""Campaigns on a target: record the message to flip,
+and play one trial after another on a running system.
+"""
 
 from __future__ import annotations
 
@@ -42,7 +44,10 @@ class PlayedTrial(msgspec.Struct, frozen=True):
 
 
 class TargetPlayer:
-    """Plays trials on targets. A system is used for up to `USES_MAX` trials, as long as nothing is wrong with it."""
+    """Plays trials on targets.
+
+    A system is used for up to `USES_MAX` trials, as long as nothing is wrong with it.
+    """
 
     def __init__(self) -> None:
         self._pool = Pool()
@@ -51,7 +56,10 @@ class TargetPlayer:
         self._played: list[PlayedTrial] = []
 
     def system(self, name: str, seed: int) -> System:
-        """Return the running system of the target called `name`. Raises TargetError and BackendError."""
+        """Return the running system of the target called `name`.
+
+        Raises TargetError and BackendError.
+        """
         key = (name, seed)
         if len(self._played) >= USES_MAX:
             self._pool.forget(key)
@@ -63,7 +71,8 @@ class TargetPlayer:
         return system
 
     def play(self, spec: TrialSpec, *, watch_s: float = 0.0) -> Record:
-        """Play a trial once, and watch the system for `watch_s` more seconds before the flip is removed.
+        """Play a trial once, and watch the system
+        for `watch_s` more seconds before the flip is removed.
 
         Raises TargetError, BackendError, ProxyError and FlipIdError.
         """
@@ -71,7 +80,15 @@ class TargetPlayer:
         flips, began = spec.parsed(), system.backend.clock.now()
         budgets = dict(system.trial_budgets)
         replay = replay_command(system, flips, budgets, aftershock=shock)
-        trial = Trial(system, *flips, id=spec.id, budgets=budgets, replay=replay, aftershock=shock, raises=False)
+        trial = Trial(
+            system,
+            *flips,
+            id=spec.id,
+            budgets=budgets,
+            replay=replay,
+            aftershock=shock,
+            raises=False,
+        )
         try:
             record = trial.play(watch_s=watch_s)
         finally:
@@ -81,7 +98,9 @@ class TargetPlayer:
         return record
 
     def attribute(self, spec: TrialSpec) -> tuple[Record, ...]:
-        """Return corrected records if the effect of `spec`, played last, may come from an earlier flip."""
+        """Return corrected records if the effect of `spec`, played last,
+        may come from an earlier flip.
+        """
         if self._system is None or not self._played or self._played[-1].spec is not spec:
             return ()
         return attribute_effect(self._played, self._system.backend.clock.now(), self._play_alone)
@@ -103,13 +122,17 @@ class TargetPlayer:
 def attribute_effect(
     played: Sequence[PlayedTrial], until: float, play_alone: Callable[[TrialSpec, float], Record]
 ) -> tuple[Record, ...]:
-    """Make sure that the effect of the last trial comes from its own flip, and return the corrected records.
+    """Make sure that the effect of the last trial comes from its own flip,
+    and return the corrected records.
 
     The trial is repeated on a new system if nobody noticed an earlier flip on the same one.
-    A dangerous outcome is repeated after any earlier flip, since one that was detected may have left damage too.
-    If it ends better there, the earlier trials are repeated as well, the last one first, to find the cause.
+    A dangerous outcome is repeated after any earlier flip,
+    since one that was detected may have left damage too.
+    If it ends better there, the earlier trials are repeated as well,
+    the last one first, to find the cause.
     Each is watched for as long as it took until the effect was seen, which was at `until`.
-    Its corrected record comes first, and that of the last trial last. There is none if nothing was in doubt.
+    Its corrected record comes first, and that of the last trial last.
+    There is none if nothing was in doubt.
     `play_alone` plays a trial on a new system, and watches it for so many seconds more.
     """
     *earlier, last = played
@@ -120,7 +143,10 @@ def attribute_effect(
         return ()
     again = play_alone(last.spec, 0.0)
     if again.outcome is Outcome.INVALID:
-        doubt = f"an earlier flip may be the cause; on a new system, the trial was INVALID ({again.why})"
+        doubt = (
+            "an earlier flip may be the cause; "
+            f"on a new system, the trial was INVALID ({again.why})"
+        )
         return (_add_doubt(last.record, doubt),)
     if again.outcome.rank <= last.record.outcome.rank:  # at least as bad as before
         return (again,)
@@ -128,7 +154,10 @@ def attribute_effect(
         found = play_alone(suspect.spec, until - suspect.began)
         if found.outcome not in (Outcome.INVALID, HARMLESS, suspect.record.outcome):
             return found, again
-    effect = f"{last.record.outcome} ({last.record.why}), but only on a system that other trials had used"
+    effect = (
+        f"{last.record.outcome} ({last.record.why}), "
+        "but only on a system that other trials had used"
+    )
     return (_add_doubt(again, effect),)
 
 
@@ -139,7 +168,8 @@ def _add_doubt(record: Record, doubt: str) -> Record:
 def record_message(system: System, aimed: MessageSelector) -> Recorded:
     """Return the message that `aimed` names. Connections on its link are closed and opened again.
 
-    Raises NeverCameError, naming the messages that came instead, and FlipIdError for an unknown link.
+    Raises NeverCameError, naming the messages that came instead,
+    and FlipIdError for an unknown link.
     """
     backend, link = system.backend, aimed.link
     wire = check_link(Link.parse(link), backend.links)
@@ -160,8 +190,12 @@ def record_message(system: System, aimed: MessageSelector) -> Recorded:
         backend.proxy.cut(link)
         is_there = backend.clock.wait_until(has_come, 2 * system.sent_within_s)
     if not is_there:
-        there = ", ".join(f"{kind} ({len(messages)})" for kind, messages in came.items()) or "nothing"
-        raise NeverCameError(f"message {aimed} never came; what came on that link, in that direction: {there}")
+        there = (
+            ", ".join(f"{kind} ({len(messages)})" for kind, messages in came.items()) or "nothing"
+        )
+        raise NeverCameError(
+            f"message {aimed} never came; what came on that link, in that direction: {there}"
+        )
     sent = came[aimed.kind][aimed.ordinal]
     message = Message(sent.kind, len(sent.data), sent.fields, sent.identity)
     return describe_message(aimed, message, sent.data, f"{google_crc32c.value(sent.data):08x}")

@@ -29,14 +29,18 @@ class TrialPlayer(Protocol):
 NewPlayer = Callable[[], TrialPlayer]
 """Creates a player: a class or function of a module that workers can import."""
 _TURN = threading.Lock()
-"""Held during a trial: a Dask worker may have several threads, but a system can play only one trial at a time."""
+"""Held during a trial: a Dask worker may have several threads,
+but a system can play only one trial at a time.
+"""
 
 
 @cache
 def _player(new_player: NewPlayer) -> TrialPlayer:
     """Return this process's player."""
     player = new_player()
-    util.Finalize(player, player.close, exitpriority=100)  # processes of a pool exit without running atexit handlers
+    util.Finalize(
+        player, player.close, exitpriority=100
+    )  # processes of a pool exit without running atexit handlers
     return player
 
 

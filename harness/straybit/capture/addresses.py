@@ -1,4 +1,6 @@
-"""Addresses of servers inside settings such as `postgresql://me@db:5432/shop` or `host=db port=5432`; pure."""
+"""Addresses of servers inside settings such as `postgresql://me@db:5432/shop`
+or `host=db port=5432`; pure.
+"""
 
 from __future__ import annotations
 
@@ -12,24 +14,38 @@ from straybit_faults.values import known_schemes
 _NAME = r"(?:\w[\w.-]*|\[[\da-fA-F:.]+\])"
 """A host name or an IP address."""
 _SERVER = rf"(?P<host>{_NAME})(?::(?P<port>\d{{1,5}}))?"
-_URL = re.compile(rf"(?:(?:j|r2)dbc:(?=\w+:))?(?:(?P<scheme>[a-z]\w*)[\w+.:-]*://(?:[^/?#]*@)?)?{_SERVER}(?=[/?#;]|$)")
+_URL = re.compile(
+    r"(?:(?:j|r2)dbc:(?=\w+:))?(?:(?P<scheme>[a-z]\w*)[\w+.:-]*://(?:[^/?#]*@)?)?"
+    rf"{_SERVER}(?=[/?#;]|$)"
+)
 _CALL = re.compile(rf"(?:.*@)?tcp\({_SERVER}\)(?=[/?]|$)")
 """The form of Go's driver for MySQL: `user:password@tcp(host:port)/database`."""
 _KEY = r"(?<![^;\s])(?P<key>(?i:{}))\s*=\s*'?(?i:tcp:)?"
-"""The beginning of a setting in the forms of libpq (`host=db port=5432`) and .NET (`Server=db,1433`)."""
+"""The beginning of a setting in the forms of libpq (`host=db port=5432`)
+and .NET (`Server=db,1433`).
+"""
 _HOST_KEYS = "host|hostaddr|server"
 _SETTING = re.compile(
-    _KEY.format(f"{_HOST_KEYS}|data source|port") + r"(?P<value>[\w.-]+|[^;,\s'/]+)(?P<port>[,:]\d+)?(?=[;\s']|$)"
+    _KEY.format(f"{_HOST_KEYS}|data source|port")
+    + r"(?P<value>[\w.-]+|[^;,\s'/]+)(?P<port>[,:]\d+)?(?=[;\s']|$)"
 )
 _HOST_LIST = re.compile(
-    rf"\b(?!file|s3|unix|sqlite)[a-z][\w+]*://(?:[^\s/]*@)?({_NAME}(?:(?::\d+)?,(?![\w+.-]*(?:=|://)){_NAME})*)"
+    rf"\b(?!file|s3|unix|sqlite)[a-z][\w+]*://(?:[^\s/]*@)?({_NAME}(?:(?::\d+)?,(?![\w+.-]*(?:=|"
+    rf"://)){_NAME})*)"
 )
-"""The hosts of a URL, with commas between them. Another URL or an option after a comma is no host."""
+"""The hosts of a URL, with commas between them.
 
-_ABOUT_ADDRESS = re.compile(r"HOST|ADDR|URL|URI|SERVER|SERVICE|ENDPOINT|BROKER|BACKEND|UPSTREAM|NODE", re.I)
+Another URL or an option after a comma is no host.
+"""
+
+_ABOUT_ADDRESS = re.compile(
+    r"HOST|ADDR|URL|URI|SERVER|SERVICE|ENDPOINT|BROKER|BACKEND|UPSTREAM|NODE", re.I
+)
 """Words in the name of a variable whose value may be a host without a port."""
 _PORT_OF = re.compile(r"(?<=.)(?:HOSTNAME|HOST|ADDRESS|ADDR|SERVER)?$")
-"""The end of a variable's name that the variable with the port does not have: `DB_HOST` and `DB_PORT`."""
+"""The end of a variable's name that the variable with the port does not have:
+`DB_HOST` and `DB_PORT`.
+"""
 
 
 class _Place(NamedTuple):
@@ -41,12 +57,17 @@ class _Place(NamedTuple):
 
 
 def address_in(text: str) -> tuple[str, int]:
-    """Return host and port of a URL, of HOST:PORT, or of a driver's connection string. Raises ValueError."""
+    """Return host and port of a URL, of HOST:PORT, or of a driver's connection string.
+
+    Raises ValueError.
+    """
     host, port, _ = _parts(text)
     return host, port
 
 
-def addresses_of(variables: Iterable[str], environment: Mapping[str, str]) -> dict[str, tuple[str, int]]:
+def addresses_of(
+    variables: Iterable[str], environment: Mapping[str, str]
+) -> dict[str, tuple[str, int]]:
     """Return the server that each environment variable names. Raises ValueError.
 
     A host and a port in variables of their own, such as PGHOST and PGPORT, belong together.
@@ -55,12 +76,20 @@ def addresses_of(variables: Iterable[str], environment: Mapping[str, str]) -> di
         settings = {variable: environment[variable] for variable in variables}
     except KeyError as error:
         (unset,) = error.args
-        raise ValueError(f"the environment variable {unset} is not set; set it to the server's address") from None
-    hosts = [name for name, text in settings.items() if re.fullmatch(_NAME, text) and not text.isdecimal()]
+        raise ValueError(
+            f"the environment variable {unset} is not set; set it to the server's address"
+        ) from None
+    hosts = [
+        name
+        for name, text in settings.items()
+        if re.fullmatch(_NAME, text) and not text.isdecimal()
+    ]
     ports = [name for name, text in settings.items() if text.isdecimal()]
     if len(hosts) != len(ports):
         lonely, what = (hosts[-1], "port") if len(hosts) > len(ports) else (ports[-1], "host")
-        raise ValueError(f"{lonely} does not name the {what}: also add --through with the variable that does")
+        raise ValueError(
+            f"{lonely} does not name the {what}: also add --through with the variable that does"
+        )
     found = {}
     for host, port in zip(hosts, ports, strict=True):
         found[host] = found[port] = address_in(f"{settings[host]}:{settings[port]}")
@@ -78,18 +107,27 @@ def with_address(text: str, address: tuple[str, int]) -> str:
 
 
 def hosts_in(variable: str, text: str) -> Iterator[str]:
-    """Yield every host that a setting names. Outside a URL, only a name with a dot counts as a host."""
+    """Yield every host that a setting names.
+
+    Outside a URL, only a name with a dot counts as a host.
+    """
     for hosts in _HOST_LIST.findall(text):
         yield from (host.strip("[]") for host in re.findall(rf"(?:^|,)({_NAME})", hosts))
     if call := _CALL.match(text):
         yield call["host"].strip("[]")
     if variable.upper().endswith("HOST"):
         yield from re.findall(r"^([\w-]+\.[\w.-]+)(?::\d+)?$", text)
-    yield from (host for _, host in re.findall(_KEY.format(_HOST_KEYS) + r"([\w-]+\.[\w.-]+)", text))
+    yield from (
+        host for _, host in re.findall(_KEY.format(_HOST_KEYS) + r"([\w-]+\.[\w.-]+)", text)
+    )
 
 
-def find_ports(names: Sequence[str], settings: Mapping[str, str], default: int) -> Iterator[tuple[int, str]]:
-    """Yield each port at which the settings name a host with one of these names, and the words that do so."""
+def find_ports(
+    names: Sequence[str], settings: Mapping[str, str], default: int
+) -> Iterator[tuple[int, str]]:
+    """Yield each port at which the settings name a host with one of these names,
+    and the words that do so.
+    """
     plain = {name.upper().replace("_", ""): value for name, value in settings.items()}
     for name, value in settings.items():
         for found in _mentions(value, names):
@@ -97,9 +135,14 @@ def find_ports(names: Sequence[str], settings: Mapping[str, str], default: int) 
             if not (found["port"] or found["scheme"] or found["user"] or found["key"] or is_host):
                 continue
             beside = plain.get(_PORT_OF.sub("PORT", name.upper().replace("_", ""), count=1), "")
-            if found["key"] and (inside := re.search(_KEY.format("port") + r"(?P<port>\d+)", value)):
+            if found["key"] and (
+                inside := re.search(_KEY.format("port") + r"(?P<port>\d+)", value)
+            ):
                 beside = inside["port"]
-            port = int(found["port"] or (beside if beside.isdigit() else _usual_port(found["scheme"]) or default))
+            port = int(
+                found["port"]
+                or (beside if beside.isdigit() else _usual_port(found["scheme"]) or default)
+            )
             if 0 < port < 65_536:
                 # Only the match is shown: the rest may have more secrets.
                 shown = found[0].replace(found["user"] or "@", "***@").replace("'", "")
@@ -108,8 +151,13 @@ def find_ports(names: Sequence[str], settings: Mapping[str, str], default: int) 
 
 def _mentions(text: str, names: Sequence[str]) -> Iterator[re.Match[str]]:
     host, key = "|".join(map(re.escape, names)), _KEY.format(f"{_HOST_KEYS}|data source")
-    pattern = rf"(?:(?P<scheme>[a-z][a-z0-9]*)(?:\+\w+)?://)?(?P<user>[^\s/@,'\"]*@)?(?:(?<=[/@])|(?<![\w./-]))(?P<host>{host})(?:(?(key)[:,]|:)(?P<port>\d+))?(?![\w.-])"
-    return re.finditer(rf"(?:{key})?{pattern}(?![^\s/,;?'\"]*@)", text)  # before an @, it is the name of a user
+    pattern = (
+        r"(?:(?P<scheme>[a-z][a-z0-9]*)(?:\+\w+)?://)?(?P<user>[^\s/@,'\"]*@)?(?:(?<=[/@])|"
+        rf"(?<![\w./-]))(?P<host>{host})(?:(?(key)[:,]|:)(?P<port>\d+))?(?![\w.-])"
+    )
+    return re.finditer(
+        rf"(?:{key})?{pattern}(?![^\s/,;?'\"]*@)", text
+    )  # before an @, it is the name of a user
 
 
 def _usual_port(scheme: str | None) -> int:
@@ -122,7 +170,8 @@ def _parts(text: str) -> tuple[str, int, list[_Place]]:
         if 0 < port < 65_536:
             return host, port, places
     raise ValueError(
-        f"{without_password(text)!r} is neither HOST:PORT nor a URL or connection string with one host and a port"
+        f"{without_password(text)!r} is neither HOST:PORT nor a URL or connection string with one "
+        "host and a port"
     )
 
 
@@ -130,7 +179,11 @@ def _in_url(text: str) -> Iterator[tuple[str, int, list[_Place]]]:
     if found := _URL.match(text) or _CALL.match(text):
         usual = _usual_port(found["scheme"] if found.re is _URL else "mysql")
         stop = found.end("host") if found["port"] is None else found.end("port")
-        yield found["host"].strip("[]"), int(found["port"] or usual), [_Place(found.start("host"), stop, "{}:{}")]
+        yield (
+            found["host"].strip("[]"),
+            int(found["port"] or usual),
+            [_Place(found.start("host"), stop, "{}:{}")],
+        )
 
 
 def _in_settings(text: str) -> Iterator[tuple[str, int, list[_Place]]]:
@@ -141,10 +194,20 @@ def _in_settings(text: str) -> Iterator[tuple[str, int, list[_Place]]]:
     hosts = [_Place(*each.span("value"), "{}") for each in found.values()]
     host = found.get("hostaddr", next(iter(found.values())))
     if host["port"]:
-        yield host["value"], int(host["port"][1:]), [*hosts, _Place(host.start("port") + 1, host.end("port"), "{1}")]
+        yield (
+            host["value"],
+            int(host["port"][1:]),
+            [*hosts, _Place(host.start("port") + 1, host.end("port"), "{1}")],
+        )
     elif port is not None:
         if port["value"].isdigit():
             yield host["value"], int(port["value"]), [*hosts, _Place(*port.span("value"), "{1}")]
-    elif "host" in found or "hostaddr" in found:  # PostgreSQL's drivers call it so; others have other usual ports
+    elif (
+        "host" in found or "hostaddr" in found
+    ):  # PostgreSQL's drivers call it so; others have other usual ports
         separator = ";" if ";" in text else " "
-        yield host["value"], _usual_port("postgres"), [*hosts, _Place(len(text), len(text), f"{separator}port={{1}}")]
+        yield (
+            host["value"],
+            _usual_port("postgres"),
+            [*hosts, _Place(len(text), len(text), f"{separator}port={{1}}")],
+        )

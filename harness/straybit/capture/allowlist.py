@@ -13,7 +13,8 @@ from ipaddress import ip_address
 class HostAllowlist:
     """Decides whether tests may be repeated on a server.
 
-    It allows servers on loopback, servers in containers that were started after this object was created,
+    It allows servers on loopback,
+    servers in containers that were started after this object was created,
     and `hosts`, which the user named.
     """
 
@@ -26,7 +27,9 @@ class HostAllowlist:
         """Raise ValueError unless all these hosts are allowed."""
         for host in hosts:
             if not self.allows(host):
-                raise ValueError(f"flipped bits can damage any data on {host}; allow it with --may-damage {host}")
+                raise ValueError(
+                    f"flipped bits can damage any data on {host}; allow it with --may-damage {host}"
+                )
 
     def _allows(self, host: str) -> bool:
         return is_loopback(host) or host in self.hosts or host in _containers(self.since)
@@ -47,7 +50,10 @@ def _addresses(host: str) -> set[str]:
 
 
 def _containers(since: datetime) -> set[str]:
-    """Return the addresses of containers that were started since then; none if no container engine answers."""
+    """Return the addresses of containers that were started since then.
+
+    None if no container engine answers.
+    """
     import docker  # noqa: PLC0415 - only for servers beyond loopback
     from docker.errors import DockerException  # noqa: PLC0415 - as above
 

@@ -1,4 +1,7 @@
-"""Choose the bits to flip, and their order, from the seed and the messages of unharmed runs; pure."""
+"""Choose the bits to flip, and their order, from the seed and the messages of unharmed runs.
+
+Pure.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,9 @@ from straybit_faults.values import about_wire, plausible_bits, values_in
 from straybit_faults.wire import Direction
 
 ValueKey = tuple[str, str, Direction, str]
-"""A link, a kind of message, its direction, and the name of a value in it, whichever test sends it."""
+"""A link, a kind of message, its direction, and the name of a value in it,
+whichever test sends it.
+"""
 
 ENCRYPTED = "encrypted data"
 """The name of whatever TLS carries."""
@@ -30,7 +35,8 @@ class PlannedFlip(msgspec.Struct, frozen=True, kw_only=True):
     """One bit of one message of one test.
 
     The message is number `ordinal` of its `kind` in that direction over `link` while `test` runs.
-    `bit` is the number of the bit in `field`, and `value` is the name of the value that has it, such as `price`.
+    `bit` is the number of the bit in `field`, and `value` is the name of the value that has it,
+    such as `price`.
     """
 
     test: str
@@ -52,7 +58,10 @@ class PlannedFlip(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def is_encrypted(self) -> bool:
-        """Whether TLS protects the message. A connection may start without TLS, as in PostgreSQL."""
+        """Whether TLS protects the message.
+
+        A connection may start without TLS, as in PostgreSQL.
+        """
         return self.message in about_wire(self.wire).opaque
 
     @property
@@ -88,7 +97,14 @@ class Candidate(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def key(self) -> tuple[str, ...]:
         """Identifies the message; see `PlannedFlip.message_key`."""
-        return (self.test, self.sent.link, self.sent.direction, self.sent.kind, self.kind, str(self.ordinal))
+        return (
+            self.test,
+            self.sent.link,
+            self.sent.direction,
+            self.sent.kind,
+            self.kind,
+            str(self.ordinal),
+        )
 
     def shot_at(self, field: str, bit: int, value: str, *, control: bool) -> PlannedFlip:
         """Return the flip of a bit in this message."""
@@ -112,13 +128,21 @@ def shots_of(flip: Flip, targets: Sequence[Candidate]) -> Iterator[PlannedFlip]:
     if isinstance(flip.aim, FieldAim):
         name, bit = flip.aim.field, flip.aim.bits[0]
         for target in targets:
-            shot, field = target.shot_at(name, bit, "", control=flip.control), target.sent.field(name)
+            shot, field = (
+                target.shot_at(name, bit, "", control=flip.control),
+                target.sent.field(name),
+            )
             if shot.flip == flip and field is not None and bit < 8 * target.sent.size_of(field):
                 yield msgspec.structs.replace(shot, value=value_at(target.sent, name, bit))
 
 
-def value_at(sent: CapturedMessage, field: str, bit: int, values: Iterable[Value] | None = None) -> str:
-    """Return the name of the value that has this bit, or an empty string. By default, search the whole message."""
+def value_at(
+    sent: CapturedMessage, field: str, bit: int, values: Iterable[Value] | None = None
+) -> str:
+    """Return the name of the value that has this bit, or an empty string.
+
+    By default, search the whole message.
+    """
     start = next((one.at for one in sent.fields if one.name == field), 0)
     place = start + bit // 8
     every = data_in(sent) if values is None else values
@@ -142,7 +166,8 @@ def draw(
     is_settled: Callable[[ValueKey], bool] = lambda _: False,
     control: bool = False,
 ) -> Iterator[PlannedFlip]:
-    """Yield a plausible flip in each value, in random order, then another in each that is not settled yet, and so on.
+    """Yield a plausible flip in each value,
+    in random order, then another in each that is not settled yet, and so on.
 
     This ends when all values are settled, or all their plausible bits were flipped.
     """
@@ -152,7 +177,8 @@ def draw(
         for value in target.values:
             places.setdefault((*target.row, value.name), []).append((target, value))
     rest = {
-        key: _bits(chance.sample(found, min(len(found), MAX_PLACES)), chance) for key, found in sorted(places.items())
+        key: _bits(chance.sample(found, min(len(found), MAX_PLACES)), chance)
+        for key, found in sorted(places.items())
     }
     while rest:
         for key in chance.sample(list(rest), len(rest)):
@@ -164,8 +190,12 @@ def draw(
             yield target.shot_at(value.field, bit, value.name, control=control)
 
 
-def _bits(places: Sequence[tuple[Candidate, Value]], chance: random.Random) -> Iterator[tuple[Candidate, Value, int]]:
-    """Yield plausible bits of a value: one in each of its places, then another in each, and so on."""
+def _bits(
+    places: Sequence[tuple[Candidate, Value]], chance: random.Random
+) -> Iterator[tuple[Candidate, Value, int]]:
+    """Yield plausible bits of a value:
+    one in each of its places, then another in each, and so on.
+    """
     rest: list[tuple[Candidate, Value, list[int]]] = []
     for target, value in places:
         every = list(plausible_bits(target.sent, value))
@@ -174,4 +204,6 @@ def _bits(places: Sequence[tuple[Candidate, Value]], chance: random.Random) -> I
             yield target, value, bits.pop()
             rest.append((target, value, bits))
     for number in range(MAX_BITS):
-        yield from ((target, value, bits[number]) for target, value, bits in rest if number < len(bits))
+        yield from (
+            (target, value, bits[number]) for target, value, bits in rest if number < len(bits)
+        )

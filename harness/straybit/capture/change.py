@@ -12,7 +12,10 @@ from straybit_faults.wire import Field
 
 
 def changed_value(sent: CapturedMessage | None, name: str, field_bit: int) -> ChangedValue | None:
-    """Return the smallest readable value around a bit of the field `name`; None if there is no such bit."""
+    """Return the smallest readable value around a bit of the field `name`.
+
+    None if there is no such bit.
+    """
     field = None if sent is None else sent.field(name)
     if sent is None or field is None:
         return None
@@ -21,7 +24,9 @@ def changed_value(sent: CapturedMessage | None, name: str, field_bit: int) -> Ch
         return None
     byte, bit = msgspec.structs.replace(field, length=len(value)).locate(field_bit)
     flipped = value[:byte] + bytes([value[byte] ^ 1 << bit]) + value[byte + 1 :]
-    numbers = numbers_in(value, flipped, field.form, little=not field.number) if field.is_number else None
+    numbers = (
+        numbers_in(value, flipped, field.form, little=not field.number) if field.is_number else None
+    )
     if numbers is None:
         start, stop = _own_part(sent, field, value, byte)
         numbers = readable(value[start:stop], flipped[start:stop], byte - start)
@@ -30,7 +35,10 @@ def changed_value(sent: CapturedMessage | None, name: str, field_bit: int) -> Ch
 
 
 def _own_part(sent: CapturedMessage, field: Field, content: bytes, byte: int) -> tuple[int, int]:
-    """Return where the value that holds a byte starts and ends in its field; in text, `readable` finds the word."""
+    """Return where the value that holds a byte starts and ends in its field.
+
+    In text, `readable` finds the word.
+    """
     if not is_text(content):
         for one in data_in(sent):
             start = one.at - field.at

@@ -1,4 +1,7 @@
-"""How programs write checksums: in hexadecimal, base64, decimal or binary, whole or shortened; pure."""
+"""How programs write checksums: in hexadecimal, base64, decimal or binary, whole or shortened.
+
+Pure.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,10 @@ _WORD = re.compile(rb"[\w+/-]+")
 
 
 def texts_of(digest: bytes) -> Iterator[bytes]:
-    """Yield the ways to write a checksum as text, without padding. Hexadecimal digits are in lower case."""
+    """Yield the ways to write a checksum as text, without padding.
+
+    Hexadecimal digits are in lower case.
+    """
     for one in (digest, digest[::-1]):
         yield b64encode(one).rstrip(b"=")
         yield urlsafe_b64encode(one).rstrip(b"=")
@@ -30,7 +36,9 @@ def texts_of(digest: bytes) -> Iterator[bytes]:
         number = int.from_bytes(digest)
         yield from (b"%d" % number, b"%x" % number, b"%d" % ((1 << 8 * len(digest)) - number))
     else:
-        yield from (digest.hex()[:length].encode() for length in _SHORTENED if length < 2 * len(digest))
+        yield from (
+            digest.hex()[:length].encode() for length in _SHORTENED if length < 2 * len(digest)
+        )
 
 
 class Checksums:
@@ -38,10 +46,14 @@ class Checksums:
 
     def __init__(self, digests: Iterable[bytes]) -> None:
         every = frozenset(digests)
-        self._texts = {text for digest in every for text in texts_of(digest) if len(text) >= SHORTEST}
+        self._texts = {
+            text for digest in every for text in texts_of(digest) if len(text) >= SHORTEST
+        }
         self._binary = [order for digest in every for order in (digest, digest[::-1])]
 
-    def places(self, data: bytes, start: int = 0, stop: int | None = None) -> Iterator[tuple[int, int]]:
+    def places(
+        self, data: bytes, start: int = 0, stop: int | None = None
+    ) -> Iterator[tuple[int, int]]:
         """Yield the start and end of each checksum in that part of `data`."""
         stop = len(data) if stop is None else stop
         for word in _WORD.finditer(data, start, stop) if self._texts else ():

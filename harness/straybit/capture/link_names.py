@@ -23,8 +23,9 @@ EPHEMERAL = 32_768
 
 
 def link_names(host: str, port: int) -> Iterator[str]:
-    """Yield the names that the link to a server may have, such as `127.0.0.1:6379`. The first free one is used.
+    """Yield the names that the link to a server may have, such as `127.0.0.1:6379`.
 
+    The first free one is used.
     A port that the kernel chose is left out of the name: `127.0.0.1:any`, `127.0.0.1:any2`, ...
     The names contain only characters that are allowed in a flip id.
     """
@@ -37,7 +38,9 @@ def link_names(host: str, port: int) -> Iterator[str]:
 
 
 def display_name(link: str) -> str:
-    """Return a link's name for people, such as `127.0.0.1 (random port 2)` instead of `127.0.0.1:any2`."""
+    """Return a link's name for people,
+    such as `127.0.0.1 (random port 2)` instead of `127.0.0.1:any2`.
+    """
     host, _, port = link.partition(":")
     if not port.startswith("any"):
         return link
@@ -50,9 +53,11 @@ def is_down(host: str, port: int) -> bool:
 
 
 def is_gone(host: str, port: int) -> bool:
-    """Return whether a server has ended, although connections that it closed may still block its port.
+    """Return whether a server has ended,
+    although connections that it closed may still block its port.
 
-    This takes longer than `is_open` if there are many connections. A server on another machine gets a connection.
+    This takes longer than `is_open` if there are many connections.
+    A server on another machine gets a connection.
     """
     if not is_loopback(host):
         with suppress(OSError), direct(), socket.create_connection((host, port), CONNECT_S):
@@ -62,14 +67,18 @@ def is_gone(host: str, port: int) -> bool:
         return True
     tables = [path for path in map(Path, ("/proc/net/tcp", "/proc/net/tcp6")) if path.exists()]
     sockets = [line.split()[1:4] for path in tables for line in path.read_text().splitlines()[1:]]
-    listening = {int(local.rpartition(":")[2], 16) for local, _, state in sockets if state == _LISTENING}
+    listening = {
+        int(local.rpartition(":")[2], 16) for local, _, state in sockets if state == _LISTENING
+    }
     return bool(sockets) and port not in listening
 
 
 def is_open(host: str, port: int) -> bool:
-    """Return whether something listens on that port of this machine, without connecting: a server might count that.
+    """Return whether something listens on that port of this machine, without connecting:
+    a server might count that.
 
-    This tries to bind the port, which fails if there is a listener. Ports that need privileges also seem to be open.
+    This tries to bind the port, which fails if there is a listener.
+    Ports that need privileges also seem to be open.
     """
     with socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET) as probe:
         probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)

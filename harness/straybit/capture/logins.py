@@ -1,4 +1,6 @@
-"""Where the login ends on a connection whose protocol is unknown: a flip there might choose another database; pure."""
+"""Where the login ends on a connection whose protocol is unknown:
+a flip there might choose another database; pure.
+"""
 
 from __future__ import annotations
 
@@ -13,10 +15,14 @@ UNKNOWN = "turns"
 """The wire for unknown protocols."""
 
 STEPS = 8
-"""Number of messages at the beginning of a connection among which the steps of a login are looked for."""
+"""Number of messages at the beginning of a connection among
+which the steps of a login are looked for.
+"""
 
 ConnectionKey = tuple[str, int]
-"""A link, and the number of a connection among those that a test uses there, in the order of their first messages."""
+"""A link, and the number of a connection among those that a test uses there,
+in the order of their first messages.
+"""
 
 _WORD = re.compile(rb"[A-Za-z][\w:.-]{2,20}")
 
@@ -24,7 +30,8 @@ _WORD = re.compile(rb"[A-Za-z][\w:.-]{2,20}")
 class Conversations:
     """The connections of the last of several runs that use an unknown protocol.
 
-    In a login with several steps, the client answers a random number, so that it sends something else in each run.
+    In a login with several steps, the client answers a random number,
+    so that it sends something else in each run.
     Servers answer each step of a login, and each setting, in the same few bytes.
     So the login ends at the latest with the first answer that has another size than the first one.
     If there is none, such as on a connection with one request, it ends with the first answer.
@@ -34,16 +41,22 @@ class Conversations:
         *others, last = map(connections_in, runs)
         self._sents = {(link, sents[0].connection): sents for (link, _), sents in last.items()}
         self._begins = {
-            (key[0], sents[0].connection): _begin(sents, [other[key] for other in others if key in other])
+            (key[0], sents[0].connection): _begin(
+                sents, [other[key] for other in others if key in other]
+            )
             for key, sents in last.items()
         }
 
     def is_login(self, sent: CapturedMessage) -> bool:
         """Return whether a message may belong to a login."""
-        return sent.wire == UNKNOWN and sent.turn < self._begins.get((sent.link, sent.connection), 0)
+        return sent.wire == UNKNOWN and sent.turn < self._begins.get(
+            (sent.link, sent.connection), 0
+        )
 
     def label(self, sent: CapturedMessage) -> str:
-        """Return the first word of the request that a message belongs to, since such messages have no other name."""
+        """Return the first word of the request that a message belongs to,
+        since such messages have no other name.
+        """
         sents = self._sents.get((sent.link, sent.connection), ())
         requests = [one for one in sents if one.direction is Direction.UP and one.turn <= sent.turn]
         word = _WORD.search(requests[-1].data) if requests else None
@@ -62,7 +75,10 @@ def connections_in(exchange: Capture) -> dict[ConnectionKey, list[CapturedMessag
 
 
 def _begin(sents: Sequence[CapturedMessage], others: Sequence[Sequence[CapturedMessage]]) -> int:
-    """Return the turn of the first message that certainly follows the login; `others` are the same in other runs."""
+    """Return the turn of the first message that certainly follows the login.
+
+    `others` are the same in other runs.
+    """
     if sents[0].turn > 1:
         return 0  # the connection was opened before the test began
     later = sents[_steps(sents, others) :]
@@ -70,15 +86,21 @@ def _begin(sents: Sequence[CapturedMessage], others: Sequence[Sequence[CapturedM
     answers = [sent for sent in later if sent.direction is Direction.DOWN and sent.turn > asked]
     if not answers:
         return sents[-1].turn + 1
-    return next((one.turn for one in answers if len(one.data) != len(answers[0].data)), answers[0].turn)
+    return next(
+        (one.turn for one in answers if len(one.data) != len(answers[0].data)), answers[0].turn
+    )
 
 
 def _steps(sents: Sequence[CapturedMessage], others: Sequence[Sequence[CapturedMessage]]) -> int:
-    """Return the number of messages up to the last step of a login, and its answer; 0 if it has a single step.
+    """Return the number of messages up to the last step of a login, and its answer.
 
-    Timing decides how a client's bytes are split into messages, so they are also compared by their place among all.
+    0 if it has a single step.
+    Timing decides how a client's bytes are split into messages,
+    so they are also compared by their place among all.
     """
-    streams = [b"".join(sent.data for sent in other if sent.direction is Direction.UP) for other in others]
+    streams = [
+        b"".join(sent.data for sent in other if sent.direction is Direction.UP) for other in others
+    ]
     last, at = 0, 0
     for place, sent in enumerate(sents[:STEPS]):
         if sent.direction is not Direction.UP:

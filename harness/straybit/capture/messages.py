@@ -1,7 +1,9 @@
 """Convert the bytes that passed a link into messages; pure.
 
-The proxy's own `Reader` splits the bytes, each stream once. The proxy passes on bytes and not its messages, because
-it locates fields only in a message that a toxic aims at: doing so for all would slow down the link that is measured.
+The proxy's own `Reader` splits the bytes, each stream once.
+The proxy passes on bytes and not its messages, because
+it locates fields only in a message that a toxic aims at:
+doing so for all would slow down the link that is measured.
 """
 
 from __future__ import annotations
@@ -43,12 +45,18 @@ class CapturedMessage(WholeMessage, frozen=True, kw_only=True):
         return next((field for field in self.fields if field.name == name), None)
 
     def size_of(self, field: Field) -> int:
-        """Return the size of a field in bytes. One without a length extends to the end of the message."""
+        """Return the size of a field in bytes.
+
+        One without a length extends to the end of the message.
+        """
         return len(self.data) - field.at if field.length is None else field.length
 
 
 class Closed(msgspec.Struct, frozen=True):
-    """The end of a connection. `by` says who closed it first, or `reset` if nobody closed it properly."""
+    """The end of a connection.
+
+    `by` says who closed it first, or `reset` if nobody closed it properly.
+    """
 
     link: str
     connection: int
@@ -66,7 +74,8 @@ class TrafficReader:
     """Follows every connection of every link. Pass it all passages, in order.
 
     `wires` names the protocols of links; others are recognised by their first bytes.
-    With `brief`, further rows of an answer that only explores the server may have no fields: dumps read thousands.
+    With `brief`, further rows of an answer that only explores the server may have no fields:
+    dumps read thousands.
     """
 
     def __init__(self, wires: Mapping[str, str] = {}, *, brief: bool = False) -> None:
@@ -75,19 +84,29 @@ class TrafficReader:
         self._connections: dict[tuple[str, int], _Connection] = {}
 
     def read(self, passages: Iterable[TrafficEvent], *, since: float = 0.0) -> Capture:
-        """Return the messages that began at `since` (CLOCK_MONOTONIC seconds) or later, and closed connections."""
+        """Return the messages that began at `since` (CLOCK_MONOTONIC seconds) or later,
+        and closed connections.
+        """
         messages: list[CapturedMessage] = []
         closed: list[Closed] = []
         passages = [*passages]
-        recent = {(one.proxy, one.connection) for one in passages if one.event == "data" and one.t >= since}
+        recent = {
+            (one.proxy, one.connection)
+            for one in passages
+            if one.event == "data" and one.t >= since
+        }
         over = {(one.proxy, one.connection) for one in passages if one.event == "gone"} - recent
         for passage in passages:
             key = (passage.proxy, passage.connection)
             if key not in self._connections:
-                self._connections[key] = _Connection(*key, self._wires.get(passage.proxy), self._brief)
+                self._connections[key] = _Connection(
+                    *key, self._wires.get(passage.proxy), self._brief
+                )
             connection = self._connections[key]
             match passage.event:
-                case "data" if key not in over:  # reading these would take as long as reading those that count
+                case "data" if (
+                    key not in over
+                ):  # reading these would take as long as reading those that count
                     connection.feed(passage)
                 case "end" | "gone" if not connection.has_ended:
                     connection.has_ended = True
@@ -98,7 +117,9 @@ class TrafficReader:
                 del self._connections[key]
         for connection in self._connections.values():
             messages += connection.take(whole=False)
-        kept = sorted((message for message in messages if message.at >= since), key=lambda message: message.at)
+        kept = sorted(
+            (message for message in messages if message.at >= since), key=lambda message: message.at
+        )
         return Capture(tuple(kept), tuple(closed))
 
 
@@ -109,7 +130,10 @@ def _closer(passage: TrafficEvent) -> Literal["client", "server", "reset"]:
 
 
 class _Connection(msgspec.Struct):
-    """Both directions of a connection. The first bytes, from either side, decide which wire reads them."""
+    """Both directions of a connection.
+
+    The first bytes, from either side, decide which wire reads them.
+    """
 
     link: str
     number: int
@@ -121,10 +145,15 @@ class _Connection(msgspec.Struct):
 
     def feed(self, passage: TrafficEvent) -> None:
         if not self.ways:
-            texts = (passage.data, b"") if passage.direction is Direction.UP else (b"", passage.data)
+            texts = (
+                (passage.data, b"") if passage.direction is Direction.UP else (b"", passage.data)
+            )
             wire = find_wire(self.wire or recognise_wire(*texts) or "turns")
             conversation = wire.open()
-            for direction, parser in ((Direction.UP, conversation.up), (Direction.DOWN, conversation.down)):
+            for direction, parser in (
+                (Direction.UP, conversation.up),
+                (Direction.DOWN, conversation.down),
+            ):
                 self.ways[direction] = _OneWay(self, direction, WireReader(wire, parser, 0))
         self.ways[passage.direction].feed(passage.data, passage.t, passage.omitted)
 
@@ -134,7 +163,10 @@ class _Connection(msgspec.Struct):
 
 
 class _Begun(msgspec.Struct):
-    """A message from stream offset `start` to `end`, which is None while it is unknown. An open one has `parts`."""
+    """A message from stream offset `start` to `end`, which is None while it is unknown.
+
+    An open one has `parts`.
+    """
 
     message: Message
     start: int
@@ -151,10 +183,14 @@ class _OneWay:
         self.direction = direction
         self.reader = reader
         self.is_lost = False
-        self.setup: tuple[str, str | None] | None = None  # kind and identity of the last reply, if it is set-up
+        self.setup: tuple[str, str | None] | None = (
+            None  # kind and identity of the last reply, if it is set-up
+        )
         self.data = bytearray()
         self.base = 0  # stream offset of the first byte in `data`
-        self.gaps: deque[tuple[int, int]] = deque()  # where bytes are missing in `data`, and how many
+        self.gaps: deque[tuple[int, int]] = (
+            deque()
+        )  # where bytes are missing in `data`, and how many
         self.missing = 0  # their number
         self.times: deque[tuple[int, float]] = deque()  # where each passage began, and when
         self.begun: deque[_Begun] = deque()
@@ -165,7 +201,9 @@ class _OneWay:
         return self.base + len(self.data) + self.missing
 
     def feed(self, data: bytes, t: float, omitted: int) -> None:
-        """Take the next bytes, and the number of those that follow in the same message and were not recorded."""
+        """Take the next bytes, and the number of those that follow
+        in the same message and were not recorded.
+        """
         if self.is_lost:
             return
         self.times.append((self.have, t))
@@ -197,7 +235,10 @@ class _OneWay:
             self.begun[-1].end = at
 
     def take(self, *, whole: bool) -> list[CapturedMessage]:
-        """Remove and return messages. Unless `whole`, include what has arrived of a last one without a known end."""
+        """Remove and return messages.
+
+        Unless `whole`, include what has arrived of a last one without a known end.
+        """
         taken = []
         have = self.have
         while self.begun:
@@ -217,7 +258,9 @@ class _OneWay:
         while len(self.times) > 1 and self.times[1][0] <= start:
             self.times.popleft()
         self._forget(end)
-        is_more = (message.kind, message.identity) == self.setup and not isinstance(message.layout, tuple)
+        is_more = (message.kind, message.identity) == self.setup and not isinstance(
+            message.layout, tuple
+        )
         fields = () if is_more else message.fields
         sent = CapturedMessage(
             link=self.connection.link,
@@ -234,7 +277,9 @@ class _OneWay:
             offset=start,
         )
         if self.connection.brief and self.direction is Direction.DOWN and not is_more:
-            self.setup = (message.kind, message.identity) if message.identity and is_setup(sent) else None
+            self.setup = (
+                (message.kind, message.identity) if message.identity and is_setup(sent) else None
+            )
         return sent
 
     def _forget(self, offset: int) -> None:
@@ -250,7 +295,9 @@ class _OneWay:
 
 
 def _clip_fields(fields: Iterable[Field], size: int) -> Iterator[Field]:
-    """Yield the fields that begin in the first `size` bytes of a message, without what lies beyond."""
+    """Yield the fields that begin in the first `size` bytes of a message,
+    without what lies beyond.
+    """
     for field in fields:
         if field.at < size:
             length = None if field.length is None else min(field.length, size - field.at)
@@ -258,7 +305,9 @@ def _clip_fields(fields: Iterable[Field], size: int) -> Iterator[Field]:
 
 
 def _join_parts(data: bytes, message: Message, parts: Iterable[Part]) -> bytes:
-    """Return the message without the separators between the parts of an open field, such as the sizes of chunks."""
+    """Return the message without the separators between the parts of an open field,
+    such as the sizes of chunks.
+    """
     if not message.open:
         return data
     at = message.size or 0

@@ -22,14 +22,21 @@ from straybit_faults.wire import Direction
 from straybit_faults.wires.registry import added_wires
 
 OBSERVE = [
-    {"name": f"observe-{stream}", "type": "observe", "stream": stream, "attributes": {"brief": True}}
+    {
+        "name": f"observe-{stream}",
+        "type": "observe",
+        "stream": stream,
+        "attributes": {"brief": True},
+    }
     for stream in STREAMS.values()
 ]
 FLIP = "flip"
 """The name of the only toxic that changes data."""
 
 DELIVERY_S = 0.25
-"""How long to wait until the receiver's kernel acknowledges a flipped byte, which it may delay by 40 ms."""
+"""How long to wait until the receiver's kernel acknowledges a flipped byte,
+which it may delay by 40 ms.
+"""
 POLL_S = 0.002
 """Pause between two checks."""
 
@@ -48,7 +55,11 @@ class ProxyProcess:
         self._process = subprocess.Popen(
             [sys.executable, "-P", "-m", "straybit_faults.proxy", *options],
             pass_fds=[owner],
-            env={**os.environ, **path, "SSL_CERT_FILE": os.devnull},  # or aiohttp would load every certificate
+            env={
+                **os.environ,
+                **path,
+                "SSL_CERT_FILE": os.devnull,
+            },  # or aiohttp would load every certificate
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
@@ -93,10 +104,15 @@ class ProxyLinks:
         self._receipt: Receipt | None = None
 
     def through(self, host: str, port: int) -> Address:
-        """Return the address that leads to `host`:`port` through the proxy. The link is created on first use."""
+        """Return the address that leads to `host`:`port` through the proxy.
+
+        The link is created on first use.
+        """
         if (host, port) not in self._listens:
             listen = self._find(host, port)
-            self._listens = {server: here for server, here in self._listens.items() if here != listen}
+            self._listens = {
+                server: here for server, here in self._listens.items() if here != listen
+            }
             self._listens[host, port] = listen
         return self._listens[host, port]
 
@@ -106,10 +122,15 @@ class ProxyLinks:
 
     def has(self, host: str, port: int) -> bool:
         """Return whether there is a link to that server."""
-        return (host, port) in self._listens or next(link_names(host, port)) in self.server.proxies()
+        return (host, port) in self._listens or next(
+            link_names(host, port)
+        ) in self.server.proxies()
 
     def names(self, servers: Iterable[Address]) -> frozenset[str]:
-        """Return the names of the links to these servers. Raises ValueError if one of them has no link."""
+        """Return the names of the links to these servers.
+
+        Raises ValueError if one of them has no link.
+        """
         known = {proxy.upstream: name for name, proxy in self.server.proxies().items()}
         wanted = [format_address(*server) for server in servers]
         for missing in (text for text in wanted if text not in known):
@@ -124,7 +145,9 @@ class ProxyLinks:
                 self.server.enable(name, False)
 
     def _find(self, host: str, port: int) -> Address:
-        """Return the link to that server: an existing one, one whose server on a random port is gone, or a new one."""
+        """Return the link to that server:
+        an existing one, one whose server on a random port is gone, or a new one.
+        """
         upstream = format_address(host, port)
         known = self.server.proxies()
         for name in link_names(host, port):
@@ -137,8 +160,9 @@ class ProxyLinks:
         raise AssertionError("a fixed port has one name")
 
     def exchange(self, since: float) -> Capture:
-        """Return what the links carried since `since` (CLOCK_MONOTONIC seconds). Each call continues the previous one.
+        """Return what the links carried since `since` (CLOCK_MONOTONIC seconds).
 
+        Each call continues the previous one.
         An armed flip is removed, so later messages are not changed.
         """
         return self.read(self.passages(), since=since)
@@ -150,7 +174,9 @@ class ProxyLinks:
     def passages(self) -> list[TrafficEvent]:
         """Return what passed the links since the last call, and remove an armed flip."""
         armed, self.armed = self.armed, None
-        traffic = self.server.traffic(self._next, self._next_receipt, remove=None if armed is None else (armed, FLIP))
+        traffic = self.server.traffic(
+            self._next, self._next_receipt, remove=None if armed is None else (armed, FLIP)
+        )
         if traffic.passages:
             self._next = traffic.passages[-1].seq + 1
         if traffic.receipts:
@@ -169,7 +195,9 @@ class ProxyLinks:
         self.armed = link
 
     def receipt(self) -> Receipt | None:
-        """The receipt of the flip that the last `exchange` removed, if the changed bytes reached their receiver."""
+        """The receipt of the flip that the last `exchange` removed,
+        if the changed bytes reached their receiver.
+        """
         deadline = time.monotonic() + DELIVERY_S
         while self._receipt is not None and self._receipt.delivered is None:
             if time.monotonic() > deadline:

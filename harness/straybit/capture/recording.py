@@ -1,5 +1,6 @@
-"""What unharmed runs of a test have in common: the messages that can be flipped, and their kinds; pure.
+"""What unharmed runs of a test have in common: the messages that can be flipped, and their kinds.
 
+Pure.
 The kind of a message is its identity with `*` for the parts that change, such as `SET order:*`.
 """
 
@@ -32,7 +33,8 @@ _REPEATED = re.compile(r"\*(?:[-_.]\*)+")
 class Recording(msgspec.Struct, frozen=True, kw_only=True):
     """The unharmed runs of one test.
 
-    `exchanges` omits the first run, which only fills caches and pools. `took_s` is the duration of the longest one.
+    `exchanges` omits the first run, which only fills caches and pools.
+    `took_s` is the duration of the longest one.
     `targets` has the messages that all runs sent.
     `not_reached` has the kinds of messages that only some runs sent, or that set up connections,
     and the values that differ between runs.
@@ -44,7 +46,9 @@ class Recording(msgspec.Struct, frozen=True, kw_only=True):
     not_reached: tuple[str, ...] = ()
 
 
-def record(test: str, runs: Sequence[tuple[Capture, float]], checksums: Collection[bytes] = ()) -> Recording:
+def record(
+    test: str, runs: Sequence[tuple[Capture, float]], checksums: Collection[bytes] = ()
+) -> Recording:
     """Compare unharmed runs, given with their durations in seconds. The first run is not compared.
 
     `checksums` are those that the test's process computed; they are no data.
@@ -54,13 +58,23 @@ def record(test: str, runs: Sequence[tuple[Capture, float]], checksums: Collecti
     streams = [_streams(exchange) for exchange in exchanges]
     targets: list[Candidate] = []
     varying: set[str] = set()
-    missed = {(stream, generalise(sent.identity)) for stream, sents in _streams(runs[0][0]).items() for sent in sents}
+    missed = {
+        (stream, generalise(sent.identity))
+        for stream, sents in _streams(runs[0][0]).items()
+        for sent in sents
+    }
     for stream in sorted(set().union(*streams)):
         found = _common(test, [one.get(stream, []) for one in streams], known, talks, varying)
-        missed |= {(stream, generalise(sent.identity)) for one in streams for sent in one.get(stream, [])}
+        missed |= {
+            (stream, generalise(sent.identity)) for one in streams for sent in one.get(stream, [])
+        }
         missed -= {(stream, generalise(target.sent.identity)) for target in found}
         targets += found
-    requests = {f"{kind} ({display_name(link)})" for (link, direction, _), kind in missed if direction is Direction.UP}
+    requests = {
+        f"{kind} ({display_name(link)})"
+        for (link, direction, _), kind in missed
+        if direction is Direction.UP
+    }
     return Recording(
         exchanges=tuple(exchanges),
         took_s=max(took_s for _, took_s in runs[1:]),
@@ -77,30 +91,50 @@ def _streams(exchange: Capture) -> dict[_StreamKey, list[CapturedMessage]]:
 
 
 def _common(
-    test: str, runs: Sequence[Sequence[CapturedMessage]], checksums: Checksums, talks: Conversations, varying: set[str]
+    test: str,
+    runs: Sequence[Sequence[CapturedMessage]],
+    checksums: Checksums,
+    talks: Conversations,
+    varying: set[str],
 ) -> list[Candidate]:
-    """Return the messages of one stream that every run sent, and add the values that differ to `varying`."""
+    """Return the messages of one stream that every run sent,
+    and add the values that differ to `varying`.
+    """
     kinds = _kinds(runs)
     last = runs[-1]
     targets = []
     for kind in sorted(set(kinds.values())):
-        equals = [[place for place, sent in enumerate(run) if matches(kind, sent.identity)] for run in runs]
+        equals = [
+            [place for place, sent in enumerate(run) if matches(kind, sent.identity)]
+            for run in runs
+        ]
         for ordinal, place in enumerate(equals[-1][: min(map(len, equals))]):
-            if kinds[last[place].identity] == kind and not is_setup(last[place]):  # `SET a:*` also matches `SET a:*:b`
+            if kinds[last[place].identity] == kind and not is_setup(
+                last[place]
+            ):  # `SET a:*` also matches `SET a:*:b`
                 equal = [run[found[ordinal]] for run, found in zip(runs, equals, strict=True)]
                 names = _varying(equal)
                 varying.update(f"{name} in {kind}" for name in names)
                 values = tuple(_values(last[place], names, checksums, talks))
-                targets.append(Candidate(test=test, kind=kind, ordinal=ordinal, sent=last[place], values=values))
+                targets.append(
+                    Candidate(
+                        test=test, kind=kind, ordinal=ordinal, sent=last[place], values=values
+                    )
+                )
     return targets
 
 
 def _varying(equal: Sequence[CapturedMessage]) -> set[str]:
-    """Return the names of the values that differ between these messages. Encrypted data always does."""
+    """Return the names of the values that differ between these messages.
+
+    Encrypted data always does.
+    """
     if all(sent.data == equal[-1].data for sent in equal):
         return set()
     *others, last = map(_contents, equal)
-    return {name for name, content in last.items() if any(one.get(name) != content for one in others)} - {ENCRYPTED}
+    return {
+        name for name, content in last.items() if any(one.get(name) != content for one in others)
+    } - {ENCRYPTED}
 
 
 def _values(
@@ -112,7 +146,9 @@ def _values(
     label = talks.label(sent)
     for value in data_in(sent):
         if value.name not in varying:
-            named = msgspec.structs.replace(value, name=f"{value.name} of {label}") if label else value
+            named = (
+                msgspec.structs.replace(value, name=f"{value.name} of {label}") if label else value
+            )
             yield from checksums.without(sent.data, named)
 
 
@@ -120,15 +156,22 @@ def _contents(sent: CapturedMessage) -> dict[str, bytes]:
     """Return everything that belongs to each value."""
     found: dict[str, bytes] = {}
     for value in data_in(sent):
-        found[value.name] = found.get(value.name, b"") + b"\0" + sent.data[value.at : value.at + value.length]
+        found[value.name] = (
+            found.get(value.name, b"") + b"\0" + sent.data[value.at : value.at + value.length]
+        )
     return found
 
 
 def _kinds(runs: Sequence[Sequence[CapturedMessage]]) -> dict[str, str]:
-    """Return the kind of each identity. If only one run has an identity, merge it with its counterparts in others."""
+    """Return the kind of each identity.
+
+    If only one run has an identity, merge it with its counterparts in others.
+    """
     kinds = {sent.identity: generalise(sent.identity) for run in runs for sent in run}
     everywhere = set.intersection(*({kinds[one.identity] for one in run} for run in runs))
-    lonely = [[one.identity for one in run if kinds[one.identity] not in everywhere] for run in runs]
+    lonely = [
+        [one.identity for one in run if kinds[one.identity] not in everywhere] for run in runs
+    ]
     for several in zip(*lonely, strict=False):
         first, *others = map(kinds.__getitem__, several)
         for other in others:
@@ -146,7 +189,10 @@ def generalise(identity: str) -> str:
 
 
 def merge(one: str, other: str) -> str | None:
-    """Return the kind that includes both; None if they differ in more than the values of some parts."""
+    """Return the kind that includes both.
+
+    None if they differ in more than the values of some parts.
+    """
     ours, theirs = _SEPARATORS.split(one), _SEPARATORS.split(other)
     if len(ours) != len(theirs) or ours[0] != theirs[0] or ours[1::2] != theirs[1::2]:
         return None

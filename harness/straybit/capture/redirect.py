@@ -13,7 +13,9 @@ from straybit.target import Address
 
 def usual_name(host: str) -> str:
     """Return the same name for all names of this machine, since servers are told apart by name."""
-    return {"localhost": "127.0.0.1", "": "127.0.0.1", "0.0.0.0": "127.0.0.1", "::": "::1"}.get(host, host)
+    return {"localhost": "127.0.0.1", "": "127.0.0.1", "0.0.0.0": "127.0.0.1", "::": "::1"}.get(
+        host, host
+    )
 
 
 _DIRECT: ContextVar[bool] = ContextVar("direct", default=False)
@@ -34,7 +36,9 @@ _connected: set[int] = set()
 
 
 def acknowledge() -> None:
-    """Make the kernel acknowledge received data at once, not up to 40 ms later, because receipts depend on it."""
+    """Make the kernel acknowledge received data at once, not up to 40 ms later,
+    because receipts depend on it.
+    """
     for descriptor in tuple(_connected) if hasattr(socket, "TCP_QUICKACK") else ():
         try:
             sock = socket.socket(fileno=descriptor)
@@ -47,11 +51,13 @@ def acknowledge() -> None:
 
 
 class Redirect:
-    """While installed, redirects every TCP connection of a Python client as `route` says; None leaves it unchanged.
+    """While installed, redirects every TCP connection of a Python client as `route` says.
 
+    None leaves it unchanged.
     If `route` raises OSError, the client gets that error.
     This works for clients that use Python's sockets: redis-py, urllib3, asyncio and most drivers.
-    It does not work for libpq and other C libraries, or for uvloop, which make their own connections.
+    It does not work for libpq and other C libraries, or for uvloop,
+    which make their own connections.
     """
 
     def __init__(self, route: Callable[[str, int], Address | None]) -> None:
@@ -68,9 +74,11 @@ class Redirect:
         return socket.socket.connect in self._ours
 
     def install(self) -> None:
-        """Replace `connect` and `connect_ex` of all sockets, and record datagrams. Repeat this as often as you like.
+        """Replace `connect` and `connect_ex` of all sockets, and record datagrams.
 
-        Others replace the same methods: gevent and eventlet bring their own class, pytest-socket restores the originals
+        Repeat this as often as you like.
+        Others replace the same methods:
+        gevent and eventlet bring their own class, pytest-socket restores the originals
         after each test. Their methods are then called with the new address.
         """
         kind = socket.socket
@@ -113,7 +121,9 @@ class Redirect:
         if _DIRECT.get():
             return address
         if sock.family == socket.AF_UNIX:
-            self.others.add(f"the Unix socket {address if isinstance(address, str) else '(unnamed)'}")
+            self.others.add(
+                f"the Unix socket {address if isinstance(address, str) else '(unnamed)'}"
+            )
             return address
         if sock.family not in (socket.AF_INET, socket.AF_INET6):
             return address

@@ -31,7 +31,9 @@ class CheckDriver:
     `recordings` has the subjects that can be flipped, and `skipped` the others.
     """
 
-    def __init__(self, network: ProxiedNetwork[PlannedFlip], runner: Runner, inside: Inside | None) -> None:
+    def __init__(
+        self, network: ProxiedNetwork[PlannedFlip], runner: Runner, inside: Inside | None
+    ) -> None:
         self.inside = inside
         self.recordings: dict[str, Recording] = {}
         self.states: dict[str, UsualFacts | None] = {}
@@ -127,7 +129,10 @@ class CheckDriver:
         return msgspec.structs.replace(run, sent=flipped.message, differences=wrong)
 
     def restore(self, subject: str) -> None:
-        """Make sure that a flip left nothing behind. Skip the subject if a new process fails, too."""
+        """Make sure that a flip left nothing behind.
+
+        Skip the subject if a new process fails, too.
+        """
 
         def find_damage(run: Rerun) -> str:
             return next(iter(differences(self.states[subject], run.state)), "")

@@ -113,7 +113,9 @@ class FlipJudge:
                 usual=lambda: self._driver.baseline_exceptions(probe.subject),
             )
             self._explanations[key] = explanation
-        completed = run.with_evidence(check=explanation.check, raised=explanation.raised, is_wrong=explanation.is_wrong)
+        completed = run.with_evidence(
+            check=explanation.check, raised=explanation.raised, is_wrong=explanation.is_wrong
+        )
         return completed, explanation.is_certain
 
 

@@ -12,14 +12,24 @@ from straybit.check.baseline import BaselineReader, BaselineValue, compare, writ
 from straybit.check.report.coverage import MessageCoverage, coverage_of, row_name
 from straybit.check.result import MORE_TIME, Repetition, Result
 from straybit.check.session import CheckSession
-from straybit.check.values import ENOUGH, MAX_FLIPS, JudgedValue, Protection, is_telling, judge_values, lets_through
+from straybit.check.values import (
+    ENOUGH,
+    MAX_FLIPS,
+    JudgedValue,
+    Protection,
+    is_telling,
+    judge_values,
+    lets_through,
+)
 from straybit.journal.records import Expectation
 
 LEAST = 0.5
 """A limit says nothing unless more than this share of the known values was tried."""
 
 FEW = 3
-"""Number of flips that tell whether a single message of a kind still has the checksum that a baseline expects."""
+"""Number of flips that tell whether a single message of a kind still has the checksum
+that a baseline expects.
+"""
 
 
 class Gates(msgspec.Struct, frozen=True):
@@ -46,11 +56,16 @@ def flip_baseline(session: CheckSession, baseline: BaselineReader, time_s: float
 def _is_certain(flips: Sequence[Repetition]) -> bool:
     """Return whether more flips in a kept value would tell nothing new.
 
-    If only some passed, new messages of the same kind may have no checksum, and each message needs enough flips.
+    If only some passed, new messages of the same kind may have no checksum,
+    and each message needs enough flips.
     """
     flips = [*filter(is_telling, flips)] if len(flips) < MAX_FLIPS else flips
     through = sum(map(lets_through, flips))
-    return len(flips) >= 2 * ENOUGH or (len(flips) >= ENOUGH and not through) or (through == len(flips) >= FEW)
+    return (
+        len(flips) >= 2 * ENOUGH
+        or (len(flips) >= ENOUGH and not through)
+        or (through == len(flips) >= FEW)
+    )
 
 
 def judge_gates(
@@ -70,7 +85,9 @@ def judge_gates(
             _require_enough(result, total.values)
             expectations.append(_compare_with_limit(total, fail_under))
         if baseline is not None:
-            expectations.append(_compare_with_baseline(result, total.values, baseline(result.targets)))
+            expectations.append(
+                _compare_with_baseline(result, total.values, baseline(result.targets))
+            )
     except _InconclusiveError as error:
         return Gates(tuple(expectations), str(error))
     if new_baseline is not None:
@@ -88,13 +105,17 @@ def _compare_with_limit(total: MessageCoverage, limit: float) -> Expectation:
         return Expectation(text=text, met=True, detail="no flip changed the result")
     flips, by_check, by_luck, *_ = total.counts
     detail = (
-        f"{total.count(Protection.PROTECTED)} of {len(total.values)} are, which is {total.percent}%; "
-        f"the limit counts values, not flips, of which {(by_check + by_luck) / flips:.0%} were noticed"
+        f"{total.count(Protection.PROTECTED)} of {len(total.values)} are, "
+        f"which is {total.percent}%; "
+        "the limit counts values, not flips, "
+        f"of which {(by_check + by_luck) / flips:.0%} were noticed"
     )
     return Expectation(text=text, met=total.share >= limit, detail=detail)
 
 
-def _compare_with_baseline(result: Result, values: Sequence[JudgedValue], kept: Sequence[BaselineValue]) -> Expectation:
+def _compare_with_baseline(
+    result: Result, values: Sequence[JudgedValue], kept: Sequence[BaselineValue]
+) -> Expectation:
     """Return whether the kept values are still protected. Raises _InconclusiveError."""
     apart = judge_values(result.repetitions, lambda shot: (shot.message_key, shot.value))
     pending = _pending(kept, result)
@@ -104,7 +125,8 @@ def _compare_with_baseline(result: Result, values: Sequence[JudgedValue], kept: 
         raise _InconclusiveError(f"{untried} values of the baseline were not flipped; {MORE_TIME}")
     if not kept or 2 * (len(found.missing) - untried) > len(kept):
         raise _InconclusiveError(
-            f"{len(found.missing)} of the {len(kept)} values of the baseline were not found, so it says nothing about "
+            f"{len(found.missing)} of the {len(kept)} values of the baseline were not found, "
+            "so it says nothing about "
             "this run; if that is right, delete the file to make a new one"
         )
     missing = f" ({len(found.missing)} were not found)" if found.missing else ""
@@ -115,7 +137,10 @@ def _compare_with_baseline(result: Result, values: Sequence[JudgedValue], kept: 
 
 
 def _pending(kept: Sequence[BaselineValue], result: Result) -> set[BaselineValue]:
-    """Return the baseline's values that time may have run out for; all of them if a test was skipped for time."""
+    """Return the baseline's values that time may have run out for.
+
+    All of them if a test was skipped for time.
+    """
     is_late, left = any(one.why.endswith(MORE_TIME) for one in result.skipped), result.untried()
     return {one for one in kept if is_late or any(map(one.matches, left))}
 
@@ -123,7 +148,8 @@ def _pending(kept: Sequence[BaselineValue], result: Result) -> set[BaselineValue
 def _require_enough(result: Result, values: Sequence[JudgedValue]) -> None:
     """Raise _InconclusiveError if too few values were tried to compare the result with a limit.
 
-    A value was tried if a flip passed, or if enough were noticed. Some values have fewer plausible bits.
+    A value was tried if a flip passed, or if enough were noticed.
+    Some values have fewer plausible bits.
     """
     known = result.values(ENOUGH)
     tried = {one.shot.value_key for one in result.repetitions if one.evidence.is_harmless}

@@ -17,10 +17,12 @@ from straybit_faults.receipt import Receipt
 class CallTrace(msgspec.Struct, frozen=True, kw_only=True):
     """What one call of a test showed from the inside.
 
-    `listed` counts the exceptions that `straybit_integrity_errors` lists, even if something caught them.
+    `listed` counts the exceptions that `straybit_integrity_errors` lists,
+    even if something caught them.
     `errors` says where each exception that pytest reported was raised, and `texts` what it said.
     `is_own` means that the test itself raised all of them, by an assertion or a lookup.
-    `raised` has the exceptions that were raised in functions which the test called, and `reached` says whether one
+    `raised` has the exceptions that were raised in functions which the test called,
+    and `reached` says whether one
     of these functions returned the damaged value. Both are known only if the call was followed.
     """
 
@@ -37,17 +39,23 @@ class Inside(Protocol):
     """Looks into the process of a subject, if that is possible; see `insight`."""
 
     def watch(self, damage: FlippedBytes | None, *, believes: bool, follows: bool) -> None:
-        """Watch a damaged value until the next `watch`. With `believes`, checksum functions believe it."""
+        """Watch a damaged value until the next `watch`.
+
+        With `believes`, checksum functions believe it.
+        """
 
     def seen(self) -> CallTrace | None:
         """Return what happened since `watch`; None if the process is gone."""
 
 
 class SubjectRun(msgspec.Struct, frozen=True, kw_only=True):
-    """One run of a subject, with or without a flip. It ended at `ended`, in seconds since the epoch.
+    """One run of a subject, with or without a flip.
 
-    `seen` is empty unless `was_watched`: the process of a command cannot be watched, and that of a test may have died.
-    `sent` is the flipped message, and `differences` says how `state` differs from that of unharmed runs.
+    It ended at `ended`, in seconds since the epoch.
+    `seen` is empty unless `was_watched`:
+    the process of a command cannot be watched, and that of a test may have died.
+    `sent` is the flipped message,
+    and `differences` says how `state` differs from that of unharmed runs.
     `began_clean` means that the subject had passed a run without a flip since the previous flip.
     """
 
@@ -65,14 +73,21 @@ class SubjectRun(msgspec.Struct, frozen=True, kw_only=True):
 
     def with_evidence(self, **changes: Any) -> SubjectRun:  # noqa: ANN401 - fields of FlipEvidence
         """Return the same with other evidence."""
-        return msgspec.structs.replace(self, evidence=msgspec.structs.replace(self.evidence, **changes))
+        return msgspec.structs.replace(
+            self, evidence=msgspec.structs.replace(self.evidence, **changes)
+        )
 
     @property
     def end(self) -> tuple[object, ...]:
         """Return everything by which the ends of two runs can be compared, except for words."""
         if self.evidence.hung:
             return ("hung",)  # everything else depends on the moment at which it was stopped
-        return (self.evidence.failure is None, self.seen.errors, self.evidence.wire, len(self.differences))
+        return (
+            self.evidence.failure is None,
+            self.seen.errors,
+            self.evidence.wire,
+            len(self.differences),
+        )
 
     @property
     def refusals(self) -> tuple[str, ...]:

@@ -22,7 +22,8 @@ MORE_TIME = "allow more with --straybit-time"
 class Repetition(msgspec.Struct, frozen=True, kw_only=True):
     """One flip and its effect.
 
-    `change` is what it did to a value; `differences` is what the subject left behind, unlike in unharmed runs.
+    `change` is what it did to a value;
+    `differences` is what the subject left behind, unlike in unharmed runs.
     `confirmed` is False for a finding that the same flip did not produce again, or could not.
     """
 
@@ -65,12 +66,16 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     options: tuple[str, ...] = ()
 
     def values(self, most: int) -> Counter[ValueKey]:
-        """Return the values that can be flipped, each with its number of plausible bits, up to `most`."""
+        """Return the values that can be flipped, each with its number of plausible bits,
+        up to `most`.
+        """
         bits: Counter[ValueKey] = Counter()
         for target in self.targets:
             for value in target.values:
                 key = (*target.row, value.name)
-                bits[key] += sum(1 for _ in islice(plausible_bits(target.sent, value), most - bits[key]))
+                bits[key] += sum(
+                    1 for _ in islice(plausible_bits(target.sent, value), most - bits[key])
+                )
         return +bits
 
     def untried(self) -> list[ValueKey]:
@@ -82,7 +87,15 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
         """Return the command that repeats one flip."""
         if self.command:
             return shlex.join(["straybit", "check", f"--repeat={shot.flip}", *self.command])
-        return shlex.join(["pytest", shot.test, "--straybit-check", *self.options, f"--straybit-repeat={shot.flip}"])
+        return shlex.join(
+            [
+                "pytest",
+                shot.test,
+                "--straybit-check",
+                *self.options,
+                f"--straybit-repeat={shot.flip}",
+            ]
+        )
 
 
 def merge(results: Sequence[Result]) -> Result:

@@ -1,4 +1,6 @@
-"""What becomes of damage in each value that the product sends or receives: the judgement that counts; pure."""
+"""What becomes of damage in each value that the product sends or receives:
+the judgement that counts; pure.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +15,9 @@ from straybit.check.judge import FlipResult
 from straybit.check.result import Repetition
 
 ENOUGH = 5
-"""Number of flips that must all be noticed before a value counts as protected, unless it has fewer plausible ones."""
+"""Number of flips that must all be noticed before a value counts as protected,
+unless it has fewer plausible ones.
+"""
 
 MAX_FLIPS = 20
 """Maximum number of flips in a value, if they do not arrive or no test reads it again."""
@@ -54,16 +58,23 @@ class JudgedValue(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def lets_through(one: Repetition) -> bool:
-    """Return whether damage passed: nothing noticed it, or only the test did, because it knows the right value."""
+    """Return whether damage passed:
+    nothing noticed it, or only the test did, because it knows the right value.
+    """
     if not one.confirmed or one.shot.control or one.evidence.is_harmless or one.evidence.is_unread:
         return False
-    return one.ending in (FlipResult.PASSED, FlipResult.RETURNED, FlipResult.STORED) or one.evidence.is_wrong
+    return (
+        one.ending in (FlipResult.PASSED, FlipResult.RETURNED, FlipResult.STORED)
+        or one.evidence.is_wrong
+    )
 
 
 def judge_values(
-    repetitions: Iterable[Repetition], key: Callable[[PlannedFlip], object] = lambda shot: shot.value_key
+    repetitions: Iterable[Repetition],
+    key: Callable[[PlannedFlip], object] = lambda shot: shot.value_key,
 ) -> tuple[JudgedValue, ...]:
-    """Judge each value that matters for the result, in the order in which values were first flipped.
+    """Judge each value that matters for the result,
+    in the order in which values were first flipped.
 
     Flips with the same `key` count together.
     """
@@ -92,8 +103,13 @@ def _is_short(one: Repetition) -> bool:
 
 
 def _is_check(one: Repetition, flips: int) -> bool:
-    """Return whether a check noticed. If a subject knows no right values, whatever refuses every flip is one."""
-    return one.evidence.by_check or (one.evidence.is_impartial and one.ending is FlipResult.NOTICED and flips >= ENOUGH)
+    """Return whether a check noticed.
+
+    If a subject knows no right values, whatever refuses every flip is one.
+    """
+    return one.evidence.by_check or (
+        one.evidence.is_impartial and one.ending is FlipResult.NOTICED and flips >= ENOUGH
+    )
 
 
 def _judge_value(flips: Sequence[Repetition]) -> JudgedValue:

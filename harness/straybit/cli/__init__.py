@@ -41,9 +41,15 @@ COMMANDS = {
     "sweep": "remove containers that a killed run left behind",
     "report": "regenerate a run's report from its journal",
 }
-"""Each command is in the module of the same name; `straybit --help` reads this table and imports none of them."""
+"""Each command is in the module of the same name.
+
+`straybit --help` reads this table and imports none of them.
+"""
 _NO_ARGUMENTS = getattr(click.exceptions, "NoArgsIsHelpError", ())
-"""What a group raises if no command is given. Before version 8.2, click prints the help itself and exits with 0."""
+"""What a group raises if no command is given.
+
+Before version 8.2, click prints the help itself and exits with 0.
+"""
 
 
 class _Lazy(click.Group):
@@ -68,15 +74,19 @@ class _Lazy(click.Group):
             formatter.write_dl([*COMMANDS.items()])
 
 
-@click.group(cls=_Lazy, context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 100})
+@click.group(
+    cls=_Lazy, context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 100}
+)
 @click.version_option(package_name="straybit")
 def cli() -> None:
-    """Flip one bit of one message, and report who noticed, how far the damage spread, and how long recovery took.
+    """Flip one bit of one message, and report who noticed, how far the damage spread,
+    and how long recovery took.
 
     Exit codes: 0 if every expectation was met, 1 if one was not, 2 if there is no verdict
     (an invalid trial, wrong usage, or something missing on this machine).
     """
-    gc.freeze()  # the command has been imported; searching its modules for garbage would slow down the exit
+    # the command has been imported; searching its modules for garbage would slow down the exit
+    gc.freeze()
 
 
 def main() -> None:
@@ -125,7 +135,9 @@ def _print_error(error: BaseException) -> None:
 
 
 def _describe_interruption(error: BaseException, interrupt: KeyboardInterrupt | None) -> str:
-    """Return a line that names the interruption, and what may still be running if `error` stopped the cleanup."""
+    """Return a line that names the interruption,
+    and what may still be running if `error` stopped the cleanup.
+    """
     how = f"ended by {interrupt}" if isinstance(interrupt, Terminated) else "interrupted"
     failure = _find_failure(error)
     if failure is None:
@@ -134,13 +146,18 @@ def _describe_interruption(error: BaseException, interrupt: KeyboardInterrupt | 
     line = f"straybit: {how}, and cleaning up failed: {' '.join(str(cause).split())}"
     if "`straybit sweep`" in line:
         return line
-    return f"{line}; {left} may be left: `straybit sweep` removes containers, and processes end by themselves"
+    return (
+        f"{line}; {left} may be left: "
+        "`straybit sweep` removes containers, and processes end by themselves"
+    )
 
 
 def _find_failure(error: BaseException) -> tuple[BaseException, str] | None:
     """Return the outermost error of the cleanup, and what it left running."""
     if isinstance(error, Exception) and not isinstance(error, click.Abort):
-        return error, next(filter(None, (getattr(each, "left", "") for each in chain(error))), "something")
+        return error, next(
+            filter(None, (getattr(each, "left", "") for each in chain(error))), "something"
+        )
     outermost = None
     for each in chain(error):
         if isinstance(each, BackendError):

@@ -33,7 +33,10 @@ from straybit_faults.flip import Flip
 def replay_on_cluster(
     ids: Sequence[str], settings: Settings, *, aftershock: bool, out: Path | None, screen: Screen
 ) -> int:
-    """Play one trial on the reference cluster; return the exit code. Raises click.BadParameter for impossible flips."""
+    """Play one trial on the reference cluster; return the exit code.
+
+    Raises click.BadParameter for impossible flips.
+    """
     with bad_parameter("FLIP"):
         flips = tuple(map(Flip.parse, ids))
         for flip in flips:
@@ -44,11 +47,19 @@ def replay_on_cluster(
         head = describe_cluster(settings.topology, settings.defences)
         head |= {"backend": settings.backend, "date": runner.clock.date(), "now": runner.clock.now}
         start = _start_cluster(runner, settings, folder)
-        return _replay(flips, start, settings, folder, screen, replay=replay, aftershock=aftershock, **head)
+        return _replay(
+            flips, start, settings, folder, screen, replay=replay, aftershock=aftershock, **head
+        )
 
 
 def replay_on_target(
-    ids: Sequence[str], name: str, settings: Settings, *, aftershock: bool, out: Path | None, screen: Screen
+    ids: Sequence[str],
+    name: str,
+    settings: Settings,
+    *,
+    aftershock: bool,
+    out: Path | None,
+    screen: Screen,
 ) -> int:
     """Play one trial on the target `name`; return the exit code.
 
@@ -64,12 +75,16 @@ def replay_on_target(
     replay = target_command(name, flips, settings.seed, settings.budgets, aftershock=aftershock)
     head = {"backend": "docker" if isinstance(target, Compose) else "process", "target": name}
     start = start_target(target, name=name, seed=settings.seed, folder=folder)
-    return _replay(flips, start, settings, folder, screen, replay=replay, aftershock=aftershock, **head)
+    return _replay(
+        flips, start, settings, folder, screen, replay=replay, aftershock=aftershock, **head
+    )
 
 
 @contextmanager
 def _start_cluster(runner: ClusterBackend, settings: Settings, folder: Path) -> Iterator[System]:
-    with runner.start(settings.topology, defences=settings.defences, seed=settings.seed, folder=folder) as cluster:
+    with runner.start(
+        settings.topology, defences=settings.defences, seed=settings.seed, folder=folder
+    ) as cluster:
         yield ClusterSystem(cluster, checksum=settings.checksum)
 
 
@@ -84,15 +99,27 @@ def _replay(
     aftershock: bool,
     **head: Any,  # noqa: ANN401 - as for record_run
 ) -> int:
-    """Play one trial on the system that `start` starts, and write its journal and reports. Return the exit code."""
+    """Play one trial on the system that `start` starts, and write its journal and reports.
+
+    Return the exit code.
+    """
     budgets = settings.budgets
     head |= {"scenario": "single", "seed": settings.seed, "budgets": budgets, "replay": replay}
-    with screen.live("replay", budgets) as progress, record_run(folder, "replay", **head) as journal:
+    with (
+        screen.live("replay", budgets) as progress,
+        record_run(folder, "replay", **head) as journal,
+    ):
         progress("starting the system")
         with start as system:
             progress("trial")
             trial = Trial(
-                system, *flips, budgets=budgets, aftershock=aftershock, start=journal.start, replay=replay, raises=False
+                system,
+                *flips,
+                budgets=budgets,
+                aftershock=aftershock,
+                start=journal.start,
+                replay=replay,
+                raises=False,
             )
             with journal.phase("trial"):
                 record = trial.play()

@@ -18,7 +18,9 @@ F = TypeVar("F", bound=Callable[..., Any])
 
 @contextmanager
 def bad_parameter(hint: str | None = None) -> Iterator[None]:
-    """Turn a ValueError into click.BadParameter for the parameter `hint`, by default the one being parsed."""
+    """Turn a ValueError into click.BadParameter for the parameter `hint`,
+    by default the one being parsed.
+    """
     try:
         yield
     except ValueError as error:
@@ -35,7 +37,9 @@ def convert(parse: Callable[[str], Any]) -> Callable[[click.Context, click.Param
             with bad_parameter():
                 return tuple(map(parse, value)) if isinstance(value, tuple) else parse(value)
         except SystemExit:
-            raise click.BadParameter(f"{value} exits when it is loaded; it should only define a scenario") from None
+            raise click.BadParameter(
+                f"{value} exits when it is loaded; it should only define a scenario"
+            ) from None
 
     return callback
 
@@ -79,9 +83,13 @@ def refuse_options(names: Collection[str], why: str) -> None:
             raise click.UsageError(f"{parameter.opts[0]} {why}; leave it out")
 
 
-seed_option = option("--seed", type=click.IntRange(0), default=0, help="Seed for all random choices.")
+seed_option = option(
+    "--seed", type=click.IntRange(0), default=0, help="Seed for all random choices."
+)
 out_option = option(
-    "--out", type=click.Path(path_type=Path), help="Folder for the run's files [default: straybit-out/RUN ID]."
+    "--out",
+    type=click.Path(path_type=Path),
+    help="Folder for the run's files [default: straybit-out/RUN ID].",
 )
 json_option = option("--json", "as_json", is_flag=True, help="Print only JSON.")
 
@@ -101,15 +109,22 @@ def emit_or_print(value: object, lines: Iterable[str], *, as_json: bool) -> None
 
 
 def fresh_folder(out: Path | None, name: str) -> Path:
-    """Create and return the folder of a run. Raises click.BadParameter if that fails, or it already has a run."""
+    """Create and return the folder of a run.
+
+    Raises click.BadParameter if that fails, or it already has a run.
+    """
     folder = out or Path("straybit-out") / name
     with bad_parameter("--out"):
         if folder.exists() and not folder.is_dir():
             raise ValueError(f"{folder} is not a folder; choose another one")
         if (folder / JOURNAL).exists():
-            raise ValueError(f"{folder} already contains a run; choose another folder, or remove it")
+            raise ValueError(
+                f"{folder} already contains a run; choose another folder, or remove it"
+            )
         try:
             folder.mkdir(parents=True, exist_ok=True)
         except OSError as error:
-            raise ValueError(f"{folder} cannot be made: {error.strerror}; name another folder") from None
+            raise ValueError(
+                f"{folder} cannot be made: {error.strerror}; name another folder"
+            ) from None
     return folder

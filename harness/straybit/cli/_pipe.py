@@ -1,4 +1,6 @@
-"""Ignore a closed standard output, as in `straybit run ... | head`, so that the exit code is still the verdict."""
+"""Ignore a closed standard output, as in `straybit run ... | head`,
+so that the exit code is still the verdict.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +15,10 @@ if TYPE_CHECKING:
 
 class _Output(io.FileIO):
     def write(self, data: ReadableBuffer, /) -> int:
-        """Write, or drop the data if the reader is gone. Any other OSError, such as a full disk, is raised once."""
+        """Write, or drop the data if the reader is gone.
+
+        Any other OSError, such as a full disk, is raised once.
+        """
         try:
             return super().write(data)
         except OSError as error:
@@ -26,7 +31,9 @@ class _Output(io.FileIO):
 
 
 def ignore_closed_output() -> None:
-    """Drop what is printed once the reader of standard output is gone, instead of ending with an error."""
+    """Drop what is printed once the reader of standard output is gone,
+    instead of ending with an error.
+    """
     old = sys.stdout
     if old is not None and old is sys.__stdout__ and isinstance(old, io.TextIOWrapper):
         old.flush()

@@ -14,8 +14,17 @@ from straybit.scenarios.perform import record_errors
 
 
 @contextmanager
-def record_run(folder: Path, what: str, *, now: Callable[[], float] = time.monotonic, **head: Any) -> Iterator[Journal]:  # noqa: ANN401 - as for describe_run
-    """Begin the journal in `folder`, and end it after the block. An error in the block is recorded under `what`."""
+def record_run(
+    folder: Path,
+    what: str,
+    *,
+    now: Callable[[], float] = time.monotonic,
+    **head: Any,  # noqa: ANN401 - as for describe_run
+) -> Iterator[Journal]:
+    """Begin the journal in `folder`, and end it after the block.
+
+    An error in the block is recorded under `what`.
+    """
     with Journal(folder / JOURNAL, clock=now) as journal:
         journal.write(describe_run(command=command_line(), id=folder.name, **head))
         with record_errors(journal, what):

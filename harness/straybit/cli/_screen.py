@@ -31,11 +31,15 @@ class Screen:
 
     @contextmanager
     def live(self, title: str, budgets: Mapping[str, float]) -> Iterator[Callable[[str], None]]:
-        """Yield a function that shows a phase and its budget: in a live line on a terminal, elsewhere in a new line."""
+        """Yield a function that shows a phase and its budget:
+        in a live line on a terminal, elsewhere in a new line.
+        """
 
         def text(phase: str) -> str:
             budget = budget_of(phase, budgets)
-            return f"{title}: {phase}" + ("" if budget is None else f", budget {facts.seconds(budget)}")
+            return f"{title}: {phase}" + (
+                "" if budget is None else f", budget {facts.seconds(budget)}"
+            )
 
         if not self.console.is_terminal:
             yield lambda phase: self.say(text(phase))
@@ -50,7 +54,9 @@ class Screen:
         self.console.print(text, soft_wrap=True, markup=False)
 
     def show(self, result: RunResult, folder: Path) -> None:
-        """Print the phases, the verdict and the report's path, and the result as JSON if that was asked for."""
+        """Print the phases, the verdict and the report's path,
+        and the result as JSON if that was asked for.
+        """
         print_result(result, self.console, report=folder / "report.html")
         if self.as_json:
             emit(result)

@@ -1,4 +1,7 @@
-"""Options that describe the reference cluster and a run on it. Only commands that need the cluster import them."""
+"""Options that describe the reference cluster and a run on it.
+
+Only commands that need the cluster import them.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +11,15 @@ from typing import Any
 
 import click
 
-from straybit.cli._options import bad_parameter, convert, json_option, option, out_option, seed_option, together
+from straybit.cli._options import (
+    bad_parameter,
+    convert,
+    json_option,
+    option,
+    out_option,
+    seed_option,
+    together,
+)
 from straybit.targets.reference.backends import BACKENDS
 from straybit.targets.reference.settings import Settings
 from straybit.trial.budgets import budgets_with
@@ -16,8 +27,13 @@ from straybit_nodes.defences import parse_defences
 from straybit_nodes.topology import Topology
 
 
-def _read_budgets(_: click.Context, __: click.Parameter, texts: tuple[str, ...]) -> dict[str, float]:
-    """Return the default budgets, updated with those given on the command line. Raises click.BadParameter."""
+def _read_budgets(
+    _: click.Context, __: click.Parameter, texts: tuple[str, ...]
+) -> dict[str, float]:
+    """Return the default budgets, updated with those given on the command line.
+
+    Raises click.BadParameter.
+    """
     with bad_parameter():
         return budgets_with(texts)
 
@@ -46,7 +62,12 @@ run_options = together(
 """Options that `run`, `demo` and `replay` have in common."""
 size_options = together(
     option("--servers", type=(int, int), default=(3, 5), help="Number of servers in eu and us."),
-    option("--balancers", type=(int, int), default=(1, 2), help="Number of load balancers in eu and us."),
+    option(
+        "--balancers",
+        type=(int, int),
+        default=(1, 2),
+        help="Number of load balancers in eu and us.",
+    ),
 )
 
 

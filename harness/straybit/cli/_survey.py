@@ -1,4 +1,6 @@
-"""`straybit check SYSTEM`: start a ready-made system, and flip bits in the messages between its servers."""
+"""`straybit check SYSTEM`:
+start a ready-made system, and flip bits in the messages between its servers.
+"""
 
 from __future__ import annotations
 
@@ -64,19 +66,34 @@ def check_system(given: dict[str, Any]) -> int:
 
 @contextmanager
 def _prepare_servers(options: _Options, repeat: Flip | None) -> Iterator[_Check]:
-    with closing(Survey(SystemConfig(find_system(options.words[0]), dict(options.settings)), options.lanes)) as survey:
+    with closing(
+        Survey(SystemConfig(find_system(options.words[0]), dict(options.settings)), options.lanes)
+    ) as survey:
         click.echo(f"starting {survey.version}, and recording its messages", err=True)
         flips = survey.plan(bits=options.bits, seed=options.seed, only=options.only, repeat=repeat)
-        yield _Check(survey.version, len(flips), survey.play(flips), tabulate_fields, describe_fields, survey.notes)
+        yield _Check(
+            survey.version,
+            len(flips),
+            survey.play(flips),
+            tabulate_fields,
+            describe_fields,
+            survey.notes,
+        )
 
 
 @contextmanager
 def _prepare_s3(options: _Options, repeat: Flip | None) -> Iterator[_Check]:
     flips = plan_objects(bits=options.bits, seed=options.seed)
-    if repeat is not None and str(repeat).rpartition("/")[0] not in {str(one).rpartition("/")[0] for one in flips}:
-        raise ValueError(f"{repeat} is not in the content of an object; take a flip from the report")
+    if repeat is not None and str(repeat).rpartition("/")[0] not in {
+        str(one).rpartition("/")[0] for one in flips
+    }:
+        raise ValueError(
+            f"{repeat} is not in the content of an object; take a flip from the report"
+        )
     flips = flips if repeat is None else [repeat]
-    endpoint = open_endpoint(options.words[1:], dict(options.settings), HostAllowlist(options.may_damage), options.seed)
+    endpoint = open_endpoint(
+        options.words[1:], dict(options.settings), HostAllowlist(options.may_damage), options.seed
+    )
     with endpoint as (name, s3):
         trials = (s3.play(f"t{number:03}", flip) for number, flip in enumerate(flips, 1))
         yield _Check(name, len(flips), trials, tabulate_clients, describe_clients)
@@ -89,11 +106,17 @@ def _run(options: _Options) -> int:
     with (_prepare_s3 if name == S3 else _prepare_servers)(options, repeat) as check:
         folder = fresh_folder(options.out if is_given("out") else None, run_id(name, options.seed))
         settings = ", ".join(map("=".join, options.settings)) or "no extra settings"
-        head: dict[str, Any] = {"target": name, "defended": settings, "not_tested": tuple(check.notes)}
+        head: dict[str, Any] = {
+            "target": name,
+            "defended": settings,
+            "not_tested": tuple(check.notes),
+        }
         head |= {"scenario": check.version, "backend": "process", "seed": options.seed}
         with record_run(folder, "check", **head) as journal:
             for trial in _show_progress(check):
-                trials.append(msgspec.structs.replace(trial, replay=_repeat_command(options, trial.flips[0])))
+                trials.append(
+                    msgspec.structs.replace(trial, replay=_repeat_command(options, trial.flips[0]))
+                )
                 journal.write(trials[-1])
             for record in (check.tabulate(trials), *conclude(trials)):
                 journal.write(record)
@@ -109,7 +132,14 @@ def _run(options: _Options) -> int:
 def _show_progress(check: _Check) -> Iterator[Trial]:
     """Yield the trials, and show a bar on a terminal or a line after every 50 trials."""
     console = Console(stderr=True)
-    shown = track(check.trials, "trials", check.total, console=console, transient=True, disable=not console.is_terminal)
+    shown = track(
+        check.trials,
+        "trials",
+        check.total,
+        console=console,
+        transient=True,
+        disable=not console.is_terminal,
+    )
     for number, trial in enumerate(shown, 1):
         if not console.is_terminal and number % 50 == 0:
             click.echo(f"{number} of {check.total} trials", err=True)
@@ -120,4 +150,6 @@ def _repeat_command(options: _Options, flip: str) -> str:
     name, *rest = options.words
     words = [f"--set={key}={value}" for key, value in options.settings]
     words += [f"--may-damage={host}" for host in options.may_damage]
-    return shlex.join(["straybit", "check", name, *words, "--repeat", flip, *(["--"] if rest[1:] else []), *rest])
+    return shlex.join(
+        ["straybit", "check", name, *words, "--repeat", flip, *(["--"] if rest[1:] else []), *rest]
+    )

@@ -22,7 +22,9 @@ def _parse_setting(text: str) -> tuple[str, str]:
 
 
 def or_system(check_command: Callable[..., None]) -> Callable[..., None]:
-    """Add the options for systems, and check a system instead of a command if no server is named."""
+    """Add the options for systems,
+    and check a system instead of a command if no server is named.
+    """
 
     @together(
         option(
@@ -33,7 +35,12 @@ def or_system(check_command: Callable[..., None]) -> Callable[..., None]:
             metavar="NAME=VALUE",
             help="With SYSTEM: a setting of its servers; can be repeated.",
         ),
-        option("--bits", type=click.IntRange(1, 64), default=2, help="With SYSTEM: flips in each field."),
+        option(
+            "--bits",
+            type=click.IntRange(1, 64),
+            default=2,
+            help="With SYSTEM: flips in each field.",
+        ),
         option(
             "--field",
             "only",
@@ -41,7 +48,9 @@ def or_system(check_command: Callable[..., None]) -> Callable[..., None]:
             metavar="[MESSAGE/]FIELD",
             help="With SYSTEM: only these fields; * stands for any text.",
         ),
-        option("--lanes", type=click.IntRange(1, 64), help="With SYSTEM: number of trials at a time."),
+        option(
+            "--lanes", type=click.IntRange(1, 64), help="With SYSTEM: number of trials at a time."
+        ),
     )
     @wraps(check_command)
     def call(**given: Any) -> None:  # noqa: ANN401 - click's options

@@ -15,7 +15,16 @@ from straybit.campaign.reference.agreement import Agreement, agreement, choose_t
 from straybit.campaign.spec import TrialSpec
 from straybit.cli._campaigns import INVALID_SHARE, lanes_option, open_executor
 from straybit.cli._errors import one_line
-from straybit.cli._options import convert, emit, fresh_folder, json_option, option, out_option, read_share, seed_option
+from straybit.cli._options import (
+    convert,
+    emit,
+    fresh_folder,
+    json_option,
+    option,
+    out_option,
+    read_share,
+    seed_option,
+)
 from straybit.cli._screen import busy
 from straybit.journal.file import JOURNAL, Journal
 from straybit.journal.head import command_line, describe_run, run_id
@@ -30,7 +39,9 @@ def read_backends(text: str) -> tuple[str, ...]:
     names = tuple(name for name in text.split(",") if name)
     unknown = sorted(set(names) - BACKENDS.keys())
     if unknown or len(names) < 2:
-        raise ValueError(f"{text!r} is not two backends or more, as sim,process; there are {', '.join(BACKENDS)}")
+        raise ValueError(
+            f"{text!r} is not two backends or more, as sim,process; there are {', '.join(BACKENDS)}"
+        )
     return names
 
 
@@ -38,13 +49,19 @@ def read_backends(text: str) -> tuple[str, ...]:
 @option("--backends", default="sim,process", callback=convert(read_backends))
 @option("--sample", "size", type=click.IntRange(1), default=200, help="Number of flips.")
 @option(
-    "--times", type=click.IntRange(1, 1000), default=1, help="Number of times to repeat each flip on the last backend."
+    "--times",
+    type=click.IntRange(1, 1000),
+    default=1,
+    help="Number of times to repeat each flip on the last backend.",
 )
 @option("--nodes", type=click.IntRange(3, 100), default=3, help="Number of gossip nodes.")
 @seed_option
 @lanes_option
 @option(
-    "--at-least", default="99%", callback=convert(read_share), help="Share of flips that must have the same outcome."
+    "--at-least",
+    default="99%",
+    callback=convert(read_share),
+    help="Share of flips that must have the same outcome.",
 )
 @out_option
 @json_option
@@ -76,7 +93,9 @@ def command(
                 played[name] = _play(name, backend, specs, executor, folder)
             click.echo(f"{name}: {len(specs)} trials done", err=as_json)
         found = agreement(specs, played)
-        (folder / "agreement.json").write_bytes(msgspec.json.format(msgspec.json.encode(found), indent=2))
+        (folder / "agreement.json").write_bytes(
+            msgspec.json.format(msgspec.json.encode(found), indent=2)
+        )
     if as_json:
         emit(found)
     click.echo("\n".join([*_describe(found), f"journals: {folder}"]), err=as_json)
@@ -90,7 +109,9 @@ def _name_passes(backends: tuple[str, ...]) -> Iterator[tuple[str, str]]:
         yield (f"{backend}-{taken + 1}" if taken else backend), backend
 
 
-def _play(name: str, backend: str, specs: tuple[TrialSpec, ...], executor: Lanes, folder: Path) -> dict[str, Trial]:
+def _play(
+    name: str, backend: str, specs: tuple[TrialSpec, ...], executor: Lanes, folder: Path
+) -> dict[str, Trial]:
     """Play every spec on one backend, and write each attempt to a journal."""
     place = folder / name
     place.mkdir()
@@ -116,16 +137,28 @@ def _play(name: str, backend: str, specs: tuple[TrialSpec, ...], executor: Lanes
 
 
 def _describe(found: Agreement) -> Iterator[str]:
-    yield f"{' and '.join(found.backends[:6])}: {_format_share(found.overall.same, found.overall.flips)} ended alike"
+    yield (
+        f"{' and '.join(found.backends[:6])}: "
+        f"{_format_share(found.overall.same, found.overall.flips)} ended alike"
+    )
     for row in (*found.rows, found.overall):
-        yield f"  {row.name:<9} {_format_share(row.same, row.flips)} ({100 * row.low:.1f} to {100 * row.high:.1f})"
-    yield f"  {found.undefended} of {found.overall.flips} without defences, {found.invalid} INVALID, not counted"
+        yield (
+            f"  {row.name:<9} {_format_share(row.same, row.flips)} ({100 * row.low:.1f} to "
+            f"{100 * row.high:.1f})"
+        )
+    yield (
+        f"  {found.undefended} of {found.overall.flips} without defences, {found.invalid} INVALID, "
+        "not counted"
+    )
     for each in found.differing:
         yield f"{each.flip} with {defences_word(each.defences)}:"
         for backend, trial in each.trials.items():
             yield f"  {backend:<9} {trial.outcome}: {trial.why}"
     if found.lopsided:
-        yield f"no verdict: {found.lopsided}, so agreeing proves little; take another seed or a larger sample"
+        yield (
+            f"no verdict: {found.lopsided}, so agreeing proves little; "
+            "take another seed or a larger sample"
+        )
 
 
 def _format_share(same: int, flips: int) -> str:
@@ -136,4 +169,8 @@ def _exit_code(found: Agreement, at_least: float) -> int:
     if found.overall.flips and found.share < at_least:
         return 1
     tried = found.overall.flips + found.invalid
-    return 2 if found.lopsided or found.invalid > INVALID_SHARE * tried or not found.overall.flips else 0
+    return (
+        2
+        if found.lopsided or found.invalid > INVALID_SHARE * tried or not found.overall.flips
+        else 0
+    )

@@ -1,4 +1,6 @@
-"""`straybit campaign`: flip all or some bits of one message, and draw a map of the dangerous ones."""
+"""`straybit campaign`: flip all or some bits of one message,
+and draw a map of the dangerous ones.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +25,13 @@ from straybit.campaign.stop import Stop, read_stop
 from straybit.campaign.store import Store, StoreError, journal_paths, read_campaign
 from straybit.campaign.target_player import TargetPlayer
 from straybit.campaign.target_player import record_message as record_on_target
-from straybit.cli._campaigns import INVALID_SHARE, backend_option, lanes_option, open_executor, stepped_options
+from straybit.cli._campaigns import (
+    INVALID_SHARE,
+    backend_option,
+    lanes_option,
+    open_executor,
+    stepped_options,
+)
 from straybit.cli._errors import one_line
 from straybit.cli._options import convert, emit, json_option, option, out_option, read_share
 from straybit.compat.commands import rebuild_option
@@ -50,8 +58,19 @@ from straybit.targets.start import find_target
     help="Flip a random selection of its bits.",
 )
 @option("--margin", default="5%", callback=convert(read_share), help="Margin of error of a sample.")
-@option("--confidence", default="95%", callback=convert(read_share), help="Confidence level of a sample.")
-@option("--field", "fields", multiple=True, metavar="NAME", help="Flip only this field; can be repeated.")
+@option(
+    "--confidence",
+    default="95%",
+    callback=convert(read_share),
+    help="Confidence level of a sample.",
+)
+@option(
+    "--field",
+    "fields",
+    multiple=True,
+    metavar="NAME",
+    help="Flip only this field; can be repeated.",
+)
 @option("--repair", is_flag=True, help="Correct the message's checksum after each flip.")
 @backend_option
 @stepped_options
@@ -65,7 +84,12 @@ from straybit.targets.start import find_target
     help="Stop at the first, or the N-th, trial with this outcome.",
 )
 @option("--time", "within", metavar="DURATION", help="Stop after this time, such as 90s, 5m or 1h.")
-@option("--resume", type=click.Path(path_type=Path), metavar="DIR", help="Continue the campaign in this folder.")
+@option(
+    "--resume",
+    type=click.Path(path_type=Path),
+    metavar="DIR",
+    help="Continue the campaign in this folder.",
+)
 @option(
     "--baseline",
     type=click.Path(path_type=Path),
@@ -103,7 +127,8 @@ def command(
     One in ten is a control, in which no bit is flipped.
 
     The exit code is 1 if a bit is dangerous, or if a control raised a false alarm.
-    It is 2 if there is no verdict: the campaign ended early, or more than 1% of its trials are INVALID.
+    It is 2 if there is no verdict:
+    the campaign ended early, or more than 1% of its trials are INVALID.
     """
     with one_line():
         before = None if baseline is None else read_map(baseline)
@@ -113,25 +138,39 @@ def command(
         else:
             aimed = every or some
             if aimed is None or (every and some):
-                raise ValueError("use --census LINK/KIND for every bit of a message, or --sample LINK/KIND for some")
+                raise ValueError(
+                    "use --census LINK/KIND for every bit of a message, "
+                    "or --sample LINK/KIND for some"
+                )
             if target == "reference":
                 message = record_message(aimed, setup)
             else:
                 if (lanes > 1 or scheduler) and isinstance(find_target(target), Compose):
-                    raise ValueError("a compose application runs only once; leave out --lanes and --scheduler")
+                    raise ValueError(
+                        "a compose application runs only once; leave out --lanes and --scheduler"
+                    )
                 backend = "process"
-                setup = Setup(nodes=0, rounds=0, aftershock=setup.aftershock, seed=setup.seed, target=target)
+                setup = Setup(
+                    nodes=0, rounds=0, aftershock=setup.aftershock, seed=setup.seed, target=target
+                )
                 with closing(TargetPlayer()) as player:
                     message = record_on_target(player.system(target, setup.seed), aimed)
             make_plan = census if every else partial(sample, margin=Margin(margin, confidence))
-            plan = make_plan(message, setup, repair=repair, fields=fields, ends_early=stop != Stop())
+            plan = make_plan(
+                message, setup, repair=repair, fields=fields, ends_early=stop != Stop()
+            )
             if before is not None:
                 check_comparable(before, str(plan.message.aimed))
             folder, store = _make_folder(out, aimed, plan), Store(plan, backend)
-        with closing(open_executor(lanes, scheduler)) as executor, _show_progress(as_json=as_json) as progress:
+        with (
+            closing(open_executor(lanes, scheduler)) as executor,
+            _show_progress(as_json=as_json) as progress,
+        ):
             if store.done < len(store.plan.flips) and not rebuild:
                 play_golden_runs(store.plan, executor, store.backend)
-            ended = conduct(store, folder, executor, stop=stop, command=command_line(), progress=progress)
+            ended = conduct(
+                store, folder, executor, stop=stop, command=command_line(), progress=progress
+            )
         words = describe_defences(store.plan.setup.defences)
         found = draw_map(store.plan, store.trials(), backend=store.backend, defended=words)
         page = write_map(found, folder)
@@ -146,13 +185,19 @@ def command(
 
 
 def _make_folder(out: Path | None, aimed: MessageSelector, plan: Plan) -> Path:
-    """Create a folder for the campaign and return it. Raises OSError, and StoreError if it has a campaign already."""
+    """Create a folder for the campaign and return it.
+
+    Raises OSError, and StoreError if it has a campaign already.
+    """
     link = aimed.link.replace(":", "+")
-    name = run_id(f"campaign-{link}-{aimed.kind}", plan.setup.seed, defences_word(plan.setup.defences))
+    name = run_id(
+        f"campaign-{link}-{aimed.kind}", plan.setup.seed, defences_word(plan.setup.defences)
+    )
     folder = out or Path("straybit-out") / name
     if journal_paths(folder):
         raise StoreError(
-            f"{folder} already contains a campaign: continue it with --resume {folder}, or choose another folder"
+            f"{folder} already contains a campaign: "
+            f"continue it with --resume {folder}, or choose another folder"
         )
     folder.mkdir(parents=True, exist_ok=True)
     return folder
@@ -160,7 +205,9 @@ def _make_folder(out: Path | None, aimed: MessageSelector, plan: Plan) -> Path:
 
 @contextmanager
 def _show_progress(*, as_json: bool) -> Iterator[Callable[[Tally], None]]:
-    """Show the progress: in a live line on a terminal, elsewhere in a line for each tenth of the plan."""
+    """Show the progress: in a live line on a terminal,
+    elsewhere in a line for each tenth of the plan.
+    """
     console = Console(stderr=as_json, highlight=False)
     tenths: set[int] = set()
 
@@ -181,18 +228,28 @@ def _summarise(found: Map, ended: Tally, page: Path) -> str:
     if ended.played:
         lines.append(f"{ended.played} trials in {ended.elapsed_s:.1f} s: {ended.per_second:.1f}/s")
     if ended.stopped and (left := ended.planned - ended.done):
-        lines.append(f"stopped: {ended.stopped}; {left} trials left, continue with --resume {page.parent}")
+        lines.append(
+            f"stopped: {ended.stopped}; {left} trials left, continue with --resume {page.parent}"
+        )
     return "\n".join([*lines, f"map: {page}"])
 
 
 def _explain_no_verdict(before: Map | None, found: Map) -> str:
-    """Return why a campaign that found nothing (newly) dangerous has no verdict, or an empty string if it has one."""
+    """Return why a campaign that found nothing (newly) dangerous has no verdict,
+    or an empty string if it has one.
+    """
     invalid = found.invalid + found.controls_invalid
     done = found.tried + found.controls + invalid
     if done < found.planned:
-        return f"{found.planned - done} of {found.planned} trials are missing, and their bits may be dangerous"
+        return (
+            f"{found.planned - done} of {found.planned} trials are missing, "
+            "and their bits may be dangerous"
+        )
     if invalid > INVALID_SHARE * done:
         return f"{invalid} of {done} trials are INVALID"
     if before is None or before.complete or not newly_dangerous(None, found):
         return ""
-    return f"the baseline tried only {before.tried} of {before.bits} bits, and others are dangerous now"
+    return (
+        f"the baseline tried only {before.tried} of {before.bits} bits, "
+        "and others are dangerous now"
+    )

@@ -53,7 +53,11 @@ def _pattern(text: str) -> re.Pattern[str]:
 
 
 @click.command("check", short_help="repeat any command, flipping one bit each time")
-@click.option("--to", metavar="HOST:PORT", help="Address of the server; in COMMAND, write {host} and {port} instead.")
+@click.option(
+    "--to",
+    metavar="HOST:PORT",
+    help="Address of the server; in COMMAND, write {host} and {port} instead.",
+)
 @click.option(
     "--through",
     multiple=True,
@@ -72,10 +76,25 @@ def _pattern(text: str) -> re.Pattern[str]:
     callback=convert(_pattern),
     help="Ignore this part of the output; can be repeated.",
 )
-@click.option("--tests", "is_test", is_flag=True, help="COMMAND runs tests, so its failure does not count as noticing.")
-@click.option("--flips", type=click.IntRange(1), default=200, show_default=True, help="Number of bits to flip.")
 @click.option(
-    "--time", "time_s", type=click.FloatRange(0, min_open=True), metavar="SECONDS", help="Stop after this time."
+    "--tests",
+    "is_test",
+    is_flag=True,
+    help="COMMAND runs tests, so its failure does not count as noticing.",
+)
+@click.option(
+    "--flips",
+    type=click.IntRange(1),
+    default=200,
+    show_default=True,
+    help="Number of bits to flip.",
+)
+@click.option(
+    "--time",
+    "time_s",
+    type=click.FloatRange(0, min_open=True),
+    metavar="SECONDS",
+    help="Stop after this time.",
 )
 @click.option(
     "--timeout",
@@ -85,7 +104,11 @@ def _pattern(text: str) -> re.Pattern[str]:
     help="How long COMMAND may take with a flip. The default depends on how long it usually takes.",
 )
 @click.option(
-    "--seed", type=click.IntRange(0), default=0, show_default=True, help="Seed that decides which bits are flipped."
+    "--seed",
+    type=click.IntRange(0),
+    default=0,
+    show_default=True,
+    help="Seed that decides which bits are flipped.",
 )
 @click.option("--repeat", metavar="FLIP", help="Repeat only this flip from the report.")
 @click.option(
@@ -95,10 +118,16 @@ def _pattern(text: str) -> re.Pattern[str]:
     help="Fail if less than this percentage of the values is protected.",
 )
 @click.option(
-    "--may-damage", multiple=True, metavar="HOST", help="Allow flips to a server on this other host; can be repeated."
+    "--may-damage",
+    multiple=True,
+    metavar="HOST",
+    help="Allow flips to a server on this other host; can be repeated.",
 )
 @click.option(
-    "--out", type=click.Path(path_type=Path, file_okay=False), default=Path("straybit-out/check"), show_default=True
+    "--out",
+    type=click.Path(path_type=Path, file_okay=False),
+    default=Path("straybit-out/check"),
+    show_default=True,
 )
 @click.argument("words", nargs=-1, required=True, metavar="SYSTEM | -- COMMAND...")
 @or_system
@@ -156,7 +185,9 @@ def command(
         listens = {name: links.through(*address) for name, address in variables.items()}
         runner = CommandRunner(
             filled(words, **places),
-            environment={name: with_address(os.environ[name], listen) for name, listen in listens.items()},
+            environment={
+                name: with_address(os.environ[name], listen) for name, listen in listens.items()
+            },
             ignore=ignore,
             stored_in=state,
             folder=folder,
@@ -165,52 +196,72 @@ def command(
             patience_s=min(PATIENCE_S, (time_s or 600.0) / 5),
         )
         session = CheckSession(links, runner, seed=seed)
-        _record(session, runner, Path(words[0]).name, [*filter(None, (server, *variables.values()))])
+        _record(
+            session, runner, Path(words[0]).name, [*filter(None, (server, *variables.values()))]
+        )
         gc.freeze()  # what was recorded stays until the end, and may be millions of objects
         try:
             with _progress(flips) as session.on_repetition:
                 if flip is None:
                     _flip(session, runner, flips, time_s)
                 else:
-                    session.repetitions += [session.repeat(shot) for shot in shots_of(flip, session.targets())]
+                    session.repetitions += [
+                        session.repeat(shot) for shot in shots_of(flip, session.targets())
+                    ]
         finally:
             result = session.result()
             printed = () if runner.printed is None else runner.printed.ignored
-            result = msgspec.structs.replace(result, command=_arguments(), ignored=(*printed, *result.ignored))
+            result = msgspec.structs.replace(
+                result, command=_arguments(), ignored=(*printed, *result.ignored)
+            )
             code = _show(result, fail_under if flip is None else None, out)
     sys.exit(code)
 
 
 def _arguments() -> tuple[str, ...]:
-    """Return the arguments behind `straybit check`, without passwords and without an earlier `--repeat`."""
+    """Return the arguments behind `straybit check`,
+    without passwords and without an earlier `--repeat`.
+    """
     words = without_passwords(sys.argv[2:])
     stop = words.index("--") if "--" in words else len(words)  # what follows belongs to COMMAND
     return (*(word for word in words[:stop] if not word.startswith("--repeat=")), *words[stop:])
 
 
-# -- the command's connections -----------------------------------------------------------------------------------
+# -- the command's connections ---------------------------------------------------------------------
 
 
 def _servers(
     words: Sequence[str], to: str | None, through: Iterable[str], permit: HostAllowlist
 ) -> tuple[Address | None, dict[str, Address]]:
-    """Return the servers that `--to` and the variables name. Raises ValueError if the command cannot be checked."""
+    """Return the servers that `--to` and the variables name.
+
+    Raises ValueError if the command cannot be checked.
+    """
     server = None if to is None else address_in(to)
     variables = addresses_of(through, os.environ)
     if server is None and not variables:
-        raise ValueError("name the server: --to HOST:PORT, or --through VARIABLE if COMMAND reads it from there")
+        raise ValueError(
+            "name the server: --to HOST:PORT, or --through VARIABLE if COMMAND reads it from there"
+        )
     if server is not None and not any("{port}" in word for word in words):
-        raise ValueError("COMMAND must name the server as {host} and {port}: a proxy stands between them")
+        raise ValueError(
+            "COMMAND must name the server as {host} and {port}: a proxy stands between them"
+        )
     require_program(words[0])
     permit.require(host for host, _ in filter(None, (server, *variables.values())))
     return server, variables
 
 
-# -- before and after the flips ----------------------------------------------------------------------------------
+# -- before and after the flips --------------------------------------------------------------------
 
 
-def _record(session: CheckSession, runner: CommandRunner, name: str, servers: Iterable[Address]) -> None:
-    """Run the command without a flip. Raises ValueError if there is nothing to compare with, or nothing to flip."""
+def _record(
+    session: CheckSession, runner: CommandRunner, name: str, servers: Iterable[Address]
+) -> None:
+    """Run the command without a flip.
+
+    Raises ValueError if there is nothing to compare with, or nothing to flip.
+    """
     session.record([name])
     if session.skipped:
         for host, port in servers:
@@ -219,10 +270,14 @@ def _record(session: CheckSession, runner: CommandRunner, name: str, servers: It
         raise ValueError(f"{name} {session.skipped[0].why}")
     if not session.targets():
         raise ValueError(
-            f"{name} sent nothing to the server that could be flipped; does it use the address it is given?"
+            f"{name} sent nothing to the server that could be flipped; "
+            "does it use the address it is given?"
         )
     recording, count = session.recordings[name], len(session.targets())
-    click.echo(f"{name} takes {recording.took_s:.2g} s and exchanges {count} messages with its server", err=True)
+    click.echo(
+        f"{name} takes {recording.took_s:.2g} s and exchanges {count} messages with its server",
+        err=True,
+    )
     for line in _advise_on_lines(filter(None, (runner.printed, session.states[name]))):
         click.echo(line, err=True)
 
@@ -234,7 +289,10 @@ def _advise_on_lines(compared: Iterable[UsualFacts]) -> Iterator[str]:
             if isinstance(template, Template) and template.has_other_lines:
                 patterns = suggest_patterns(template.example, template.other)
                 advice = " ".join(f"--ignore {shlex.quote(pattern)}" for pattern in patterns)
-                yield f"{name} has different lines in each run; to compare the order of the rest too, add {advice}"
+                yield (
+                    f"{name} has different lines in each run; "
+                    f"to compare the order of the rest too, add {advice}"
+                )
 
 
 def _flip(session: CheckSession, runner: CommandRunner, flips: int, time_s: float | None) -> None:
@@ -264,7 +322,9 @@ def _progress(flips: int) -> Iterator[Callable[[Repetition], None]]:
     """Show a progress bar on a terminal, and nothing elsewhere."""
     console = Console(stderr=True)
     columns = (BarColumn(), MofNCompleteColumn(), TextColumn("flips"), TimeRemainingColumn())
-    with Progress(*columns, console=console, transient=True, disable=not console.is_terminal) as progress:
+    with Progress(
+        *columns, console=console, transient=True, disable=not console.is_terminal
+    ) as progress:
         task = progress.add_task("", total=flips)
         yield lambda _: progress.advance(task)
 
@@ -281,7 +341,9 @@ def _show(result: Result, fail_under: float | None, out: Path) -> int:
     for gate in found.expectations:
         click.echo(f"{'ok' if gate.met else 'FAILED'}: {gate.text}: {gate.detail}")
     command = shlex.join(["straybit", "check", *result.command])
-    head = describe_run("check", command=command, id="", backend="", seed=result.seed, target="command")
+    head = describe_run(
+        "check", command=command, id="", backend="", seed=result.seed, target="command"
+    )
     write_files(result, out, head, found.expectations, found.trouble)
     click.echo(f"Report: {out / 'report.html'}")
     if found.trouble:

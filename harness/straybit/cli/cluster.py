@@ -26,7 +26,10 @@ from straybit.targets.reference.standing.lookup import find_cluster
 from straybit.targets.reference.standing.status import Status, read_status
 
 STANDING = [name for name in BACKENDS if name != "sim"]
-"""Backends whose clusters other processes can reach. Virtual time only advances while its own process waits."""
+"""Backends whose clusters other processes can reach.
+
+Virtual time only advances while its own process waits.
+"""
 SHOWN = 10
 """Maximum number of disagreements to print; `--json` has all of them."""
 _FLIP = json.dumps(
@@ -34,12 +37,22 @@ _FLIP = json.dumps(
         "name": "one-bit",
         "type": "bitflip",
         "stream": "upstream",
-        "attributes": {"wire": "gossip", "message": "state", "ordinal": 0, "field": "version", "bits": [62]},
+        "attributes": {
+            "wire": "gossip",
+            "message": "state",
+            "ordinal": 0,
+            "field": "version",
+            "bits": [62],
+        },
     }
 )
 
 cluster_option = option(
-    "--cluster", "folder", type=click.Path(path_type=Path), default=FOLDER, help="Folder of the cluster."
+    "--cluster",
+    "folder",
+    type=click.Path(path_type=Path),
+    default=FOLDER,
+    help="Folder of the cluster.",
 )
 
 
@@ -85,7 +98,8 @@ def down(folder: Path, as_json: bool) -> None:
 def status(folder: Path, as_json: bool) -> None:
     """Print every node, wrong values, and alarms.
 
-    If `straybit cluster up` has started no cluster here, use the one that `docker compose up` started.
+    If `straybit cluster up` has started no cluster here,
+    use the one that `docker compose up` started.
     The exit code is 0 if all is well, 1 if not, and 2 if there is no cluster.
     """
     with open_cluster(folder) as cluster:
@@ -118,7 +132,10 @@ def _describe_cluster(card: Card, folder: Path) -> Iterator[str]:
     counts = Counter(str(s.kind) for s in card.wanted.topology.services())
     url, *others = card.endpoints.values()
     proxy = "http://{}:{}".format(*card.proxy)
-    yield f"The cluster is up: {', '.join(f'{n} {kind}' for kind, n in counts.items())}, with a proxy on every link."
+    yield (
+        f"The cluster is up: {', '.join(f'{n} {kind}' for kind, n in counts.items())}, "
+        "with a proxy on every link."
+    )
     yield f"  endpoint    {url}{''.join(f', {other}' for other in others)}"
     yield f"  access key  {card.access_key}"
     yield f"  secret key  {card.secret_key}"
@@ -128,7 +145,10 @@ def _describe_cluster(card: Card, folder: Path) -> Iterator[str]:
     yield f"  defences    {', '.join(sorted(card.wanted.defences)) or 'none'}"
     yield f"  logs        {folder / 'logs'}"
     yield "Try:"
-    yield f"  export AWS_ACCESS_KEY_ID={card.access_key} AWS_SECRET_ACCESS_KEY={card.secret_key} AWS_REGION=us-east-1"
+    yield (
+        f"  export AWS_ACCESS_KEY_ID={card.access_key} AWS_SECRET_ACCESS_KEY={card.secret_key} "
+        "AWS_REGION=us-east-1"
+    )
     yield f"  aws --endpoint-url {url} s3 mb s3://photos"
     yield f"  aws --endpoint-url {url} s3 cp README.md s3://photos/"
     yield f"  curl -d '{_FLIP}' {proxy}/proxies/gossip-1:gossip-2/toxics"
@@ -144,7 +164,14 @@ def _print_status(status: Status) -> None:
     table = Table("node", "region", "state", "knows", "wrong", "queued", "marked as failed")
     for node in status.nodes:
         style = None if node.state == "running" and not node.wrong else "bold red"
-        cells = (node.name, node.region, node.state, str(node.knows), str(node.wrong), str(node.queued))
+        cells = (
+            node.name,
+            node.region,
+            node.state,
+            str(node.knows),
+            str(node.wrong),
+            str(node.queued),
+        )
         table.add_row(*cells, ", ".join(node.marked), style=style)
     console.print(table)
     for line in status.disagreements[:SHOWN]:
@@ -153,7 +180,12 @@ def _print_status(status: Status) -> None:
         console.print(f"and {len(status.disagreements) - SHOWN} more: `--json` has all of them")
     for alarm in status.alarms:
         who = ", ".join(alarm.by)
-        console.print(f"alarm {alarm.name}: {alarm.culprit}, raised by {who}, {alarm.ago_s:.0f} s ago", markup=False)
+        console.print(
+            f"alarm {alarm.name}: {alarm.culprit}, raised by {who}, {alarm.ago_s:.0f} s ago",
+            markup=False,
+        )
     console.print(
-        "All is well." if status.ok else "Something is wrong. If the state is corrupted, run `straybit restore`."
+        "All is well."
+        if status.ok
+        else "Something is wrong. If the state is corrupted, run `straybit restore`."
     )

@@ -21,15 +21,27 @@ from straybit_nodes.topology import Topology
     help="Only this many gossip nodes, without storage nodes and load balancers.",
 )
 @click.option(
-    "--out", type=click.Path(path_type=Path, dir_okay=False), help="File to write [default: standard output]."
+    "--out",
+    type=click.Path(path_type=Path, dir_okay=False),
+    help="File to write [default: standard output].",
 )
-@click.option("--proxy-context", is_flag=True, help="Write what `docker build -` needs for the proxy's image instead.")
+@click.option(
+    "--proxy-context",
+    is_flag=True,
+    help="Write what `docker build -` needs for the proxy's image instead.",
+)
 def command(
-    servers: tuple[int, int], balancers: tuple[int, int], gossip_only: int | None, out: Path | None, proxy_context: bool
+    servers: tuple[int, int],
+    balancers: tuple[int, int],
+    gossip_only: int | None,
+    out: Path | None,
+    proxy_context: bool,
 ) -> None:
     """Write a compose file for the reference cluster."""
     try:
-        topology = Topology.gossip_only(gossip_only) if gossip_only else read_size(servers, balancers)
+        topology = (
+            Topology.gossip_only(gossip_only) if gossip_only else read_size(servers, balancers)
+        )
         data = build_context() if proxy_context else compose_yaml(topology).encode()
     except ValueError as error:
         raise click.UsageError(str(error)) from None

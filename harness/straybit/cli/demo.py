@@ -59,13 +59,22 @@ class DemoRun(NamedTuple):
 
 PARTS = (
     DemoRun(
-        "june-2008", "none", "June 2008, as it happened: a load balancer changes single bytes of customers' objects."
+        "june-2008",
+        "none",
+        "June 2008, as it happened: a load balancer changes single bytes of customers' objects.",
     ),
-    DemoRun("june-2008", "2008", "June 2008 again, but storage nodes verify the checksums that clients send:"),
+    DemoRun(
+        "june-2008",
+        "2008",
+        "June 2008 again, but storage nodes verify the checksums that clients send:",
+    ),
     DemoRun(
         "july-2008",
         "none",
-        "July 2008, as it happened: six bits flip in messages between servers, which have no checksum.",
+        (
+            "July 2008, as it happened: "
+            "six bits flip in messages between servers, which have no checksum."
+        ),
     ),
     DemoRun("july-2008", "2008", "July 2008 again, but every message has a checksum:"),
 )
@@ -75,7 +84,8 @@ PARTS = (
 @run_options
 @as_settings
 def command(settings: Settings, out: Path | None, as_json: bool) -> None:
-    """Replay both S3 incidents of 2008 on the reference cluster, without defences and with those of 2008.
+    """Replay both S3 incidents of 2008 on the reference cluster,
+    without defences and with those of 2008.
 
     Exits with 0 if the undefended runs failed as in 2008 and the defended ones passed.
     """
@@ -97,26 +107,43 @@ def command(settings: Settings, out: Path | None, as_json: bool) -> None:
 
 
 def _play_all(folder: Path, settings: Settings, screen: Screen) -> None:
-    """Play the four runs in order, each in its own folder. The demo's journal records their expected verdicts."""
+    """Play the four runs in order, each in its own folder.
+
+    The demo's journal records their expected verdicts.
+    """
     backend = open_backend(settings.backend)
-    head: dict[str, Any] = {"backend": settings.backend, "seed": settings.seed, "budgets": settings.budgets}
+    head: dict[str, Any] = {
+        "backend": settings.backend,
+        "seed": settings.seed,
+        "budgets": settings.budgets,
+    }
     replay = shlex.join(["straybit", "demo", *options_of(**head)])
     servers = sizes_of(settings.topology)
-    with record_run(folder, "demo", scenario="demo", servers=servers, replay=replay, **head) as journal:
+    with record_run(
+        folder, "demo", scenario="demo", servers=servers, replay=replay, **head
+    ) as journal:
         played = 0
         try:
             with backend as runner, _begin_all(settings, folder) as begun:
                 for part in PARTS:
                     screen.say(part.shows)
                     journal.write(records.SubRun(folder=part.folder, expect=part.expect))
-                    with screen.live(f"{part.scenario}, defences {part.defences}", settings.budgets) as line:
+                    with screen.live(
+                        f"{part.scenario}, defences {part.defences}", settings.budgets
+                    ) as line:
                         if part in begun:
                             result = begun[part].result()
                         else:
                             scenario, own = find_scenario(part.scenario), part.settings(settings)
                             place = folder / part.folder
                             result = perform_attempts(
-                                scenario, own, runner, place, command=command_line(), progress=line, say=screen.say
+                                scenario,
+                                own,
+                                runner,
+                                place,
+                                command=command_line(),
+                                progress=line,
+                                say=screen.say,
                             )
                     print_verdict(result, screen.console)
                     if part.expect is Verdict.NOT_MET and not result.reasons:
@@ -125,18 +152,29 @@ def _play_all(folder: Path, settings: Settings, screen: Screen) -> None:
         finally:
             if played < len(PARTS):
                 left = ", ".join(part.folder for part in PARTS[played:])
-                journal.write(records.Error(what=f"only {played} of {len(PARTS)} runs finished; missing: {left}"))
+                journal.write(
+                    records.Error(
+                        what=f"only {played} of {len(PARTS)} runs finished; missing: {left}"
+                    )
+                )
 
 
 @contextmanager
 def _begin_all(settings: Settings, folder: Path) -> Iterator[dict[DemoRun, Future[RunResult]]]:
-    """On virtual time, where runs cannot disturb each other, start all of them at once in separate processes."""
+    """On virtual time, where runs cannot disturb each other,
+    start all of them at once in separate processes.
+    """
     if settings.backend != "sim":
         yield {}
         return
-    with ProcessPoolExecutor(min(len(PARTS), os.cpu_count() or 1), get_context("spawn"), _ignore_interrupts) as pool:
+    with ProcessPoolExecutor(
+        min(len(PARTS), os.cpu_count() or 1), get_context("spawn"), _ignore_interrupts
+    ) as pool:
         try:
-            yield {part: pool.submit(_play_alone, part, settings, folder, command_line()) for part in PARTS}
+            yield {
+                part: pool.submit(_play_alone, part, settings, folder, command_line())
+                for part in PARTS
+            }
         finally:
             pool.shutdown(wait=False, cancel_futures=True)
 

@@ -19,9 +19,11 @@ from straybit.cli._options import emit_or_print, json_option
 @click.option("--bits", is_flag=True, help="List every bit that changed.")
 @json_option
 def command(old: Path, new: Path, bits: bool, as_json: bool) -> None:
-    """Compare two maps of the same kind of message. OLD and NEW are folders of campaigns, or their map.json.
+    """Compare two maps of the same kind of message.
 
-    The exit code is 1 if a bit became dangerous. Otherwise it is 2 if one of the campaigns ended early.
+    OLD and NEW are folders of campaigns, or their map.json.
+    The exit code is 1 if a bit became dangerous.
+    Otherwise it is 2 if one of the campaigns ended early.
     """
     with one_line():
         before, after = read_map(old), read_map(new)

@@ -12,7 +12,9 @@ from straybit.targets.reference.backends import BACKENDS
 
 
 @click.command("doctor")
-@click.option("--backend", type=click.Choice(list(BACKENDS)), help="Check only this backend [default: all].")
+@click.option(
+    "--backend", type=click.Choice(list(BACKENDS)), help="Check only this backend [default: all]."
+)
 @json_option
 def command(backend: str | None, as_json: bool) -> None:
     """Check which backends can run on this machine, and say what is missing.
@@ -21,7 +23,9 @@ def command(backend: str | None, as_json: bool) -> None:
     """
     found = [finding for finding in examine() if backend in (None, finding.backend)]
     emit_or_print(found, map(_describe, found), as_json=as_json)
-    ready = {name for name in BACKENDS if all(finding.ok for finding in found if finding.backend == name)}
+    ready = {
+        name for name in BACKENDS if all(finding.ok for finding in found if finding.backend == name)
+    }
     sys.exit(0 if (backend or "process") in ready else 2)
 
 

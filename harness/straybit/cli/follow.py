@@ -1,4 +1,6 @@
-"""`straybit follow`: repeat a test, and see on which hops a value could change without anybody noticing."""
+"""`straybit follow`: repeat a test,
+and see on which hops a value could change without anybody noticing.
+"""
 
 from __future__ import annotations
 
@@ -37,31 +39,50 @@ def _pair(text: str) -> tuple[str, str]:
 
 def _by_service(name: str, meaning: str, text: str) -> Callable[[F], F]:
     """Return an option with a text for each service."""
-    return click.option(name, multiple=True, callback=convert(_pair), metavar=f"SERVICE={meaning}", help=text)
+    return click.option(
+        name, multiple=True, callback=convert(_pair), metavar=f"SERVICE={meaning}", help=text
+    )
 
 
 @click.command("follow", short_help="find out where a value could change without anybody noticing")
-@click.option("-f", "--file", "files", multiple=True, metavar="FILE", help="Compose file; can be repeated.")
-@click.option("--follow", "value", metavar="VALUE", help="The value to follow. The default is one that the test sends.")
+@click.option(
+    "-f", "--file", "files", multiple=True, metavar="FILE", help="Compose file; can be repeated."
+)
+@click.option(
+    "--follow",
+    "value",
+    metavar="VALUE",
+    help="The value to follow. The default is one that the test sends.",
+)
 @click.option(
     "--through",
     multiple=True,
     metavar="VARIABLE",
-    help="Environment variable with a server's address, instead of a compose file; can be repeated.",
+    help=(
+        "Environment variable with a server's address, instead of a compose file; can be repeated."
+    ),
 )
 @_by_service("--reset", "COMMAND", "Run this in a service before each test.")
 @_by_service("--state", "COMMAND", "This prints what the test leaves behind.")
 @_by_service("--notices", "REGEX", "Lines of its log that report damage.")
-@click.option("--may-damage", multiple=True, metavar="HOST", help="Allow flips to servers on this other host.")
+@click.option(
+    "--may-damage", multiple=True, metavar="HOST", help="Allow flips to servers on this other host."
+)
 @click.option(
     "--baseline",
     type=click.Path(path_type=Path, exists=True, dir_okay=False),
     metavar="FILE",
-    help="Earlier output of --json: fail if a hop on which damage was noticed is no longer protected.",
+    help=(
+        "Earlier output of --json: fail if a hop on which damage was noticed is no "
+        "longer protected."
+    ),
 )
 @click.option("--json", "as_json", is_flag=True, help="Print the hops as JSON.")
 @click.option(
-    "--out", type=click.Path(path_type=Path, file_okay=False), default=Path("straybit-out/follow"), show_default=True
+    "--out",
+    type=click.Path(path_type=Path, file_okay=False),
+    default=Path("straybit-out/follow"),
+    show_default=True,
 )
 @click.argument("words", nargs=-1, required=True, metavar="-- COMMAND...")
 def command(
@@ -77,7 +98,8 @@ def command(
     out: Path,
     words: tuple[str, ...],
 ) -> None:
-    """Repeat the test COMMAND, and flip one bit of a value on its way through a compose application.
+    """Repeat the test COMMAND,
+    and flip one bit of a value on its way through a compose application.
 
     \b
     straybit follow -- npm run e2e
@@ -87,33 +109,51 @@ def command(
     The compose file stays as it is, and the application runs as before when this command has ended.
     """  # noqa: D301 - click looks for the character \b, after which it wraps no lines
     with one_line(), _advise_on_proxy_errors():
-        for name in ("way.json", "way.svg", "report.html"):  # old files could be mistaken for this run's result
+        for name in (
+            "way.json",
+            "way.svg",
+            "report.html",
+        ):  # old files could be mistaken for this run's result
             if baseline is None or (out / name).resolve() != baseline.resolve():
                 (out / name).unlink(missing_ok=True)
         require_program(words[0])
         if through and (files or reset or state or notices):
-            raise ValueError("--file, --reset, --state and --notices are for containers; leave them out with --through")
+            raise ValueError(
+                "--file, --reset, --state and --notices are for containers; "
+                "leave them out with --through"
+            )
         before = None if baseline is None else _read(baseline)
         if through:
             subject = through_servers(words, through, HostAllowlist(may_damage), _say)
         else:
-            subject = through_containers(words, files, Hints(dict(reset), dict(state), dict(notices), may_damage), _say)
+            subject = through_containers(
+                words, files, Hints(dict(reset), dict(state), dict(notices), may_damage), _say
+            )
         with subject as search, Console(stderr=True).status("") as status:
             values = search.values(value)
             if not values:
-                raise TraceError("no value of the test is in more than one message; name one with --follow VALUE")
-            search.on_hop = lambda hop: status.update(Text(f"{hop.sender} -> {hop.receiver}: {words_for(hop)}"))
+                raise TraceError(
+                    "no value of the test is in more than one message; name one with --follow VALUE"
+                )
+            search.on_hop = lambda hop: status.update(
+                Text(f"{hop.sender} -> {hop.receiver}: {words_for(hop)}")
+            )
             way = Route(str(values[0]), tuple(search.follow(values[0])))
         if all(hop.verdict is HopVerdict.UNSEEN for hop in way.hops):
             raise TraceError(headline(way))
         out.mkdir(parents=True, exist_ok=True)
     (out / "way.json").write_bytes(msgspec.json.format(msgspec.json.encode(way)))
     (out / "way.svg").write_text(way_svg(way))
-    (out / "report.html").write_text(way_html(way, search.secrets.mask(_without_options(words)), MOST))
+    (out / "report.html").write_text(
+        way_html(way, search.secrets.mask(_without_options(words)), MOST)
+    )
     emit_or_print(way, _describe(way, values[1:], out), as_json=as_json)
     lost = [] if before is None else lost_protection(before, way)
     for hop in lost:
-        _say(f"FAILED: damage is no longer noticed from {hop.sender} to {hop.receiver}, in {hop.message}")
+        _say(
+            f"FAILED: damage is no longer noticed from {hop.sender} to {hop.receiver}, "
+            f"in {hop.message}"
+        )
     sys.exit(bool(lost))
 
 
@@ -129,7 +169,9 @@ def _read(baseline: Path) -> Route:
     try:
         return _WAY.decode(baseline.read_bytes())
     except msgspec.DecodeError as error:
-        raise ValueError(f"{baseline} is not the output of `straybit follow --json`: {error}") from error
+        raise ValueError(
+            f"{baseline} is not the output of `straybit follow --json`: {error}"
+        ) from error
 
 
 def _without_options(words: tuple[str, ...]) -> str:
@@ -145,5 +187,7 @@ def _say(text: str) -> None:
 def _describe(way: Route, others: Sequence[str], out: Path) -> Iterator[str]:
     yield from format_way(way)
     if others:
-        yield "\nOther values: " + ", ".join(f"--follow {shlex.quote(other)}" for other in others[:3])
+        yield "\nOther values: " + ", ".join(
+            f"--follow {shlex.quote(other)}" for other in others[:3]
+        )
     yield f"\nReport: {out / 'report.html'}"

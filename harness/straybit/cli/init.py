@@ -18,14 +18,17 @@ SUFFIXES = (".py", ".ini", ".md")
 @click.command("init")
 @click.argument("folder", type=click.Path(path_type=Path, file_okay=False), default="chaos-tests")
 def command(folder: Path) -> None:
-    """Write the chaos suite to FOLDER (default: chaos-tests): tests of MD5, CRC and recovery budgets.
+    """Write the chaos suite to FOLDER (default: chaos-tests):
+    tests of MD5, CRC and recovery budgets.
 
     If one of its files exists already, nothing is written, and the exit code is 2.
     """
     sources = sorted(path for path in bundled_path(SUITE).iterdir() if path.suffix in SUFFIXES)
     existing = [source.name for source in sources if os.path.lexists(folder / source.name)]
     if existing:
-        raise click.UsageError(f"{folder} already has {', '.join(existing)}; nothing was written. Name another folder.")
+        raise click.UsageError(
+            f"{folder} already has {', '.join(existing)}; nothing was written. Name another folder."
+        )
     folder.mkdir(parents=True, exist_ok=True)
     for source in sources:
         with (folder / source.name).open("xb") as copy:
@@ -33,4 +36,7 @@ def command(folder: Path) -> None:
         click.echo(f"Wrote {folder / source.name}")
     pytest = f"pytest {shlex.quote(str(folder))}"
     click.echo(f"Run it on processes:\n  {pytest}")
-    click.echo(f"or in containers, behind Toxiproxy:\n  straybit image\n  {pytest} --straybit-backend=docker")
+    click.echo(
+        "or in containers, behind Toxiproxy:\n  straybit image\n"
+        f"  {pytest} --straybit-backend=docker"
+    )

@@ -1,4 +1,6 @@
-"""`straybit links`: list which service of a compose application calls which, and why straybit believes so."""
+"""`straybit links`: list which service of a compose application calls which,
+and why straybit believes so.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +14,9 @@ from straybit.targets.compose.application import Application
 
 
 @click.command("links", short_help="list which service of a compose application calls which")
-@click.option("-f", "--file", "files", multiple=True, metavar="FILE", help="Compose file; can be repeated.")
+@click.option(
+    "-f", "--file", "files", multiple=True, metavar="FILE", help="Compose file; can be repeated."
+)
 @click.option("--watch", is_flag=True, help="List the connections of running containers instead.")
 def command(files: tuple[str, ...], watch: bool) -> None:
     """List which service of a compose application calls which, and why straybit believes so."""
@@ -21,9 +25,14 @@ def command(files: tuple[str, ...], watch: bool) -> None:
         links = application.links()
         if watch:
             counts = application.connections()
-            links = {link: f"{count} connection{'s' * (count > 1)}" for link, count in counts.items()}
+            links = {
+                link: f"{count} connection{'s' * (count > 1)}" for link, count in counts.items()
+            }
     if not links:
-        click.echo("no service calls another one" + (" now" if watch else "; try --watch while the application runs"))
+        click.echo(
+            "no service calls another one"
+            + (" now" if watch else "; try --watch while the application runs")
+        )
     width = max((len(str(link)) for link in links), default=0)
     for link, reason in sorted(links.items()):
         click.echo(f"{link!s:<{width}}  {reason}")

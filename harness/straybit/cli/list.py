@@ -27,7 +27,9 @@ def _scenarios() -> list[_Row]:
 
 
 def _defences() -> list[_Row]:
-    return [{"name": d.name, "of": d.of, "kind": str(d.kind), "what": d.what} for d in DEFENCES.values()]
+    return [
+        {"name": d.name, "of": d.of, "kind": str(d.kind), "what": d.what} for d in DEFENCES.values()
+    ]
 
 
 def _links() -> list[_Row]:
@@ -57,8 +59,14 @@ def _fields() -> list[_Row]:
 
 
 def _faults() -> list[_Row]:
-    titles = {name: (sys.modules[toxic.__module__].__doc__ or "").partition("\n")[0] for name, toxic in TOXICS.items()}
-    return [{"name": name, "what": title.partition(": ")[2].rstrip(".")} for name, title in titles.items()]
+    titles = {
+        name: (sys.modules[toxic.__module__].__doc__ or "").partition("\n")[0]
+        for name, toxic in TOXICS.items()
+    }
+    return [
+        {"name": name, "what": title.partition(": ")[2].rstrip(".")}
+        for name, title in titles.items()
+    ]
 
 
 LISTS = {
@@ -90,4 +98,6 @@ def command(what: str, as_json: bool) -> None:
         return
     widths = [max(map(len, column)) for column in zip(*cells, strict=True)]
     for line in cells:
-        click.echo("  ".join(cell.ljust(width) for cell, width in zip(line, widths, strict=True)).rstrip())
+        click.echo(
+            "  ".join(cell.ljust(width) for cell, width in zip(line, widths, strict=True)).rstrip()
+        )

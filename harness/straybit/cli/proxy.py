@@ -13,7 +13,12 @@ from straybit.cli._options import option
 
 @click.command("proxy")
 @option("--host", default="127.0.0.1", help="Address of the HTTP API.")
-@option("--port", type=click.IntRange(0, 65535), default=8474, help="Port of the HTTP API; 0 chooses a free one.")
+@option(
+    "--port",
+    type=click.IntRange(0, 65535),
+    default=8474,
+    help="Port of the HTTP API; 0 chooses a free one.",
+)
 @option(
     "--allow-host",
     "names",
@@ -21,9 +26,15 @@ from straybit.cli._options import option
     metavar="NAME",
     help="Let clients call the API by this host name, too; can be repeated.",
 )
-@option("--config", type=click.Path(path_type=Path), help="JSON file of proxies to create, as for POST /populate.")
+@option(
+    "--config",
+    type=click.Path(path_type=Path),
+    help="JSON file of proxies to create, as for POST /populate.",
+)
 @option("--seed", type=click.IntRange(0), default=0, help="Seed for toxicity and jitter.")
-@option("--wire", "wires", multiple=True, metavar="MODULE:ATTR", help="Add a wire; can be repeated.")
+@option(
+    "--wire", "wires", multiple=True, metavar="MODULE:ATTR", help="Add a wire; can be repeated."
+)
 @option("--verbose", is_flag=True, help="Print every connection, flip and event.")
 def command(**options: Any) -> None:  # noqa: ANN401 - click checked them, and passes them on by name
     """Run the proxy, which has Toxiproxy's HTTP API and can flip bits, until Ctrl-C."""

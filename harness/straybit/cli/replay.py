@@ -13,7 +13,12 @@ import msgspec
 
 from straybit.campaign.spec import Setup
 from straybit.cli import cli
-from straybit.cli._campaigns import compare_outcomes, is_campaign_trial, list_folders, replay_stepped
+from straybit.cli._campaigns import (
+    compare_outcomes,
+    is_campaign_trial,
+    list_folders,
+    replay_stepped,
+)
 from straybit.cli._flips import replay_on_cluster, replay_on_target
 from straybit.cli._options import bad_parameter, fresh_folder, is_given, option, refuse_options
 from straybit.cli._screen import Screen
@@ -39,7 +44,12 @@ _OF_THE_RUN = (*_OF_THE_CLUSTER, "seed", "backend", "budgets")
 
 @click.command("replay")
 @click.argument("ids", nargs=-1, required=True, metavar="TRIAL|FLIP...")
-@option("--run", "run_", type=click.Path(path_type=Path), help="Folder of the trial's run [default: the newest].")
+@option(
+    "--run",
+    "run_",
+    type=click.Path(path_type=Path),
+    help="Folder of the trial's run [default: the newest].",
+)
 @option(
     "--target",
     metavar="FILE|MODULE:ATTR",
@@ -47,8 +57,17 @@ _OF_THE_RUN = (*_OF_THE_CLUSTER, "seed", "backend", "budgets")
     help="Your compose file or system [default: the reference cluster].",
 )
 @scenario_option
-@option("--stepped", is_flag=True, help="Repeat it as a campaign does: only gossip nodes, and no timers.")
-@option("--rounds", type=click.IntRange(0, 100), default=2, help="With --stepped: rounds of gossip after the flip.")
+@option(
+    "--stepped",
+    is_flag=True,
+    help="Repeat it as a campaign does: only gossip nodes, and no timers.",
+)
+@option(
+    "--rounds",
+    type=click.IntRange(0, 100),
+    default=2,
+    help="With --stepped: rounds of gossip after the flip.",
+)
 @click.option(
     "--aftershock/--no-aftershock",
     help="Restart servers at the end, to find latent damage [default: only with --stepped].",
@@ -63,7 +82,9 @@ _OF_THE_RUN = (*_OF_THE_CLUSTER, "seed", "backend", "budgets")
     "--checksum",
     type=click.Choice(list(CHECKSUMS)),
     default=DEFAULT_CHECKSUM,
-    help="The checksum that S3 clients send with uploads; by default, a CRC32 and a signed SHA-256.",
+    help=(
+        "The checksum that S3 clients send with uploads; by default, a CRC32 and a signed SHA-256."
+    ),
 )
 @size_options
 @defences_option
@@ -91,11 +112,16 @@ def command(
     screen = Screen(as_json=as_json)
     if target:
         refuse_options(
-            (*_OF_THE_CLUSTER, "run_", "stepped", "rounds"), "is for the reference cluster, not for a --target"
+            (*_OF_THE_CLUSTER, "run_", "stepped", "rounds"),
+            "is for the reference cluster, not for a --target",
         )
         if settings.backend != "process":
-            raise click.UsageError(f"a --target decides itself where it runs; leave out --backend {settings.backend}")
-        sys.exit(replay_on_target(ids, target, settings, aftershock=aftershock, out=out, screen=screen))
+            raise click.UsageError(
+                f"a --target decides itself where it runs; leave out --backend {settings.backend}"
+            )
+        sys.exit(
+            replay_on_target(ids, target, settings, aftershock=aftershock, out=out, screen=screen)
+        )
     if stepped or (len(ids) == 1 and is_campaign_trial(ids[0])):
         setup = Setup(
             nodes=gossip_only or Setup().nodes,
@@ -104,9 +130,15 @@ def command(
             rounds=rounds,
             aftershock=aftershock or not is_given("aftershock"),
         )
-        sys.exit(replay_stepped(ids, run_, setup, settings.backend if is_given("backend") else "", as_json=as_json))
+        sys.exit(
+            replay_stepped(
+                ids, run_, setup, settings.backend if is_given("backend") else "", as_json=as_json
+            )
+        )
     if len(ids) == 1 and not _FLIP.match(ids[0]):
-        refuse_options(_OF_THE_RUN, "needs a flip id: a trial is repeated with the options of its run")
+        refuse_options(
+            _OF_THE_RUN, "needs a flip id: a trial is repeated with the options of its run"
+        )
         sys.exit(_repeat_trial(ids[0], run_, out, screen))
     if gossip_only is not None:
         with bad_parameter("--gossip-only"):
@@ -115,8 +147,9 @@ def command(
 
 
 def _repeat_trial(name: str, run: Path | None, out: Path | None, screen: Screen) -> int:
-    """Repeat the trial with the command in its record; return 0 if the outcome is the same, 1 if not, 2 if INVALID.
+    """Repeat the trial with the command in its record.
 
+    Return 0 if the outcome is the same, 1 if not, 2 if INVALID.
     Raises click.UsageError if that is not a command of straybit.
     """
     before, then = _find(name, run)
@@ -126,9 +159,14 @@ def _repeat_trial(name: str, run: Path | None, out: Path | None, screen: Screen)
         raise click.UsageError(f"trial {name} belongs to another command: repeat it with `{line}`")
     folder = fresh_folder(out, run_id("replay", before.seed))
     with suppress(SystemExit):
-        cli.main([*words, "--out", str(folder), *(["--json"] if screen.as_json else [])], standalone_mode=False)
+        cli.main(
+            [*words, "--out", str(folder), *(["--json"] if screen.as_json else [])],
+            standalone_mode=False,
+        )
     trials = load_result(folder).trials
-    now = next((trial.outcome for trial in trials if trial.id == name or len(trials) == 1), Outcome.INVALID)
+    now = next(
+        (trial.outcome for trial in trials if trial.id == name or len(trials) == 1), Outcome.INVALID
+    )
     return compare_outcomes(name, then.outcome, now, screen.say)
 
 

@@ -24,15 +24,20 @@ def command(folder: Path, as_json: bool) -> None:
     """
     if (folder / DATABASE).is_file():
         raise click.UsageError(
-            f"{folder} belongs to a campaign; `straybit campaign --resume {folder}` regenerates its map"
+            f"{folder} belongs to a campaign; "
+            f"`straybit campaign --resume {folder}` regenerates its map"
         )
     if not (folder / JOURNAL).is_file():
-        raise click.UsageError(f"{folder} has no {JOURNAL}: name a run's folder, such as straybit-out/RUN ID")
+        raise click.UsageError(
+            f"{folder} has no {JOURNAL}: name a run's folder, such as straybit-out/RUN ID"
+        )
     screen = Screen(as_json=as_json)
     try:
         with busy(f"reading {folder}"):  # a long run's journal takes a while
             result = write_reports(folder)
     except OSError as error:
-        raise click.UsageError(f"{folder} cannot be written: {error.strerror}; copy it to another place") from None
+        raise click.UsageError(
+            f"{folder} cannot be written: {error.strerror}; copy it to another place"
+        ) from None
     screen.show(result, folder)
     sys.exit(exit_code(result.verdict))

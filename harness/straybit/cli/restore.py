@@ -29,10 +29,12 @@ from straybit_nodes.topology import Topology
 )
 @json_option
 def command(folder: Path, only_plan: bool, batch: int, budget_s: float, as_json: bool) -> None:
-    """Restore the cluster that `straybit cluster up` or `docker compose up` started, after its state was corrupted.
+    """Restore the cluster that `straybit cluster up` or `docker compose up` started,
+    after its state was corrupted.
 
     All nodes are stopped and cleared, and start again a few at a time, the smaller region first.
-    Each stage ends when its check succeeds. You can interrupt the command at any time and run it again.
+    Each stage ends when its check succeeds.
+    You can interrupt the command at any time and run it again.
     The exit code is 0 if every check succeeded, 1 if one did not, and 2 if there is no cluster.
     """
     if only_plan:
@@ -55,12 +57,17 @@ def command(folder: Path, only_plan: bool, batch: int, budget_s: float, as_json:
             error, culprits = str(stopped), stopped.culprits
         except KeyboardInterrupt:
             done = stages[-1].name if stages else "nothing"
-            left = "services that were stopped stay stopped; run the same command again to bring them back"
+            left = (
+                "services that were stopped stay stopped; "
+                "run the same command again to bring them back"
+            )
             raise click.ClickException(f"interrupted after {done}: {left}") from None
     if as_json:
         _emit(stages, error, culprits)
     elif error:
-        click.echo(f"A check failed, and the restore stopped there. Cause: {', '.join(culprits) or error}")
+        click.echo(
+            f"A check failed, and the restore stopped there. Cause: {', '.join(culprits) or error}"
+        )
     else:
         click.echo(f"Restored in {stages[-1].ended - stages[0].began:.1f} s.")
     sys.exit(1 if error else 0)
@@ -76,12 +83,16 @@ def _read_topology(folder: Path) -> Topology:
 
 def _describe_stage(stage: StageResult, number: int, of: int) -> str:
     took = f"{stage.ended - stage.began:5.2f} s"
-    return f"{number:2}/{of} {took}  {'ok    ' if stage.ok else 'FAILED'}  {stage.name}: {stage.note}"
+    return (
+        f"{number:2}/{of} {took}  {'ok    ' if stage.ok else 'FAILED'}  {stage.name}: {stage.note}"
+    )
 
 
 def _describe_plan(plan: tuple[RestoreStep, ...]) -> Iterator[str]:
     for number, step in enumerate(plan, 1):
-        who = f"{len(step.services)} services" if len(step.services) > 6 else ", ".join(step.services)
+        who = (
+            f"{len(step.services)} services" if len(step.services) > 6 else ", ".join(step.services)
+        )
         yield f"{number:2}. {step.name} ({who})\n      step   {step.does}\n      check  {step.gate}"
 
 

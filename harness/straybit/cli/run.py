@@ -27,7 +27,9 @@ from straybit_nodes.topology import Topology
 @option("--dry-run", is_flag=True, help="Print the faults that would be injected, and exit.")
 @run_options
 @as_settings
-def command(scenario: Scenario, settings: Settings, dry_run: bool, out: Path | None, as_json: bool) -> None:
+def command(
+    scenario: Scenario, settings: Settings, dry_run: bool, out: Path | None, as_json: bool
+) -> None:
     """Run one scenario on the reference cluster.
 
     SCENARIO is a name from `straybit list scenarios`, or a Python file that defines one.
@@ -36,19 +38,35 @@ def command(scenario: Scenario, settings: Settings, dry_run: bool, out: Path | N
         plan = _plan(scenario, settings.topology, settings.seed)
         emit_or_print(plan, plan, as_json=as_json)
         return
-    folder = fresh_folder(out, run_id(scenario.name, settings.seed, defences_word(settings.defences)))
+    folder = fresh_folder(
+        out, run_id(scenario.name, settings.seed, defences_word(settings.defences))
+    )
     screen = Screen(as_json=as_json)
-    with open_backend(settings.backend) as runner, screen.live(scenario.name, settings.budgets) as progress:
+    with (
+        open_backend(settings.backend) as runner,
+        screen.live(scenario.name, settings.budgets) as progress,
+    ):
         result = perform_attempts(
-            scenario, settings, runner, folder, command=command_line(), progress=progress, say=screen.say
+            scenario,
+            settings,
+            runner,
+            folder,
+            command=command_line(),
+            progress=progress,
+            say=screen.say,
         )
     screen.show(result, folder)
     sys.exit(exit_code(result.verdict))
 
 
 def _plan(scenario: Scenario, topology: Topology, seed: int) -> tuple[str, ...]:
-    """Return the faults that would be injected. Raises click.ClickException if a user's plan raises an error."""
+    """Return the faults that would be injected.
+
+    Raises click.ClickException if a user's plan raises an error.
+    """
     try:
         return tuple(map(str, scenario.plan(topology, seed)))
     except (Exception, SystemExit) as error:
-        raise click.ClickException(f"the plan of {scenario.name} raised {type(error).__name__}: {error}") from None
+        raise click.ClickException(
+            f"the plan of {scenario.name} raised {type(error).__name__}: {error}"
+        ) from None

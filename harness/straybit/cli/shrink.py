@@ -19,12 +19,17 @@ from straybit.cli._screen import busy
 @click.command("shrink")
 @click.argument("ids", nargs=-1, required=True, metavar="TRIAL|FLIP...")
 @click.option(
-    "--run", "run_", type=click.Path(path_type=Path), help="Folder of the trial's campaign [default: the newest]."
+    "--run",
+    "run_",
+    type=click.Path(path_type=Path),
+    help="Folder of the trial's campaign [default: the newest].",
 )
 @backend_option
 @stepped_options
 @json_option
-def command(ids: tuple[str, ...], run_: Path | None, backend: str, setup: Setup, as_json: bool) -> None:
+def command(
+    ids: tuple[str, ...], run_: Path | None, backend: str, setup: Setup, as_json: bool
+) -> None:
     """Find the smallest trial with the same outcome, and print it as a test.
 
     It has the fewest nodes, the earliest message, the fewest bits and the fewest steps.
@@ -37,4 +42,7 @@ def command(ids: tuple[str, ...], run_: Path | None, backend: str, setup: Setup,
         emit(found)
         return
     click.echo(paste(found), nl=False)
-    click.echo(f"# {found.played} trials done; {found.spec.setup.nodes} nodes, {found.trial.outcome}", err=True)
+    click.echo(
+        f"# {found.played} trials done; {found.spec.setup.nodes} nodes, {found.trial.outcome}",
+        err=True,
+    )

@@ -13,13 +13,20 @@ from straybit.cli._options import emit, json_option
 
 
 @click.command("sweep")
-@click.option("--run", "runs", multiple=True, metavar="ID", help="Also remove this run, no matter who started it.")
+@click.option(
+    "--run",
+    "runs",
+    multiple=True,
+    metavar="ID",
+    help="Also remove this run, no matter who started it.",
+)
 @click.option("--dry-run", is_flag=True, help="Print what would be removed, and exit.")
 @json_option
 def command(runs: tuple[str, ...], dry_run: bool, as_json: bool) -> None:
     """Remove containers, networks and volumes of runs that were killed.
 
-    Runs of other machines, and clusters that you started with `docker compose up`, are kept unless you name them.
+    Runs of other machines, and clusters that you started with `docker compose up`,
+    are kept unless you name them.
     The exit code is 2 if something could not be removed.
     """
     engine = find_engine(any_clock=True)
@@ -31,7 +38,10 @@ def command(runs: tuple[str, ...], dry_run: bool, as_json: bool) -> None:
         if dead and not dry_run:
             stuck += remove(engine, left)
         told.append({**msgspec.structs.asdict(left), "removed": dead and not dry_run})
-        what = f"{len(left.containers)} containers, {len(left.networks)} networks, {len(left.volumes)} volumes"
+        what = (
+            f"{len(left.containers)} containers, {len(left.networks)} networks, "
+            f"{len(left.volumes)} volumes"
+        )
         verb = ("would be removed" if dry_run else "removed") if dead else _why_left(left.alive)
         click.echo(f"{left.run}: {what}: {verb}", err=as_json)
     for name in sorted(set(runs) - {left.run for left in found}):

@@ -17,7 +17,8 @@ _JSON = msgspec.json.Decoder()
 def records_of(database: Path) -> Iterator[JournalRecord]:
     """Yield the plan and the trials of a campaign's database, as its journal has them.
 
-    0.1: the database can be read without the journal. Later ones have no plan, and nothing is yielded.
+    0.1: the database can be read without the journal.
+    Later ones have no plan, and nothing is yielded.
     """
     if not database.is_file():
         return

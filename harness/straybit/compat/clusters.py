@@ -1,4 +1,6 @@
-"""Earlier methods of the reference cluster and of a scenario's run, and trials that take a cluster."""
+"""Earlier methods of the reference cluster and of a scenario's run,
+and trials that take a cluster.
+"""
 
 from __future__ import annotations
 
@@ -60,10 +62,21 @@ def accepts_cluster(init: F) -> F:
     """0.1: `Trial(cluster, *flips, traffic=None, steady=None)` instead of a `System`."""
 
     @wraps(init)
-    def create(trial: Any, system: Any, *flips: Any, traffic: Any = None, steady: Any = None, **options: Any) -> None:
+    def create(
+        trial: Any,
+        system: Any,
+        *flips: Any,
+        traffic: Any = None,
+        steady: Any = None,
+        **options: Any,
+    ) -> None:
         if not isinstance(system, System):
             of_test = system.system
-            system = of_test if traffic is steady is None else type(of_test)(system, traffic=traffic, steady=steady)
+            system = (
+                of_test
+                if traffic is steady is None
+                else type(of_test)(system, traffic=traffic, steady=steady)
+            )
             system.trials = of_test.trials
         init(trial, system, *flips, **options)
 

@@ -22,8 +22,13 @@ class Clusters:
         self._clusters.close()
 
     def get(self, topology: Any, backend: str, defences: str, seed: int) -> Any:
-        """Return the running cluster if it is of this kind and clean; otherwise, start a new one."""
-        self._cluster = self._clusters.cluster(self._home.wanted_cluster(backend, topology, defences, seed))
+        """Return the running cluster if it is of this kind and clean.
+
+        Otherwise, start a new one.
+        """
+        self._cluster = self._clusters.cluster(
+            self._home.wanted_cluster(backend, topology, defences, seed)
+        )
         return self._cluster
 
     def trials(self, **options: Any) -> Any:

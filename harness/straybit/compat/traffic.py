@@ -1,4 +1,6 @@
-"""`straybit.traffic` of 0.1: traffic that keeps its clients' answers, and reads again with `scan`."""
+"""`straybit.traffic` of 0.1:
+traffic that keeps its clients' answers, and reads again with `scan`.
+"""
 
 from __future__ import annotations
 

@@ -28,7 +28,9 @@ def as_judged(result: R, started: RunStarted, damage: str) -> R:
     verdict = Verdict.NO_VERDICT if damage or reasons else Verdict.MET
     if not damage and not all(one.met for one in expectations):
         verdict = Verdict.NOT_MET
-    return msgspec.structs.replace(result, verdict=verdict, expectations=expectations, reasons=reasons)
+    return msgspec.structs.replace(
+        result, verdict=verdict, expectations=expectations, reasons=reasons
+    )
 
 
 class Shot(msgspec.Struct, frozen=True):

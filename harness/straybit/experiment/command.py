@@ -1,4 +1,6 @@
-"""A command as the subject of a check: judged by its exit code, its output, and what it leaves behind."""
+"""A command as the subject of a check:
+judged by its exit code, its output, and what it leaves behind.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +31,10 @@ from straybit.state.facts import compare as differ
 from straybit.state.sources import source_of
 
 GRACE_S = 5.0
-"""Time that a command gets to end after its limit, once its connections are closed. Then it is killed."""
+"""Time that a command gets to end after its limit, once its connections are closed.
+
+Then it is killed.
+"""
 
 SLOW = 3
 """A command hangs if it takes this many times as long as usual, and `SPARE_S` more."""
@@ -47,16 +52,24 @@ PRINTED = "output"
 _SPACING = re.compile(r"[\s+-]+")
 
 _ERROR = re.compile(
-    r"error|fail|fatal|invalid|corrupt|mismatch|exception|cannot|can't|could not|unexpected|abort|panic|warning", re.I
+    (
+        r"error|fail|fatal|invalid|corrupt|mismatch|exception|cannot|can't|could not|unexpected|"
+        r"abort|panic|warning"
+    ),
+    re.I,
 )
 """What error messages say, if a command also prints other things on standard error."""
 
 _CHECK = re.compile(
-    r"\bTLS|\bSSL|checksum|\bcrc|\bdigest|\bhash\b|\bmd5\b|\bsha-?\d|\bhmac|\bMAC\b|signature|ciphertext|"
+    r"\bTLS|\bSSL|checksum|\bcrc|\bdigest|\bhash\b|\bmd5\b|\bsha-?\d|\bhmac|\bMAC\b|signature|"
+    r"ciphertext|"
     r"corrupted on transfer|integrity(?!Error)",
     re.I,
 )
-"""What error messages say if a checksum, a signature or encryption noticed. Any other bit would be noticed as well."""
+"""What error messages say if a checksum, a signature or encryption noticed.
+
+Any other bit would be noticed as well.
+"""
 
 
 class Output(msgspec.Struct, frozen=True):
@@ -68,8 +81,9 @@ class Output(msgspec.Struct, frozen=True):
 
 
 class UsualOutput(msgspec.Struct, frozen=True):
-    """What unharmed runs have in common. `errors` are their lines on standard error, with `*` for numbers.
+    """What unharmed runs have in common.
 
+    `errors` are their lines on standard error, with `*` for numbers.
     `alarms` counts the words there that would otherwise indicate an error.
     """
 
@@ -83,7 +97,9 @@ class UsualOutput(msgspec.Struct, frozen=True):
         """Compare unharmed runs, at least one."""
         printed = expect([{PRINTED: output.text} for output in outputs])
         assert printed is not None
-        errors = frozenset(_general(line) for output in outputs for line in output.errors if line.strip())
+        errors = frozenset(
+            _general(line) for output in outputs for line in output.errors if line.strip()
+        )
         return cls(outputs[-1].code, printed, errors, reduce(or_, map(_alarms, outputs)))
 
 
@@ -91,13 +107,17 @@ class UsualOutput(msgspec.Struct, frozen=True):
 class CommandRunner:
     """Runs one command repeatedly; see `runner.Runner`.
 
-    `ignore` has patterns to remove from the output, and from what the command leaves behind, before it is compared.
-    `folder`, if given, is emptied before each run. The command leaves its data there, and in `stored_in`:
+    `ignore` has patterns to remove from the output,
+    and from what the command leaves behind, before it is compared.
+    `folder`, if given, is emptied before each run.
+    The command leaves its data there, and in `stored_in`:
     any place that `source_of` can read.
-    With `is_test`, a failure of the command does not count as noticing: test suites fail because they compare results.
+    With `is_test`, a failure of the command does not count as noticing:
+    test suites fail because they compare results.
 
     A command with a flip may take `limit_s`, by default a few times as long as usual.
-    The first one that takes longer gets `patience_s` more. If it ends by itself, others may take as long.
+    The first one that takes longer gets `patience_s` more.
+    If it ends by itself, others may take as long.
     For `spare_s`, `grace_s` and `max_output`, see the constants that are their defaults.
     """
 
@@ -116,7 +136,9 @@ class CommandRunner:
 
     def __post_init__(self) -> None:
         self.environment = {**os.environ, **self.environment}
-        self.sources = [source_of(where) for where in (self.folder, self.stored_in) if where is not None]
+        self.sources = [
+            source_of(where) for where in (self.folder, self.stored_in) if where is not None
+        ]
         self.usual_s = 0.0
         self.runs = 0
         self.outputs: list[Output] = []
@@ -125,13 +147,16 @@ class CommandRunner:
     def prepare(self, subject: str) -> Failure | None:
         """Empty the folder. Before the third unharmed run, wait for the next second of the clock.
 
-        Otherwise all unharmed runs might print the same time, which would then look like a constant result.
+        Otherwise all unharmed runs might print the same time,
+        which would then look like a constant result.
         """
         if self.runs == BASELINE_RUNS - 1:
             time.sleep(1 - time.time() % 1)
         self.runs += 1
         if self.folder is not None:
-            for top, folders, _ in os.walk(self.folder):  # a flip may have taken away the owner's permissions
+            for top, folders, _ in os.walk(
+                self.folder
+            ):  # a flip may have taken away the owner's permissions
                 for inner in (Path(top, name) for name in folders):
                     if not inner.is_symlink():
                         inner.chmod(0o700)
@@ -143,7 +168,9 @@ class CommandRunner:
         """Run the command and compare it with its unharmed runs, which come first."""
         began = time.monotonic()
         is_unharmed = self.runs <= BASELINE_RUNS + bool(self.sources)  # see `CheckSession.record`
-        output = self._run(limit_s if is_unharmed else self.limit_s or SLOW * self.usual_s + self.spare_s, cut)
+        output = self._run(
+            limit_s if is_unharmed else self.limit_s or SLOW * self.usual_s + self.spare_s, cut
+        )
         if output is None:
             return Failure(what="did not end", notices=True)
         if is_unharmed:
@@ -169,7 +196,9 @@ class CommandRunner:
         if not self.sources:
             return None
         facts = (fact for source in self.sources for fact in source().items())
-        return {name: self._strip(value) if isinstance(value, str) else value for name, value in facts}
+        return {
+            name: self._strip(value) if isinstance(value, str) else value for name, value in facts
+        }
 
     def _strip(self, text: str) -> str:
         """Remove what is to be ignored."""
@@ -204,12 +233,17 @@ class CommandRunner:
                 return None
             finally:
                 with suppress(ProcessLookupError, PermissionError):
-                    os.killpg(process.pid, signal.SIGKILL)  # with all processes that the command left running
+                    os.killpg(
+                        process.pid, signal.SIGKILL
+                    )  # with all processes that the command left running
                 process.wait()
             return Output(code, self._text(out), tuple(self._text(err).split("\n")))
 
     def _ends_by_itself(self, process: subprocess.Popen[bytes], limit_s: float) -> bool:
-        """Return whether a command that takes too long ends by itself. Only the first one gets time for that."""
+        """Return whether a command that takes too long ends by itself.
+
+        Only the first one gets time for that.
+        """
         patience_s = self.patience_s if self.limit_s is None else 0.0
         self.patience_s = 0.0
         began = time.monotonic()
@@ -235,8 +269,10 @@ def require_program(name: str) -> None:
 def compare(model: UsualOutput, output: Output, *, is_test: bool = False) -> Failure | None:
     """Return how `output` differs from unharmed runs.
 
-    The command noticed the corruption if it ends with another exit code or reports an error that they do not report.
-    If it is a test, only its exit code matters, and it may have noticed only because it compared a result.
+    The command noticed the corruption if it ends with another exit code
+    or reports an error that they do not report.
+    If it is a test, only its exit code matters,
+    and it may have noticed only because it compared a result.
     """
     if is_test:
         return None if output.code == model.code else _describe_failed_suite(model, output)
@@ -247,7 +283,10 @@ def compare(model: UsualOutput, output: Output, *, is_test: bool = False) -> Fai
     if complaint:
         return Failure(what=f"said {complaint!r}", notices=True, by_check=_is_check(complaint))
     for difference in differ(model.printed, {PRINTED: output.text}):
-        return Failure(what="printed {} instead of {}".format(*near(*_first_real_change(difference))), silent=True)
+        return Failure(
+            what="printed {} instead of {}".format(*near(*_first_real_change(difference))),
+            silent=True,
+        )
     return None
 
 
@@ -258,16 +297,24 @@ def _describe_failed_suite(model: UsualOutput, output: Output) -> Failure:
         why = _complaint(model, output)
         first = FailedTest("", why, compared=not why or is_comparison(why))
     what = f"{first.name} failed" if first.name else f"ended with exit code {output.code}"
-    return Failure(what=f"{what}{f': {first.why}' if first.why else ''}", notices=not first.compared)
+    return Failure(
+        what=f"{what}{f': {first.why}' if first.why else ''}", notices=not first.compared
+    )
 
 
 def _complaint(model: UsualOutput, output: Output) -> str:
-    """Return the most informative error message that unharmed runs do not print; an empty string if there is none.
+    """Return the most informative error message that unharmed runs do not print.
 
-    If they print something on standard error, such as progress, only additional words about errors count:
+    An empty string if there is none.
+    If they print something on standard error,
+    such as progress, only additional words about errors count:
     the usual lines may quote a flipped value, or the name of a temporary file.
     """
-    new = [line.strip() for line in output.errors if line.strip() and _general(line) not in model.errors]
+    new = [
+        line.strip()
+        for line in output.errors
+        if line.strip() and _general(line) not in model.errors
+    ]
     errors = [line for line in new if _ERROR.search(line)]
     if model.errors and output.code == model.code and _alarms(output) <= model.alarms:
         return ""
@@ -287,8 +334,15 @@ def _general(line: str) -> str:
 
 
 def _first_real_change(difference: Difference) -> tuple[str, str]:
-    """Return the first line that differs in more than its spacing, as one wider value changes every line of a table."""
-    found, right = (value if isinstance(value, str) else "" for value in (difference.found, difference.right))
+    """Return the first line that differs in more than its spacing,
+    as one wider value changes every line of a table.
+    """
+    found, right = (
+        value if isinstance(value, str) else "" for value in (difference.found, difference.right)
+    )
     pairs = zip_longest(found.split("\n"), right.split("\n"), fillvalue="")
     lines = [(now, was) for now, was in pairs if now != was] or [(found, right)]
-    return next(((now, was) for now, was in lines if _SPACING.sub("", now) != _SPACING.sub("", was)), lines[0])
+    return next(
+        ((now, was) for now, was in lines if _SPACING.sub("", now) != _SPACING.sub("", was)),
+        lines[0],
+    )

@@ -23,7 +23,9 @@ class MayBeTainted(Protocol):
 T = TypeVar("T", bound=MayBeTainted)
 
 
-def until_valid(probe: Probe[F], is_valid: Callable[[O], bool], *, attempts: int) -> Attempts[F, O, O]:
+def until_valid(
+    probe: Probe[F], is_valid: Callable[[O], bool], *, attempts: int
+) -> Attempts[F, O, O]:
     """Return the first valid observation of a probe, or the last one of `attempts`."""
     observation = yield probe
     for _ in range(attempts - 1):

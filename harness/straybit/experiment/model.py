@@ -42,7 +42,9 @@ class Driver(Protocol[F, O_co]):
     """Runs subjects. It neither chooses faults nor judges them."""
 
     def run(self, probe: Probe[F], /) -> O_co:
-        """Run the subject once with the fault, and restore the subject if the fault disturbed it."""
+        """Run the subject once with the fault,
+        and restore the subject if the fault disturbed it.
+        """
 
 
 class Judge(Protocol[F, O_contra, R_co]):
@@ -55,5 +57,7 @@ class Judge(Protocol[F, O_contra, R_co]):
 class Executor(Protocol):
     """Decides where and when probes are settled."""
 
-    def __call__(self, settle: Callable[[Probe[F]], R], probes: Iterable[Probe[F]], /) -> Iterator[R]:
+    def __call__(
+        self, settle: Callable[[Probe[F]], R], probes: Iterable[Probe[F]], /
+    ) -> Iterator[R]:
         """Yield the result of each probe as soon as it is known, in any order."""

@@ -31,7 +31,10 @@ BASELINE_LIMIT_S = 600.0
 """Time limit of a baseline run, whose normal duration is not known yet."""
 
 CLEANUP_LIMIT_S = 10.0
-"""Time limit for cleaning up after a flip. A connection may wait forever for the rest of a reply."""
+"""Time limit for cleaning up after a flip.
+
+A connection may wait forever for the rest of a reply.
+"""
 
 
 class ProxiedNetwork(Protocol[F_contra]):

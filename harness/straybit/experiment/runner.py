@@ -16,9 +16,11 @@ BASELINE_RUNS = 3
 class Failure(msgspec.Struct, frozen=True, kw_only=True):
     """Why a test, or a command, did not pass.
 
-    `notices` tells whether this counts as noticing the corruption. A test's failure doesn't: it knows the right values.
+    `notices` tells whether this counts as noticing the corruption.
+    A test's failure doesn't: it knows the right values.
     `by_check` means that a checksum or a signature complained, and not luck.
-    `silent` means that the subject reported success, and only a comparison with other runs shows the failure.
+    `silent` means that the subject reported success,
+    and only a comparison with other runs shows the failure.
     """
 
     what: str
@@ -32,27 +34,41 @@ class OutOfTimeError(Exception):
 
 
 class Runner(Protocol):
-    """Runs one subject at a time. Methods return a Failure if the subject fails; an exception ends the whole check."""
+    """Runs one subject at a time.
+
+    Methods return a Failure if the subject fails; an exception ends the whole check.
+    """
 
     @property
     def is_impartial(self) -> bool:
-        """Return whether subjects do not know the right values. Tests do, so that they fail without any check."""
+        """Return whether subjects do not know the right values.
+
+        Tests do, so that they fail without any check.
+        """
 
     def prepare(self, subject: str) -> Failure | None:
-        """Do everything that precedes the observed part, such as fixtures. Return None if that succeeded."""
+        """Do everything that precedes the observed part, such as fixtures.
+
+        Return None if that succeeded.
+        """
 
     def call(self, limit_s: float, cut: Callable[[], None]) -> Failure | None:
         """Run the observed part. Return None if it passed.
 
-        If it hangs, call `cut` to close its connections, so that it stops waiting for an answer. `limit_s` is
-        how long it may take, unless the runner knows better. If it still continues for long, kill it.
+        If it hangs, call `cut` to close its connections, so that it stops waiting for an answer.
+        `limit_s` is
+        how long it may take, unless the runner knows better.
+        If it still continues for long, kill it.
         """
 
     def state(self) -> StoredFacts | None:
         """Return what the subject left behind; None if that cannot be known. Raises StateError."""
 
     def finish(self, limit_s: float, cut: Callable[[], None]) -> Failure | None:
-        """Clean up after the observed part, within the same limits as `call`. Return None if that succeeded."""
+        """Clean up after the observed part, within the same limits as `call`.
+
+        Return None if that succeeded.
+        """
 
     def renew(self) -> None:
         """Start a new process with new fixtures, because a flip left damage behind."""

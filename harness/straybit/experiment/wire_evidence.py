@@ -16,7 +16,8 @@ from straybit_faults.wire import Direction
 SLACK_BYTES = 32
 """By how much a complete conversation in an unknown protocol may be shorter than usual.
 
-A client need not wait for a goodbye, and timing decides into how many frames rsync cuts the same data.
+A client need not wait for a goodbye,
+and timing decides into how many frames rsync cuts the same data.
 """
 
 ANSWERED = "answered with the error"
@@ -35,8 +36,14 @@ class Located(NamedTuple):
 
 
 def wire_evidence(shot: PlannedFlip, seen: Located, unharmed: Sequence[Located]) -> tuple[str, ...]:
-    """Return error replies, lost connections and repeated requests that no unharmed run had, in words."""
-    return (*_new_errors(seen, unharmed), *_lost_connection(shot, seen, unharmed), *_sent_again(seen, unharmed))
+    """Return error replies, lost connections and repeated requests
+    that no unharmed run had, in words.
+    """
+    return (
+        *_new_errors(seen, unharmed),
+        *_lost_connection(shot, seen, unharmed),
+        *_sent_again(seen, unharmed),
+    )
 
 
 def locate(shot: PlannedFlip, exchange: Capture) -> Located:
@@ -44,20 +51,27 @@ def locate(shot: PlannedFlip, exchange: Capture) -> Located:
     equals = [
         message
         for message in exchange.messages
-        if (message.link, message.direction, message.kind) == (shot.link, shot.direction, shot.message)
+        if (message.link, message.direction, message.kind)
+        == (shot.link, shot.direction, shot.message)
         and matches(shot.kind, message.identity)
     ]
     return Located(exchange, equals[shot.ordinal] if shot.ordinal < len(equals) else None)
 
 
-# -- error replies ---------------------------------------------------------------------------------------------------
+# -- error replies ---------------------------------------------------------------------------------
 
 
 def error_in(message: CapturedMessage) -> str:
-    """Return the error code of a reply, `alert` for a TLS alert from either side, or an empty string."""
+    """Return the error code of a reply, `alert` for a TLS alert from either side,
+    or an empty string.
+    """
     if message.kind == "alert":
         return "alert"
-    return "" if message.direction is Direction.UP else message.error or about_wire(message.wire).error(message)
+    return (
+        ""
+        if message.direction is Direction.UP
+        else message.error or about_wire(message.wire).error(message)
+    )
 
 
 def _new_errors(seen: Located, unharmed: Sequence[Located]) -> Iterator[str]:
@@ -65,22 +79,33 @@ def _new_errors(seen: Located, unharmed: Sequence[Located]) -> Iterator[str]:
     for run in unharmed:
         known |= _errors(run.exchange)
     for link, code in sorted(_errors(seen.exchange) - known):
-        yield (f"{display_name(link)} {ANSWERED} {code}" if code != "alert" else f"a TLS alert on {display_name(link)}")
+        yield (
+            f"{display_name(link)} {ANSWERED} {code}"
+            if code != "alert"
+            else f"a TLS alert on {display_name(link)}"
+        )
 
 
 def _errors(exchange: Capture) -> Counter[tuple[str, str]]:
-    """Count errors by link and code, except for set-up messages: clients use these to ask what a server can do."""
+    """Count errors by link and code, except for set-up messages:
+    clients use these to ask what a server can do.
+    """
     codes = ((message, error_in(message)) for message in exchange.messages)
-    return Counter((message.link, code) for message, code in codes if code and not is_setup(message))
+    return Counter(
+        (message.link, code) for message, code in codes if code and not is_setup(message)
+    )
 
 
-# -- lost connections ------------------------------------------------------------------------------------------------
+# -- lost connections ------------------------------------------------------------------------------
 
 
-def _lost_connection(shot: PlannedFlip, seen: Located, unharmed: Sequence[Located]) -> Iterator[str]:
+def _lost_connection(
+    shot: PlannedFlip, seen: Located, unharmed: Sequence[Located]
+) -> Iterator[str]:
     """Report a lost connection only if it carried the flipped message: others may end at any time.
 
-    After the last message, chance decides who closes it first, and whether the server closes it before the test ends.
+    After the last message, chance decides who closes it first,
+    and whether the server closes it before the test ends.
     """
     by, before = _closer(seen), set(map(_closer, unharmed))
     if by is None or by in before:
@@ -90,13 +115,22 @@ def _lost_connection(shot: PlannedFlip, seen: Located, unharmed: Sequence[Locate
     slack = SLACK_BYTES if may_be_complete and shot.wire == "turns" else 0
     if by_chance and _carried(shot, seen) + slack >= min(_carried(shot, run) for run in unharmed):
         return
-    who = {"client": "the client closed", "server": f"{display_name(shot.link)} closed", "reset": "somebody reset"}[by]
+    who = {
+        "client": "the client closed",
+        "server": f"{display_name(shot.link)} closed",
+        "reset": "somebody reset",
+    }[by]
     yield f"{who} the {'TLS ' * shot.is_encrypted}connection"
 
 
 def _carried(shot: PlannedFlip, run: Located) -> int:
-    """Count messages on the flipped message's connection, or bytes if the messages cannot be told apart reliably."""
-    return sum(len(one.data) if shot.is_encrypted or one.wire == "turns" else 1 for one in _conversation(run))
+    """Count messages on the flipped message's connection,
+    or bytes if the messages cannot be told apart reliably.
+    """
+    return sum(
+        len(one.data) if shot.is_encrypted or one.wire == "turns" else 1
+        for one in _conversation(run)
+    )
 
 
 def _last_words(run: Located) -> list[tuple[Direction, bytes]]:
@@ -110,24 +144,33 @@ def _conversation(run: Located) -> list[CapturedMessage]:
 
 def _closer(run: Located) -> str | None:
     """Return who closed the flipped message's connection; see `Closed`."""
-    return next((end.by for end in run.exchange.closed if (end.link, end.connection) == run.connection), None)
+    return next(
+        (end.by for end in run.exchange.closed if (end.link, end.connection) == run.connection),
+        None,
+    )
 
 
-# -- requests sent again ---------------------------------------------------------------------------------------------
+# -- requests sent again ---------------------------------------------------------------------------
 
 
 def _sent_again(seen: Located, unharmed: Sequence[Located]) -> Iterator[str]:
     message = seen.message
     if message is None or (message.wire == "turns" and message.direction is Direction.DOWN):
         return  # in an unknown protocol, timing decides how bytes are split into messages
-    usual = max((_requests(one, exchange) for exchange, one in unharmed if one is not None), default=0)
+    usual = max(
+        (_requests(one, exchange) for exchange, one in unharmed if one is not None), default=0
+    )
     if _requests(message, seen.exchange) > usual:
         yield f"the client sent {message.identity} again"
 
 
 def _requests(about: CapturedMessage, exchange: Capture) -> int:
-    """Count the requests equal to `about` or, if that is a reply, those with the identity of its request."""
-    requests = [one for one in exchange.messages if one.direction is Direction.UP and one.link == about.link]
+    """Count the requests equal to `about` or,
+    if that is a reply, those with the identity of its request.
+    """
+    requests = [
+        one for one in exchange.messages if one.direction is Direction.UP and one.link == about.link
+    ]
     if about.direction is Direction.UP:
         return sum(one.data == about.data for one in requests)
     return sum(one.identity == about.identity for one in requests)

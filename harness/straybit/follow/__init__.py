@@ -1,1 +1,3 @@
-"""The way of a value through the services of an application, and where it could change without anybody noticing."""
+"""The way of a value through the services of an application,
+and where it could change without anybody noticing.
+"""

@@ -25,7 +25,11 @@ class HopVerdict(StrEnum):
 OPEN = (HopVerdict.UNNOTICED, HopVerdict.TEST)
 """Verdicts on damage that no service notices, so that it would reach users."""
 
-_LABELS = {HopVerdict.NOTICED: "protected", HopVerdict.HARMLESS: "harmless", HopVerdict.UNSEEN: "without a verdict"}
+_LABELS = {
+    HopVerdict.NOTICED: "protected",
+    HopVerdict.HARMLESS: "harmless",
+    HopVerdict.UNSEEN: "without a verdict",
+}
 """What the headline calls the other verdicts."""
 
 PROOF = 2
@@ -78,7 +82,9 @@ def lost_protection(before: Route, now: Route) -> list[Hop]:
     known = {(hop.sender, hop.receiver, hop.message) for hop in before.hops}
     lost = []
     for hop in (hop for hop in before.hops if hop.verdict is HopVerdict.NOTICED):
-        between = [one for one in now.hops if (one.sender, one.receiver) == (hop.sender, hop.receiver)]
+        between = [
+            one for one in now.hops if (one.sender, one.receiver) == (hop.sender, hop.receiver)
+        ]
         same = [one for one in between if one.message == hop.message]
         renamed = [one for one in between if (one.sender, one.receiver, one.message) not in known]
         if {one.verdict for one in same or renamed} != {HopVerdict.NOTICED}:
@@ -86,8 +92,13 @@ def lost_protection(before: Route, now: Route) -> list[Hop]:
     return lost
 
 
-def hop_of(kind: Kind, value: str, spelling: str = "", *, hits: Sequence[Hit] = (), unseen: str = "") -> Hop:
-    """Return the hop that a kind of message makes, judged by its flips; `unseen` says why there are none."""
+def hop_of(
+    kind: Kind, value: str, spelling: str = "", *, hits: Sequence[Hit] = (), unseen: str = ""
+) -> Hop:
+    """Return the hop that a kind of message makes, judged by its flips.
+
+    `unseen` says why there are none.
+    """
     link, direction, _, message = kind
     counts = Counter(hit.verdict for hit in hits)
     found = weigh_flips(counts)
@@ -117,7 +128,8 @@ def hop_of(kind: Kind, value: str, spelling: str = "", *, hits: Sequence[Hit] = 
 def weigh_flips(counts: Counter[HopVerdict]) -> HopVerdict:
     """Return what the flips of one value showed together.
 
-    Each verdict needs `PROOF` flips. One unnoticed flip does not prove a hole, but it rules out protection.
+    Each verdict needs `PROOF` flips.
+    One unnoticed flip does not prove a hole, but it rules out protection.
     """
     missed = counts[HopVerdict.UNNOTICED] + counts[HopVerdict.TEST]
     if missed >= PROOF:
@@ -132,19 +144,27 @@ def headline(way: Route) -> str:
     seen = [hop for hop in way.hops if hop.verdict is not HopVerdict.UNSEEN]
     open_ = [hop for hop in seen if hop.verdict in OPEN]
     if not seen:
-        return f"No verdict on the way of {value}: {'; '.join(dict.fromkeys(hop.noticed_by for hop in way.hops))}."
+        return (
+            f"No verdict on the way of {value}: "
+            f"{'; '.join(dict.fromkeys(hop.noticed_by for hop in way.hops))}."
+        )
     count = "its only hop" if len(seen) == 1 else f"all {len(seen)} hops"
     counts = Counter(hop.verdict for hop in way.hops)
     if counts.keys() == {HopVerdict.NOTICED}:
         return f"{value} is protected on {count}."
     if not open_:
-        told = ", ".join(f"{counts[verdict]} {name}" for verdict, name in _LABELS.items() if counts[verdict])
+        told = ", ".join(
+            f"{counts[verdict]} {name}" for verdict, name in _LABELS.items() if counts[verdict]
+        )
         return f"No hole was found on the hops of {value}: {told}."
     where = count if len(open_) == len(seen) else f"{len(open_)} of its {len(seen)} hops"
     if len(seen) < len(way.hops):
         where += " that can be seen,"
     if all(hop.verdict is HopVerdict.TEST for hop in open_):
-        return f"Only the test noticed when {value} changed on {where.rstrip(',')}. In production, nobody would."
+        return (
+            f"Only the test noticed when {value} changed on {where.rstrip(',')}. "
+            "In production, nobody would."
+        )
     return f"{value} could change on {where} without anybody noticing."
 
 

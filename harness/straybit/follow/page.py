@@ -28,7 +28,9 @@ class _Stop(msgspec.Struct, frozen=True):
 
 def way_svg(way: Route) -> str:
     """Return the picture: a line with a station for each service, and the verdict between them."""
-    words = f"{headline(way)} " + "; ".join(f"{hop.sender} to {hop.receiver}: {words_for(hop)}" for hop in way.hops)
+    words = f"{headline(way)} " + "; ".join(
+        f"{hop.sender} to {hop.receiver}: {words_for(hop)}" for hop in way.hops
+    )
     stops = [*_stops(way)]
     return template("way.svg.j2", "straybit.follow").render(
         stops=stops, step=STEP, height=stops[-1].y + STEP // 3, words=words
@@ -36,14 +38,21 @@ def way_svg(way: Route) -> str:
 
 
 def way_html(way: Route, command: str, most: int) -> str:
-    """Return the page. `command` is the test, and `most` is the number of flips that protect a hop."""
+    """Return the page.
+
+    `command` is the test, and `most` is the number of flips that protect a hop.
+    """
     verdicts = {hop.verdict for hop in way.hops}
     return template("follow.html.j2", "straybit.follow").render(
         way=way,
         command=command,
         most=most,
         headline=headline(way),
-        verdict="not-met" if verdicts & {*OPEN} else "no-verdict" if HopVerdict.UNSEEN in verdicts else "met",
+        verdict="not-met"
+        if verdicts & {*OPEN}
+        else "no-verdict"
+        if HopVerdict.UNSEEN in verdicts
+        else "met",
         picture=Markup(way_svg(way)),
         words_for=words_for,
     )

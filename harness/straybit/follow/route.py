@@ -1,8 +1,10 @@
 """The way of a value: the messages that carry it from service to service; pure.
 
 Theory of operation.
-Unharmed runs of the test show which values it sends or gets back. The way of a value has all messages that contain it,
-in any spelling. If it takes a form that nobody can read, such as compressed text, flips show the way:
+Unharmed runs of the test show which values it sends or gets back.
+The way of a value has all messages that contain it,
+in any spelling. If it takes a form that nobody can read,
+such as compressed text, flips show the way:
 whatever differs later, but never differs between unharmed runs, carries the value.
 """
 
@@ -24,7 +26,9 @@ from straybit_faults.values import about_wire, is_text, values_in
 from straybit_faults.wire import Direction, FieldClass
 
 Kind = tuple[str, Direction, str, str]
-"""What equal messages of two runs have in common: their link, direction, kind, and identity without ids."""
+"""What equal messages of two runs have in common:
+their link, direction, kind, and identity without ids.
+"""
 
 Spot = tuple[Kind, str]
 """A field or a value of a kind of message."""
@@ -41,7 +45,9 @@ MOST_PLACES = 3
 UNKNOWN = "in another form"
 """The name of the spelling of a value that cannot be read, such as a compressed one."""
 
-_IGNORED = re.compile(r"header\.(date|content-length|host|user-agent|etag)|status|reason|version", re.I)
+_IGNORED = re.compile(
+    r"header\.(date|content-length|host|user-agent|etag)|status|reason|version", re.I
+)
 """Fields that say nothing about a value."""
 
 _SECRET = re.compile(r"pass|secret|token|auth|cookie|session|credential|api.?key", re.I)
@@ -49,9 +55,11 @@ _SECRET = re.compile(r"pass|secret|token|auth|cookie|session|credential|api.?key
 
 
 class Place(msgspec.Struct, frozen=True, kw_only=True):
-    """The value in one message, and the bits whose flip leaves another plausible value, each with that value.
+    """The value in one message,
+    and the bits whose flip leaves another plausible value, each with that value.
 
-    `ordinal` is the number of earlier places with the same bytes, in the same direction of the link.
+    `ordinal` is the number of earlier places with the same bytes,
+    in the same direction of the link.
     """
 
     value: str
@@ -88,7 +96,10 @@ def kinds_with(value: str, messages: Iterable[CapturedMessage]) -> Counter[Kind]
 
 def read_values(sent: CapturedMessage) -> Iterator[tuple[str, bytes]]:
     """Yield the name and the bytes of each value in a message."""
-    return ((value.name, sent.data[value.at : value.at + value.length]) for value in values_in(sent.wire, sent))
+    return (
+        (value.name, sent.data[value.at : value.at + value.length])
+        for value in values_in(sent.wire, sent)
+    )
 
 
 def contents_of(messages: Iterable[CapturedMessage]) -> Contents:
@@ -97,7 +108,10 @@ def contents_of(messages: Iterable[CapturedMessage]) -> Contents:
     for sent in messages:
         kind = kind_of(sent)
         for field in sent.fields:
-            if _IGNORED.match(field.name) is None and field.cls not in (FieldClass.LENGTH, FieldClass.PROTOCOL):
+            if _IGNORED.match(field.name) is None and field.cls not in (
+                FieldClass.LENGTH,
+                FieldClass.PROTOCOL,
+            ):
                 found[kind, field.name].add(sent.data[field.at : field.at + sent.size_of(field)])
         for name, data in read_values(sent):
             found[kind, f"{name} "].add(data)  # the space keeps it apart from a field of that name
@@ -112,19 +126,34 @@ def common_contents(runs: Sequence[Contents]) -> Contents:
 def find_changes(
     usual: Contents, messages: Iterable[CapturedMessage], earlier: Iterable[CapturedMessage] = ()
 ) -> dict[Spot, bytes]:
-    """Return new contents of the fields in `usual`: those that are neither there nor in the `earlier` messages."""
+    """Return new contents of the fields in `usual`:
+    those that are neither there nor in the `earlier` messages.
+    """
     now, old = contents_of(messages), contents_of(earlier)
-    return {key: min(new) for key in now if key in usual and (new := now[key].difference(usual[key], old.get(key, ())))}
+    return {
+        key: min(new)
+        for key in now
+        if key in usual and (new := now[key].difference(usual[key], old.get(key, ())))
+    }
 
 
 def values_of(runs: Sequence[Capture]) -> list[str]:
-    """Return the values that the test sends or gets back in every run and that also are in other messages.
+    """Return the values that the test sends or gets back in every run
+    and that also are in other messages.
 
-    The best one to follow comes first: one that travels on to other services and looks like an amount.
+    The best one to follow comes first:
+    one that travels on to other services and looks like an amount.
     """
     found = [dict.fromkeys(_texts(run)) for run in runs]
-    ways = {text: find_places(text, runs[-1].messages) for text in found[-1] if all(text in one for one in found)}
-    travels = {text: len({name for place in way for name in ends_of(place.sent)}) > 2 for text, way in ways.items()}
+    ways = {
+        text: find_places(text, runs[-1].messages)
+        for text in found[-1]
+        if all(text in one for one in found)
+    }
+    travels = {
+        text: len({name for place in way for name in ends_of(place.sent)}) > 2
+        for text, way in ways.items()
+    }
     repeated = (text for text, way in ways.items() if len({place.kind for place in way}) > 1)
     return sorted(repeated, key=lambda text: (not travels[text], -_score(text)))
 
@@ -132,7 +161,9 @@ def values_of(runs: Sequence[Capture]) -> list[str]:
 def _texts(run: Capture) -> Iterator[str]:
     """Yield the values that the test sends or gets back, except for secrets."""
     messages = (sent for sent in run.messages if TEST in ends_of(sent) and not is_setup(sent))
-    for data in (data for sent in messages for name, data in read_values(sent) if not _SECRET.search(name)):
+    for data in (
+        data for sent in messages for name, data in read_values(sent) if not _SECRET.search(name)
+    ):
         if len(data) > LONGEST:
             yield Excerpt.of(data)
         elif len(data) >= SHORTEST and is_text(data):
@@ -145,10 +176,13 @@ def _score(text: str) -> int:
     return 6 if re.fullmatch(r"-?\d+\.\d+", text) else 4 if text.isdigit() and len(text) > 2 else 2
 
 
-def find_places(value: str, messages: Sequence[CapturedMessage], idle: Iterable[CapturedMessage] = ()) -> list[Place]:
+def find_places(
+    value: str, messages: Sequence[CapturedMessage], idle: Iterable[CapturedMessage] = ()
+) -> list[Place]:
     """Return the places of a value in the messages of a run, the first few in each kind of message.
 
-    All places in one kind of message must have the same spelling: next to 19.99, the digits 1999 may be a year.
+    All places in one kind of message must have the same spelling:
+    next to 19.99, the digits 1999 may be a year.
     Kinds of messages that have the value although no test runs, as those of `idle`, are left out.
     """
     places: dict[Kind, list[Place]] = defaultdict(list)
@@ -158,10 +192,18 @@ def find_places(value: str, messages: Sequence[CapturedMessage], idle: Iterable[
             continue
         for at, spelling in find_value(value, sent.data):
             same = places[kind_of(sent)]
-            is_wanted = len(same) < MOST_PLACES and all(one.spelling.data == spelling.data for one in same)
-            if is_wanted and _holds_data(sent, at) and (flips := tuple(plausible_flips(value, spelling))):
+            is_wanted = len(same) < MOST_PLACES and all(
+                one.spelling.data == spelling.data for one in same
+            )
+            if (
+                is_wanted
+                and _holds_data(sent, at)
+                and (flips := tuple(plausible_flips(value, spelling)))
+            ):
                 ordinal = _ordinal(spelling.data, sent, at, messages[:number])
-                same.append(Place(value=value, sent=sent, spelling=spelling, ordinal=ordinal, flips=flips))
+                same.append(
+                    Place(value=value, sent=sent, spelling=spelling, ordinal=ordinal, flips=flips)
+                )
     return [place for same in places.values() for place in same]
 
 
@@ -169,19 +211,27 @@ def place_of_change(
     value: str, kind: Kind, now: bytes, was: bytes, messages: Sequence[CapturedMessage]
 ) -> Place | None:
     """Return the place of a value that is known only because these bytes changed after a flip."""
-    first = next((at for at, (one, other) in enumerate(zip(was, now, strict=False)) if one != other), 0)
+    first = next(
+        (at for at, (one, other) in enumerate(zip(was, now, strict=False)) if one != other), 0
+    )
     data = was[max(0, first - 2) : first + 8]
     for number, sent in enumerate(messages):
         at = sent.data.find(data) if kind_of(sent) == kind else -1
         if at >= 0 and len(data) > 2:
             spelling = Spelling(UNKNOWN, data, lambda _: "another value")
-            flips = tuple((8 * byte + bit, "another value") for bit in (0, 2, 1) for byte in range(2, len(data)))
+            flips = tuple(
+                (8 * byte + bit, "another value")
+                for bit in (0, 2, 1)
+                for byte in range(2, len(data))
+            )
             ordinal = _ordinal(data, sent, at, messages[:number])
             return Place(value=value, sent=sent, spelling=spelling, ordinal=ordinal, flips=flips)
     return None
 
 
-def _ordinal(data: bytes, sent: CapturedMessage, at: int, earlier: Iterable[CapturedMessage]) -> int:
+def _ordinal(
+    data: bytes, sent: CapturedMessage, at: int, earlier: Iterable[CapturedMessage]
+) -> int:
     """Return how often the sender has sent `data` over the link before this place."""
     same = (one for one in earlier if (one.link, one.direction) == (sent.link, sent.direction))
     before = sum(len([*places_of(data, one.data)]) for one in same)
@@ -196,11 +246,15 @@ def _holds_data(sent: CapturedMessage, at: int) -> bool:
     return True
 
 
-def find_encrypted(messages: Iterable[CapturedMessage], places: Sequence[Place]) -> Iterator[CapturedMessage]:
+def find_encrypted(
+    messages: Iterable[CapturedMessage], places: Sequence[Place]
+) -> Iterator[CapturedMessage]:
     """Yield a message of each encrypted link that the value probably takes.
 
-    A service probably passes the value on if it received the value more recently than the receiver did,
-    and from another service. If the test never sends the value unencrypted, assume that it had it from the start.
+    A service probably passes the value on
+    if it received the value more recently than the receiver did,
+    and from another service.
+    If the test never sends the value unencrypted, assume that it had it from the start.
     """
     is_clear = any(place.sender == TEST for place in places)
     got = {} if is_clear else {TEST: (0.0, "")}  # when each service got it, and from whom
@@ -208,7 +262,12 @@ def find_encrypted(messages: Iterable[CapturedMessage], places: Sequence[Place])
     for sent in messages:
         sender, receiver = ends_of(sent)
         is_dark = sent.kind in about_wire(sent.wire).opaque
-        if is_dark and sender in got and got[sender][1] != receiver and got[sender] > got.get(receiver, (-inf, "")):
+        if (
+            is_dark
+            and sender in got
+            and got[sender][1] != receiver
+            and got[sender] > got.get(receiver, (-inf, ""))
+        ):
             yield sent
         elif kind_of(sent) not in kinds:
             continue

@@ -1,4 +1,7 @@
-"""How a value may be written in a message, and which flipped bits leave another plausible value; pure."""
+"""How a value may be written in a message, and which flipped bits leave another plausible value.
+
+Pure.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +33,9 @@ LEAST = 256
 
 
 class Spelling(msgspec.Struct, frozen=True):
-    """A value as it is written in a message: `data`, and the function that returns the value for changed data."""
+    """A value as it is written in a message:
+    `data`, and the function that returns the value for changed data.
+    """
 
     name: str
     data: bytes
@@ -38,13 +43,18 @@ class Spelling(msgspec.Struct, frozen=True):
 
 
 class Excerpt(str):
-    """A long value, such as an uploaded file, by the name under which it is shown. `data` is a part of it."""
+    """A long value, such as an uploaded file, by the name under which it is shown.
+
+    `data` is a part of it.
+    """
 
     data: bytes
 
     @classmethod
     def of(cls, whole: bytes) -> Excerpt:
-        """Return the name of a value, and some bytes from its middle, or from the part that is recorded."""
+        """Return the name of a value, and some bytes from its middle,
+        or from the part that is recorded.
+        """
         found = cls(f"the upload of {len(whole):,} bytes")
         middle = min(len(whole), RECORDED) // 2
         found.data = whole[middle : middle + EXCERPT]
@@ -67,7 +77,9 @@ def spellings_of(value: str) -> Iterator[Spelling]:
     whole = int(number.scaleb(places))
     if places and abs(whole) >= LEAST:
         yield Spelling(
-            "text without the point", b"%d" % whole, lambda data: str(Decimal(data.decode()).scaleb(-places))
+            "text without the point",
+            b"%d" % whole,
+            lambda data: str(Decimal(data.decode()).scaleb(-places)),
         )
     for code, name in _BINARY.items():
         is_float = code in "df"
@@ -106,7 +118,10 @@ def find_value(value: str, data: bytes) -> Iterator[tuple[int, Spelling]]:
 
 
 def _in_base64(text: bytes, data: bytes) -> Iterator[tuple[int, Spelling]]:
-    """Find a text in base64. Three bytes become four characters, so it may be written in three ways."""
+    """Find a text in base64.
+
+    Three bytes become four characters, so it may be written in three ways.
+    """
     for shift in range(3):
         coded = base64.b64encode(bytes(shift) + text + bytes(-(shift + len(text)) % 3))
         first = -(-8 * shift // 6)  # characters that depend on the text alone
@@ -114,7 +129,9 @@ def _in_base64(text: bytes, data: bytes) -> Iterator[tuple[int, Spelling]]:
         if len(own) < 5 or own not in data:
             continue
 
-        def read(changed: bytes, shift: int = shift, first: int = first, coded: bytes = coded) -> str:
+        def read(
+            changed: bytes, shift: int = shift, first: int = first, coded: bytes = coded
+        ) -> str:
             whole = coded[:first] + changed + coded[first + len(changed) :]
             return base64.b64decode(whole, validate=True)[shift : shift + len(text)].decode()
 
@@ -122,7 +139,9 @@ def _in_base64(text: bytes, data: bytes) -> Iterator[tuple[int, Spelling]]:
 
 
 def plausible_flips(value: str, spelling: Spelling) -> list[tuple[int, str]]:
-    """Return the bits whose flip leaves another plausible value, with that value; very different values come first."""
+    """Return the bits whose flip leaves another plausible value, with that value;
+    very different values come first.
+    """
     if isinstance(value, Excerpt):
         return [(bit, spelling.read(b"")) for bit in range(0, 8 * len(value.data), 9)]
     found = []
@@ -139,7 +158,9 @@ def plausible_flips(value: str, spelling: Spelling) -> list[tuple[int, str]]:
 
 
 def is_like(value: str, other: str) -> bool:
-    """Return whether `other` looks as plausible as `value`: digits stay digits, and letters stay letters."""
+    """Return whether `other` looks as plausible as `value`:
+    digits stay digits, and letters stay letters.
+    """
     if _NUMBER.fullmatch(value):
         with suppress(InvalidOperation):
             was, now = Decimal(value), Decimal(other)

@@ -44,11 +44,17 @@ from straybit_faults.wire import Direction
 IDLE_S = 1.0
 """How long the application is watched before the test runs, and after its first run."""
 ENOUGH = 4
-"""Number of flips that only the test noticed, or that were harmless, after which the search goes on to the next hop."""
+"""Number of flips that only the test noticed,
+or that were harmless, after which the search goes on to the next hop.
+"""
 MOST = 12
-"""Number of flips that must all be noticed before a hop counts as protected, unless it has fewer plausible ones."""
+"""Number of flips that must all be noticed before a hop counts as protected,
+unless it has fewer plausible ones.
+"""
 PATIENCE = 5
-"""Number of runs without a flip in which an application may recover, with new containers after the first one."""
+"""Number of runs without a flip in which an application may recover,
+with new containers after the first one.
+"""
 MOST_HOPS = 40
 
 _WORST_FIRST = (*OPEN, HopVerdict.NOTICED, HopVerdict.UNSEEN, HopVerdict.HARMLESS)
@@ -59,7 +65,10 @@ class TraceError(ValueError):
 
 
 class CommandRun(msgspec.Struct, frozen=True):
-    """One run of the test. `failure` is None if it passed; `said` has the complaints that are not normal."""
+    """One run of the test.
+
+    `failure` is None if it passed; `said` has the complaints that are not normal.
+    """
 
     failure: str | None
     exchange: Capture
@@ -69,9 +78,11 @@ class CommandRun(msgspec.Struct, frozen=True):
 
 @dataclass
 class ValueTracer:
-    """Repeats a test with flips in the traffic of an application; `services` are its containers, if it has any.
+    """Repeats a test with flips in the traffic of an application.
 
-    `control` does everything except change the bits. `on_hop` is called with the hop after each flip.
+    `services` are its containers, if it has any.
+    `control` does everything except change the bits.
+    `on_hop` is called with the hop after each flip.
     For `idle_s` and `enough`, see the constants that are their defaults.
     """
 
@@ -84,7 +95,11 @@ class ValueTracer:
     enough: int = ENOUGH
 
     def __post_init__(self) -> None:
-        self.secrets = Secrets(os.environ.items()) if self.services is None else self.services.application.secrets
+        self.secrets = (
+            Secrets(os.environ.items())
+            if self.services is None
+            else self.services.application.secrets
+        )
         self.bypasses: Sequence[ComposeLink] = ()
         self.on_hop: Callable[[Hop], None] = lambda _: None
         self.flips = 0
@@ -100,31 +115,45 @@ class ValueTracer:
         self._left: dict[str, Counter[str]] = {}
         """Wrong states that earlier hops have left behind."""
         self._normal: set[tuple[str, str]] = set()
-        """Kinds of complaints that came before the first flip, and of errors in answers that came without one."""
+        """Kinds of complaints that came before the first flip,
+        and of errors in answers that came without one.
+        """
         self._doubtful: set[tuple[str, str]] = set()
-        """Kinds of complaints that came without a flip. Unless they are normal, an earlier flip may be the cause."""
+        """Kinds of complaints that came without a flip.
+
+        Unless they are normal, an earlier flip may be the cause.
+        """
         self._proven: set[tuple[str, str]] = set()
         """Kinds of complaints that came again when their flip was repeated."""
         self._showing: set[str] = set()
         """Services whose `state` prints the value."""
         self._traced: dict[Kind, tuple[bytes, bytes]] = {}
 
-    # -- runs ----------------------------------------------------------------------------------------------------
+    # -- runs --------------------------------------------------------------------------------------
 
     def record(self) -> None:
-        """Run the test without a flip. Raises TraceError if it fails, or if nothing passes the proxies."""
+        """Run the test without a flip.
+
+        Raises TraceError if it fails, or if nothing passes the proxies.
+        """
         self.traffic.exchange()
         self.idle = self._listen()
-        strangers = {self.secrets.mask(sent.identity) for sent in self.idle if TEST in ends_of(sent)}
+        strangers = {
+            self.secrets.mask(sent.identity) for sent in self.idle if TEST in ends_of(sent)
+        }
         if strangers:
-            raise TraceError(f"somebody else uses the application ({min(strangers)}); stop that first")
+            raise TraceError(
+                f"somebody else uses the application ({min(strangers)}); stop that first"
+            )
         if self.services is not None:
             self.services.forget_finished()
         states = []
         for _ in range(BASELINE_RUNS):
             run = self.run()
             if run.failure is not None:
-                raise TraceError(f"the test does not pass without a flip: {run.failure}; make it pass every time")
+                raise TraceError(
+                    f"the test does not pass without a flip: {run.failure}; make it pass every time"
+                )
             if not self.runs and (late := self._listen()):
                 values = values_of([Capture(run.exchange.messages + late)])
                 is_late = any(find_places(value, late, self.idle) for value in values)
@@ -132,7 +161,10 @@ class ValueTracer:
             self.runs.append(run.exchange)
             states.append({} if self.services is None else self.services.print_state())
         if not any(run.messages for run in self.runs):
-            raise TraceError("no message of the test or of a service passed a proxy; `straybit links` shows the links")
+            raise TraceError(
+                "no message of the test or of a service passed a proxy; "
+                "`straybit links` shows the links"
+            )
         if self.services is not None:
             self.services.learn_state(*states[-2:])
         self.usual = common_contents([contents_of(run.messages) for run in self.runs[1:]])
@@ -153,14 +185,18 @@ class ValueTracer:
         self.traffic.exchange()
         exits = 0 if services is None else len(services.exits())
         if place is not None:
-            self.traffic.arm(place.sent, place.spelling.data, place.ordinal, bit, control=self.control)
+            self.traffic.arm(
+                place.sent, place.spelling.data, place.ordinal, bit, control=self.control
+            )
         self.runner.prepare("")
         failure = self.runner.call(600.0, lambda: None)
         time.sleep(self._linger_s)
         exchange = self.traffic.exchange()
         for sent in exchange.messages:
             if TEST in ends_of(sent):
-                self.secrets.learn((name, data.decode(errors="replace")) for name, data in read_values(sent))
+                self.secrets.learn(
+                    (name, data.decode(errors="replace")) for name, data in read_values(sent)
+                )
         said = [*(() if services is None else _complaints_of(services, exits)), *_errors(exchange)]
         if place is None and failure is None:
             self._earlier = exchange.messages
@@ -174,12 +210,18 @@ class ValueTracer:
         """Return the states that differ from those before the first flip, by service."""
         if (services := self.services) is None:
             return {}
-        return {name: now for name, one in services.usual.items() if (now := services.read_state(name)) != one.lines}
+        return {
+            name: now
+            for name, one in services.usual.items()
+            if (now := services.read_state(name)) != one.lines
+        }
 
-    # -- values --------------------------------------------------------------------------------------------------
+    # -- values ------------------------------------------------------------------------------------
 
     def values(self, chosen: str | None = None) -> list[str]:
-        """Return the values that can be followed, the best one first, or only `chosen`, which may name an upload."""
+        """Return the values that can be followed, the best one first,
+        or only `chosen`, which may name an upload.
+        """
         found = [value for value in values_of(self.runs[1:]) if self.secrets.mask(value) == value]
         return [next((value for value in found if value == chosen), chosen)] if chosen else found
 
@@ -187,23 +229,39 @@ class ValueTracer:
         """Return the hops of a value, in the order in which it takes them. Raises TraceError."""
         self._traced = {}
         usual = {} if self.services is None else self.services.usual
-        self._showing = {name for name, one in usual.items() if any(find_value(value, "\n".join(one.lines).encode()))}
+        self._showing = {
+            name
+            for name, one in usual.items()
+            if any(find_value(value, "\n".join(one.lines).encode()))
+        }
         messages = self.runs[-1].messages
         places = find_places(value, messages, self.idle)
         if not places:
-            raise TraceError(f"{value} was not found in any message; it may be encrypted, or differ in each run")
-        tried = {kind: self._try_hop(kind, places) for kind in dict.fromkeys(place.kind for place in places)}
+            raise TraceError(
+                f"{value} was not found in any message; it may be encrypted, or differ in each run"
+            )
+        tried = {
+            kind: self._try_hop(kind, places)
+            for kind in dict.fromkeys(place.kind for place in places)
+        }
         for kind, (now, was) in [*self._traced.items()][: MOST_HOPS - len(tried)]:
             if kind not in tried and (place := place_of_change(value, kind, now, was, messages)):
                 places.append(place)
                 tried[kind] = self._try_hop(kind, places)
         encrypted = find_encrypted(messages, places)
-        dark = ((sent.at, hop_of(kind_of(sent), value, unseen="encrypted with TLS")) for sent in encrypted)
+        dark = (
+            (sent.at, hop_of(kind_of(sent), value, unseen="encrypted with TLS"))
+            for sent in encrypted
+        )
         way = [hop for _, hop in sorted((*tried.values(), *dark), key=lambda one: one[0])]
-        way += [_bypass(link, value) for link in self.bypasses if any(link.caller == hop.receiver for hop in way)]
+        way += [
+            _bypass(link, value)
+            for link in self.bypasses
+            if any(link.caller == hop.receiver for hop in way)
+        ]
         return [msgspec.structs.replace(hop, message=self.secrets.mask(hop.message)) for hop in way]
 
-    # -- flips ---------------------------------------------------------------------------------------------------
+    # -- flips -------------------------------------------------------------------------------------
 
     def _try_hop(self, kind: Kind, way: Sequence[Place]) -> tuple[float, Hop]:
         """Return when a kind of message is sent, and the worst verdict on its places."""
@@ -220,7 +278,9 @@ class ValueTracer:
     def _try_place(self, place: Place, way: Sequence[Place]) -> Hop:
         """Flip bits of the value in one message until it is clear what becomes of the damage."""
         hits: list[Hit] = []
-        half = MOST // 2  # the largest changes and the smallest: a check of the range notices only the former
+        half = (
+            MOST // 2
+        )  # the largest changes and the smallest: a check of the range notices only the former
         flips = [*place.flips[:half], *place.flips[half:][-half:]]
         for flip in flips:
             hits.append(self._flip(place, way, *flip))
@@ -228,15 +288,22 @@ class ValueTracer:
             self.on_hop(hop_of(place.kind, place.value, place.spelling.name, hits=hits))
             if kinds[HopVerdict.UNNOTICED] >= PROOF or kinds[HopVerdict.TEST] >= self.enough:
                 break
-            if len(kinds) == 1 and (kinds[HopVerdict.UNSEEN] >= PROOF or kinds[HopVerdict.HARMLESS] >= self.enough):
+            if len(kinds) == 1 and (
+                kinds[HopVerdict.UNSEEN] >= PROOF or kinds[HopVerdict.HARMLESS] >= self.enough
+            ):
                 break
-        missed = [flip for flip, hit in zip(flips, hits, strict=False) if hit.verdict in OPEN] or flips
+        missed = [
+            flip for flip, hit in zip(flips, hits, strict=False) if hit.verdict in OPEN
+        ] or flips
         if len(missed) == 1:  # a single miss may be a coincidence
             hits.append(self._flip(place, way, *missed[0]))
         return hop_of(place.kind, place.value, place.spelling.name, hits=hits)
 
     def _flip(self, place: Place, way: Sequence[Place], bit: int, now: str) -> Hit:
-        """Flip one bit. After an effect, let the application recover, and retry if an earlier flip may be the cause."""
+        """Flip one bit.
+
+        After an effect, let the application recover, and retry if an earlier flip may be the cause.
+        """
         was_clean = self._is_clean
         hit = self._try(place, way, bit, now)
         if hit.verdict is HopVerdict.UNSEEN:  # the message came in another order
@@ -262,14 +329,19 @@ class ValueTracer:
                 self._is_clean = True
                 return
             if self.services is not None:
-                self.services.revive([name for name in ends_of(place.sent) if name != TEST][number % 2 :][:1])
+                self.services.revive(
+                    [name for name in ends_of(place.sent) if name != TEST][number % 2 :][:1]
+                )
         raise TraceError(
-            f"the test fails without a flip; this began after a flip on the way from {place.sender} to {place.receiver}"
+            "the test fails without a flip; "
+            f"this began after a flip on the way from {place.sender} to {place.receiver}"
         )
 
     def _try(self, place: Place, way: Sequence[Place], bit: int, now: str) -> Hit:
         run = self.run(place, bit)
-        if run.said and run.said[0].kind not in self._proven:  # a service may complain about something else
+        if (
+            run.said and run.said[0].kind not in self._proven
+        ):  # a service may complain about something else
             first = {one.kind for one in run.said}
             self._recover(place)
             run = self.run(place, bit)
@@ -279,11 +351,16 @@ class ValueTracer:
         for said in (one for one in run.said if one.kind in self._proven - self._doubtful):
             return Hit(now, HopVerdict.NOTICED, said.service, said.brief)
         for said in (one for one in run.said if one.kind in self._doubtful):
-            words = f'{said.service} also said "{said.brief}" without a flip; add a `reset`, or name its `notices`'
+            words = (
+                f'{said.service} also said "{said.brief}" without a flip; '
+                "add a `reset`, or name its `notices`"
+            )
             return Hit(now, HopVerdict.UNSEEN, words=words)
         return self._judge(run, place, way, now, is_changed=run.receipt.before != run.receipt.after)
 
-    def _judge(self, run: CommandRun, place: Place, way: Sequence[Place], now: str, *, is_changed: bool) -> Hit:
+    def _judge(
+        self, run: CommandRun, place: Place, way: Sequence[Place], now: str, *, is_changed: bool
+    ) -> Hit:
         """Return what became of a flip that no service complained about."""
         is_stored = run.failure is None and self._wrong_states() not in ({}, self._left)
         messages = run.exchange.messages
@@ -296,9 +373,17 @@ class ValueTracer:
         if is_stored or is_passed_on or (is_changed and self._ends_at(place, way)):
             return Hit(now, HopVerdict.UNNOTICED)
         if lost or {one.kind for one in way} - set(map(kind_of, messages)):
-            return Hit(now, HopVerdict.UNSEEN, words="the value was missing from the messages that usually follow")
+            return Hit(
+                now,
+                HopVerdict.UNSEEN,
+                words="the value was missing from the messages that usually follow",
+            )
         if self._left:
-            return Hit(now, HopVerdict.UNSEEN, words=f"{min(self._left)} still holds earlier damage; add a `reset`")
+            return Hit(
+                now,
+                HopVerdict.UNSEEN,
+                words=f"{min(self._left)} still holds earlier damage; add a `reset`",
+            )
         return Hit(now, HopVerdict.HARMLESS)
 
     def _trace(self, run: CommandRun, place: Place, now: str) -> bool:
@@ -306,24 +391,38 @@ class ValueTracer:
         others = (sent for sent in run.exchange.messages if kind_of(sent) != place.kind)
         found = find_changes(self.usual, others, self._earlier)
         sure = {kind for (kind, _), data in found.items() if any(find_value(now, data))}
-        if any(kind not in sure and kind not in self._traced for kind, _ in found):  # such as the time of day
+        if any(
+            kind not in sure and kind not in self._traced for kind, _ in found
+        ):  # such as the time of day
             anyway = find_changes(self.usual, self.run().exchange.messages)
-            found = {key: data for key, data in found.items() if key[0] in sure or key not in anyway}
+            found = {
+                key: data for key, data in found.items() if key[0] in sure or key not in anyway
+            }
         for (kind, field), data in found.items():
             self._traced.setdefault(kind, (data, min(self.usual[kind, field])))
         return bool(found)
 
     def _ends_at(self, place: Place, way: Sequence[Place]) -> bool:
-        """Return whether the value cannot be traced beyond the receiver, so that accepting a wrong one is the damage.
+        """Return whether the value cannot be traced beyond the receiver,
+        so that accepting a wrong one is the damage.
 
-        An answer may only repeat what the receiver knows; it counts if no other message of that service has the value.
+        An answer may only repeat what the receiver knows;
+        it counts if no other message of that service has the value.
         """
         if place.receiver == TEST:
             return True
         later = (other for other in way if other.sent.at > place.sent.at)
-        goes_on = any(other.sender == place.receiver and other.receiver != place.sender for other in later)
-        is_only = all(other.kind == place.kind for other in way if place.receiver in ends_of(other.sent))
-        return not goes_on and place.receiver not in self._showing and (place.sent.direction == "up" or is_only)
+        goes_on = any(
+            other.sender == place.receiver and other.receiver != place.sender for other in later
+        )
+        is_only = all(
+            other.kind == place.kind for other in way if place.receiver in ends_of(other.sent)
+        )
+        return (
+            not goes_on
+            and place.receiver not in self._showing
+            and (place.sent.direction == "up" or is_only)
+        )
 
 
 def _bypass(link: ComposeLink, value: str) -> Hop:
@@ -333,11 +432,16 @@ def _bypass(link: ComposeLink, value: str) -> Hop:
 
 
 def _complaints_of(services: ComposeServices, known: int) -> Iterator[Complaint]:
-    """Yield the exits after the first `known` ones, then complaints. Raises TraceError if the machine failed."""
+    """Yield the exits after the first `known` ones, then complaints.
+
+    Raises TraceError if the machine failed.
+    """
     for exit in services.exits()[known:]:
         if exit.host:
             raise TraceError(f"{exit.service}: {exit.host}; try again")
-        yield Complaint(service_of(exit.service), f"ended: {services.last_line(exit)}".removesuffix(": "))
+        yield Complaint(
+            service_of(exit.service), f"ended: {services.last_line(exit)}".removesuffix(": ")
+        )
     yield from services.complaints()
 
 
@@ -349,7 +453,14 @@ def _errors(exchange: Capture) -> Iterator[Complaint]:
 
 def _is_hit(messages: Sequence[CapturedMessage], place: Place, receipt: Receipt) -> bool:
     """Return whether a message of the same kind as that of `place` was flipped."""
-    if receipt.message and (receipt.message, generalise(receipt.identity or receipt.message)) == place.kind[2:]:
+    if (
+        receipt.message
+        and (receipt.message, generalise(receipt.identity or receipt.message)) == place.kind[2:]
+    ):
         return True  # offsets cannot tell if the message is chunked
-    places = ((sent.data, receipt.offset - sent.offset) for sent in messages if kind_of(sent) == place.kind)
+    places = (
+        (sent.data, receipt.offset - sent.offset)
+        for sent in messages
+        if kind_of(sent) == place.kind
+    )
     return any(0 <= at < len(data) and data[at] == receipt.before for data, at in places)

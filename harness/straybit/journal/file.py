@@ -1,12 +1,15 @@
-"""The journal: one NDJSON line per event, flushed at once, with a checksum that covers all lines so far.
+"""The journal: one NDJSON line per event, flushed at once,
+with a checksum that covers all lines so far.
 
-A line is `{"seq": N, "t": seconds since the run's start, "event": NAME, ..., "crc": "8 hex digits"}`.
+A line is
+`{"seq": N, "t": seconds since the run's start, "event": NAME, ..., "crc": "8 hex digits"}`.
 Its `crc` is the CRC32C of the exact bytes of the line without that member,
 continued from the previous line, so it covers every line up to this one.
 This detects a flipped bit anywhere, a line that was removed, duplicated, moved or truncated,
 and a journal without an end.
 
-If the writer dies, everything written until then can be read, and the journal is reported as incomplete.
+If the writer dies, everything written until then can be read,
+and the journal is reported as incomplete.
 """
 
 from __future__ import annotations
@@ -20,7 +23,15 @@ from pathlib import Path
 import google_crc32c
 import msgspec
 
-from straybit.journal.records import EVENTS, READERS, SCHEMA, JournalRecord, Phase, RunEnded, RunStarted
+from straybit.journal.records import (
+    EVENTS,
+    READERS,
+    SCHEMA,
+    JournalRecord,
+    Phase,
+    RunEnded,
+    RunStarted,
+)
 
 JOURNAL = "journal.ndjson"
 """The name of the journal in the folder of a run."""
@@ -30,7 +41,10 @@ _TAIL_LENGTH = len(b',"crc":"00000000"}\n')
 
 
 class JournalError(ValueError):
-    """A journal cannot give a verdict. The message says which line is wrong, why, and what to do."""
+    """A journal cannot give a verdict.
+
+    The message says which line is wrong, why, and what to do.
+    """
 
 
 class JournalDamaged(JournalError):
@@ -48,7 +62,9 @@ class Journal(AbstractContextManager["Journal"]):
     Raises FileExistsError if the file exists: a journal is never overwritten.
     """
 
-    def __init__(self, path: Path, *, start: float | None = None, clock: Callable[[], float] = time.monotonic) -> None:
+    def __init__(
+        self, path: Path, *, start: float | None = None, clock: Callable[[], float] = time.monotonic
+    ) -> None:
         self._clock = clock
         self.start = clock() if start is None else start
         self._lock = threading.Lock()
@@ -63,12 +79,17 @@ class Journal(AbstractContextManager["Journal"]):
     def write(self, record: JournalRecord) -> None:
         """Append one line and hand it to the kernel before returning.
 
-        Raises OSError, and ValueError if the journal is closed or the record is unreadable (a wrong type, a NaN).
+        Raises OSError, and ValueError if the journal is closed
+        or the record is unreadable (a wrong type, a NaN).
         """
         name = _NAMES[type(record)]
         members = _encode(record)[1:-1]
         with self._lock:
-            head = b'{"seq":%d,"t":%.6f,"event":"%s"' % (self._seq, max(self.now(), 0.0), name.encode())
+            head = b'{"seq":%d,"t":%.6f,"event":"%s"' % (
+                self._seq,
+                max(self.now(), 0.0),
+                name.encode(),
+            )
             body = head + (b"," + members if members else b"") + b"}"
             crc = google_crc32c.extend(self._crc, body)
             self._file.write(body[:-1] + b',"crc":"%08x"}\n' % crc)
@@ -86,7 +107,10 @@ class Journal(AbstractContextManager["Journal"]):
             self.write(Phase(name=name, at_s=round(began, 3), until_s=round(self.now(), 3)))
 
     def close(self) -> None:
-        """Close the file; closing twice is fine. Without a `RunEnded` before it, the journal reads as damaged."""
+        """Close the file; closing twice is fine.
+
+        Without a `RunEnded` before it, the journal reads as damaged.
+        """
         with self._lock:
             self._file.close()
 
@@ -95,7 +119,10 @@ class Journal(AbstractContextManager["Journal"]):
 
 
 def _encode(record: JournalRecord) -> bytes:
-    """Encode a record as JSON, and check that it can be read back. Text that is not valid Unicode is escaped."""
+    """Encode a record as JSON, and check that it can be read back.
+
+    Text that is not valid Unicode is escaped.
+    """
     try:
         encoded = msgspec.json.encode(record)
     except UnicodeEncodeError:
@@ -103,7 +130,9 @@ def _encode(record: JournalRecord) -> bytes:
     try:
         READERS[_NAMES[type(record)]].decode(encoded)
     except msgspec.ValidationError as error:
-        raise ValueError(f"a {type(record).__name__} that could not be read back: {error}") from None
+        raise ValueError(
+            f"a {type(record).__name__} that could not be read back: {error}"
+        ) from None
     return encoded
 
 
@@ -133,7 +162,8 @@ _FIRST = msgspec.json.Decoder(_First)
 def read_journal(path: Path) -> Iterator[JournalRecord]:
     """Yield the records of a journal, in order, without keeping them.
 
-    Raises JournalDamaged at the first wrong line, which it names; JournalRefused for another schema;
+    Raises JournalDamaged at the first wrong line, which it names;
+    JournalRefused for another schema;
     OSError if the file cannot be read.
     """
     try:
@@ -146,7 +176,10 @@ def read_journal(path: Path) -> Iterator[JournalRecord]:
 
 
 def intact_records(path: Path) -> Iterator[JournalRecord]:
-    """Yield the records of a journal, up to the first damage. Raises JournalRefused for another schema."""
+    """Yield the records of a journal, up to the first damage.
+
+    Raises JournalRefused for another schema.
+    """
     with suppress(JournalDamaged):
         yield from read_journal(path)
 
@@ -167,7 +200,9 @@ def _records(lines: Iterable[bytes]) -> Iterator[JournalRecord]:
         ended = isinstance(record, RunEnded)
         yield record
     if not ended:
-        raise JournalDamaged(f"line {number + 1}: missing; the journal has no run-ended, so the run did not finish")
+        raise JournalDamaged(
+            f"line {number + 1}: missing; the journal has no run-ended, so the run did not finish"
+        )
 
 
 def _decode(line: bytes, number: int) -> JournalRecord:
@@ -176,7 +211,9 @@ def _decode(line: bytes, number: int) -> JournalRecord:
         if number == 1:
             _check_schema(line, event)
         if event not in EVENTS:
-            raise JournalRefused(f"line {number}: unknown event {event!r}; read it with the straybit that wrote it")
+            raise JournalRefused(
+                f"line {number}: unknown event {event!r}; read it with the straybit that wrote it"
+            )
         return READERS[event].decode(line)
     except msgspec.MsgspecError as error:
         raise JournalDamaged(f"line {number}: not the event it says it is ({error})") from None
@@ -188,5 +225,6 @@ def _check_schema(line: bytes, event: str) -> None:
     schema = _FIRST.decode(line).schema
     if schema != SCHEMA:
         raise JournalRefused(
-            f"schema {schema}, and this straybit reads {SCHEMA}; read it with the straybit that wrote it"
+            f"schema {schema}, and this straybit reads {SCHEMA}; "
+            "read it with the straybit that wrote it"
         )

@@ -24,7 +24,9 @@ def machine() -> dict[str, str]:
 
 
 def run_id(name: str, seed: int, *more: str) -> str:
-    """Return the id of a new run, by default also its folder's name: what was run, how, and when."""
+    """Return the id of a new run, by default also its folder's name:
+    what was run, how, and when.
+    """
     when = f"{datetime.now(UTC):%Y%m%dT%H%M%S%f}"[:-3]
     return "-".join((name, *(word.replace(",", "+") for word in more), str(seed), when))
 

@@ -1,6 +1,7 @@
 """Records of a run: the lines of the journal, from which result.json is computed.
 
-Times that end in `_s` are seconds since the start of the run, on one monotonic clock, unless stated otherwise.
+Times that end in `_s` are seconds since the start of the run, on one monotonic clock,
+unless stated otherwise.
 docs/result.md explains every key.
 """
 
@@ -27,7 +28,10 @@ class Verdict(StrEnum):
 
 
 class TrialKind(StrEnum):
-    """The kind of a trial. A control does everything except change the bit, and does not count towards any rate."""
+    """The kind of a trial.
+
+    A control does everything except change the bit, and does not count towards any rate.
+    """
 
     FAULT = "fault"
     CONTROL = "control"
@@ -53,8 +57,10 @@ class RunStarted(JournalRecord, frozen=True, kw_only=True):
     """The first line of every journal. `bin_s` is the width of a `Sample`'s bin, in seconds.
 
     `defended` describes the `defences` in words, and `off` has the other defences of the target.
-    `servers` has the number of servers and balancers in each region. Gossip-only nodes are servers without balancers.
-    `services` has groups of services; a picture shows the group to which most of the damaged ones belong.
+    `servers` has the number of servers and balancers in each region.
+    Gossip-only nodes are servers without balancers.
+    `services` has groups of services;
+    a picture shows the group to which most of the damaged ones belong.
     """
 
     straybit: str
@@ -80,7 +86,10 @@ class RunStarted(JournalRecord, frozen=True, kw_only=True):
 
 
 class SubRun(JournalRecord, frozen=True, kw_only=True):
-    """A run inside this one, in the folder `folder` beside this journal. `expect` is the verdict it should have."""
+    """A run inside this one, in the folder `folder` beside this journal.
+
+    `expect` is the verdict it should have.
+    """
 
     folder: str
     expect: Verdict = Verdict.MET
@@ -105,7 +114,8 @@ class Sample(JournalRecord, frozen=True, kw_only=True):
 
 
 class Detection(msgspec.Struct, frozen=True, kw_only=True):
-    """One detection: what detected the flip (`by`, a name as in `detected_by`), where, when, and its message.
+    """One detection: what detected the flip (`by`, a name as in `detected_by`), where, when,
+    and its message.
 
     `algorithm` names the checksum that did not match, such as `md5`; it is empty for other checks.
     """
@@ -138,18 +148,26 @@ class TrialPhases(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
 class Trial(JournalRecord, frozen=True, kw_only=True):
     """One trial and its outcome.
 
-    `at_s` is when its first flip was sent; the times in `receipts` are seconds since the start of the run, too.
-    `blast_radius` counts the servers and clients beyond the hit node that held the wrong value or were served it;
+    `at_s` is when its first flip was sent;
+    the times in `receipts` are seconds since the start of the run, too.
+    `blast_radius` counts the servers and clients beyond the hit node
+    that held the wrong value or were served it;
     `reached` names them, clients by their link.
     `depth` is the largest number of hops that the value travelled.
-    `believed_s` says when each server, including the receiver, was first seen to hold the wrong value.
-    `unread` has the receivers that acknowledged a changed message without any sign that they read it.
+    `believed_s` says when each server,
+    including the receiver, was first seen to hold the wrong value.
+    `unread` has the receivers that acknowledged a changed message
+    without any sign that they read it.
     `unattributed` has what was reported during the trial although none of its flips explains it.
-    Stepped trials also have the number of steps until half of the wrong values were gone (`half_life`, None: never),
+    Stepped trials also have the number of steps
+    until half of the wrong values were gone (`half_life`, None: never),
     whether wrong values survived a restart of all nodes (`survives_restart`),
-    and how many of the exchanges that requests need were tried and failed (`requests`, `requests_lost`).
-    `host` means that the trial is INVALID because the machine stalled, and another try may prove something.
-    `why` explains the outcome in a sentence; `expected` is the outcome that the scenario expects, if any.
+    and how many of the exchanges that requests need were tried and failed (`requests`,
+    `requests_lost`).
+    `host` means that the trial is INVALID because the machine stalled,
+    and another try may prove something.
+    `why` explains the outcome in a sentence;
+    `expected` is the outcome that the scenario expects, if any.
     """
 
     id: str
@@ -188,7 +206,10 @@ class Trial(JournalRecord, frozen=True, kw_only=True):
 
 
 class Alarm(JournalRecord, frozen=True, kw_only=True):
-    """An alarm of the run. It names a culprit, not a trial, and does not change the outcome of any trial."""
+    """An alarm of the run.
+
+    It names a culprit, not a trial, and does not change the outcome of any trial.
+    """
 
     name: str
     culprit: str
@@ -243,7 +264,10 @@ class Recovery(JournalRecord, frozen=True, kw_only=True):
 
 
 class Table(JournalRecord, frozen=True, kw_only=True):
-    """A table made by the scenario, such as june-2008's client modes. Every row has a cell for every column."""
+    """A table made by the scenario, such as june-2008's client modes.
+
+    Every row has a cell for every column.
+    """
 
     name: str
     columns: tuple[str, ...]
@@ -275,10 +299,22 @@ class Interrupted(JournalRecord, frozen=True, kw_only=True):
 
 
 class Campaign(JournalRecord, frozen=True, kw_only=True):
-    """The plan of a campaign, a `straybit.campaign.space.Plan` as built-in types, from which it can be resumed."""
+    """The plan of a campaign, a `straybit.campaign.space.Plan` as built-in types,
+    from which it can be resumed.
+    """
 
     backend: str
     plan: dict[str, Any]
+
+
+class Detail(JournalRecord, frozen=True, kw_only=True):
+    """What a command's own pages show beyond the common records, as built-in types.
+
+    `of` names the command that reads it: `check` or `follow`.
+    """
+
+    of: str
+    data: dict[str, Any]
 
 
 class RunEnded(JournalRecord, frozen=True, kw_only=True):
@@ -299,6 +335,7 @@ EVENTS: dict[str, type[JournalRecord]] = {
     "table": Table,
     "log": LogLine,
     "campaign": Campaign,
+    "detail": Detail,
     "error": Error,
     "interrupted": Interrupted,
     "run-ended": RunEnded,

@@ -35,7 +35,10 @@ R = TypeVar("R")
 
 
 class Series(msgspec.Struct, frozen=True):
-    """Requests of one region over time: `total[i]` began in the bin that starts at `at_s[i]`; `ok[i]` succeeded."""
+    """Requests of one region over time: `total[i]` began in the bin that starts at `at_s[i]`.
+
+    `ok[i]` succeeded.
+    """
 
     at_s: tuple[float, ...]
     ok: tuple[int, ...]
@@ -44,7 +47,11 @@ class Series(msgspec.Struct, frozen=True):
     @property
     def bins(self) -> list[tuple[float, int, int]]:
         """`(at_s, ok, total)` of each bin in which a request began."""
-        return [(at, ok, total) for at, ok, total in zip(self.at_s, self.ok, self.total, strict=True) if total]
+        return [
+            (at, ok, total)
+            for at, ok, total in zip(self.at_s, self.ok, self.total, strict=True)
+            if total
+        ]
 
 
 class Measurements(msgspec.Struct, frozen=True, kw_only=True):
@@ -63,7 +70,9 @@ class Controls(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def none_valid(self) -> bool:
-        """Whether there were control trials, but only invalid ones, which cannot show a false alarm."""
+        """Whether there were control trials, but only invalid ones,
+        which cannot show a false alarm.
+        """
         return 0 < self.trials == self.invalid
 
 
@@ -109,16 +118,23 @@ class RunResult(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def faults(self) -> tuple[Trial, ...]:
-        """The trials that changed a bit. Rates are computed from these, without the invalid ones."""
+        """The trials that changed a bit.
+
+        Rates are computed from these, without the invalid ones.
+        """
         return tuple(trial for trial in self.trials if trial.kind is TrialKind.FAULT)
 
 
 def fold(
-    records: Iterable[JournalRecord], *, damage: str = "", runs: Sequence[tuple[SubRun, RunResult]] = ()
+    records: Iterable[JournalRecord],
+    *,
+    damage: str = "",
+    runs: Sequence[tuple[SubRun, RunResult]] = (),
 ) -> RunResult:
     """Compute the result from these records, given in order.
 
-    `damage` says what is wrong with the journal that they came from; if there is any, there is no verdict.
+    `damage` says what is wrong with the journal that they came from;
+    if there is any, there is no verdict.
     `runs` are the results of the runs inside this one, in the order of its `SubRun` records.
     """
     events = list(records)
@@ -163,10 +179,13 @@ def fold(
     return as_judged(_with_head(result, started), started, damage) if started else result
 
 
-def decide(expectations: Sequence[Expectation], reasons: Sequence[str], *, proven: bool = True) -> Verdict:
+def decide(
+    expectations: Sequence[Expectation], reasons: Sequence[str], *, proven: bool = True
+) -> Verdict:
     """Return the verdict: an expectation that was not met outweighs a reason for having no verdict.
 
-    `proven` is False if the expectations prove nothing: the journal is damaged, the machine was at fault,
+    `proven` is False if the expectations prove nothing:
+    the journal is damaged, the machine was at fault,
     or a trial is INVALID.
     """
     if not proven:
@@ -177,7 +196,9 @@ def decide(expectations: Sequence[Expectation], reasons: Sequence[str], *, prove
 
 
 def exit_code(verdict: Verdict) -> int:
-    """Return the exit code: 0 if every expectation was met, 1 if one was not, 2 without a verdict."""
+    """Return the exit code: 0 if every expectation was met,
+    1 if one was not, 2 without a verdict.
+    """
     return {Verdict.MET: 0, Verdict.NOT_MET: 1, Verdict.NO_VERDICT: 2}[verdict]
 
 
@@ -192,7 +213,9 @@ def _reasons(records: Sequence[JournalRecord], controls: Controls, damage: str) 
     yield from (error.what for error in _of(records, Error))
     if _of(records, Interrupted):
         yield "the run was interrupted"
-    if invalid := [t for t in _of(records, Trial) if t.kind is TrialKind.FAULT and t.outcome is Outcome.INVALID]:
+    if invalid := [
+        t for t in _of(records, Trial) if t.kind is TrialKind.FAULT and t.outcome is Outcome.INVALID
+    ]:
         named = ", ".join(t.id for t in invalid[:5]) + (", ..." if len(invalid) > 5 else "")
         why = next((f": {t.why}" for t in invalid if t.why), "")
         yield f"{len(invalid)} trial{'s' * (len(invalid) > 1)} INVALID ({named}){why}"
@@ -204,7 +227,10 @@ _ENDS = {Verdict.MET: "passes", Verdict.NOT_MET: "fails", Verdict.NO_VERDICT: "h
 
 
 def _expect_verdict(sub: SubRun, result: RunResult) -> Expectation:
-    """Return the expectation about an inner run's verdict. Without a verdict it is met, and the reasons apply."""
+    """Return the expectation about an inner run's verdict.
+
+    Without a verdict it is met, and the reasons apply.
+    """
     ends = result.verdict is sub.expect
     return Expectation(
         text=f"{sub.folder} {_ENDS[sub.expect]}",
@@ -223,7 +249,9 @@ def _controls(trials: Sequence[Trial], false_alarms: Sequence[FalseAlarm]) -> Co
     )
 
 
-def _expect_no_false_alarm(controls: Controls, false_alarms: Sequence[FalseAlarm]) -> Iterator[Expectation]:
+def _expect_no_false_alarm(
+    controls: Controls, false_alarms: Sequence[FalseAlarm]
+) -> Iterator[Expectation]:
     """Yield the expectation that there is no false alarm, unless nothing could have shown one."""
     count = max(len(false_alarms), controls.detected)
     valid = controls.trials - controls.invalid
@@ -232,13 +260,19 @@ def _expect_no_false_alarm(controls: Controls, false_alarms: Sequence[FalseAlarm
         yield Expectation(text="no false alarm", met=count == 0, detail=detail)
 
 
-def _expect_nothing_dangerous(trials: Sequence[Trial], expectations: Sequence[Expectation]) -> Iterator[Expectation]:
-    """Yield a failed expectation if a trial had a dangerous outcome that the scenario did not expect."""
+def _expect_nothing_dangerous(
+    trials: Sequence[Trial], expectations: Sequence[Expectation]
+) -> Iterator[Expectation]:
+    """Yield a failed expectation if a trial had a dangerous outcome
+    that the scenario did not expect.
+    """
     named = {id_ for expectation in expectations for id_ in expectation.about}
     if surprises := [trial for trial in trials if trial.is_surprise and trial.id not in named]:
         worst = min(surprises, key=lambda trial: trial.outcome.rank)
         detail = f"{worst.id} ended {worst.outcome}: {worst.why}"
-        yield Expectation(text="no trial has an unexpected dangerous outcome", met=False, detail=detail)
+        yield Expectation(
+            text="no trial has an unexpected dangerous outcome", met=False, detail=detail
+        )
 
 
 def _measurements(samples: Sequence[Sample], started: RunStarted | None) -> Measurements:
@@ -251,5 +285,9 @@ def _measurements(samples: Sequence[Sample], started: RunStarted | None) -> Meas
 
 def _with_head(result: RunResult, started: RunStarted) -> RunResult:
     """Return the result with the facts from the run's first record."""
-    head = {name: getattr(started, name) for name in RunStarted.__struct_fields__ if hasattr(result, name)}
+    head = {
+        name: getattr(started, name)
+        for name in RunStarted.__struct_fields__
+        if hasattr(result, name)
+    }
     return msgspec.structs.replace(result, **head)

@@ -1,6 +1,8 @@
-"""The pytest plugin: options, fixtures, and a header line when in use; `reports` reports what tests did.
+"""The pytest plugin: options, fixtures, and a header line when in use.
 
-It is imported in every pytest run of its environment, so it imports nothing but pytest and the standard library
+`reports` reports what tests did.
+It is imported in every pytest run of its environment,
+so it imports nothing but pytest and the standard library
 until a fixture is used.
 """
 
@@ -31,18 +33,43 @@ if TYPE_CHECKING:
 
 FLAGS = (
     ("check", "Repeat passing tests, flipping one bit of their network traffic each time."),
-    ("forbid-skip", "Fail if a test that uses straybit is skipped, for example because there is no container engine."),
+    (
+        "forbid-skip",
+        (
+            "Fail if a test that uses straybit is skipped, "
+            "for example because there is no container engine."
+        ),
+    ),
 )
 """Name and help of each option without a value."""
 
 OPTIONS = (
-    ("defences", "all", "Defences of the reference cluster: none, 2008, all, or names separated by commas."),
+    (
+        "defences",
+        "all",
+        "Defences of the reference cluster: none, 2008, all, or names separated by commas.",
+    ),
     ("backend", "process", "Where the reference cluster runs: process, docker or sim."),
-    ("target", "", "System under test instead of the reference cluster: a compose file, MODULE:ATTR, or a name."),
+    (
+        "target",
+        "",
+        (
+            "System under test instead of the reference cluster: "
+            "a compose file, MODULE:ATTR, or a name."
+        ),
+    ),
     ("seed", "0", "Seed for all random choices; `random` picks one and prints it."),
-    ("budgets", "", "Time limits for the phases of a trial, such as detected=2s,recovered=5s; 10ms sets all."),
+    (
+        "budgets",
+        "",
+        "Time limits for the phases of a trial, such as detected=2s,recovered=5s; 10ms sets all.",
+    ),
     ("replay-file", "straybit-out/replay.txt", "File for the commands that repeat failed trials."),
-    ("report", "", "Folder for the report. Default: straybit-out/pytest, or straybit-out/check for a check."),
+    (
+        "report",
+        "",
+        "Folder for the report. Default: straybit-out/pytest, or straybit-out/check for a check.",
+    ),
 )
 """Name, default and help of each option. The ini option has underscores in its name."""
 
@@ -59,12 +86,17 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     for when, options in (("", OPTIONS), ("With --straybit-check: ", CHECK_OPTIONS)):
         for name, default, text in options:
             help_ = f"{when}{text} [{default or '-'}]".replace("%", "%%")  # argparse formats it
-            group.addoption(f"--straybit-{name}", dest=dest(name), default=None, metavar="VALUE", help=help_)
+            group.addoption(
+                f"--straybit-{name}", dest=dest(name), default=None, metavar="VALUE", help=help_
+            )
             parser.addini(dest(name), text, default=default)
 
 
 def _is_checked(config: pytest.Config) -> bool:
-    """Return whether tests will be repeated with flipped bits. With --collect-only, no test runs."""
+    """Return whether tests will be repeated with flipped bits.
+
+    With --collect-only, no test runs.
+    """
     given = config.known_args_namespace
     return bool(given.straybit_check and not given.collectonly)
 
@@ -109,12 +141,18 @@ def pytest_report_collectionfinish(config: pytest.Config, items: list[pytest.Ite
     users = sum(FIXTURE in getattr(item, "fixturenames", ()) for item in items)
     if not users:
         return None
-    names = ("target",) if setting(config, "target") not in ("", "reference") else ("defences", "backend")
-    how = ", ".join([*(f"{name} {setting(config, name)}" for name in names), f"seed {config.stash[SEED]}"])
+    names = (
+        ("target",)
+        if setting(config, "target") not in ("", "reference")
+        else ("defences", "backend")
+    )
+    how = ", ".join(
+        [*(f"{name} {setting(config, name)}" for name in names), f"seed {config.stash[SEED]}"]
+    )
     return f"straybit: {how}; {users} {'test uses' if users == 1 else 'tests use'} a cluster"
 
 
-# -- configuration, each value a fixture that can be overridden ------------------------------------------------
+# -- configuration, each value a fixture that can be overridden ------------------------------------
 
 
 @pytest.fixture
@@ -137,7 +175,9 @@ def straybit_backend(pytestconfig: pytest.Config) -> str:
 
 @pytest.fixture
 def straybit_budgets(pytestconfig: pytest.Config) -> dict[str, float]:
-    """Time limits for the phases of a trial, in seconds, by name: `detected`, `recovered`, `staged`."""
+    """Time limits for the phases of a trial, in seconds, by name:
+    `detected`, `recovered`, `staged`.
+    """
     from straybit.trial.budgets import budgets_with  # noqa: PLC0415 - nothing of ours until a fixture is used
 
     try:
@@ -148,7 +188,9 @@ def straybit_budgets(pytestconfig: pytest.Config) -> dict[str, float]:
 
 @pytest.fixture
 def straybit_target(pytestconfig: pytest.Config) -> Topology | Target | Compose:
-    """System under test: a compose file, your own target, or the size of the reference cluster as a `Topology`."""
+    """System under test: a compose file, your own target,
+    or the size of the reference cluster as a `Topology`.
+    """
     if name := setting(pytestconfig, "target"):
         from straybit.targets.start import find_target  # noqa: PLC0415 - as above
         from straybit.trial.errors import TargetError  # noqa: PLC0415 - as above
@@ -166,7 +208,9 @@ def straybit_target(pytestconfig: pytest.Config) -> Topology | Target | Compose:
 
 @pytest.fixture
 def straybit_workload() -> None:
-    """Traffic during a trial: None for the default, or a `straybit.targets.reference.traffic.Traffic`."""
+    """Traffic during a trial: None for the default,
+    or a `straybit.targets.reference.traffic.Traffic`.
+    """
 
 
 @pytest.fixture
@@ -177,12 +221,15 @@ def straybit_steady() -> None:
     """
 
 
-# -- `--straybit-check` ----------------------------------------------------------------------------------------
+# -- `--straybit-check` ----------------------------------------------------------------------------
 
 
 @pytest.fixture(scope="session")
 def straybit_links() -> Iterator[Callable[[], ProxyLinks]]:
-    """The proxy that all links of `straybit_link` share; there is another one after a test has added a wire."""
+    """The proxy that all links of `straybit_link` share.
+
+    There is another one after a test has added a wire.
+    """
     from straybit.capture.proxy_links import ProxyLinks, ProxyProcess  # noqa: PLC0415 - nothing of ours until a fixture is used
     from straybit_faults.wires.registry import added_wires  # noqa: PLC0415 - as above
 
@@ -201,8 +248,10 @@ def straybit_link(
 ) -> Callable[..., OwnLink]:
     """Put a proxy in front of your own server, to flip bits between it and a test.
 
-    After `link = straybit_link("127.0.0.1:6379")`, pass `link.url`, or `link.host` and `link.port`, to the code
-    under test. `with link.flip("SET order:*", field="arg2"):` flips one bit of a message that is sent inside the block.
+    After `link = straybit_link("127.0.0.1:6379")`, pass `link.url`,
+    or `link.host` and `link.port`, to the code
+    under test. `with link.flip("SET order:*", field="arg2"):` flips one bit of a message
+    that is sent inside the block.
     """
     from straybit.check.pytest.fixture import OwnLink  # noqa: PLC0415 - as above
 
@@ -217,13 +266,16 @@ def straybit_link(
 
 @pytest.fixture
 def straybit_integrity_errors() -> tuple[type[BaseException], ...]:
-    """Exceptions that your own code raises when it notices corruption: override it to return them as a tuple."""
+    """Exceptions that your own code raises when it notices corruption:
+    override it to return them as a tuple.
+    """
     return ()
 
 
 @pytest.fixture
 def straybit_state(pytestconfig: pytest.Config) -> Callable[[], Mapping[str, str | bytes]] | None:
-    """The data that a test leaves behind: override it to return a function that returns a dictionary.
+    """The data that a test leaves behind:
+    override it to return a function that returns a dictionary.
 
     The function is called after each repetition of a test, before fixtures are torn down.
     Values that differ between runs without a flip are ignored.
@@ -239,7 +291,7 @@ def straybit_state(pytestconfig: pytest.Config) -> Callable[[], Mapping[str, str
     return source_of(where.replace("{worker}", worker))
 
 
-# -- the cluster -----------------------------------------------------------------------------------------------
+# -- the cluster -----------------------------------------------------------------------------------
 
 
 @pytest.fixture(scope="session")
@@ -284,12 +336,23 @@ def cluster(
     found: Cluster | System
     system: System
     if isinstance(straybit_target, Topology):
-        found = _get_cluster(straybit_systems, straybit_target, straybit_backend, straybit_defences, straybit_seed)
-        system = found.system = ClusterSystem(found, traffic=straybit_workload, steady=straybit_steady)
+        found = _get_cluster(
+            straybit_systems, straybit_target, straybit_backend, straybit_defences, straybit_seed
+        )
+        system = found.system = ClusterSystem(
+            found, traffic=straybit_workload, steady=straybit_steady
+        )
         played.folder = found.folder
-        played.about = {**describe_cluster(found.topology, found.defences), "backend": found.backend}
+        played.about = {
+            **describe_cluster(found.topology, found.defences),
+            "backend": found.backend,
+        }
     else:
-        name = setting(request.config, "target") if straybit_target is request.config.stash.get(FOUND, None) else ""
+        name = (
+            setting(request.config, "target")
+            if straybit_target is request.config.stash.get(FOUND, None)
+            else ""
+        )
         found = system = _get_system(straybit_systems, straybit_target, name, straybit_seed)
         played.folder = getattr(system.backend, "home", None)
         played.about = {"backend": getattr(system.backend, "name", "")}
@@ -303,13 +366,20 @@ def cluster(
     yield found
     for trial in trials.made:
         outcome = trial.record.outcome if trial.record is not None else "not judged"
-        request.node.user_properties.append(("straybit", f"{outcome} {' '.join(map(str, trial.flips))}"))
+        request.node.user_properties.append(
+            ("straybit", f"{outcome} {' '.join(map(str, trial.flips))}")
+        )
         if trial.record is not None and trial.record.unread:
             request.node.user_properties.append((UNREAD, ", ".join(trial.record.unread)))
 
 
-def _get_system(systems: Clusters, target: Target | Compose | str | Path, name: str, seed: int) -> System:
-    """Return the running system of a target. If it cannot start, fail the test with a one-line message."""
+def _get_system(
+    systems: Clusters, target: Target | Compose | str | Path, name: str, seed: int
+) -> System:
+    """Return the running system of a target.
+
+    If it cannot start, fail the test with a one-line message.
+    """
     from straybit.backends import BackendError  # noqa: PLC0415 - as above
     from straybit.targets.compose.target import Compose  # noqa: PLC0415 - as above
     from straybit.targets.start import start_reusable  # noqa: PLC0415 - as above
@@ -325,8 +395,13 @@ def _get_system(systems: Clusters, target: Target | Compose | str | Path, name: 
     pytest.fail(why, pytrace=False)
 
 
-def _get_cluster(clusters: Clusters, target: Topology, backend: str, defences: str, seed: int) -> Cluster:
-    """Return a cluster. If it cannot start, fail the test with a plain message and without an internal traceback."""
+def _get_cluster(
+    clusters: Clusters, target: Topology, backend: str, defences: str, seed: int
+) -> Cluster:
+    """Return a cluster.
+
+    If it cannot start, fail the test with a plain message and without an internal traceback.
+    """
     from straybit.backends import BackendError  # noqa: PLC0415 - as above
     from straybit.targets.reference.clusters import wanted_cluster  # noqa: PLC0415 - as above
 

@@ -1,6 +1,8 @@
-"""pytest's output for tests with a cluster: short failures, commands to repeat them, and the run's report.
+"""pytest's output for tests with a cluster:
+short failures, commands to repeat them, and the run's report.
 
-`pytest_plugin` registers this module. Both are imported in every pytest run, so they import as little as possible.
+`pytest_plugin` registers this module.
+Both are imported in every pytest run, so they import as little as possible.
 """
 
 from __future__ import annotations
@@ -27,8 +29,9 @@ FIXTURE = "straybit_systems"
 
 @dataclass
 class Played:
-    """What a test with a cluster did. `options` repeat the test, and `replay` repeats its last trial.
+    """What a test with a cluster did.
 
+    `options` repeat the test, and `replay` repeats its last trial.
     `about` has the members of a journal's `RunStarted` that describe the cluster.
     """
 
@@ -47,11 +50,18 @@ FLIPPED: pytest.StashKey[list[str]] = pytest.StashKey()
 SHOWN = 5
 """Number of most recent flips that a failure shows."""
 RUN: pytest.StashKey[str] = pytest.StashKey()
-"""The name of the run, also in xdist's workers. It distinguishes the run's logs from those of earlier runs."""
+"""The name of the run, also in xdist's workers.
+
+It distinguishes the run's logs from those of earlier runs.
+"""
 UNREAD = "straybit: may not have been read"
-"""Name of a test's property for each trial whose receiver acknowledged the flip but may not have read it."""
+"""Name of a test's property for each trial whose receiver acknowledged the flip
+but may not have read it.
+"""
 UNPROVEN, REPEAT, SUMMARY = "straybit_unproven", "straybit_repeat", "straybit_summary"
-"""Attributes of a test's reports: whether a trial proved nothing, the command to repeat it, what the test did."""
+"""Attributes of a test's reports:
+whether a trial proved nothing, the command to repeat it, what the test did.
+"""
 
 
 @pytest.hookimpl(wrapper=True)
@@ -72,7 +82,9 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
 def pytest_runtest_makereport(
     item: pytest.Item, call: pytest.CallInfo[None]
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """Report a trial that proved nothing as an error, and add the command to repeat it to all failures and errors."""
+    """Report a trial that proved nothing as an error,
+    and add the command to repeat it to all failures and errors.
+    """
     report = yield
     if report.skipped and not hasattr(report, "wasxfail") and _must_run(item):
         _fail_skipped(report, item.name)
@@ -89,7 +101,9 @@ def pytest_runtest_makereport(
 
 
 def _explain(item: pytest.Item, call: pytest.CallInfo[None], report: pytest.TestReport) -> None:
-    """Show the failure of a trial in a few lines, and add all trials of a test to its last report."""
+    """Show the failure of a trial in a few lines,
+    and add all trials of a test to its last report.
+    """
     from straybit.report.pytest_run import keep_logs, shorten_failure, summarise_test  # noqa: PLC0415 - only for tests with a cluster
     from straybit.trial.errors import InvalidTrial, TrialFailed, UnknownCheckError  # noqa: PLC0415 - as above
     from straybit_faults.flip import FlipIdError  # noqa: PLC0415 - as above
@@ -100,10 +114,16 @@ def _explain(item: pytest.Item, call: pytest.CallInfo[None], report: pytest.Test
         can_run = not isinstance(error, FlipIdError | UnknownCheckError)
         # A failed recovery is no trial, so only the whole test repeats it.
         last_trial = "" if isinstance(error, TrialFailed | InvalidTrial) else played.replay
-        replay = (_replay_from_error(error) or last_trial or _pytest_command(item)) if can_run else ""
+        replay = (
+            (_replay_from_error(error) or last_trial or _pytest_command(item)) if can_run else ""
+        )
         vars(report)[REPEAT] = replay
-        if call.excinfo is not None and isinstance(error, TrialFailed | InvalidTrial | FlipIdError | UnknownCheckError):
-            if item.config.getoption("tbstyle") == "auto" and not item.config.getoption("fulltrace"):
+        if call.excinfo is not None and isinstance(
+            error, TrialFailed | InvalidTrial | FlipIdError | UnknownCheckError
+        ):
+            if item.config.getoption("tbstyle") == "auto" and not item.config.getoption(
+                "fulltrace"
+            ):
                 report.longrepr = shorten_failure(call.excinfo, item, replay)
         elif replay:
             report.sections.append(("straybit: repeat it", replay))
@@ -111,7 +131,12 @@ def _explain(item: pytest.Item, call: pytest.CallInfo[None], report: pytest.Test
         played.unproven = hasattr(report, UNPROVEN)
         if replay and played.folder is not None:
             with suppress(OSError):  # if the folder cannot be written, the end of the run says so
-                keep_logs(played.folder / "logs", report_folder(item.config), item.config.stash[RUN], item.nodeid)
+                keep_logs(
+                    played.folder / "logs",
+                    report_folder(item.config),
+                    item.config.stash[RUN],
+                    item.nodeid,
+                )
     if report.when == "teardown" and played.trials is not None:
         more = {"failure": played.failure, "unproven": played.unproven, "about": played.about}
         vars(report)[SUMMARY] = summarise_test(
@@ -123,7 +148,9 @@ def _explain(item: pytest.Item, call: pytest.CallInfo[None], report: pytest.Test
 def pytest_make_collect_report(
     collector: pytest.Collector,
 ) -> Generator[None, pytest.CollectReport, pytest.CollectReport]:
-    """Report a module that was skipped as a whole as an error if one of its tests must not be skipped."""
+    """Report a module that was skipped as a whole as an error
+    if one of its tests must not be skipped.
+    """
     report = yield
     if report.skipped and _forbids_skips(collector.config) and _uses_straybit(collector):
         _fail_skipped(report, collector.name)
@@ -131,7 +158,9 @@ def pytest_make_collect_report(
 
 
 def _must_run(item: pytest.Item) -> bool:
-    """Return whether this test must not be skipped: it uses one of straybit's fixtures, or is checked."""
+    """Return whether this test must not be skipped:
+    it uses one of straybit's fixtures, or is checked.
+    """
     uses = any(name.startswith("straybit_") for name in getattr(item, "fixturenames", ()))
     return _forbids_skips(item.config) and (uses or item.config.option.straybit_check)
 
@@ -141,7 +170,9 @@ def _forbids_skips(config: pytest.Config) -> bool:
 
 
 def _uses_straybit(module: pytest.Collector) -> bool:
-    """Return whether the functions of a module that was not collected ask for one of straybit's fixtures."""
+    """Return whether the functions of a module that was not collected ask
+    for one of straybit's fixtures.
+    """
     if module.config.option.straybit_check:
         return True
     tree = ast.parse(Path(module.path).read_bytes())
@@ -153,7 +184,9 @@ def _fail_skipped(report: pytest.TestReport | pytest.CollectReport, name: str) -
     """Turn a skip into a failure that says why the test or module was skipped."""
     text = report.longrepr[2] if isinstance(report.longrepr, tuple) else str(report.longrepr)
     report.outcome = "failed"
-    report.longrepr = f"--straybit-forbid-skip: {name} was skipped: {text.removeprefix('Skipped: ')}"
+    report.longrepr = (
+        f"--straybit-forbid-skip: {name} was skipped: {text.removeprefix('Skipped: ')}"
+    )
 
 
 def _why_unproven(item: pytest.Item, call: pytest.CallInfo[None]) -> str:
@@ -164,12 +197,21 @@ def _why_unproven(item: pytest.Item, call: pytest.CallInfo[None]) -> str:
     from straybit.trial.errors import InvalidTrial, TrialFailed  # noqa: PLC0415 - as above
 
     if call.excinfo is not None:
-        return str(call.excinfo.value).partition("\n")[0] if call.excinfo.errisinstance(InvalidTrial) else ""
+        return (
+            str(call.excinfo.value).partition("\n")[0]
+            if call.excinfo.errisinstance(InvalidTrial)
+            else ""
+        )
     for trial in played.trials.made:
         if trial.record is None and not trial.ended_by:
-            return f"a trial of {trial.flips[0]} was created but never judged: use it in a `with` statement"
+            return (
+                f"a trial of {trial.flips[0]} was created but never judged: "
+                "use it in a `with` statement"
+            )
         if trial.ended_by and not issubclass(trial.ended_by, TrialFailed | InvalidTrial):
-            what = f"{trial.ended_by.__name__} ended a trial of {trial.flips[0]} before it was judged"
+            what = (
+                f"{trial.ended_by.__name__} ended a trial of {trial.flips[0]} before it was judged"
+            )
             return f"{what}: catch the error inside the `with` block"
     return ""
 
@@ -180,26 +222,52 @@ def pytest_report_teststatus(report: pytest.TestReport) -> tuple[str, str, str] 
 
 
 def _replay_from_error(error: BaseException | None) -> str:
-    """Return the replay line of the trial whose expectation failed, which is an attribute of the exception."""
+    """Return the replay line of the trial whose expectation failed,
+    which is an attribute of the exception.
+    """
     lines = str(error).splitlines() if isinstance(error, AssertionError) else []
-    commands = [line.removeprefix("replay: ") for line in lines if line.startswith("replay: straybit ")]
+    commands = [
+        line.removeprefix("replay: ") for line in lines if line.startswith("replay: straybit ")
+    ]
     return str(getattr(error, "replay", "") or next(iter(commands), ""))
 
 
 def _pytest_command(item: pytest.Item) -> str:
     """Return the command that repeats the test with the values that its fixtures had."""
     played = item.stash.get(PLAYED, Played({})).options
-    usual = {name: setting(item.config, name) for name in ("target", "defences", "backend", "seed", "budgets")}
+    usual = {
+        name: setting(item.config, name)
+        for name in ("target", "defences", "backend", "seed", "budgets")
+    }
     words = usual | {"seed": str(item.config.stash[SEED])} | played
-    return shlex.join(["pytest", item.nodeid, *(f"--straybit-{name}={text}" for name, text in words.items() if text)])
+    return shlex.join(
+        [
+            "pytest",
+            item.nodeid,
+            *(f"--straybit-{name}={text}" for name, text in words.items() if text),
+        ]
+    )
 
 
-def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:
-    """Write the report of all trials, and the commands that repeat failures; say how many flips may be unread."""
-    ended = [report for found in terminalreporter.stats.values() for report in found if hasattr(report, "when")]
-    properties = [name for report in ended if report.when == "teardown" for name, _ in report.user_properties]
+def pytest_terminal_summary(
+    terminalreporter: pytest.TerminalReporter, config: pytest.Config
+) -> None:
+    """Write the report of all trials, and the commands that repeat failures;
+    say how many flips may be unread.
+    """
+    ended = [
+        report
+        for found in terminalreporter.stats.values()
+        for report in found
+        if hasattr(report, "when")
+    ]
+    properties = [
+        name for report in ended if report.when == "teardown" for name, _ in report.user_properties
+    ]
     if count := properties.count(UNREAD):
-        terminalreporter.write_line(f"straybit: flips that were acknowledged but may not have been read: {count}")
+        terminalreporter.write_line(
+            f"straybit: flips that were acknowledged but may not have been read: {count}"
+        )
     try:
         if lines := [line for report in ended if (line := getattr(report, REPEAT, ""))]:
             path = config.rootpath / setting(config, "replay-file")
@@ -209,16 +277,23 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: p
             _print_measurements(terminalreporter, tests)
             terminalreporter.write_line(f"straybit: report: {_write_report(config, tests)}")
     except OSError as error:
-        terminalreporter.write_line(f"straybit: no report: {error}; choose another folder with --straybit-report")
+        terminalreporter.write_line(
+            f"straybit: no report: {error}; choose another folder with --straybit-report"
+        )
 
 
 def _summaries(reports: list[pytest.TestReport]) -> list[dict[str, Any]]:
-    """Return what each test did. Of a test that pytest-rerunfailures repeated, only the last attempt counts."""
+    """Return what each test did.
+
+    Of a test that pytest-rerunfailures repeated, only the last attempt counts.
+    """
     summarised = [report for report in reports if hasattr(report, SUMMARY)]
     last_attempt: Counter[str] = Counter()
     for report in summarised:
         last_attempt[report.nodeid] = max(last_attempt[report.nodeid], getattr(report, "rerun", 0))
-    return [getattr(r, SUMMARY) for r in summarised if getattr(r, "rerun", 0) == last_attempt[r.nodeid]]
+    return [
+        getattr(r, SUMMARY) for r in summarised if getattr(r, "rerun", 0) == last_attempt[r.nodeid]
+    ]
 
 
 def _print_measurements(terminal: pytest.TerminalReporter, tests: list[dict[str, Any]]) -> None:

@@ -1,4 +1,6 @@
-"""Reports for CI systems: junit.xml has expectations and trials as test cases; summary.md is a job's step summary."""
+"""Reports for CI systems: junit.xml has expectations and trials as test cases;
+summary.md is a job's step summary.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +25,8 @@ def junit_xml(result: RunResult) -> bytes:
     """Return the XML, with one suite per run.
 
     An expectation that was not met is a failure, and a reason for having no verdict is an error.
-    A trial never fails by itself, because its outcome may be expected, but an INVALID one is an error.
+    A trial never fails by itself, because its outcome may be expected,
+    but an INVALID one is an error.
     """
     suites = [_suite(run) for run in (result, *result.runs)]
     return template("junit.xml.j2").render(suites=suites, facts=facts, dangerous=DANGEROUS).encode()

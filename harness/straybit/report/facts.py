@@ -69,7 +69,9 @@ def tally(result: RunResult) -> tuple[tuple[Outcome, int], ...]:
 
 
 def clients_table(result: RunResult) -> Table | None:
-    """Return the table that says which clients are protected by which checksum, if the run made one."""
+    """Return the table that says which clients are protected by which checksum,
+    if the run made one.
+    """
     return next((table for table in result.tables if "checksum" in table.columns), None)
 
 
@@ -86,7 +88,11 @@ def sentence(result: RunResult) -> str:
 
 def describe_recovery(recovery: Recovery) -> str:
     """Return the time that a test measured, beside its budget."""
-    took = "did not recover" if recovery.took_s is None else f"recovery took {seconds(recovery.took_s)}"
+    took = (
+        "did not recover"
+        if recovery.took_s is None
+        else f"recovery took {seconds(recovery.took_s)}"
+    )
     return f"{took}; the budget is {seconds(recovery.budget_s)}"
 
 
@@ -97,7 +103,10 @@ def describe_slowest_recovery(result: RunResult) -> str:
         return ""
     budget = seconds(recovered.budget)
     if result.restore and any(trial.sticky for trial in counted(result)):
-        return f"Recovery took {seconds(recovered.took.worst)} with a {result.recovery} restore; the budget is {budget}"
+        return (
+            f"Recovery took {seconds(recovered.took.worst)} with a {result.recovery} restore; "
+            f"the budget is {budget}"
+        )
     return f"Recovery took {seconds(recovered.took.worst)}; the budget is {budget}"
 
 
@@ -109,7 +118,10 @@ def _first_of(texts: Sequence[str]) -> str:
 
 def _describe_runs(runs: Sequence[RunResult]) -> str:
     """Return how many runs passed, with and without defences."""
-    undefended, defended = [run for run in runs if not run.defences], [run for run in runs if run.defences]
+    undefended, defended = (
+        [run for run in runs if not run.defences],
+        [run for run in runs if run.defences],
+    )
     parts = [("Without defences", undefended), ("With defences", defended)]
     return ". ".join(f"{words}, {_how_many(some)}" for words, some in parts if some)
 
@@ -135,7 +147,9 @@ def _describe_flips(result: RunResult) -> Iterator[str]:
     is_undetected = trials and not any(trial.detected_by for trial in trials)
     if is_undetected and worst_first(trials)[0].outcome in (Outcome.SPREAD, Outcome.SILENT):
         restarts = [phase for phase in result.timeline if phase.name == "rolling restart"]
-        in_vain = bool(restarts) and all(down_after(s, restarts[0]) for s in result.measurements.requests.values())
+        in_vain = bool(restarts) and all(
+            down_after(s, restarts[0]) for s in result.measurements.requests.values()
+        )
         helped = ", and restarting servers one by one did not help" if in_vain else ""
         yield f"No check detected {'it' if total == 1 else 'them'}{helped}"
 
@@ -166,7 +180,10 @@ def _describe_outcomes(result: RunResult, trials: Sequence[Trial]) -> Iterator[s
         some = [trial for trial in trials if trial.outcome is outcome]
         count = sum(map(size, some))
         if count:
-            yield f"{_name_subject(count, left, total, noun)} {_describe_effect(result, outcome, some, count)}"
+            yield (
+                f"{_name_subject(count, left, total, noun)} "
+                f"{_describe_effect(result, outcome, some, count)}"
+            )
             left -= count
 
 
@@ -177,8 +194,12 @@ def _corrupts(flip: str) -> bool:
 
 
 def count_messages(trial: Trial) -> int:
-    """Return how many messages a trial corrupted. Two flips can hit one message, and one toxic can hit many."""
-    # Receipts of different toxics with the same name are about one message. Those of one toxic never are.
+    """Return how many messages a trial corrupted.
+
+    Two flips can hit one message, and one toxic can hit many.
+    """
+    # Receipts of different toxics with the same name are about one message.
+    # Those of one toxic never are.
     by_message: dict[object, Counter[str]] = {}
     for receipt in trial.receipts:
         name = receipt.crc or receipt.identity or receipt.offset
@@ -188,7 +209,9 @@ def count_messages(trial: Trial) -> int:
 
 
 def _name_subject(count: int, left: int, total: int, noun: str) -> str:
-    """Return the subject of a sentence about `count` of `total` messages, `left` of which were not mentioned yet."""
+    """Return the subject of a sentence about `count` of `total` messages,
+    `left` of which were not mentioned yet.
+    """
     if count == total:
         return {1: f"The {noun}", 2: f"Both {noun}s"}.get(total, f"All {total} {noun}s")
     if left == total:
@@ -196,13 +219,17 @@ def _name_subject(count: int, left: int, total: int, noun: str) -> str:
     return f"The other {count}" if count == left else f"Another {count}"
 
 
-def _describe_effect(result: RunResult, outcome: Outcome, trials: Sequence[Trial], count: int) -> str:
+def _describe_effect(
+    result: RunResult, outcome: Outcome, trials: Sequence[Trial], count: int
+) -> str:
     were = "was" if count == 1 else "were"
     expected = ", as expected" if all(trial.expected is outcome for trial in trials) else ""
     if outcome is Outcome.SPREAD:
         reached = max(trial.blast_radius for trial in trials)
         stayed = ", and the damage remained" if all(trial.sticky for trial in trials) else ""
-        return f"spread wrong values to {reached} other server{'s' * (reached != 1)}{stayed}{expected}"
+        return (
+            f"spread wrong values to {reached} other server{'s' * (reached != 1)}{stayed}{expected}"
+        )
     if outcome is Outcome.DETECTED:
         names = sorted({name for trial in trials for name in trial.detected_by})
         by = " and ".join(names) if len(names) < 3 else f"{len(names)} defences and checks"
@@ -212,11 +239,16 @@ def _describe_effect(result: RunResult, outcome: Outcome, trials: Sequence[Trial
     if outcome is Outcome.SILENT and all(trial.local is Local.STORED for trial in trials):
         bare = _stored_without_checksum(result) == len(trials)
         return f"{were} stored{': their clients sent no checksum' if bare else expected}"
-    return describe_outcome(outcome, count) + (expected if outcome in DANGEROUS | {Outcome.NOTICED} else "")
+    return describe_outcome(outcome, count) + (
+        expected if outcome in DANGEROUS | {Outcome.NOTICED} else ""
+    )
 
 
 def _name_algorithms(trials: Sequence[Trial]) -> str:
-    """Return the checksums that did not match, such as `MD5 and CRC32`; empty unless every detection names its own."""
+    """Return the checksums that did not match, such as `MD5 and CRC32`.
+
+    Empty unless every detection names its own.
+    """
     algorithms = {detection.algorithm for trial in trials for detection in trial.detections}
     if not algorithms or "" in algorithms:
         return ""
@@ -226,7 +258,10 @@ def _name_algorithms(trials: Sequence[Trial]) -> str:
 
 
 def _stored_without_checksum(result: RunResult) -> int:
-    """Return how many damaged objects were stored for clients that sent no checksum; the last column counts them."""
+    """Return how many damaged objects were stored for clients that sent no checksum.
+
+    The last column counts them.
+    """
     table = clients_table(result)
     if table is None:
         return 0
@@ -242,7 +277,9 @@ def _aim_of(flip: str) -> Aim | None:
 
 
 def fault_class(trial: Trial) -> str:
-    """Return the kind of flip, such as `state address`: the message's kind, and the field without its owner."""
+    """Return the kind of flip, such as `state address`:
+    the message's kind, and the field without its owner.
+    """
     if not trial.flips:
         return "no flip"
     match _aim_of(trial.flips[0]):
@@ -260,9 +297,19 @@ def fault_class(trial: Trial) -> str:
 
 
 def worst_first(trials: Sequence[Trial]) -> list[Trial]:
-    """Sort by outcome, worst first, then unexpected outcomes first, then by how far the wrong value spread."""
+    """Sort by outcome, worst first, then unexpected outcomes first,
+    then by how far the wrong value spread.
+    """
     return sorted(
-        trials, key=lambda t: (t.outcome.rank, t.outcome is t.expected, -t.blast_radius, -t.depth, t.at_s or 0, t.id)
+        trials,
+        key=lambda t: (
+            t.outcome.rank,
+            t.outcome is t.expected,
+            -t.blast_radius,
+            -t.depth,
+            t.at_s or 0,
+            t.id,
+        ),
     )
 
 
@@ -270,7 +317,9 @@ def group_trials(result: RunResult) -> list[list[Trial]]:
     """Group the fault trials by outcome, expectation and kind of flip, worst first."""
     found: dict[tuple[Outcome, bool, str], list[Trial]] = {}
     for trial in worst_first(result.faults):
-        found.setdefault((trial.outcome, trial.outcome is trial.expected, fault_class(trial)), []).append(trial)
+        found.setdefault(
+            (trial.outcome, trial.outcome is trial.expected, fault_class(trial)), []
+        ).append(trial)
     return [*found.values()]
 
 
@@ -280,7 +329,9 @@ def replay_command(result: RunResult, trial: Trial) -> str:
 
 
 def not_tested(result: RunResult) -> list[str]:
-    """Return what this result does not cover: what the run itself lists, then what its trials leave out."""
+    """Return what this result does not cover:
+    what the run itself lists, then what its trials leave out.
+    """
     said = [text for run in (result, *result.runs) for text in run.not_tested]
     trials = [trial for run in runs_of(result) for trial in run.faults]
     if faults := sorted({fault_class(trial) for trial in trials}):
@@ -289,7 +340,10 @@ def not_tested(result: RunResult) -> list[str]:
         more = f" and {len(links) - LIST_LIMIT} more" if len(links) > LIST_LIMIT else ""
         said.append(f"links other than {', '.join(links[:LIST_LIMIT])}{more}")
     if unread := sum(bool(trial.unread) for trial in trials):
-        said.append(f"flips in {unread} of {len(trials)} trials: they were acknowledged, but may not have been read")
+        said.append(
+            f"flips in {unread} of {len(trials)} trials: "
+            "they were acknowledged, but may not have been read"
+        )
     first, *others = runs_of(result)
     if off := [name for name in first.off if all(name in run.off for run in others)]:
         said.append(f"defences that were never on: {', '.join(off)}")

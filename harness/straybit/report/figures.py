@@ -28,7 +28,10 @@ class Share(msgspec.Struct, frozen=True):
 
     @property
     def text(self) -> str:
-        """`95% interval 61% to 100%`, or `at most 14% (95%)` for zero events. A single trial has no interval."""
+        """`95% interval 61% to 100%`, or `at most 14% (95%)` for zero events.
+
+        A single trial has no interval.
+        """
         if self.trials < 2:
             return "a single trial" if self.trials else "no trial counted"
         low, high = interval(self.events, self.trials)
@@ -44,7 +47,8 @@ def _percent(value: float) -> str:
 class Timing(msgspec.Struct, frozen=True):
     """Duration of one phase in the trials that reached it.
 
-    `never` counts the trials that did not reach it, and `over` those that exceeded their own budget;
+    `never` counts the trials that did not reach it,
+    and `over` those that exceeded their own budget;
     `budget` is the smallest of these budgets.
     """
 
@@ -62,7 +66,10 @@ def timings(result: RunResult) -> tuple[Timing, ...]:
 
 def _timing(result: RunResult, name: str) -> Timing:
     trials = counted(result)
-    found = [(recovered(t) if name == "recovered" else t.phases.detected_s, _limit(result, t, name)) for t in trials]
+    found = [
+        (recovered(t) if name == "recovered" else t.phases.detected_s, _limit(result, t, name))
+        for t in trials
+    ]
     values = tuple(value for value, _ in found if value is not None)
     budget = min((limit for _, limit in found if limit is not None), default=None)
     over = sum(value > limit for value, limit in found if value is not None and limit is not None)
@@ -70,18 +77,29 @@ def _timing(result: RunResult, name: str) -> Timing:
 
 
 def recovered(trial: Trial) -> float | None:
-    """Return the seconds until the system was steady again; None while a corrupted object is still stored."""
+    """Return the seconds until the system was steady again.
+
+    None while a corrupted object is still stored.
+    """
     return None if trial.local is Local.STORED else trial.phases.recovered_s
 
 
 def _limit(result: RunResult, trial: Trial, name: str) -> float | None:
-    """Return the budget for this phase. Damage that stays is repaired by a staged restore, which has its own budget."""
+    """Return the budget for this phase.
+
+    Damage that stays is repaired by a staged restore, which has its own budget.
+    """
     budgets = {**result.budgets, **trial.budgets}
-    return budgets.get("staged" if name == "recovered" and trial.sticky else name, budgets.get(name))
+    return budgets.get(
+        "staged" if name == "recovered" and trial.sticky else name, budgets.get(name)
+    )
 
 
 def flips_sent(result: RunResult) -> list[float]:
-    """Return when each flip left the proxy, in order. For a trial without receipts, use the trial's own time."""
+    """Return when each flip left the proxy, in order.
+
+    For a trial without receipts, use the trial's own time.
+    """
     times: list[float] = []
     for trial in result.faults:
         sent = [receipt.sent for receipt in trial.receipts if receipt.sent is not None]
@@ -90,7 +108,9 @@ def flips_sent(result: RunResult) -> list[float]:
 
 
 def budget_of(phase: str, budgets: Mapping[str, float]) -> float | None:
-    """Return the budget with the phase's name, or with its first word: `staged` applies to `staged restore`."""
+    """Return the budget with the phase's name, or with its first word:
+    `staged` applies to `staged restore`.
+    """
     first, *_ = [*phase.split(), ""]
     return budgets.get(phase, budgets.get(first))
 

@@ -12,7 +12,10 @@ from straybit.report import figures
 
 
 class Moment(msgspec.Struct, frozen=True, order=True):
-    """Something that happened `at_s` seconds after the beginning; `when` is its time of day, if known."""
+    """Something that happened `at_s` seconds after the beginning.
+
+    `when` is its time of day, if known.
+    """
 
     at_s: float
     what: str
@@ -26,24 +29,43 @@ class Incident(msgspec.Struct, frozen=True):
     moments: tuple[Moment, ...]
 
 
-HISTORY = msgspec.toml.decode(Path(__file__).with_suffix(".toml").read_bytes(), type=dict[str, Incident])
+HISTORY = msgspec.toml.decode(
+    Path(__file__).with_suffix(".toml").read_bytes(), type=dict[str, Incident]
+)
 HISTORY["june-2008-bits"] = HISTORY["june-2008"]
 
 
 def list_moments(result: RunResult) -> tuple[Moment, ...]:
-    """Return what happened in a run, timed from its first flip, or from its start if there was none."""
+    """Return what happened in a run, timed from its first flip,
+    or from its start if there was none.
+    """
     sent = figures.flips_sent(result)
     zero = min(sent, default=0.0)
     moments = [Moment(alarm.at_s, f"{alarm.name} names {alarm.culprit}") for alarm in result.alarms]
-    moments += [Moment(p.at_s, f"{p.name}: {p.note}" if p.note else p.name) for p in result.timeline if p.at_s > zero]
-    moments += [m for name, series in result.measurements.requests.items() for m in _success(name, series, zero)]
+    moments += [
+        Moment(p.at_s, f"{p.name}: {p.note}" if p.note else p.name)
+        for p in result.timeline
+        if p.at_s > zero
+    ]
+    moments += [
+        m
+        for name, series in result.measurements.requests.items()
+        for m in _success(name, series, zero)
+    ]
     moments += _detections(result)
     moments += _beliefs(result)
     if sent:
-        moments.append(Moment(zero, f"the first of {len(sent)} messages is corrupted" if len(sent) > 1 else "the flip"))
+        moments.append(
+            Moment(
+                zero,
+                f"the first of {len(sent)} messages is corrupted" if len(sent) > 1 else "the flip",
+            )
+        )
     if len(sent) > 1:
         moments.append(Moment(max(sent), "the last message is corrupted"))
-    return tuple(Moment(moment.at_s - zero, moment.what) for moment in sorted(moments) if moment.at_s >= zero)
+    return tuple(
+        Moment(moment.at_s - zero, moment.what) for moment in sorted(moments) if moment.at_s >= zero
+    )
 
 
 def _detections(result: RunResult) -> list[Moment]:
@@ -68,7 +90,9 @@ def _beliefs(result: RunResult) -> Iterator[Moment]:
 
 
 def _success(region: str, series: Series, zero: float) -> list[Moment]:
-    """Return when almost all requests of a region began to fail, and when they succeeded again for good."""
+    """Return when almost all requests of a region began to fail,
+    and when they succeeded again for good.
+    """
     after = [(at, ok / total) for at, ok, total in series.bins if at >= zero]
     down = next((at for at, value in after if value < figures.DOWN), None)
     if down is None:

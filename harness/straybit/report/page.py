@@ -26,9 +26,11 @@ CHANGES_LIMIT = 12
 
 
 class ShownGroup(msgspec.Struct, frozen=True):
-    """A group of similar trials. The page shows the first in full if `is_full`, and only the flips of the others.
+    """A group of similar trials.
 
-    `replay` is the command that repeats the first. It is empty if it is the run's command, which the page already has.
+    The page shows the first in full if `is_full`, and only the flips of the others.
+    `replay` is the command that repeats the first.
+    It is empty if it is the run's command, which the page already has.
     `alike` means that the same command repeats the others, with their own flips in it.
     """
 
@@ -67,17 +69,24 @@ def _run_context(run: RunResult) -> dict[str, Any]:
         "tables": [table for table in run.tables if table is not clients],
         "trials": len(trials),
         "noticed": _detection_shares(run, trials),
-        "quiet": [name for name in run.defences if not any(name in trial.detected_by for trial in trials)],
+        "quiet": [
+            name for name in run.defences if not any(name in trial.detected_by for trial in trials)
+        ],
         "timings": figures.timings(run),
         "success": _success_charts(run),
         "phases": [(phase, figures.budget_of(phase.name, run.budgets)) for phase in run.timeline],
         "history": HISTORY.get(run.scenario),
-        "groups": [_show_group(run, group, is_full=number < FULL_LIMIT) for number, group in enumerate(groups)],
+        "groups": [
+            _show_group(run, group, is_full=number < FULL_LIMIT)
+            for number, group in enumerate(groups)
+        ],
     }
 
 
 def _detection_shares(run: RunResult, trials: Sequence[Trial]) -> list[tuple[str, figures.Share]]:
-    """Return the share of trials that each check detected, and finally the share that no check detected."""
+    """Return the share of trials that each check detected,
+    and finally the share that no check detected.
+    """
     counts = Counter(name for trial in trials for name in {*trial.detected_by})
     defences_first = sorted(counts, key=lambda name: (name not in run.defences, name))
     found = [(name, counts[name]) for name in defences_first]
@@ -86,13 +95,19 @@ def _detection_shares(run: RunResult, trials: Sequence[Trial]) -> list[tuple[str
 
 
 def _success_charts(run: RunResult) -> dict[str, Any] | None:
-    """Return what the charts of request success need: a curve per region, the time axis, and the places of flips."""
+    """Return what the charts of request success need:
+    a curve per region, the time axis, and the places of flips.
+    """
     series = run.measurements.requests
     if not series:
         return None
     bin_s = run.measurements.bin_s
     low = min(0.0, *(s.at_s[0] for s in series.values()), *(p.at_s for p in run.timeline))
-    high = max(*(s.at_s[-1] + bin_s for s in series.values()), *(p.until_s for p in run.timeline), low + bin_s)
+    high = max(
+        *(s.at_s[-1] + bin_s for s in series.values()),
+        *(p.until_s for p in run.timeline),
+        low + bin_s,
+    )
     return {
         "charts": [
             {
@@ -107,7 +122,9 @@ def _success_charts(run: RunResult) -> dict[str, Any] | None:
         ],
         "span": (low, high),
         "ticks": _choose_ticks(low, high),
-        "flips": sorted({round(100 * (at - low) / (high - low), 1) for at in figures.flips_sent(run)}),
+        "flips": sorted(
+            {round(100 * (at - low) / (high - low), 1) for at in figures.flips_sent(run)}
+        ),
     }
 
 
@@ -115,12 +132,16 @@ def _show_group(run: RunResult, group: Sequence[Trial], *, is_full: bool) -> Sho
     first = group[0]
     receipts = first.receipts[:CHANGES_LIMIT] if is_full else ()
     command = facts.replay_command(run, first)
-    without_flips = {facts.replay_command(run, one).replace(" ".join(one.flips), "FLIP") for one in group}
+    without_flips = {
+        facts.replay_command(run, one).replace(" ".join(one.flips), "FLIP") for one in group
+    }
     return ShownGroup(
         first=first,
         count=len(group),
         is_full=is_full,
-        changes=tuple((receipt, values.change_of(receipt), values.rows_of(receipt)) for receipt in receipts),
+        changes=tuple(
+            (receipt, values.change_of(receipt), values.rows_of(receipt)) for receipt in receipts
+        ),
         others=group[1:] if is_full else group,
         replay="" if command == (run.replay or run.command) else command,
         alike=len(without_flips) == 1,
@@ -128,12 +149,16 @@ def _show_group(run: RunResult, group: Sequence[Trial], *, is_full: bool) -> Sho
 
 
 def _draw_steps(series: Series, bin_s: float) -> str:
-    """Return an SVG path of steps, in the units of templates/charts.html.j2, with gaps where a bin has no requests."""
+    """Return an SVG path of steps,
+    in the units of templates/charts.html.j2, with gaps where a bin has no requests.
+    """
     parts: list[str] = []
     drawn_to: float | None = None
     for at, ok, total in series.bins:
         height = 99 - 98 * ok / total
-        parts.append(f"{'L' if drawn_to is not None and abs(drawn_to - at) < 1e-6 else 'M'}{at:g} {height:g}")
+        parts.append(
+            f"{'L' if drawn_to is not None and abs(drawn_to - at) < 1e-6 else 'M'}{at:g} {height:g}"
+        )
         drawn_to = at + bin_s
         parts.append(f"L{drawn_to:g} {height:g}")
     return "".join(parts)
@@ -142,7 +167,9 @@ def _draw_steps(series: Series, bin_s: float) -> str:
 def _draw_losses(series: Series, bin_s: float) -> str:
     """Return the area of failed requests. Neighbouring bins touch, so that no seam is visible."""
     return "".join(
-        f"M{at:g} 0H{at + bin_s:g}V{99 - 98 * ok / total:g}H{at:g}Z" for at, ok, total in series.bins if ok < total
+        f"M{at:g} 0H{at + bin_s:g}V{99 - 98 * ok / total:g}H{at:g}Z"
+        for at, ok, total in series.bins
+        if ok < total
     )
 
 

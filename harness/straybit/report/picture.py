@@ -1,4 +1,6 @@
-"""Draw a run: a ring of services, links that carried corrupted messages, and when wrong values were accepted."""
+"""Draw a run: a ring of services, links that carried corrupted messages,
+and when wrong values were accepted.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +29,10 @@ _DID = {
 
 
 class DrawnService(msgspec.Struct, frozen=True):
-    """A service. `css` is `wrong`, `right`, or empty if nothing happened to it; `label` describes what happened."""
+    """A service.
+
+    `css` is `wrong`, `right`, or empty if nothing happened to it; `label` describes what happened.
+    """
 
     name: str
     css: str = ""
@@ -61,7 +66,10 @@ class Picture(msgspec.Struct, frozen=True):
     @property
     def words(self) -> str:
         """The picture in words, for people who cannot see it."""
-        links = "; ".join(f"{a.sender} to {a.receiver}" + f", {a.count} times" * (a.count > 1) for a in self.arrows)
+        links = "; ".join(
+            f"{a.sender} to {a.receiver}" + f", {a.count} times" * (a.count > 1)
+            for a in self.arrows
+        )
         labels = "; ".join(f"{node.name} {node.label}" for node in self.nodes if node.label)
         return f"Corrupted messages: {links}. {labels or 'Nothing else happened'}."
 
@@ -77,7 +85,9 @@ class Picture(msgspec.Struct, frozen=True):
         first = math.pi if len(names) < 3 else -math.pi / 2
         turn = first + 2 * math.pi * names.index(name) / len(names)
         high = self.middle - MARGIN
-        return round(WIDTH / 2 + RADIUS * math.cos(turn), 1), round(self.middle + high * math.sin(turn), 1)
+        return round(WIDTH / 2 + RADIUS * math.cos(turn), 1), round(
+            self.middle + high * math.sin(turn), 1
+        )
 
     def place_label(self, name: str) -> tuple[str, float, float]:
         """Return the anchor and the place of a service's name: outside the ring."""
@@ -88,7 +98,10 @@ class Picture(msgspec.Struct, frozen=True):
         return ("start", x + 13, y - 2) if side > 0 else ("end", x - 13, y - 2)
 
     def bend(self, arrow: Arrow) -> tuple[str, str, float, float]:
-        """Return an arrow's curve, tip and midpoint. The curve bends inwards, so that it crosses no service."""
+        """Return an arrow's curve, tip and midpoint.
+
+        The curve bends inwards, so that it crosses no service.
+        """
         (x1, y1), (x2, y2) = self.place(arrow.sender), self.place(arrow.receiver)
         bend_x = (x1 + x2) / 2 * 0.55 + WIDTH / 2 * 0.45
         bend_y = (y1 + y2) / 2 * 0.55 + self.middle * 0.45
@@ -99,14 +112,18 @@ class Picture(msgspec.Struct, frozen=True):
             for side in (-0.45, 0.45)
         )
         shaft_x, shaft_y = tip_x - 6 * math.cos(turn), tip_y - 6 * math.sin(turn)
-        many_x, many_y = (0.1 * a + 0.4 * b + 0.5 * c for a, b, c in ((x1, bend_x, x2), (y1, bend_y, y2)))
+        many_x, many_y = (
+            0.1 * a + 0.4 * b + 0.5 * c for a, b, c in ((x1, bend_x, x2), (y1, bend_y, y2))
+        )
         curve = f"M{x1} {y1}Q{bend_x:.1f} {bend_y:.1f} {shaft_x:.1f} {shaft_y:.1f}"
         return curve, f"{tip_x:.1f},{tip_y:.1f} {wings}", round(many_x, 1), round(many_y + 4, 1)
 
 
 def picture_of(run: RunResult, trials: Sequence[Trial]) -> Picture | None:
     """Return the picture of trials with the same outcome, or None if no flip was sent."""
-    links = Counter(_ends(receipt) for trial in trials for receipt in trial.receipts if not receipt.control)
+    links = Counter(
+        _ends(receipt) for trial in trials for receipt in trial.receipts if not receipt.control
+    )
     if not links:
         return None
     labels = dict(_label_services(trials))
@@ -118,17 +135,23 @@ def picture_of(run: RunResult, trials: Sequence[Trial]) -> Picture | None:
     ring = [name for name in dict.fromkeys([*around, *names]) if name in shown]
     return Picture(
         nodes=tuple(DrawnService(name, *labels.get(name, ("", ""))) for name in ring),
-        arrows=tuple(Arrow(*link, count) for link, count in links.items() if shown.issuperset(link)),
+        arrows=tuple(
+            Arrow(*link, count) for link, count in links.items() if shown.issuperset(link)
+        ),
         hidden=len(names) + len(calm) - len(ring),
     )
 
 
 def _label_services(trials: Sequence[Trial]) -> Iterator[tuple[str, tuple[str, str]]]:
-    """Yield what happened to each service: first the receivers, then the others that the wrong value reached."""
+    """Yield what happened to each service:
+    first the receivers, then the others that the wrong value reached.
+    """
     hit: Counter[tuple[str, Local]] = Counter()
     first: dict[str, float] = {}
     for trial in trials:
-        hit.update((name, trial.local) for name in {_ends(receipt)[1] for receipt in trial.receipts})
+        hit.update(
+            (name, trial.local) for name in {_ends(receipt)[1] for receipt in trial.receipts}
+        )
         for name in trial.reached:
             first.setdefault(name.partition(":")[0], math.inf)
         for name, at in trial.believed_s.items():
@@ -138,7 +161,10 @@ def _label_services(trials: Sequence[Trial]) -> Iterator[tuple[str, tuple[str, s
             did = _DID[local] if len(trials) == 1 else f"{_DID[local].removesuffix(' it')} {count}"
             yield name, ("right" if local is Local.REFUSED else "wrong", did)
     for name, after in first.items():
-        yield name, ("wrong", "was affected" if after == math.inf else f"after {seconds(max(after, 0.0))}")
+        yield (
+            name,
+            ("wrong", "was affected" if after == math.inf else f"after {seconds(max(after, 0.0))}"),
+        )
 
 
 def _ends(receipt: Receipt) -> tuple[str, str]:

@@ -1,4 +1,6 @@
-"""pytest's output about trials: short failure messages, and a report of the run for CI to upload."""
+"""pytest's output about trials:
+short failure messages, and a report of the run for CI to upload.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +33,8 @@ FRAMES = 4
 
 
 class ReportedTest(msgspec.Struct, frozen=True, kw_only=True):
-    """What a test with a cluster reports about itself. xdist's workers send it to the controller as built-in types.
+    """What a test with a cluster reports about itself. xdist's workers send it to the controller
+    as built-in types.
 
     `about` has the members of `RunStarted` that describe the cluster.
     `failure` is empty if the test passed. `unproven` means that one of its trials proved nothing.
@@ -54,10 +57,17 @@ def summarise_test(test: str, trials: Sequence[Any], **more: Any) -> dict[str, A
 
 
 def describe_tests(summaries: Sequence[dict[str, Any]], *, verbose: bool) -> Iterator[str]:
-    """Yield the name of each test that measured a recovery, and its time. With `verbose`, describe all trials."""
+    """Yield the name of each test that measured a recovery, and its time.
+
+    With `verbose`, describe all trials.
+    """
     for summary in summaries:
         test = msgspec.convert(summary, ReportedTest)
-        lines = [*map(_describe_trial, test.trials), *map(_describe_alarm, test.alarms)] if verbose else []
+        lines = (
+            [*map(_describe_trial, test.trials), *map(_describe_alarm, test.alarms)]
+            if verbose
+            else []
+        )
         lines += map(facts.describe_recovery, test.recoveries)
         if lines:
             yield test.test
@@ -77,16 +87,25 @@ def _describe_alarm(alarm: records.Alarm) -> str:
     return f"{alarm.name} named {alarm.culprit} after {facts.seconds(alarm.at_s)}"
 
 
-def shorten_failure(excinfo: pytest.ExceptionInfo[BaseException], item: pytest.Item, replay: str) -> Any:  # noqa: ANN401 - pytest's own, private type
-    """Return a short form of a trial's failure: what happened, the user's own lines, and the command to repeat it."""
+def shorten_failure(
+    excinfo: pytest.ExceptionInfo[BaseException], item: pytest.Item, replay: str
+) -> Any:  # noqa: ANN401 - pytest's own, private type
+    """Return a short form of a trial's failure:
+    what happened, the user's own lines, and the command to repeat it.
+    """
     extra = ("replay: ", "flip: ") if replay else ("replay: ",)
     message = [line for line in str(excinfo.value).splitlines() if not line.startswith(extra)]
-    frames = [frame for frame in excinfo.traceback.cut(path=item.path) if not _is_ours(Path(frame.path))]
+    frames = [
+        frame for frame in excinfo.traceback.cut(path=item.path) if not _is_ours(Path(frame.path))
+    ]
     shown = excinfo.getrepr(style="value", chain=False)
     if shown.reprcrash is not None:
         shown.reprcrash.message = message[0]
         if frames:
-            shown.reprcrash.path, shown.reprcrash.lineno = str(frames[-1].path), frames[-1].lineno + 1
+            shown.reprcrash.path, shown.reprcrash.lineno = (
+                str(frames[-1].path),
+                frames[-1].lineno + 1,
+            )
     places = [_where(frame, item) for frame in frames[-FRAMES:]]
     repeat = [f"repeat: {replay}"] if replay else []
     shown.reprtraceback.reprentries[-1].lines = [*message, "", *places, *repeat]
@@ -94,9 +113,14 @@ def shorten_failure(excinfo: pytest.ExceptionInfo[BaseException], item: pytest.I
 
 
 def _is_ours(path: Path) -> bool:
-    packages = [sys.modules[name].__file__ for name in ("straybit", "straybit_faults", "straybit_nodes", "contextlib")]
+    packages = [
+        sys.modules[name].__file__
+        for name in ("straybit", "straybit_faults", "straybit_nodes", "contextlib")
+    ]
     return any(
-        path.is_relative_to(Path(file).parent if file.endswith("__init__.py") else file) for file in packages if file
+        path.is_relative_to(Path(file).parent if file.endswith("__init__.py") else file)
+        for file in packages
+        if file
     )
 
 
@@ -108,7 +132,10 @@ def _where(frame: Any, item: pytest.Item) -> str:  # noqa: ANN401 - pytest's Tra
 
 
 def keep_logs(logs: Path, folder: Path, run: str, test: str) -> None:
-    """Copy the ends of a failed test's logs, and delete the logs of earlier runs. Raises OSError."""
+    """Copy the ends of a failed test's logs, and delete the logs of earlier runs.
+
+    Raises OSError.
+    """
     for old in folder.glob(f"{LOGS}/*"):
         if old.name != run:
             shutil.rmtree(old)
@@ -123,7 +150,10 @@ def keep_logs(logs: Path, folder: Path, run: str, test: str) -> None:
 
 
 def _folder_name(test: str) -> str:
-    """Return a name that no other test has. It ends in a digest if the test's own name is too long or has a slash."""
+    """Return a name that no other test has.
+
+    It ends in a digest if the test's own name is too long or has a slash.
+    """
     values = test.partition("[")[2]
     name = re.sub(r"[^\w.-]+", "-", test, flags=re.ASCII)
     if len(name) <= MAX_NAME and re.fullmatch(r"[\w.-]*]?", values, re.ASCII):
@@ -141,7 +171,9 @@ def write_run(folder: Path, head: records.RunStarted, summaries: Sequence[dict[s
     (folder / JOURNAL).unlink(missing_ok=True)
     about = _shared_conditions([test.about for test in tests if test.about])
     with Journal(folder / JOURNAL) as journal:
-        journal.write(msgspec.convert({**msgspec.structs.asdict(head), **about}, records.RunStarted))
+        journal.write(
+            msgspec.convert({**msgspec.structs.asdict(head), **about}, records.RunStarted)
+        )
         for test in tests:
             for record in _records(test, about):
                 journal.write(record)
@@ -153,7 +185,8 @@ def write_run(folder: Path, head: records.RunStarted, summaries: Sequence[dict[s
 def _shared_conditions(abouts: Sequence[dict[str, Any]]) -> dict[str, Any]:
     """Return a description that is true of the clusters of all tests.
 
-    A defence counts as on or off only if it was so in every test. Servers are those of the largest cluster.
+    A defence counts as on or off only if it was so in every test.
+    Servers are those of the largest cluster.
     """
     if not abouts:
         return {}
@@ -164,7 +197,11 @@ def _shared_conditions(abouts: Sequence[dict[str, Any]]) -> dict[str, Any]:
     if len({about.get("defended") for about in abouts}) > 1:
         shared["defended"] = "defences that differ between tests"
         for key in ("defences", "off"):
-            shared[key] = [name for name in shared.get(key, ()) if all(name in about.get(key, ()) for about in abouts)]
+            shared[key] = [
+                name
+                for name in shared.get(key, ())
+                if all(name in about.get(key, ()) for about in abouts)
+            ]
     return shared
 
 
@@ -183,10 +220,15 @@ def _title(trial: records.Trial, test: ReportedTest, shared: dict[str, Any]) -> 
 
 
 def _records(test: ReportedTest, shared: dict[str, Any]) -> Iterator[records.JournalRecord]:
-    """Yield the trials of a test, then whether it passed. A dangerous outcome that the test accepts is expected."""
+    """Yield the trials of a test, then whether it passed.
+
+    A dangerous outcome that the test accepts is expected.
+    """
     for number, trial in enumerate(test.trials, 1):
         name = test.test if len(test.trials) == 1 else f"{test.test} #{number}"
-        if trial.outcome is not Outcome.INVALID:  # the Error below gives the reason for an INVALID trial
+        if (
+            trial.outcome is not Outcome.INVALID
+        ):  # the Error below gives the reason for an INVALID trial
             expected = trial.expected if test.failure else trial.outcome
             title = _title(trial, test, shared)
             yield msgspec.structs.replace(trial, id=name, title=title, expected=expected)
@@ -195,4 +237,6 @@ def _records(test: ReportedTest, shared: dict[str, Any]) -> Iterator[records.Jou
     if test.unproven:
         yield records.Error(what=f"{test.test}: {test.failure}")
     else:
-        yield records.Expectation(text=f"{test.test} passes", met=not test.failure, detail=test.failure)
+        yield records.Expectation(
+            text=f"{test.test} passes", met=not test.failure, detail=test.failure
+        )

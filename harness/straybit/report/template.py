@@ -26,12 +26,20 @@ def template(name: str, package: str = "straybit.report") -> Template:
         lstrip_blocks=True,
         finalize=_finalize,
     )
-    environment.filters |= {"seconds": _seconds, "bound": _bound, "slug": str.lower, "plain": plain, "code": code}
+    environment.filters |= {
+        "seconds": _seconds,
+        "bound": _bound,
+        "slug": str.lower,
+        "plain": plain,
+        "code": code,
+    }
     return environment.get_template(name)
 
 
 def _finalize(value: object) -> object:
-    """Show control and bidirectional characters of a message as escapes: they could reorder the text around them."""
+    """Show control and bidirectional characters of a message as escapes:
+    they could reorder the text around them.
+    """
     if type(value) is not str or value.isprintable():
         return value
     return _LINE.sub(lambda part: printable(part[0]), value)

@@ -38,16 +38,23 @@ def print_result(result: RunResult, console: Console, *, report: Path | None = N
 
 
 def print_verdict(result: RunResult, console: Console) -> None:
-    """Print the verdict and which run it is about, then a line for each sentence about what happened."""
+    """Print the verdict and which run it is about,
+    then a line for each sentence about what happened.
+    """
     word, style = _VERDICTS[result.verdict]
     console.print(_text((word, style), "  ", (facts.title(result), "bold")), soft_wrap=True)
-    _print_lines((_text(f"{line.rstrip('.')}.") for line in facts.sentence(result).split(". ")), console)
+    _print_lines(
+        (_text(f"{line.rstrip('.')}.") for line in facts.sentence(result).split(". ")), console
+    )
     if result.timeline and (recovery := facts.describe_slowest_recovery(result)):
         _print_lines([_text(f"{recovery}.")], console)
 
 
 def _print_lines(lines: Iterable[Text], console: Console) -> None:
-    """Print indented lines. Wrap them only on a terminal: people search logs, and log viewers wrap lines."""
+    """Print indented lines.
+
+    Wrap them only on a terminal: people search logs, and log viewers wrap lines.
+    """
     for line in lines:
         if console.is_terminal:
             console.print(Padding(line, (0, 0, 0, 2)))
@@ -63,7 +70,10 @@ def _details(result: RunResult) -> Iterator[Text]:
     for alarm in result.alarms:
         yield _text(f"{alarm.name} named {alarm.culprit} {facts.seconds(alarm.at_s)} into the run")
     if not result.runs and facts.tally(result):
-        counts = ((f"{count} {outcome} ", _outcome_style(outcome)) for outcome, count in facts.tally(result))
+        counts = (
+            (f"{count} {outcome} ", _outcome_style(outcome))
+            for outcome, count in facts.tally(result)
+        )
         yield _text(("outcomes: ", "dim"), *counts)
 
 
@@ -74,26 +84,43 @@ def _outcome_style(outcome: Outcome) -> str:
 
 
 def phases_table(result: RunResult) -> Table:
-    """Return a table of phases with their durations and budgets, and then of the slowest trial's times."""
-    table = Table(title=_text(facts.title(result)), title_justify="left", title_style="bold", box=None, pad_edge=False)
+    """Return a table of phases with their durations and budgets,
+    and then of the slowest trial's times.
+    """
+    table = Table(
+        title=_text(facts.title(result)),
+        title_justify="left",
+        title_style="bold",
+        box=None,
+        pad_edge=False,
+    )
     for name in ("phase", "from", "took", "budget"):
         table.add_column(name, justify="left" if name == "phase" else "right", no_wrap=True)
     for phase in result.timeline:
         budget, took = figures.budget_of(phase.name, result.budgets), phase.until_s - phase.at_s
         over = budget is not None and took > budget
-        table.add_row(_text(phase.name), f"{phase.at_s:.1f} s", *_time_cells(took, budget, over=over))
+        table.add_row(
+            _text(phase.name), f"{phase.at_s:.1f} s", *_time_cells(took, budget, over=over)
+        )
     for timing in figures.timings(result):
         if timing.took:
             name = f"trials {timing.name}" if timing.took.count > 1 else f"trial {timing.name}"
-            table.add_row(name, "", *_time_cells(timing.took.worst, timing.budget, over=timing.over > 0))
+            table.add_row(
+                name, "", *_time_cells(timing.took.worst, timing.budget, over=timing.over > 0)
+            )
     return table
 
 
 def _time_cells(took: float, budget: float | None, *, over: bool) -> tuple[Text, str]:
-    return Text(facts.seconds(took), "red" if over else ""), "" if budget is None else facts.seconds(budget)
+    return Text(
+        facts.seconds(took), "red" if over else ""
+    ), "" if budget is None else facts.seconds(budget)
 
 
 def _text(*parts: str | tuple[str, str]) -> Text:
-    """Return text, in parts with or without a style. Control characters are escaped, since services may send any."""
+    """Return text, in parts with or without a style.
+
+    Control characters are escaped, since services may send any.
+    """
     pairs = [(part, "") if isinstance(part, str) else part for part in parts]
     return Text.assemble(*((printable(text), style) for text, style in pairs))

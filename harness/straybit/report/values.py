@@ -1,4 +1,6 @@
-"""What a flip changed: the value before and after, as a person would write it, and the bytes around it. Pure."""
+"""What a flip changed: the value before and after, as a person would write it,
+and the bytes around it. Pure.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +28,8 @@ _DIGIT = re.compile(rb"\d")
 class ChangedValue(msgspec.Struct, frozen=True, kw_only=True):
     """A value before and after a flip.
 
-    `about` names its field or its message, and `place` says which byte and bits changed, if that is known.
+    `about` names its field or its message, and `place` says which byte and bits changed,
+    if that is known.
     """
 
     about: str
@@ -78,7 +81,9 @@ def change_of(receipt: Receipt) -> ChangedValue | None:
 
 
 def _number(receipt: Receipt, before: bytes, after: bytes) -> tuple[str, str] | None:
-    """Return the values of a field that is a number or an address, if these are all of its bytes."""
+    """Return the values of a field that is a number or an address,
+    if these are all of its bytes.
+    """
     if receipt.field_bit is None or len(after) != receipt.number_size:
         return None
     if receipt.field_class == FieldClass.ADDRESS and len(after) == 4:
@@ -86,7 +91,9 @@ def _number(receipt: Receipt, before: bytes, after: bytes) -> tuple[str, str] | 
     return numbers_in(before, after, receipt.form, little=receipt.little)
 
 
-def numbers_in(before: bytes, after: bytes, form: Form | None, *, little: bool) -> tuple[str, str] | None:
+def numbers_in(
+    before: bytes, after: bytes, form: Form | None, *, little: bool
+) -> tuple[str, str] | None:
     """Return two numbers as people write them; None if one of them is no number in this form."""
     try:
         return format_number(read_number(before, form, little=little)), format_number(
@@ -97,7 +104,9 @@ def numbers_in(before: bytes, after: bytes, form: Form | None, *, little: bool) 
 
 
 def readable(before: bytes, after: bytes, at: int) -> tuple[str, str]:
-    """Return the smallest readable part of a value that holds its changed byte `at`, before and after the flip."""
+    """Return the smallest readable part of a value that holds its changed byte `at`,
+    before and after the flip.
+    """
     start, end = _around(before, at, _SPACE)
     if not _DIGIT.search(before, start, end):  # a single word needs more context
         start, end = _around(before, at, _MARK)
@@ -128,7 +137,10 @@ def rows_of(receipt: Receipt) -> tuple[DumpRow, ...]:
         Cell(f"{byte:02x}", chr(byte) if 0x20 <= byte < 0x7F else "·", at + place in changed)
         for place, byte in enumerate(data)
     ]
-    return tuple(DumpRow(at + first, tuple(cells[first : first + WIDTH])) for first in range(0, len(cells), WIDTH))
+    return tuple(
+        DumpRow(at + first, tuple(cells[first : first + WIDTH]))
+        for first in range(0, len(cells), WIDTH)
+    )
 
 
 def _context(receipt: Receipt) -> tuple[bytes, int]:

@@ -13,7 +13,10 @@ from straybit.report.ci import junit_xml, summary_md
 from straybit.report.page import ROWS_LIMIT, report_html
 
 EVENTS_LIMIT = 30_000
-"""Maximum number of events, apart from log lines. A report of that many needs up to 300 MB of memory."""
+"""Maximum number of events, apart from log lines.
+
+A report of that many needs up to 300 MB of memory.
+"""
 
 
 def load_result(folder: Path) -> RunResult:
@@ -27,9 +30,11 @@ def load_result(folder: Path) -> RunResult:
 
 
 def write_reports(folder: Path, *, events_limit: int = EVENTS_LIMIT) -> RunResult:
-    """Write result.json, report.html, summary.md and junit.xml from the folder's journal, and return the result.
+    """Write result.json, report.html, summary.md and junit.xml from the folder's journal,
+    and return the result.
 
-    A run that contains other runs gets one page for all of them, and each inner folder gets its own four files.
+    A run that contains other runs gets one page for all of them,
+    and each inner folder gets its own four files.
     A journal with more than `events_limit` events has no verdict.
     Raises FileNotFoundError if there is no journal, and OSError if the folder cannot be written.
     """
@@ -43,7 +48,9 @@ def write_reports(folder: Path, *, events_limit: int = EVENTS_LIMIT) -> RunResul
 
 
 def _load(folder: Path, events_limit: int) -> dict[Path, RunResult]:
-    """Return the results of a run and of its inner runs, by folder, in the order in which result.json has them."""
+    """Return the results of a run and of its inner runs, by folder,
+    in the order in which result.json has them.
+    """
     records: list[JournalRecord] = []
     damage = ""
     lines = 0
@@ -53,7 +60,10 @@ def _load(folder: Path, events_limit: int) -> dict[Path, RunResult]:
             if lines <= ROWS_LIMIT + 1 or not isinstance(record, LogLine):
                 records.append(record)
             if len(records) > events_limit:
-                damage = f"{JOURNAL} has more than {events_limit:,} events; a report needs a run with fewer trials"
+                damage = (
+                    f"{JOURNAL} has more than {events_limit:,} events; "
+                    "a report needs a run with fewer trials"
+                )
                 break
     except JournalDamaged as error:
         damage = str(error)

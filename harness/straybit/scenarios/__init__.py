@@ -25,13 +25,18 @@ SCENARIOS = {
 def find_scenario(name: str) -> Scenario:
     """Return the scenario of that name. Raises ValueError, which lists the known names."""
     if name not in SCENARIOS:
-        raise ValueError(f"there is no scenario {name!r}; {suggest_alternatives(name, SCENARIOS, 'choose from')}")
+        raise ValueError(
+            f"there is no scenario {name!r}; {suggest_alternatives(name, SCENARIOS, 'choose from')}"
+        )
     scenario: Scenario = resolve_name(SCENARIOS[name])
     return scenario
 
 
 def load_scenario(text: str) -> Scenario:
-    """Return the scenario of that name, or the one that a Python file defines. Raises ValueError."""
+    """Return the scenario of that name, or the one that a Python file defines.
+
+    Raises ValueError.
+    """
     if not text.endswith(".py"):
         return find_scenario(text)
     import runpy  # noqa: PLC0415 - only for a user's own file
@@ -43,5 +48,7 @@ def load_scenario(text: str) -> Scenario:
     except Exception as error:
         raise ValueError(f"{text} does not load: {type(error).__name__}: {error}") from None
     if len(found) != 1:
-        raise ValueError(f"{text} defines {len(found)} scenarios; decorate exactly one function with @scenario")
+        raise ValueError(
+            f"{text} defines {len(found)} scenarios; decorate exactly one function with @scenario"
+        )
     return msgspec.structs.replace(found[0], source=text)

@@ -1,6 +1,7 @@
 """A flip during an ordinary network fault: a defence must detect flips on a bad link too.
 
-If a real Toxiproxy runs in front of straybit's proxy, it applies the network's toxics; ours only flips bits.
+If a real Toxiproxy runs in front of straybit's proxy, it applies the network's toxics;
+ours only flips bits.
 """
 
 from __future__ import annotations
@@ -21,7 +22,10 @@ from straybit_faults.flip import Flip
 LINK = "gossip-1:gossip-2"
 LATENCY_MS = 200
 SLOW_MS, JITTER_MS = 20, 10
-"""Latency on every link at once. A request crosses a dozen links in turn, and its client waits for one second."""
+"""Latency on every link at once.
+
+A request crosses a dozen links in turn, and its client waits for one second.
+"""
 SHOWN = 3
 """Maximum number of rows in a table of toxics; on all links they are the same."""
 SLOW_BUDGET = 2.0
@@ -33,19 +37,31 @@ _GENERATION_FLIP = BitFlip(LINK, message="state", field="generation", bit=40)
 
 
 def _record_toxics(run: Run, shown: Sequence[Shown], links: Iterable[str]) -> None:
-    """Record which toxics were active, as reported by the server that applied them. It must list every link."""
-    server = f"Toxiproxy {run.cluster.network.version()}" if run.cluster.fronted else "straybit's own proxy"
+    """Record which toxics were active, as reported by the server that applied them.
+
+    It must list every link.
+    """
+    server = (
+        f"Toxiproxy {run.cluster.network.version()}"
+        if run.cluster.fronted
+        else "straybit's own proxy"
+    )
     columns = ("link", "toxic", "stream", "attributes")
-    run.record(records.Table(name=f"toxics of {server}", columns=columns, rows=tuple(shown[:SHOWN])))
+    run.record(
+        records.Table(name=f"toxics of {server}", columns=columns, rows=tuple(shown[:SHOWN]))
+    )
     wanted = set(links)
     met = {link for link, *_ in shown} == wanted
-    run.expect(f"{server} itself lists a toxic on each bad link", met, f"{len(shown)} of {len(wanted)}")
+    run.expect(
+        f"{server} itself lists a toxic on each bad link", met, f"{len(shown)} of {len(wanted)}"
+    )
 
 
 def _play_flip(flip: Flip, kind: str, attributes: dict[str, int], stream: str, run: Run) -> None:
     trial = run.trial("t1", flip, title=f"a flip beside {kind}", drive=True)
     with run.phase("trial"):
-        trial.begin()  # on a healthy cluster; in rare cases a message meets the flip before the toxic is active
+        # on a healthy cluster; in rare cases a message meets the flip before the toxic is active
+        trial.begin()
         with run.cluster.toxic(kind, LINK, stream=stream, **attributes) as shown:  # type: ignore[arg-type]
             _record_toxics(run, shown, [LINK])
             trial.settle()
@@ -54,9 +70,15 @@ def _play_flip(flip: Flip, kind: str, attributes: dict[str, int], stream: str, r
     record = trial.finish()
     run.record(record)
     if record.outcome is not Outcome.INVALID:
-        run.expect("the flip is not dangerous", record.outcome not in DANGEROUS, f"{record.outcome}: {record.why}")
+        run.expect(
+            "the flip is not dangerous",
+            record.outcome not in DANGEROUS,
+            f"{record.outcome}: {record.why}",
+        )
         by = ", ".join(record.detected_by) or "nobody"
-        run.expect("a defence detects it", record.outcome is Outcome.DETECTED and not record.by_luck, by)
+        run.expect(
+            "a defence detects it", record.outcome is Outcome.DETECTED and not record.by_luck, by
+        )
 
 
 def _play_restore(run: Run) -> None:
@@ -73,8 +95,12 @@ def _play_restore(run: Run) -> None:
         _record_toxics(run, shown, links)
         restored, began_s = run.restore("staged", budget_s=SLOW_BUDGET * run.budgets["staged"])
         took_s = run.now() - began_s
-        run.expect("the staged restore finishes while every link is slow", restored, f"{took_s:.1f} s")
-        run.expect("every server's state is correct while the links are still slow", not trial.look())
+        run.expect(
+            "the staged restore finishes while every link is slow", restored, f"{took_s:.1f} s"
+        )
+        run.expect(
+            "every server's state is correct while the links are still slow", not trial.look()
+        )
     with run.phase("fast links"):
         run.expect("every request succeeds, and every server's state is correct", *_steady(run))
     trial.recover()
@@ -90,7 +116,14 @@ def _steady(run: Run) -> tuple[bool, str]:
 
 
 def _scenario(name: str, title: str, flip: Flip, play: Callable[[Run], None], gap: str) -> Scenario:
-    return Scenario(name=name, title=title, incident="", plan=lambda *_: (str(flip),), play=play, not_tested=(gap,))
+    return Scenario(
+        name=name,
+        title=title,
+        incident="",
+        plan=lambda *_: (str(flip),),
+        play=play,
+        not_tested=(gap,),
+    )
 
 
 FLIP_UNDER_LATENCY = _scenario(

@@ -31,7 +31,8 @@ DEBUG = "STRAYBIT_DEBUG"
 _EXPECTED_ERRORS = (BackendError, ControlError, ProxyError, OSError)
 """Errors whose messages are written for users."""
 PACES = {1.0: "at full speed", 2.0: "at half speed", 4.0: "at a quarter of the speed"}
-"""Speeds of the first try and of two more in slow motion, in which a stall of the host matters less.
+"""Speeds of the first try and of two more in slow motion,
+in which a stall of the host matters less.
 
 A host that stalls every time is unsuitable for measurements.
 """
@@ -47,11 +48,14 @@ def perform(
     progress: Callable[[str], None] = lambda _: None,
     before: Iterable[records.JournalRecord] = (),
 ) -> RunResult:
-    """Play `scenario` once and write journal, logs and reports to `folder`, which must not contain a journal yet.
+    """Play `scenario` once and write journal, logs and reports to `folder`,
+    which must not contain a journal yet.
 
     `before` is recorded first: what is known from earlier attempts.
-    Any error during the run, including a mistake in the scenario, is recorded as the reason for having no verdict.
-    KeyboardInterrupt is raised again after the cluster has been stopped and the reports have been written.
+    Any error during the run,
+    including a mistake in the scenario, is recorded as the reason for having no verdict.
+    KeyboardInterrupt is raised again after the cluster has been stopped
+    and the reports have been written.
     Raises OSError if the folder cannot be written.
     """
     folder.mkdir(parents=True, exist_ok=True)
@@ -81,7 +85,11 @@ def perform(
                 with journal.phase("start"):
                     progress("starting the cluster")
                     cluster = backend.start(
-                        settings.topology, defences=settings.defences, rules=rules, seed=settings.seed, folder=folder
+                        settings.topology,
+                        defences=settings.defences,
+                        rules=rules,
+                        seed=settings.seed,
+                        folder=folder,
                     )
                     stack.enter_context(cluster)
                 run = Run(
@@ -112,23 +120,30 @@ def perform_attempts(
     progress: Callable[[str], None] = lambda _: None,
     say: Callable[[str], None] = lambda _: None,
 ) -> RunResult:
-    """Play as `perform` does. A run on a stalled host proves nothing: say so and repeat it slower, at most twice.
+    """Play as `perform` does.
 
+    A run on a stalled host proves nothing: say so and repeat it slower, at most twice.
     Full speed is left out if it would overload the machine anyway.
-    The last attempt's files are in `folder`, those of earlier attempts in `folder/try-N`. The last log names them.
+    The last attempt's files are in `folder`, those of earlier attempts in `folder/try-N`.
+    The last log names them.
     Raises what `perform` raises.
     """
     earlier: list[records.LogLine] = []
     paces = [*PACES]
     if scenario.is_heavy and backend.is_cramped:
         del paces[0]
-        what = f"played {PACES[paces[0]]}, because this machine has few processors for so many containers"
+        what = (
+            f"played {PACES[paces[0]]}, "
+            "because this machine has few processors for so many containers"
+        )
         earlier.append(records.LogLine(at_s=0.0, service="host", what=what))
         say(f"{scenario.name}: {what}")
     for number, pace in enumerate(paces, 1):
         existing = set(folder.iterdir()) if folder.is_dir() else set()
         slowed = msgspec.structs.replace(settings, pace=settings.pace * pace)
-        result = perform(scenario, slowed, backend, folder, command=command, progress=progress, before=earlier)
+        result = perform(
+            scenario, slowed, backend, folder, command=command, progress=progress, before=earlier
+        )
         why = result.host
         if not why or number == len(paces):
             break
@@ -136,7 +151,10 @@ def perform_attempts(
         _set_aside(folder, existing, name)
         what = f"{name} proved nothing, and was {repeated}: {why}"
         earlier.append(records.LogLine(at_s=0.0, service="host", what=what))
-        say(f"{scenario.name}: no verdict, {why}; {repeated}; that attempt is kept in {folder / name}")
+        say(
+            f"{scenario.name}: no verdict, {why}; {repeated}; "
+            f"that attempt is kept in {folder / name}"
+        )
     return result
 
 
@@ -159,7 +177,10 @@ def record_errors(journal: Journal, what: str) -> Iterator[None]:
     except KeyboardInterrupt:
         journal.write(records.Interrupted())
         raise
-    except (Exception, SystemExit) as error:  # scenarios are user code: they may raise anything, and that is no verdict
+    except (
+        Exception,
+        SystemExit,
+    ) as error:  # scenarios are user code: they may raise anything, and that is no verdict
         journal.write(_error_record(error, what))
         if interruption(error):
             journal.write(records.Interrupted())
@@ -169,7 +190,10 @@ def record_errors(journal: Journal, what: str) -> Iterator[None]:
 
 
 def _error_record(error: BaseException, what: str) -> records.Error:
-    """Return the record of an error. If the error is unexpected, it names the file and line that raised it."""
+    """Return the record of an error.
+
+    If the error is unexpected, it names the file and line that raised it.
+    """
     text = f"{type(error).__name__}: {error}"
     if isinstance(error, _EXPECTED_ERRORS):
         return records.Error(what=text, host=isinstance(error, BackendError) and error.slow)
@@ -177,21 +201,31 @@ def _error_record(error: BaseException, what: str) -> records.Error:
         traceback.print_exception(error)
     frame = traceback.extract_tb(error.__traceback__)[-1]
     line = text.replace("\n", " ")
-    return records.Error(what=f"{what} raised {line} ({Path(frame.filename).name}, line {frame.lineno})")
+    return records.Error(
+        what=f"{what} raised {line} ({Path(frame.filename).name}, line {frame.lineno})"
+    )
 
 
 def _play(scenario: Scenario, run: Run) -> None:
-    """Play the scenario. Then record the trials that it forgot, services that exited, and gaps in their logs."""
+    """Play the scenario.
+
+    Then record the trials that it forgot, services that exited, and gaps in their logs.
+    """
     try:
         scenario.play(run)
         for id_ in run.unrecorded():
-            what = f"trial {id_} was begun and never recorded: write run.record(trial.finish()) in the scenario"
+            what = (
+                f"trial {id_} was begun and never recorded: "
+                "write run.record(trial.finish()) in the scenario"
+            )
             run.record(records.Error(what=what))
     finally:
         run.close()
         for exit_ in run.cluster.exits():
             what = f"exited unexpectedly with status {exit_.status}"
-            run.record(records.LogLine(at_s=exit_.t - run.started, service=exit_.service, what=what))
+            run.record(
+                records.LogLine(at_s=exit_.t - run.started, service=exit_.service, what=what)
+            )
             if exit_.host:
                 run.record(records.Error(what=f"{exit_.service}: {exit_.host}", host=True))
         for gap in run.cluster.system.lost():

@@ -1,6 +1,8 @@
-"""The interface between a scenario and its run: cluster, clock, clients, faults, recovery, and journal.
+"""The interface between a scenario and its run:
+cluster, clock, clients, faults, recovery, and journal.
 
-The cluster's clock provides clients, waiting and concurrency: boto3, tenacity and threads, or virtual time.
+The cluster's clock provides clients, waiting and concurrency:
+boto3, tenacity and threads, or virtual time.
 """
 
 from __future__ import annotations
@@ -37,7 +39,10 @@ BIN_S = 0.5
 WORKERS = 6
 """Number of clients that scan concurrently."""
 SCAN_S = 5.0
-"""Time limit for reading a key or creating a bucket. Errors are retried, since they do not show what is stored."""
+"""Time limit for reading a key or creating a bucket.
+
+Errors are retried, since they do not show what is stored.
+"""
 
 
 class Run(RunAttributes):
@@ -76,7 +81,7 @@ class Run(RunAttributes):
         self._trials: list[Trial] = []
         self._recorded: list[records.Trial] = []
 
-    # -- time ----------------------------------------------------------------------------------------------
+    # -- time --------------------------------------------------------------------------------------
 
     def now(self) -> float:
         """Return the seconds since the start of the run."""
@@ -95,12 +100,16 @@ class Run(RunAttributes):
         """The start of the run on the monotonic clock."""
         return self._journal.start
 
-    def wait_until(self, done: Callable[[], bool], within_s: float, *, every_s: float = 0.05) -> bool:
+    def wait_until(
+        self, done: Callable[[], bool], within_s: float, *, every_s: float = 0.05
+    ) -> bool:
         """Wait until `done()` is true, and return whether that happened in time."""
         return self.cluster.clock.wait_until(done, within_s, every_s=every_s)
 
     def together(self, *calls: Callable[[], T], at_once: int | None = None) -> tuple[T, ...]:
-        """Make all calls at the same time, at most `at_once` of them, and return their results in order."""
+        """Make all calls at the same time, at most `at_once` of them,
+        and return their results in order.
+        """
         return self.cluster.clock.together(calls, at_once=at_once)
 
     @contextmanager
@@ -110,7 +119,7 @@ class Run(RunAttributes):
         with self._journal.phase(name):
             yield
 
-    # -- the journal ---------------------------------------------------------------------------------------
+    # -- the journal -------------------------------------------------------------------------------
 
     def record(self, record: records.JournalRecord) -> None:
         """Write a record, such as that of a trial, to the journal."""
@@ -126,25 +135,37 @@ class Run(RunAttributes):
     def expect(self, text: str, met: bool, detail: str = "") -> bool:
         """Record whether an expectation was met, and return it.
 
-        A dangerous outcome of a recorded trial counts as expected if `text` or `detail` names it, as in "it spreads".
+        A dangerous outcome of a recorded trial counts as expected if `text` or `detail` names it,
+        as in "it spreads".
         """
-        about = tuple(t.id for t in self._recorded if t.outcome in DANGEROUS and _mentions(f"{text}: {detail}", t))
+        about = tuple(
+            t.id
+            for t in self._recorded
+            if t.outcome in DANGEROUS and _mentions(f"{text}: {detail}", t)
+        )
         self.record(records.Expectation(text=text, met=met, detail=detail, about=about))
         return met
 
-    # -- clients -------------------------------------------------------------------------------------------
+    # -- clients -----------------------------------------------------------------------------------
 
     def balancers(self, region: str | None = None) -> list[str]:
         """Return the names of the load balancers, of one region or of all."""
         services = self.topology.services()
-        return [s.name for s in services if s.kind is ServiceKind.BALANCER and region in (None, s.region)]
+        return [
+            s.name
+            for s in services
+            if s.kind is ServiceKind.BALANCER and region in (None, s.region)
+        ]
 
     def regions(self) -> tuple[str, ...]:
         """Return the names of the regions, the smaller one first."""
         return tuple(region.name for region in self.topology.regions)
 
     def client(self, balancer: str, mode: str = "today-default") -> LedgerClient:
-        """Return a client for this load balancer. It remembers what it wrote, to check what is read."""
+        """Return a client for this load balancer.
+
+        It remembers what it wrote, to check what is read.
+        """
         with self._lock:
             if (balancer, mode) not in self._clients:
                 s3 = self.cluster.s3(balancer, mode)
@@ -152,11 +173,16 @@ class Run(RunAttributes):
             return self._clients[balancer, mode]
 
     def create_buckets(self) -> None:
-        """Create the bucket of this run in every region. Raises RuntimeError if that fails for 5 seconds."""
+        """Create the bucket of this run in every region.
+
+        Raises RuntimeError if that fails for 5 seconds.
+        """
         for region in self.regions():
             client = self.client(self.balancers(region)[0])
             if not self.wait_until(lambda client=client: client.create_bucket().ok, SCAN_S):  # type: ignore[misc]
-                raise RuntimeError(f"region {region} could not create the bucket {BUCKET} within {SCAN_S:g} s")
+                raise RuntimeError(
+                    f"region {region} could not create the bucket {BUCKET} within {SCAN_S:g} s"
+                )
 
     def put(self, key: str, body: bytes, *, balancer: str, mode: str = "today-default") -> Reply:
         """Write an object through this load balancer, and remember it."""
@@ -187,10 +213,17 @@ class Run(RunAttributes):
         return self.together(*(partial(one, *pair) for pair in keys), at_once=WORKERS)
 
     def load(self, request: Callable[[str, int], bool], *, per_storage: float) -> Load:
-        """Send `per_storage` requests per second for each storage node, whether or not earlier ones were answered."""
-        rates = {region.name: region.servers * per_storage / self._pace for region in self.topology.regions}
+        """Send `per_storage` requests per second for each storage node,
+        whether or not earlier ones were answered.
+        """
+        rates = {
+            region.name: region.servers * per_storage / self._pace
+            for region in self.topology.regions
+        }
         deadline_s = self.cluster.spec.rules.deadline_s
-        return Load(request, rates=rates, deadline_s=deadline_s, now=self.now, clock=self.cluster.clock)
+        return Load(
+            request, rates=rates, deadline_s=deadline_s, now=self.now, clock=self.cluster.clock
+        )
 
     def record_samples(self, samples: Iterable[RequestResult]) -> None:
         """Record how many requests succeeded over time, by region."""
@@ -198,12 +231,19 @@ class Run(RunAttributes):
         for sample in samples:
             bins.setdefault((sample.region, int(sample.at_s / BIN_S)), []).append(sample.ok)
         for (region, number), oks in sorted(bins.items()):
-            self.record(records.Sample(region=region, at_s=round(number * BIN_S, 3), ok=sum(oks), total=len(oks)))
+            self.record(
+                records.Sample(
+                    region=region, at_s=round(number * BIN_S, 3), ok=sum(oks), total=len(oks)
+                )
+            )
 
-    # -- faults and recovery -------------------------------------------------------------------------------
+    # -- faults and recovery -----------------------------------------------------------------------
 
     def trial(self, id: str, *flips: Flip, title: str = "", drive: bool = False) -> Trial:
-        """Create a trial. The scenario has to pass its record to `record`, or the run has no verdict."""
+        """Create a trial.
+
+        The scenario has to pass its record to `record`, or the run has no verdict.
+        """
         trial = Trial(
             self.cluster.system,
             *flips,
@@ -224,13 +264,22 @@ class Run(RunAttributes):
 
         def on_stage(stage: StageResult) -> None:
             self._progress(stage.name)
-            at_s, until_s = round(stage.began - self.started, 3), round(stage.ended - self.started, 3)
-            self.record(records.RestoreStage(name=stage.name, at_s=at_s, until_s=until_s, ok=stage.ok, note=stage.note))
+            at_s, until_s = (
+                round(stage.began - self.started, 3),
+                round(stage.ended - self.started, 3),
+            )
+            self.record(
+                records.RestoreStage(
+                    name=stage.name, at_s=at_s, until_s=until_s, ok=stage.ok, note=stage.note
+                )
+            )
 
         try:
             restore(self.cluster, recovery, budget_s=budget_s, on_stage=on_stage)
         except RestoreError as error:
-            self.record(records.LogLine(at_s=round(self.now(), 3), service="restore", what=str(error)))
+            self.record(
+                records.LogLine(at_s=round(self.now(), 3), service="restore", what=str(error))
+            )
             return False, began
         return True, began
 
@@ -241,5 +290,9 @@ class Run(RunAttributes):
 
 
 def _mentions(text: str, trial: records.Trial) -> bool:
-    """Return whether a text names a trial's outcome ("spreads" for SPREAD), or quotes the reason for it."""
-    return re.search(rf"\b{trial.outcome}", text, re.IGNORECASE) is not None or (bool(trial.why) and trial.why in text)
+    """Return whether a text names a trial's outcome ("spreads" for SPREAD),
+    or quotes the reason for it.
+    """
+    return re.search(rf"\b{trial.outcome}", text, re.IGNORECASE) is not None or (
+        bool(trial.why) and trial.why in text
+    )

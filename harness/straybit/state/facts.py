@@ -4,9 +4,11 @@ Theory of operation.
 Unharmed runs show what can be compared. Four things may vary between them:
 
 - a value, such as a time: the fact is ignored;
-- a part of a value, such as the time in a line or in a JSON object: a `Template` keeps the other parts;
+- a part of a value, such as the time in a line or in a JSON object:
+  a `Template` keeps the other parts;
 - the number or the order of lines: those that all runs have must be there, wherever they stand;
-- a name, such as that of a row with a new id: facts get the same names in all runs, such as `order *: total`.
+- a name, such as that of a row with a new id:
+  facts get the same names in all runs, such as `order *: total`.
 
 A fact is a text, or the content of a binary file.
 """
@@ -31,7 +33,9 @@ MOST = 100
 """Maximum number of differences that are listed: a missing line moves all that follow."""
 
 NEAR_BYTES = 8
-"""Bytes around a varying one that are ignored as well: the first bytes of a time vary less often than the last."""
+"""Bytes around a varying one that are ignored as well:
+the first bytes of a time vary less often than the last.
+"""
 
 GAP = 64
 """An ignored fact above this size is more than a time or an id, and may hide damage."""
@@ -45,16 +49,20 @@ StoredFacts = Mapping[str, str | bytes]
 """Facts by name, such as a key and its value; equal runs leave equal facts."""
 
 
-# -- values of which a part varies -----------------------------------------------------------------------------------
+# -- values of which a part varies -----------------------------------------------------------------
 
 _split_words = re.compile(r"""[^\s,;"'(){}\[\]=<>|&]+|\s+|.""", re.DOTALL).findall
-"""Return the words of a text, and the spacing and signs between them. `09:59:59.123` is one word."""
+"""Return the words of a text, and the spacing and signs between them.
+
+`09:59:59.123` is one word.
+"""
 
 
 class Template(msgspec.Struct, frozen=True):
     """A text of which some parts vary: lines, or words.
 
-    Parts that vary are templates themselves, or None. With `is_open`, the only None stands for any number of parts.
+    Parts that vary are templates themselves, or None.
+    With `is_open`, the only None stands for any number of parts.
     If these are lines, they must include `always`, in any order.
     `example` and `other` are the texts of two unharmed runs.
     """
@@ -76,16 +84,22 @@ class Template(msgspec.Struct, frozen=True):
             place = self.parts.index(None)
             after = self.parts[place + 1 :]
             middle = parts[place : max(place, len(parts) - len(after))]
-            return "".join((*map(str, self.parts[:place]), *self._complete(middle), *map(str, after)))
+            return "".join(
+                (*map(str, self.parts[:place]), *self._complete(middle), *map(str, after))
+            )
         if len(parts) < len(self.parts):
             parts += split(self.example)[len(parts) :]
         return "".join(map(_expected, self.parts, parts))
 
     @property
     def gap(self) -> int:
-        """Return the largest number of characters in a row that are ignored, other than a single word."""
+        """Return the largest number of characters in a row that are ignored,
+        other than a single word.
+        """
         if self.is_open:
-            return len(self.example) - sum(len(part) for part in (*self.parts, *self.always) if isinstance(part, str))
+            return len(self.example) - sum(
+                len(part) for part in (*self.parts, *self.always) if isinstance(part, str)
+            )
         return max((part.gap for part in self.parts if isinstance(part, Template)), default=0)
 
     @property
@@ -94,7 +108,9 @@ class Template(msgspec.Struct, frozen=True):
         return self.is_open and sorted(split_lines(self.example)) != sorted(split_lines(self.other))
 
     def _complete(self, lines: list[str]) -> list[str]:
-        """Return the lines as they are, or with the first missing one in place of the new one that resembles it."""
+        """Return the lines as they are,
+        or with the first missing one in place of the new one that resembles it.
+        """
         missing = next(iter(Counter(self.always) - Counter(lines)), None)
         if missing is None:
             return lines
@@ -112,8 +128,12 @@ class Template(msgspec.Struct, frozen=True):
             return "the order of lines, and lines that only some runs have"
         if len(self.parts) == 1:
             return str(self.parts[0]).rstrip()
-        lines = ((number, part) for number, part in enumerate(self.parts, 1) if not isinstance(part, str))
-        return ", ".join(f"line {number}{'' if part is None else f': {part}'.rstrip()}" for number, part in lines)
+        lines = (
+            (number, part) for number, part in enumerate(self.parts, 1) if not isinstance(part, str)
+        )
+        return ", ".join(
+            f"line {number}{'' if part is None else f': {part}'.rstrip()}" for number, part in lines
+        )
 
 
 def _expected(part: str | Template | None, found: str) -> str:
@@ -127,7 +147,9 @@ class Bytes(msgspec.Struct, frozen=True):
     spans: tuple[tuple[int, int], ...]
 
     def expected(self, found: str | bytes | None) -> bytes:
-        """Return the right content for a run that left `found`, with the varying parts from there."""
+        """Return the right content for a run that left `found`,
+        with the varying parts from there.
+        """
         if not isinstance(found, bytes) or len(found) != len(self.example):
             return self.example
         right = bytearray(self.example)
@@ -159,8 +181,12 @@ def _template(texts: Sequence[str], *, by_line: bool = True) -> Template | None:
     split = [(split_lines if by_line else _split_words)(text) for text in texts]
     always = reduce(and_, map(Counter, split)) if by_line else Counter[str]()
     is_even = len({len(parts) for parts in split}) == 1
-    if by_line and (not is_even or always.total() > sum(len(set(one)) == 1 for one in zip(*split, strict=True))):
-        return Template(texts[0], other, (None,), by_line=True, is_open=True, always=tuple(always.elements()))
+    if by_line and (
+        not is_even or always.total() > sum(len(set(one)) == 1 for one in zip(*split, strict=True))
+    ):
+        return Template(
+            texts[0], other, (None,), by_line=True, is_open=True, always=tuple(always.elements())
+        )
     if is_even:
         common = (
             one[0] if len(set(one)) == 1 else _template(one, by_line=False) if by_line else None
@@ -173,7 +199,9 @@ def _template(texts: Sequence[str], *, by_line: bool = True) -> Template | None:
         parts = split[0]
         ends = (*parts[:start], None, *parts[len(parts) - stop :])
         found = Template(texts[0], other, ends, is_open=True)
-    says_something = any(part is not None and any(map(str.isalnum, str(part))) for part in found.parts)
+    says_something = any(
+        part is not None and any(map(str.isalnum, str(part))) for part in found.parts
+    )
     return found if says_something else None
 
 
@@ -194,19 +222,26 @@ def _bytes(contents: Sequence[bytes]) -> Bytes | None:
         if spans and start <= spans[-1][1]:
             start = spans.pop()[0]
         spans.append((start, stop))
-    return Bytes(contents[-1], tuple(spans)) if sum(stop - start for start, stop in spans) < size / 2 else None
+    return (
+        Bytes(contents[-1], tuple(spans))
+        if sum(stop - start for start, stop in spans) < size / 2
+        else None
+    )
 
 
-# -- names that vary -------------------------------------------------------------------------------------------------
+# -- names that vary -------------------------------------------------------------------------------
 
-_ID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}|(?=[a-f]*\d)[0-9a-f]{8,}|\d+", re.IGNORECASE)
+_ID = re.compile(
+    r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}|(?=[a-f]*\d)[0-9a-f]{8,}|\d+", re.IGNORECASE
+)
 """A part of a name that may be another one in each run: a UUID, a digest, or a number."""
 
 
 def _same_names(state: StoredFacts, common: Collection[str]) -> dict[str, tuple[str, str | bytes]]:
     """Return the facts with the names that they have in all runs, and with their own names.
 
-    `common` are the names that do not vary. Other facts are numbered in the order of their ids, or, if these are not
+    `common` are the names that do not vary.
+    Other facts are numbered in the order of their ids, or, if these are not
     numbers, of their values.
     """
     facts = {name: (name, value) for name, value in state.items() if name in common}
@@ -225,7 +260,7 @@ def _order(name: str) -> tuple[int, ...]:
     return tuple(map(int, ids)) if all(map(str.isdecimal, ids)) else ()
 
 
-# -- comparison ------------------------------------------------------------------------------------------------------
+# -- comparison ------------------------------------------------------------------------------------
 
 
 class UsualFacts(msgspec.Struct, frozen=True):
@@ -233,8 +268,10 @@ class UsualFacts(msgspec.Struct, frozen=True):
 
     `varying` names the facts that are ignored because they differ between unharmed runs.
     `closed` means that all runs had facts with the same names, so that a new name is a difference.
-    `partly` has the facts of which only a part is compared; `common` are the names that every run used.
-    `has_gaps` means that so much is ignored, such as an encrypted file, that a run without differences may be wrong.
+    `partly` has the facts of which only a part is compared;
+    `common` are the names that every run used.
+    `has_gaps` means that so much is ignored,
+    such as an encrypted file, that a run without differences may be wrong.
     """
 
     facts: StoredFacts
@@ -279,8 +316,12 @@ class Difference(msgspec.Struct, frozen=True):
 def _first_line(found: str, right: str) -> tuple[int, str, str]:
     """Return the number of the first line that differs, and the line in both texts."""
     pairs = zip_longest(split_lines(found), split_lines(right), fillvalue="")
-    number, one, other = next((number, one, other) for number, (one, other) in enumerate(pairs, 1) if one != other)
-    return (number, one[:-1], other[:-1]) if one[-1:] == other[-1:] == "\n" else (number, one, other)
+    number, one, other = next(
+        (number, one, other) for number, (one, other) in enumerate(pairs, 1) if one != other
+    )
+    return (
+        (number, one[:-1], other[:-1]) if one[-1:] == other[-1:] == "\n" else (number, one, other)
+    )
 
 
 def expect(states: Sequence[StoredFacts | None]) -> UsualFacts | None:
@@ -304,7 +345,9 @@ def expect(states: Sequence[StoredFacts | None]) -> UsualFacts | None:
     gaps = [len(value) for name, (_, value) in runs[-1].items() if name in varying]
     gaps += [template.gap for template in partly.values()]
     closed = all(run.keys() == runs[0].keys() for run in runs)
-    return UsualFacts(facts, varying, closed, partly, common, has_gaps=any(gap > GAP for gap in gaps))
+    return UsualFacts(
+        facts, varying, closed, partly, common, has_gaps=any(gap > GAP for gap in gaps)
+    )
 
 
 def compare(expected: UsualFacts, found: StoredFacts) -> Iterator[Difference]:
@@ -317,7 +360,11 @@ def compare(expected: UsualFacts, found: StoredFacts) -> Iterator[Difference]:
             yield Difference(own, right, value)
     if expected.closed:
         known = expected.facts.keys() | expected.partly.keys() | expected.varying
-        yield from (Difference(own, None, value) for name, (own, value) in names.items() if name not in known)
+        yield from (
+            Difference(own, None, value)
+            for name, (own, value) in names.items()
+            if name not in known
+        )
 
 
 def differences(expected: UsualFacts | None, found: StoredFacts | None) -> tuple[str, ...]:

@@ -1,7 +1,8 @@
 """Readers of a system's state: Redis, PostgreSQL, S3, folders, or any command's output.
 
 Each returns facts by name; `facts` compares them.
-Each fact is as small as possible, such as one field of a row or key, so that ignoring a timestamp hides nothing else.
+Each fact is as small as possible, such as one field of a row or key,
+so that ignoring a timestamp hides nothing else.
 """
 
 from __future__ import annotations
@@ -45,7 +46,10 @@ TIMEOUT_S = 30.0
 """Time limit for a command, and for each answer of a server."""
 
 MAX_CONTENT = 33_554_432
-"""Number of bytes in a folder whose content is compared; the rest is compared by the digests of its blocks."""
+"""Number of bytes in a folder whose content is compared.
+
+The rest is compared by the digests of its blocks.
+"""
 
 BLOCK = 65_536
 """Size of such a block."""
@@ -54,7 +58,8 @@ BLOCK = 65_536
 def source_of(where: str | Path | Callable[[], Mapping[Any, object]]) -> Source:
     """Return a function that reads the state, or raises StateError.
 
-    `where` is a URL (`redis:`, `postgresql:` or `s3:`), a folder (a path, or text with a `/` at its end),
+    `where` is a URL (`redis:`, `postgresql:` or `s3:`), a folder (a path,
+    or text with a `/` at its end),
     a shell command, or any function that returns a mapping.
     """
     if callable(where):
@@ -66,7 +71,9 @@ def source_of(where: str | Path | Callable[[], Mapping[Any, object]]) -> Source:
             facts = dict(islice(_read(where), MAX_FACTS))
         except Exception as error:  # of three client libraries
             why = " ".join(str(error).split()) or type(error).__name__
-            raise StateError(f"cannot read the state from {shown}: {without_password(why)}") from error
+            raise StateError(
+                f"cannot read the state from {shown}: {without_password(why)}"
+            ) from error
         if len(facts) == MAX_FACTS:
             raise StateError(f"{shown} has more than {MAX_FACTS} facts; name a smaller part of it")
         return facts
@@ -75,17 +82,25 @@ def source_of(where: str | Path | Callable[[], Mapping[Any, object]]) -> Source:
 
 
 def _read(where: str | Path) -> Iterator[tuple[str, str | bytes]]:
-    """Yield the facts of a folder, a server or a command. A command may also end with a slash, as in `ls out/`."""
+    """Yield the facts of a folder, a server or a command.
+
+    A command may also end with a slash, as in `ls out/`.
+    """
     if isinstance(where, Path):
         return folder_state(where)
-    if url := re.fullmatch(r"(\w+)(?:\+\w+)?(://\S+)", where):  # SQLAlchemy adds the name of a driver
+    if url := re.fullmatch(
+        r"(\w+)(?:\+\w+)?(://\S+)", where
+    ):  # SQLAlchemy adds the name of a driver
         return _reader_of(url[1].lower())(url[1] + url[2])
     is_folder = where.endswith("/") and (" " not in where or os.path.isdir(where))  # noqa: PTH112 - never raises
     return folder_state(Path(where)) if is_folder else command_state(where)
 
 
 def _reader_of(scheme: str) -> Callable[[str], Iterator[tuple[str, str | bytes]]]:
-    """Return the function that reads the state behind such a URL, which its wire names. Raises StateError."""
+    """Return the function that reads the state behind such a URL, which its wire names.
+
+    Raises StateError.
+    """
     if scheme == "s3":
         return s3_state
     wire, _ = known_schemes().get(scheme, ("", 0))
@@ -109,14 +124,15 @@ def _text(value: object) -> str:
 
 
 def _members(text: str | bytes) -> dict[str, str]:
-    """Return the members of a JSON object as they are written: a float would round 0.1234567890123456789.
+    """Return the members of a JSON object as they are written:
+    a float would round 0.1234567890123456789.
 
     Raises MsgspecError for anything else.
     """
     return {name: _text(bytes(value)).strip() for name, value in _MEMBERS.decode(text).items()}
 
 
-# -- Redis and Valkey ------------------------------------------------------------------------------------------------
+# -- Redis and Valkey ------------------------------------------------------------------------------
 
 
 def _dump(client: Any, key: bytes) -> object:  # noqa: ANN401 - the user's library
@@ -134,9 +150,13 @@ _VALUES: dict[bytes, Callable[[Any, bytes], object]] = {
 
 
 def redis_state(url: str) -> Iterator[tuple[str, str]]:
-    """Yield every key of a Redis or Valkey database, by field and element, and whether it expires."""
+    """Yield every key of a Redis or Valkey database, by field and element,
+    and whether it expires.
+    """
     library = _library("redis", "valkey")
-    with closing(library.from_url(re.sub("^valkey", "redis", url), socket_timeout=TIMEOUT_S)) as client:
+    with closing(
+        library.from_url(re.sub("^valkey", "redis", url), socket_timeout=TIMEOUT_S)
+    ) as client:
         keys = sorted(set(client.scan_iter(count=1_000)))
         pipeline = client.pipeline(transaction=False)
         for key in keys:
@@ -165,7 +185,7 @@ def _elements(value: object) -> Iterator[tuple[str, str]]:
             yield "", _text(value)
 
 
-# -- PostgreSQL ------------------------------------------------------------------------------------------------------
+# -- PostgreSQL ------------------------------------------------------------------------------------
 
 _TABLES = """
 SELECT c.oid::regclass::text, ARRAY(
@@ -179,12 +199,15 @@ WHERE c.relkind IN ('r', 'p') AND NOT c.relispartition AND n.nspname !~ '^pg_|^i
 def postgres_state(url: str) -> Iterator[tuple[str, str]]:
     """Yield every column of every row, by table and primary key, and the number of rows.
 
-    If a test has an open transaction, which its fixture will roll back, this reads what it wrote there.
+    If a test has an open transaction,
+    which its fixture will roll back, this reads what it wrote there.
     """
     with _postgres_cursor(url) as cursor:
         cursor.execute(_TABLES)
         for table, keys in cursor.fetchall():
-            cursor.execute(f"SELECT to_jsonb(t.*)::text FROM {table} t ORDER BY 1")  # quoted by regclass
+            cursor.execute(
+                f"SELECT to_jsonb(t.*)::text FROM {table} t ORDER BY 1"
+            )  # quoted by regclass
             rows = [_members(text) for (text,) in cursor.fetchall()]
             yield f"{table}: rows", str(len(rows))
             for number, row in enumerate(rows, 1):
@@ -194,12 +217,17 @@ def postgres_state(url: str) -> Iterator[tuple[str, str]]:
 
 @contextmanager
 def _postgres_cursor(url: str) -> Iterator[Any]:
-    """Yield a cursor of the connection whose transaction is open in this process, or of a new one."""
+    """Yield a cursor of the connection whose transaction is open in this process,
+    or of a new one.
+    """
     library = _library("psycopg", "psycopg2")
     connection = _open_transaction(library)
     if connection is None:
         with closing(library.connect(url)) as connection, connection.cursor() as cursor:
-            cursor.execute(f"SET statement_timeout = {TIMEOUT_S * 1000:.0f}; SET default_transaction_read_only = on")
+            cursor.execute(
+                f"SET statement_timeout = {TIMEOUT_S * 1000:.0f}; "
+                "SET default_transaction_read_only = on"
+            )
             yield cursor
         return
     plain = {"row_factory": library.rows.tuple_row} if library.__name__ == "psycopg" else {}
@@ -212,32 +240,49 @@ def _postgres_cursor(url: str) -> Iterator[Any]:
 
 
 def _open_transaction(library: ModuleType) -> Any:  # noqa: ANN401 - the user's library
-    """Return a connection of this process that is in a transaction, and idle; None if there is none."""
+    """Return a connection of this process that is in a transaction, and idle.
+
+    None if there is none.
+    """
     kind = library.Connection if library.__name__ == "psycopg" else library.extensions.connection
-    connections = (one for one in gc.get_objects() if issubclass(type(one), kind) and not one.closed)
-    return next((one for one in connections if one.info.transaction_status == _IN_TRANSACTION), None)
+    connections = (
+        one for one in gc.get_objects() if issubclass(type(one), kind) and not one.closed
+    )
+    return next(
+        (one for one in connections if one.info.transaction_status == _IN_TRANSACTION), None
+    )
 
 
 _IN_TRANSACTION = 2
 """PQTRANS_INTRANS of libpq."""
 
 
-# -- S3 --------------------------------------------------------------------------------------------------------------
+# -- S3 --------------------------------------------------------------------------------------------
 
 
 def s3_state(url: str) -> Iterator[tuple[str, str]]:
-    """Yield every object under `s3://BUCKET/PREFIX?endpoint=URL`: its ETag, size, type and metadata."""
+    """Yield every object under `s3://BUCKET/PREFIX?endpoint=URL`:
+    its ETag, size, type and metadata.
+    """
     parts = urlsplit(url)
     endpoint = parse_qs(parts.query).get("endpoint", [None])[0]
     client = _library("boto3").client("s3", endpoint_url=endpoint)
-    pages = client.get_paginator("list_objects_v2").paginate(Bucket=parts.netloc, Prefix=parts.path.lstrip("/"))
+    pages = client.get_paginator("list_objects_v2").paginate(
+        Bucket=parts.netloc, Prefix=parts.path.lstrip("/")
+    )
     for one in (one for page in pages for one in page.get("Contents", [])):
         head = client.head_object(Bucket=parts.netloc, Key=one["Key"])
-        metadata = {name: head.get(name) for name in ("ETag", "ContentLength", "ContentType", "ContentEncoding")}
-        yield from ((f"{one['Key']}: {name}", str(value)) for name, value in (metadata | head["Metadata"]).items())
+        metadata = {
+            name: head.get(name)
+            for name in ("ETag", "ContentLength", "ContentType", "ContentEncoding")
+        }
+        yield from (
+            (f"{one['Key']}: {name}", str(value))
+            for name, value in (metadata | head["Metadata"]).items()
+        )
 
 
-# -- folders ---------------------------------------------------------------------------------------------------------
+# -- folders ---------------------------------------------------------------------------------------
 
 
 def folder_state(top: Path) -> Iterator[tuple[str, str | bytes]]:
@@ -247,7 +292,10 @@ def folder_state(top: Path) -> Iterator[tuple[str, str | bytes]]:
         name, status = str(path.relative_to(top)), path.lstat()
         yield f"{name}: mode", stat.filemode(status.st_mode)
         if stat.S_ISREG(status.st_mode):
-            yield f"{name}: time", str(status.st_mtime_ns)  # equal in all runs only if it is copied from a source
+            yield (
+                f"{name}: time",
+                str(status.st_mtime_ns),
+            )  # equal in all runs only if it is copied from a source
             facts = _content(name, path, left)
             yield from facts
             left = max(0, left - sum(len(value) for _, value in facts))
@@ -256,27 +304,46 @@ def folder_state(top: Path) -> Iterator[tuple[str, str | bytes]]:
 
 
 def _content(name: str, path: Path, most: int) -> list[tuple[str, str | bytes]]:
-    """Return the facts about a file. It is decompressed first, since one line that varies changes all later bytes."""
+    """Return the facts about a file.
+
+    It is decompressed first, since one line that varies changes all later bytes.
+    """
     with path.open("rb") as file:
         start = file.read(6)
     for mark, unpack in _COMPRESSED.items():
         if start.startswith(mark):
-            with suppress(OSError, EOFError, zlib.error, lzma.LZMAError):  # a damaged file is compared as it is
+            with suppress(
+                OSError, EOFError, zlib.error, lzma.LZMAError
+            ):  # a damaged file is compared as it is
                 return [*islice(_blocks(name, unpack(path), most), MAX_FACTS)]
     return [*_blocks(name, path.open("rb"), most)]
 
 
-_COMPRESSED: dict[bytes, Callable[[Path], Any]] = {b"\x1f\x8b": gzip.open, b"BZh": bz2.open, b"\xfd7zXZ": lzma.open}
+_COMPRESSED: dict[bytes, Callable[[Path], Any]] = {
+    b"\x1f\x8b": gzip.open,
+    b"BZh": bz2.open,
+    b"\xfd7zXZ": lzma.open,
+}
 
 
 def _blocks(name: str, file: IO[bytes], most: int) -> Iterator[tuple[str, str | bytes]]:
-    """Yield the first `most` bytes of a file, as text if it is one, and the digests of later blocks; then close it."""
+    """Yield the first `most` bytes of a file, as text if it is one,
+    and the digests of later blocks; then close it.
+    """
     with file:
         content = file.read(most)
         if most:
-            yield name, content.decode("utf-8", "backslashreplace") if _is_text(content) else _strip_snapshot(content)
+            yield (
+                name,
+                content.decode("utf-8", "backslashreplace")
+                if _is_text(content)
+                else _strip_snapshot(content),
+            )
         while block := file.read(BLOCK):
-            yield f"{name} after byte {file.tell() - len(block)}", f"SHA-256 {hashlib.sha256(block).hexdigest()[:16]}"
+            yield (
+                f"{name} after byte {file.tell() - len(block)}",
+                f"SHA-256 {hashlib.sha256(block).hexdigest()[:16]}",
+            )
 
 
 def _is_text(content: bytes) -> bool:
@@ -289,12 +356,14 @@ _CONTROLS = bytes({*range(32), 127} - {*b"\t\n\f\r\x1b"})
 
 
 def _strip_snapshot(content: bytes) -> bytes:
-    """Return binary content without what differs between all snapshots of Redis: their header and their checksum."""
+    """Return binary content without what differs between all snapshots of Redis:
+    their header and their checksum.
+    """
     start = data_at(content)
     return content[start:-8] if start else content
 
 
-# -- commands --------------------------------------------------------------------------------------------------------
+# -- commands --------------------------------------------------------------------------------------
 
 
 def command_state(command: str) -> Iterator[tuple[str, str]]:
@@ -306,4 +375,6 @@ def command_state(command: str) -> Iterator[tuple[str, str]]:
     try:
         yield from _members(done.stdout).items()
     except (msgspec.MsgspecError, UnicodeDecodeError):
-        yield from number_lines(f"{_text(done.stdout)}\n").items()  # one more line shows whether the last one ended
+        yield from number_lines(
+            f"{_text(done.stdout)}\n"
+        ).items()  # one more line shows whether the last one ended

@@ -1,1 +1,3 @@
-"""Systems that people run, ready-made for `straybit check SYSTEM`; docs/systems.md has the results."""
+"""Systems that people run, ready-made for `straybit check SYSTEM`;
+docs/systems.md has the results.
+"""

@@ -1,4 +1,6 @@
-"""The few requests that ready-made systems make of their servers, so that users need not install four drivers."""
+"""The few requests that ready-made systems make of their servers,
+so that users need not install four drivers.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +22,10 @@ class RefusedError(OSError):
 
 
 class Client:
-    """A connection to a port of loopback, which is opened again after an error. Methods raise OSError."""
+    """A connection to a port of loopback, which is opened again after an error.
+
+    Methods raise OSError.
+    """
 
     def __init__(self, port: int) -> None:
         self.port = port
@@ -65,7 +70,9 @@ class JsonClient(Client):
         """GET a path, or POST `body` to it."""
         with closing(http.client.HTTPConnection(HOST, self.port, timeout=TIMEOUT_S)) as connection:
             try:
-                connection.request(*(("GET", path) if body is None else ("POST", path, json.dumps(body))))
+                connection.request(
+                    *(("GET", path) if body is None else ("POST", path, json.dumps(body)))
+                )
                 reply = connection.getresponse()
                 text = reply.read().decode(errors="replace")
             except http.client.HTTPException as error:
@@ -81,7 +88,9 @@ class RespClient(Client):
     def ask(self, *words: str) -> Any:  # noqa: ANN401 - text, None, or a list of them
         """Send a command, and return the reply; without words, return the next message."""
         parts = [word.encode("latin-1") for word in words]
-        with self._request(b"*%d\r\n" % len(parts) + b"".join(b"$%d\r\n%s\r\n" % (len(one), one) for one in parts)):
+        with self._request(
+            b"*%d\r\n" % len(parts) + b"".join(b"$%d\r\n%s\r\n" % (len(one), one) for one in parts)
+        ):
             return self._reply()
 
     def _reply(self) -> object:
@@ -115,7 +124,9 @@ class PostgresClient(Client):
             kind, size = struct.unpack("!cI", self._read(5))
             body = self._read(size - 4)
             if kind == b"E":
-                raise RefusedError(body.partition(b"\0M")[2].partition(b"\0")[0].decode(errors="replace"))
+                raise RefusedError(
+                    body.partition(b"\0M")[2].partition(b"\0")[0].decode(errors="replace")
+                )
             value = body[6:] if kind == b"D" else value
         return value.decode(errors="replace")
 
@@ -129,7 +140,11 @@ class NatsClient(Client):
         """Publish a message, and return JetStream's reply."""
         self._asked += 1
         inbox = f"reply.{self._asked % 10}"
-        with self._request(f"SUB {inbox} 1\r\nUNSUB 1 1\r\nPUB {subject} {inbox} {len(text)}\r\n{text}\r\n".encode()):
+        with self._request(
+            (
+                f"SUB {inbox} 1\r\nUNSUB 1 1\r\nPUB {subject} {inbox} {len(text)}\r\n{text}\r\n"
+            ).encode()
+        ):
             while not (line := self._read()).startswith((b"MSG", b"HMSG")):
                 with self._request(b"PONG\r\n" if line.startswith(b"PING") else b""):
                     continue

@@ -1,4 +1,7 @@
-"""Three members of etcd. Clients talk to a follower, so that their requests travel to the leader and back."""
+"""Three members of etcd.
+
+Clients talk to a follower, so that their requests travel to the leader and back.
+"""
 
 from __future__ import annotations
 
@@ -12,9 +15,26 @@ from straybit.systems.replicated import Replicated
 from straybit.target import Answer
 
 EVERYTHING = {"key": "AA==", "range_end": "AA=="}
-ERRORS = r'"level":"(error|fatal|panic)"|^panic|"level":"warn".*(proto: |CORRUPT|different hash|failed to parse)'
-DATA = ("proposal=put", "proposal=delete", "entries=put", "entries=delete", "entries=empty", "append_reply")
-OTHERS = ("heartbeat", "heartbeat_reply", "read_index", "read_index_reply", "keepalive", "msgapp_keepalive")
+ERRORS = (
+    r'"level":"(error|fatal|panic)"|^panic|"level":"warn".*(proto: '
+    r"|CORRUPT|different hash|failed to parse)"
+)
+DATA = (
+    "proposal=put",
+    "proposal=delete",
+    "entries=put",
+    "entries=delete",
+    "entries=empty",
+    "append_reply",
+)
+OTHERS = (
+    "heartbeat",
+    "heartbeat_reply",
+    "read_index",
+    "read_index_reply",
+    "keepalive",
+    "msgapp_keepalive",
+)
 
 
 class Etcd(Replicated):
@@ -29,17 +49,30 @@ class Etcd(Replicated):
     lanes = 5
 
     def launch(self) -> None:
-        """Keep the data on disk: each member reserves 128 MB for its log, which takes long in memory."""
+        """Keep the data on disk: each member reserves 128 MB for its log,
+        which takes long in memory.
+        """
         host, self.clients = self.backend, self.connect(JsonClient)
         ports = {name: host.port() for name in self.servers}
         urls = {
-            name: "http://{}:{}".format(*host.link(f"any:{name}", (HOST, ports[name]), "etcd-raft")) for name in ports
+            name: "http://{}:{}".format(*host.link(f"any:{name}", (HOST, ports[name]), "etcd-raft"))
+            for name in ports
         }
         for name, client in self.clients.items():
             options = {
-                **{"name": name, "data-dir": host.home / name, "logger": "zap", "unsafe-no-fsync": "true"},
-                **dict.fromkeys(("listen-client-urls", "advertise-client-urls"), f"http://{HOST}:{client.port}"),
-                **{"listen-peer-urls": f"http://{HOST}:{ports[name]}", "initial-advertise-peer-urls": urls[name]},
+                **{
+                    "name": name,
+                    "data-dir": host.home / name,
+                    "logger": "zap",
+                    "unsafe-no-fsync": "true",
+                },
+                **dict.fromkeys(
+                    ("listen-client-urls", "advertise-client-urls"), f"http://{HOST}:{client.port}"
+                ),
+                **{
+                    "listen-peer-urls": f"http://{HOST}:{ports[name]}",
+                    "initial-advertise-peer-urls": urls[name],
+                },
                 "initial-cluster": ",".join(map("=".join, urls.items())),
                 **self.settings,
             }
@@ -48,31 +81,50 @@ class Etcd(Replicated):
 
     def problems(self) -> Iterator[str]:
         """Find the leader and a follower."""
-        states = {client: client.ask("/v3/maintenance/status", {}) for client in self.clients.values()}
+        states = {
+            client: client.ask("/v3/maintenance/status", {}) for client in self.clients.values()
+        }
         self.ids = {client: state["header"]["member_id"] for client, state in states.items()}
         leaders = {state.get("leader") for state in states.values()}
-        self.follower, _, self.leader = sorted(states, key=lambda client: self.ids[client] in leaders)
+        self.follower, _, self.leader = sorted(
+            states, key=lambda client: self.ids[client] in leaders
+        )
         if leaders != {self.ids[self.leader]}:
             yield "the members do not agree on a leader"
 
     def write(self, key: str, value: str | None) -> None:
         """See Replicated."""
-        body = {name: b64encode(text.encode()).decode() for name, text in (("key", key), ("value", value)) if text}
+        body = {
+            name: b64encode(text.encode()).decode()
+            for name, text in (("key", key), ("value", value))
+            if text
+        }
         self.follower.ask("/v3/kv/deleterange" if value is None else "/v3/kv/put", body)
 
     def read(self, server: str) -> Contents:
         """Use a serializable read, which involves no other member."""
-        rows = self.clients[server].ask("/v3/kv/range", {**EVERYTHING, "serializable": True}).get("kvs", ())
-        return {_text(r["key"]): StoredValue(_text(r.get("value", "")), f"revision {r['mod_revision']}") for r in rows}
+        rows = (
+            self.clients[server]
+            .ask("/v3/kv/range", {**EVERYTHING, "serializable": True})
+            .get("kvs", ())
+        )
+        return {
+            _text(r["key"]): StoredValue(_text(r.get("value", "")), f"revision {r['mod_revision']}")
+            for r in rows
+        }
 
     def use(self) -> Iterator[Answer]:
-        """Make an ordinary read, for which the follower asks the leader how far the log is committed."""
+        """Make an ordinary read, for
+        which the follower asks the leader how far the log is committed.
+        """
         self.follower.ask("/v3/kv/range", EVERYTHING)
         yield Answer(request="a read")
 
     def rearrange(self) -> None:
         """Make the follower the leader."""
-        self.leader.ask("/v3/maintenance/transfer-leadership", {"targetID": self.ids[self.follower]})
+        self.leader.ask(
+            "/v3/maintenance/transfer-leadership", {"targetID": self.ids[self.follower]}
+        )
 
 
 def _text(encoded: str) -> str:

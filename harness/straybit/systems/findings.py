@@ -29,9 +29,11 @@ _OTHERS = {
 
 
 def settle(played: Sequence[Trial]) -> Trial | None:
-    """Return the record that stands for these trials of one flip, or None if the flip has to be played again.
+    """Return the record that stands for these trials of one flip,
+    or None if the flip has to be played again.
 
-    A hang counts only if it happens twice: servers that restart sometimes take long to agree without any flip.
+    A hang counts only if it happens twice:
+    servers that restart sometimes take long to agree without any flip.
     """
     *earlier, last = played
     hung = [trial for trial in earlier if trial.outcome is Outcome.HANG]
@@ -39,7 +41,9 @@ def settle(played: Sequence[Trial]) -> Trial | None:
         return last if len(played) - len(hung) >= ATTEMPTS else None
     if last.outcome is Outcome.HANG:
         return last if hung else None
-    return msgspec.structs.replace(last, unattributed=(*last.unattributed, *(f"{ONCE}: {one.why}" for one in hung)))
+    return msgspec.structs.replace(
+        last, unattributed=(*last.unattributed, *(f"{ONCE}: {one.why}" for one in hung))
+    )
 
 
 def tabulate_fields(trials: Sequence[Trial]) -> Table:
@@ -48,7 +52,9 @@ def tabulate_fields(trials: Sequence[Trial]) -> Table:
     for trial in sorted(trials, key=_severity):
         flip = Flip.parse(trial.flips[0])
         if trial.kind is TrialKind.FAULT:
-            fields.setdefault((str(flip.link), name_message(flip), aim_of(flip).field), []).append(trial)
+            fields.setdefault((str(flip.link), name_message(flip), aim_of(flip).field), []).append(
+                trial
+            )
     rows = []
     for (_, message, field), (worst, *rest) in fields.items():
         flips = f"{1 + sum(one.outcome is worst.outcome for one in rest)} of {1 + len(rest)}"
@@ -76,14 +82,26 @@ def describe_fields(version: str, table: Table) -> Iterator[str]:
     harmful = [row for row in table.rows if row[2] in HARMFUL]
     counts = Counter(row[2] for row in table.rows)
     tried = len(table.rows) - counts[Outcome.INVALID]
-    yield f"{version}: one flipped bit did harm in {len(harmful)} of {tried} field{'s' * (tried != 1)}."
+    yield (
+        f"{version}: one flipped bit did harm in {len(harmful)} of {tried} "
+        f"field{'s' * (tried != 1)}."
+    )
     yield ""
-    for message, field, outcome, flips, what, repeat in table.rows if len(table.rows) == 1 else harmful:
-        yield from (f"{outcome:<9}{message}/{field} ({flips} flips)", f"{'':9}{what}", f"{'':9}{repeat}", "")
+    for message, field, outcome, flips, what, repeat in (
+        table.rows if len(table.rows) == 1 else harmful
+    ):
+        yield from (
+            f"{outcome:<9}{message}/{field} ({flips} flips)",
+            f"{'':9}{what}",
+            f"{'':9}{repeat}",
+            "",
+        )
     for other, meaning in _OTHERS.items():
         if counts[other]:
             yield f"{other:<9}{counts[other]} field{'s' * (counts[other] > 1)}: {meaning}"
-    if unsure := [f"{row[0]}/{row[1]}" for row in table.rows if ONCE in str(row[4]) and row not in harmful]:
+    if unsure := [
+        f"{row[0]}/{row[1]}" for row in table.rows if ONCE in str(row[4]) and row not in harmful
+    ]:
         yield f"Fields with a hang that did not happen again: {', '.join(unsure)}."
 
 
@@ -91,7 +109,15 @@ def conclude(trials: Sequence[Trial]) -> Iterator[JournalRecord]:
     """Yield the records that decide the verdict. There is no verdict if a control had an effect."""
     for trial in trials:
         if trial.kind is TrialKind.CONTROL and trial.outcome is not Outcome.MASKED:
-            what = f"a trial without a flip ended {trial.outcome} ({trial.why}); try again on an idle machine"
+            what = (
+                f"a trial without a flip ended {trial.outcome} ({trial.why}); "
+                "try again on an idle machine"
+            )
             yield Error(what=what, host=True)
     harmful = tuple(trial.id for trial in trials if trial.outcome in HARMFUL)
-    yield Expectation(text="no flipped bit does harm", met=not harmful, detail=f"{len(harmful)} did", about=harmful)
+    yield Expectation(
+        text="no flipped bit does harm",
+        met=not harmful,
+        detail=f"{len(harmful)} did",
+        about=harmful,
+    )

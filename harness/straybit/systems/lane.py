@@ -41,7 +41,8 @@ WATCH_S = 2.5
 READ_S = 0.5
 """How long a trial waits for a server to read a message, since no server reports that."""
 _FATAL = re.compile(
-    r"(?:panic: |PANIC: |FATAL: (?! the database)|terminated by |flag provided|invalid value|[=>]{2}> ).*"
+    r"(?:panic: |PANIC: |FATAL: (?! the database)|terminated by |flag provided|invalid value|"
+    r"[=>]{2}> ).*"
 )
 
 
@@ -53,7 +54,10 @@ class SystemConfig(NamedTuple):
 
 
 def enter_lane(parent: int, is_isolated: bool) -> None:
-    """Prepare a new process. It ends with its parent, and the fork server then stops all servers."""
+    """Prepare a new process.
+
+    It ends with its parent, and the fork server then stops all servers.
+    """
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     for number in STOP_SIGNALS:
         if callable(signal.getsignal(number)):  # the parent's handler, after a fork
@@ -72,7 +76,9 @@ def _fork_server() -> ForkServer:
 
 
 class _LaneHost(ProcessHost):
-    """Scans the machine's processes less often, because every lane scans them and there are hundreds."""
+    """Scans the machine's processes less often,
+    because every lane scans them and there are hundreds.
+    """
 
     def watch_host(self) -> HostWatch:
         return HostWatch(STALL_S, look_s=LOOK_S)
@@ -96,15 +102,24 @@ def _start(wanted: SystemConfig, kind: type[ProcessHost] = _LaneHost) -> Iterato
     ):
         system.backend = host
         system.launch()
-        if not host.clock.wait_until(lambda: bool(host.exits()) or not system.steady(), START_S, every_s=0.1):
-            raise BackendError(f"the system does not work without a flip: {'; '.join(system.steady())}")
+        if not host.clock.wait_until(
+            lambda: bool(host.exits()) or not system.steady(), START_S, every_s=0.1
+        ):
+            raise BackendError(
+                f"the system does not work without a flip: {'; '.join(system.steady())}"
+            )
         for exit in host.exits():
-            raise BackendError(f"{exit.service} ended without a flip: {_last_error(host.log(exit.service))}")
+            raise BackendError(
+                f"{exit.service} ended without a flip: {_last_error(host.log(exit.service))}"
+            )
         yield system
 
 
 def record_traffic(wanted: SystemConfig) -> tuple[CapturedMessage, ...]:
-    """Return what the servers send each other once they are running. Raises BackendError, ProxyError and OSError."""
+    """Return what the servers send each other once they are running.
+
+    Raises BackendError, ProxyError and OSError.
+    """
     with _start(wanted, _ObservedHost) as system:
         host = system.backend
         since = host.clock.now()
@@ -115,7 +130,11 @@ def record_traffic(wanted: SystemConfig) -> tuple[CapturedMessage, ...]:
             host.clock.wait_until(lambda: not system.steady(), START_S)
             for _ in range(3):
                 system.drive("")
-        return TrafficReader(host.links.wires()).read(host.proxy.traffic().passages, since=since).messages
+        return (
+            TrafficReader(host.links.wires())
+            .read(host.proxy.traffic().passages, since=since)
+            .messages
+        )
 
 
 def play_flip(wanted: SystemConfig, id: str, flip: Flip) -> Record:
@@ -123,25 +142,40 @@ def play_flip(wanted: SystemConfig, id: str, flip: Flip) -> Record:
     budgets = {"detected": READ_S, "recovered": wanted.system.recovery_s}
     try:
         with _start(wanted) as system:
-            record = Trial(system, flip, id=id, budgets=budgets, aftershock=True, raises=False).play()
+            record = Trial(
+                system, flip, id=id, budgets=budgets, aftershock=True, raises=False
+            ).play()
             return msgspec.structs.replace(record, why=_explain(record, system))
     except (BackendError, ProxyError, TargetError, OSError) as error:
         kind = TrialKind.CONTROL if flip.control else TrialKind.FAULT
-        return Record(id=id, outcome=Outcome.INVALID, kind=kind, flips=(str(flip),), why=" ".join(str(error).split()))
+        return Record(
+            id=id,
+            outcome=Outcome.INVALID,
+            kind=kind,
+            flips=(str(flip),),
+            why=" ".join(str(error).split()),
+        )
 
 
 def _explain(record: Record, system: Replicated) -> str:
-    """Return the reason for an outcome, with the effect of the restart and the last error of a crashed server."""
+    """Return the reason for an outcome,
+    with the effect of the restart and the last error of a crashed server.
+    """
     why = record.why
     if record.outcome is Outcome.CRASH:
         service = system.backend.exits()[0].service
         why = f"{service} ended: {_last_error(system.backend.log(service))}"
     if record.outcome in (Outcome.LATENT, Outcome.CRASH, Outcome.HANG) and system.has_restarted:
         return f"after a restart, {why}"
-    return why + ", also after a restart" * (record.survives_restart and record.outcome is not Outcome.INVALID)
+    return why + ", also after a restart" * (
+        record.survives_restart and record.outcome is not Outcome.INVALID
+    )
 
 
 def _last_error(log: str) -> str:
-    """Return the line that says why a server ended. After a panic or a usage error, that is not the last line."""
+    """Return the line that says why a server ended.
+
+    After a panic or a usage error, that is not the last line.
+    """
     found = _FATAL.findall(log)
     return str((found or log.strip().splitlines() or ["it wrote nothing"])[-1])[:200]

@@ -1,6 +1,7 @@
 """Choose the flips of a system's check: a few bits in each field of each kind of message; pure.
 
-The choice depends on the seed and on the layout of messages, but not on values that differ from run to run.
+The choice depends on the seed and on the layout of messages,
+but not on values that differ from run to run.
 """
 
 from __future__ import annotations
@@ -17,14 +18,18 @@ from straybit_faults.identity import matches
 from straybit_faults.wire import Field, FieldClass, Form
 
 LENGTH_BITS = 12
-"""Only these low bits of a length are flipped: a server may allocate as much memory as a length announces."""
+"""Only these low bits of a length are flipped:
+a server may allocate as much memory as a length announces.
+"""
 OPEN_BYTES = 64
 """Only these first bytes are flipped in a field that does not announce its length."""
 _REPEATED = re.compile(r"gossip[2-9]\.|.*\.unused$")
 
 
 class FieldPlan(msgspec.Struct, frozen=True):
-    """The flips, the messages that never came, the kinds that no flip is aimed at, and the fields with addresses."""
+    """The flips, the messages that never came, the kinds that no flip is aimed at,
+    and the fields with addresses.
+    """
 
     flips: tuple[Flip, ...]
     missing: tuple[str, ...]
@@ -33,7 +38,12 @@ class FieldPlan(msgspec.Struct, frozen=True):
 
 
 def plan_flips(
-    messages: Sequence[str], seen: Sequence[CapturedMessage], *, bits: int, seed: int, is_isolated: bool
+    messages: Sequence[str],
+    seen: Sequence[CapturedMessage],
+    *,
+    bits: int,
+    seed: int,
+    is_isolated: bool,
 ) -> FieldPlan:
     """Plan `bits` flips in each field of `messages`, which are written as in `Replicated.usual`.
 
@@ -44,7 +54,11 @@ def plan_flips(
     for message in messages:
         like = Flip.parse(f"2/{message}/0/any/0")
         aim = aim_of(like)
-        samples = [one for one in seen if one.kind == aim.kind and matches(aim.identity or "*", one.identity)]
+        samples = [
+            one
+            for one in seen
+            if one.kind == aim.kind and matches(aim.identity or "*", one.identity)
+        ]
         fields = [*_common_fields(samples)]
         missing += [] if fields else [name_message(like)]
         covered.update(map(id, samples))
@@ -78,24 +92,37 @@ def _name_kind(sent: CapturedMessage) -> str:
 
 
 def _common_fields(samples: Sequence[CapturedMessage]) -> Iterator[tuple[Field, bool]]:
-    """Yield the fields that most samples have, with their smallest size, and whether they are ever other than zero.
+    """Yield the fields that most samples have, with their smallest size,
+    and whether they are ever other than zero.
 
     A field that contains others is left out.
     """
-    used = {field.name for sent in samples for field in sent.fields if any(sent.data[field.at :][: field.length])}
+    used = {
+        field.name
+        for sent in samples
+        for field in sent.fields
+        if any(sent.data[field.at :][: field.length])
+    }
     found: dict[str, list[Field]] = {}
     for sent in samples:
         for field, following in zip(sent.fields, (*sent.fields[1:], None), strict=False):
             length = OPEN_BYTES if field.length is None else field.length
-            if length and (following is None or following.at != field.at) and not _REPEATED.match(field.name):
-                found.setdefault(field.name, []).append(msgspec.structs.replace(field, length=length))
+            if (
+                length
+                and (following is None or following.at != field.at)
+                and not _REPEATED.match(field.name)
+            ):
+                found.setdefault(field.name, []).append(
+                    msgspec.structs.replace(field, length=length)
+                )
     for fields in found.values():
         if 2 * len(fields) > len(samples):
             yield min(fields, key=lambda field: field.length or 0), fields[0].name in used
 
 
 def _choose_bits(field: Field, draw: random.Random) -> list[int]:
-    """Return the bits of a field in the order in which they are tried: from its upper and lower part in turn.
+    """Return the bits of a field in the order in which they are tried:
+    from its upper and lower part in turn.
 
     The upper part of a number makes it far too large, and the lower part leaves it nearly right.
     """

@@ -16,8 +16,9 @@ VERSION_S = 30.0
 
 @dataclass
 class Program:
-    """A program that has one of these `names`; a name with a slash is a pattern for a place outside of PATH.
+    """A program that has one of these `names`.
 
+    A name with a slash is a pattern for a place outside of PATH.
     `install` says how to get it. `oldest` and `newest` limit its version; `newest` is a major one.
     """
 
@@ -30,24 +31,37 @@ class Program:
     def path(self) -> str:
         """Where the program is. Raises BackendError if it is missing."""
         for name in self.names:
-            found = max(Path("/").glob(name[1:]), default=None) if name.startswith("/") else shutil.which(name)
+            found = (
+                max(Path("/").glob(name[1:]), default=None)
+                if name.startswith("/")
+                else shutil.which(name)
+            )
             if found is not None:
                 return str(found)
         raise BackendError(f"there is no {self.names[0]} on PATH; install it: {self.install}")
 
     @cached_property
     def version(self) -> tuple[int, ...]:
-        """The version that the program reports. Raises BackendError if straybit does not know that one."""
+        """The version that the program reports.
+
+        Raises BackendError if straybit does not know that one.
+        """
         try:
-            said = subprocess.run([self.path, "--version"], capture_output=True, timeout=VERSION_S, check=False).stdout
+            said = subprocess.run(
+                [self.path, "--version"], capture_output=True, timeout=VERSION_S, check=False
+            ).stdout
         except (OSError, subprocess.TimeoutExpired) as error:
-            raise BackendError(f"{self.path} does not run ({error}); install it again: {self.install}") from None
+            raise BackendError(
+                f"{self.path} does not run ({error}); install it again: {self.install}"
+            ) from None
         found = re.search(r"\d+(\.\d+)+", said.decode(errors="replace"))
         version = tuple(map(int, found[0].split("."))) if found else ()
         if not self.oldest <= version < (self.newest + 1,):
             has = f"has version {found[0]}" if found else "does not tell its version"
             known = f"{'.'.join(map(str, self.oldest))} to {self.newest}.x"
-            raise BackendError(f"{self.path} {has}, and straybit knows {known}; install one: {self.install}")
+            raise BackendError(
+                f"{self.path} {has}, and straybit knows {known}; install one: {self.install}"
+            )
         return version
 
     def __str__(self) -> str:

@@ -1,4 +1,6 @@
-"""What ready-made systems have in common: servers that replicate keys and values, and a shop that writes prices."""
+"""What ready-made systems have in common:
+servers that replicate keys and values, and a shop that writes prices.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +30,8 @@ class Replicated(System, ABC):
     `usual` has the messages that ordinary traffic causes, `rare` those that need `rearrange`,
     and `rejoining` those that come when a server leaves and comes back.
     All are written as in flip ids: `LINK/up|down/KIND`, or `LINK/up|down/KIND=IDENTITY`.
-    `holders` are the `servers` that hold the data, by default all. The methods of a subclass may raise OSError.
+    `holders` are the `servers` that hold the data, by default all.
+    The methods of a subclass may raise OSError.
     """
 
     program: ClassVar[Program]
@@ -50,7 +53,10 @@ class Replicated(System, ABC):
     """Number of trials that can share one processor, since they mostly wait."""
 
     recovery_s: ClassVar[float] = 5.0
-    """Time in which the system should recover. A server that is still behind after twice that time hangs."""
+    """Time in which the system should recover.
+
+    A server that is still behind after twice that time hangs.
+    """
 
     backend: ProcessHost
     steady_s, restart_within_s, drives_after = 0.0, 20.0, 1
@@ -65,7 +71,7 @@ class Replicated(System, ABC):
         self._event: Callable[[], None] | None = None  # what causes the message that is flipped
         self._clients = ExitStack()
 
-    # -- what a system provides ----------------------------------------------------------------------------
+    # -- what a system provides --------------------------------------------------------------------
 
     @abstractmethod
     def launch(self) -> None:
@@ -88,7 +94,9 @@ class Replicated(System, ABC):
         return ()
 
     def view(self, server: str) -> Mapping[str, object]:
-        """Return facts apart from the data that must not change, such as the server's list of members."""
+        """Return facts apart from the data that must not change,
+        such as the server's list of members.
+        """
         return {}
 
     def use(self) -> Iterable[Answer]:
@@ -98,11 +106,14 @@ class Replicated(System, ABC):
     def rearrange(self) -> None:
         """Cause an ordinary event that needs the `rare` messages, such as a new leader."""
 
-    # -- common behaviour ----------------------------------------------------------------------------------
+    # -- common behaviour --------------------------------------------------------------------------
 
     def connect(self, client: type[C]) -> dict[str, C]:
         """Return a client with a free port for each server; it is closed with the system."""
-        return {name: self._clients.enter_context(closing(client(self.backend.port()))) for name in self.servers}
+        return {
+            name: self._clients.enter_context(closing(client(self.backend.port())))
+            for name in self.servers
+        }
 
     def start(self, backend: Host) -> System:
         """Return a new system with the same settings, so that this object can be started again."""
@@ -114,12 +125,19 @@ class Replicated(System, ABC):
     def prepare(self, flips: Sequence[Flip]) -> Iterable[str]:
         """See System."""
         self._drives = 0
-        events = dict.fromkeys(self.rare, self.rearrange) | dict.fromkeys(self.rejoining, self.rejoin)
-        self._event = next((events[one] for flip in flips for one in events if f"/{one}/" in str(flip)), None)
+        events = dict.fromkeys(self.rare, self.rearrange) | dict.fromkeys(
+            self.rejoining, self.rejoin
+        )
+        self._event = next(
+            (events[one] for flip in flips for one in events if f"/{one}/" in str(flip)), None
+        )
         return self.steady()
 
     def steady(self) -> Iterable[str]:
-        """Check that every server has all writes. If not, write again, to distinguish a lost write from a late one."""
+        """Check that every server has all writes.
+
+        If not, write again, to distinguish a lost write from a late one.
+        """
         try:
             if found := [*self.problems()]:
                 return found
@@ -131,18 +149,28 @@ class Replicated(System, ABC):
             return [f"a request failed: {error}"]
 
     def drive(self, link: str) -> Iterable[Answer]:
-        """Add, change and delete prices. Each call uses new keys, so later writes cannot hide a flip's damage."""
+        """Add, change and delete prices.
+
+        Each call uses new keys, so later writes cannot hide a flip's damage.
+        """
         self._drives += 1
         if self._event is not None and self._drives == 1:
             with suppress(OSError):  # what counts is whether the system works afterwards
                 self._event()
-            if self._await_steady(self.restart_within_s / 2):  # a server may have only a copy, and not follow yet
+            if self._await_steady(
+                self.restart_within_s / 2
+            ):  # a server may have only a copy, and not follow yet
                 self._due = len(self._history) + 1
                 self._await_steady(self.restart_within_s / 8)
         elif self._drives > 2:
             self.backend.clock.pause(PERIOD_S)
         kept, changed, deleted, last = (self._new_key() for _ in range(4))
-        changes = [(changed, PRICE), (deleted, PRICE), (changed, OTHER_PRICE), (deleted, None)] * self.can_change
+        changes = [
+            (changed, PRICE),
+            (deleted, PRICE),
+            (changed, OTHER_PRICE),
+            (deleted, None),
+        ] * self.can_change
         try:
             for key, value in ((kept, PRICE), *changes, (last, PRICE)):
                 self._due = len(self._history) + 1
@@ -163,7 +191,11 @@ class Replicated(System, ABC):
         for name, contents in held.items():
             wrong = self._history.compare(contents) or compare_stamps(contents, [*held.values()])
             if (view := state[name]) is not None:
-                state[name] = {**view, **wrong} if wrong or self._history.position(contents) >= self._due else Late()
+                state[name] = (
+                    {**view, **wrong}
+                    if wrong or self._history.position(contents) >= self._due
+                    else Late()
+                )
         return state
 
     def aftershock(self) -> Iterator[Step]:
@@ -186,7 +218,10 @@ class Replicated(System, ABC):
         self._clients.close()
 
     def _restart(self, servers: Sequence[str]) -> bool:
-        """Stop these servers and start them again. Return whether every server then gets a new write."""
+        """Stop these servers and start them again.
+
+        Return whether every server then gets a new write.
+        """
         host, self._due = self.backend, len(self._history) + 1
         for name in reversed(servers):
             host.terminate(name)
@@ -197,7 +232,9 @@ class Replicated(System, ABC):
     def _await_steady(self, within_s: float) -> bool:
         """Return whether the system becomes steady in time and no server exits."""
         host = self.backend
-        is_over = host.clock.wait_until(lambda: bool(host.exits()) or not self.steady(), within_s, every_s=0.15)
+        is_over = host.clock.wait_until(
+            lambda: bool(host.exits()) or not self.steady(), within_s, every_s=0.15
+        )
         return is_over and not host.exits()
 
     def _new_key(self) -> str:
@@ -209,4 +246,8 @@ class Replicated(System, ABC):
         self._history[-1] = ClientWrite(key, value, is_acknowledged=True)
 
     def _behind(self) -> list[str]:
-        return [name for name in self.holders or self.servers if self._history.position(self.read(name)) < self._due]
+        return [
+            name
+            for name in self.holders or self.servers
+            if self._history.position(self.read(name)) < self._due
+        ]

@@ -1,4 +1,6 @@
-"""A new bucket at an S3 endpoint, which is removed afterwards with everything that was written to it."""
+"""A new bucket at an S3 endpoint,
+which is removed afterwards with everything that was written to it.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +21,9 @@ VARIABLES = ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
 
 
 def find_keys() -> tuple[str, str]:
-    """Return the access key and the secret key from the environment, or ones for a server that accepts any."""
+    """Return the access key and the secret key from the environment,
+    or ones for a server that accepts any.
+    """
     return os.environ.get(VARIABLES[0], "straybit"), os.environ.get(VARIABLES[1], "straybit-secret")
 
 
@@ -27,12 +31,16 @@ def parse_endpoint(url: str, permit: HostAllowlist) -> tuple[Address, str]:
     """Return the address in a URL, and the bucket if it names one. Raises ValueError."""
     parts = urlsplit(url if "://" in url else f"http://{url}")
     if parts.scheme != "http" or not parts.hostname:
-        raise ValueError("give the endpoint as http://HOST:PORT; with https, TLS notices every flip before S3 sees it")
+        raise ValueError(
+            "give the endpoint as http://HOST:PORT; "
+            "with https, TLS notices every flip before S3 sees it"
+        )
     if parts.username:
         raise ValueError(f"leave the keys out of the URL, and set {' and '.join(VARIABLES)}")
     if not permit.allows(parts.hostname):
         raise ValueError(
-            f"the check writes damaged objects to {parts.hostname}; allow it with --may-damage {parts.hostname}"
+            f"the check writes damaged objects to {parts.hostname}; "
+            f"allow it with --may-damage {parts.hostname}"
         )
     return (parts.hostname, parts.port or 80), parts.path.strip("/")
 
@@ -43,20 +51,33 @@ class BucketClient(S3):
     def __init__(self, address: Address, mode: str) -> None:
         host = f"[{address[0]}]" if ":" in address[0] else address[0]
         self.url = f"http://{host}:{address[1]}"
-        self._region: Any = os.environ.get("AWS_REGION") or os.environ.get("AWS_DEFAULT_REGION") or "us-east-1"
-        super().__init__(self.url, MODES[mode], deadline_s=DEADLINE_S, keys=find_keys(), region=self._region)
+        self._region: Any = (
+            os.environ.get("AWS_REGION") or os.environ.get("AWS_DEFAULT_REGION") or "us-east-1"
+        )
+        super().__init__(
+            self.url, MODES[mode], deadline_s=DEADLINE_S, keys=find_keys(), region=self._region
+        )
 
     def put_in_parts(self, bucket: str, key: str, body: bytes) -> Reply:
-        """Upload an object as `upload_file` does for large ones, but in one part. A failed upload is aborted."""
+        """Upload an object as `upload_file` does for large ones, but in one part.
+
+        A failed upload is aborted.
+        """
 
         def upload() -> object:
-            begun = self._client.create_multipart_upload(Bucket=bucket, Key=key, ChecksumAlgorithm="CRC32")
+            begun = self._client.create_multipart_upload(
+                Bucket=bucket, Key=key, ChecksumAlgorithm="CRC32"
+            )
             where: Any = {"Bucket": bucket, "Key": key, "UploadId": begun["UploadId"]}
             try:
-                done: Any = self._client.upload_part(**where, PartNumber=1, Body=body, ChecksumAlgorithm="CRC32")
+                done: Any = self._client.upload_part(
+                    **where, PartNumber=1, Body=body, ChecksumAlgorithm="CRC32"
+                )
                 digests = {name: done[name] for name in ("ETag", "ChecksumCRC32") if name in done}
                 part: Any = {"PartNumber": 1, **digests}
-                return self._client.complete_multipart_upload(**where, MultipartUpload={"Parts": [part]})
+                return self._client.complete_multipart_upload(
+                    **where, MultipartUpload={"Parts": [part]}
+                )
             except BaseException:
                 self._call(lambda: self._client.abort_multipart_upload(**where))
                 raise
@@ -64,12 +85,20 @@ class BucketClient(S3):
         return self._call(upload)
 
     def look_for(self, bucket: str) -> Reply:
-        """List a bucket; unlike HEAD, that returns an error code. A reply that is a web page counts as a failure."""
-        return self._call(lambda: {"ETag": self._client.list_objects(Bucket=bucket, MaxKeys=1)["Name"]})
+        """List a bucket; unlike HEAD, that returns an error code.
+
+        A reply that is a web page counts as a failure.
+        """
+        return self._call(
+            lambda: {"ETag": self._client.list_objects(Bucket=bucket, MaxKeys=1)["Name"]}
+        )
 
     @contextmanager
     def new_bucket(self, name: str = "") -> Iterator[tuple[str, list[str]]]:
-        """Yield the name of a new bucket, and a list for the keys to delete with it. Raises BackendError."""
+        """Yield the name of a new bucket, and a list for the keys to delete with it.
+
+        Raises BackendError.
+        """
         name, keys = name or f"straybit-{secrets.token_hex(6)}", list[str]()
         if (found := self.look_for(name)).code != "NoSuchBucket":
             raise BackendError(self._explain(name, found))
@@ -77,7 +106,8 @@ class BucketClient(S3):
         place: Any = {} if self._region == "us-east-1" else {"CreateBucketConfiguration": location}
         if not (made := self._call(lambda: self._client.create_bucket(Bucket=name, **place))).ok:
             raise BackendError(
-                f"{self.url} did not create the bucket {name} ({made.code}); use a valid name and keys that allow it"
+                f"{self.url} did not create the bucket {name} ({made.code}); "
+                "use a valid name and keys that allow it"
             )
         try:
             yield name, keys
@@ -86,7 +116,9 @@ class BucketClient(S3):
                 if self.delete(name, key).is_lost:
                     break
             if not (gone := self._call(lambda: self._client.delete_bucket(Bucket=name))).ok:
-                raise BackendError(f"the bucket {name} at {self.url} could not be removed ({gone.code}); remove it")
+                raise BackendError(
+                    f"the bucket {name} at {self.url} could not be removed ({gone.code}); remove it"
+                )
 
     def _explain(self, name: str, found: Reply) -> str:
         if found.ok:
@@ -94,7 +126,16 @@ class BucketClient(S3):
         if found.code in ("ParamValidationError", "InvalidBucketName"):
             return f"{name!r} is not a valid name for a bucket; name another one, or none"
         if found.is_lost:
-            return f"nothing answers at {self.url} ({found.code}); start the server, or correct the address"
+            return (
+                f"nothing answers at {self.url} ({found.code}); "
+                "start the server, or correct the address"
+            )
         if found.status in (400, 401, 403) and not found.code.isdigit():
-            return f"{self.url} refuses the keys ({found.code}); set {', '.join(VARIABLES)} and AWS_REGION"
-        return f"{self.url} does not answer like S3; give the address of its API, not that of a console"
+            return (
+                f"{self.url} refuses the keys ({found.code}); "
+                f"set {', '.join(VARIABLES)} and AWS_REGION"
+            )
+        return (
+            f"{self.url} does not answer like S3; "
+            "give the address of its API, not that of a console"
+        )

@@ -1,4 +1,6 @@
-"""Check a replicated system: record its traffic, then play a trial for each planned flip, several at a time."""
+"""Check a replicated system:
+record its traffic, then play a trial for each planned flip, several at a time.
+"""
 
 from __future__ import annotations
 
@@ -42,18 +44,30 @@ class Survey:
         self.notes: list[str] = []
         self._wanted = wanted
         self._is_isolated = can_isolate()
-        cores = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+        cores = (
+            len(os.sched_getaffinity(0))
+            if hasattr(os, "sched_getaffinity")
+            else os.cpu_count() or 1
+        )
         lanes = lanes or min(MOST_LANES, wanted.system.lanes * cores)
         self._others = {*multiprocessing.active_children()}
-        # A forked lane inherits the imports and what `preload` has cached. Forking is safe only without threads.
+        # A forked lane inherits the imports and what `preload` has cached.
+        # Forking is safe only without threads.
         can_fork = sys.platform == "linux" and threading.active_count() == 1
         if can_fork:
             wanted.system.preload()
         context = multiprocessing.get_context("fork" if can_fork else "spawn")
-        self._pool = ProcessPoolExecutor(lanes, context, enter_lane, (os.getpid(), self._is_isolated))
+        self._pool = ProcessPoolExecutor(
+            lanes, context, enter_lane, (os.getpid(), self._is_isolated)
+        )
 
-    def plan(self, *, bits: int, seed: int, only: Sequence[str] = (), repeat: Flip | None = None) -> list[Flip]:
-        """Return a control for each message, and the flips in the fields that match `only`. Raises ValueError."""
+    def plan(
+        self, *, bits: int, seed: int, only: Sequence[str] = (), repeat: Flip | None = None
+    ) -> list[Flip]:
+        """Return a control for each message, and the flips in the fields that match `only`.
+
+        Raises ValueError.
+        """
         system = self._wanted.system
         seen = self._pool.submit(record_traffic, self._wanted).result()
         messages = [*system.usual, *system.rare, *system.rejoining]
@@ -61,21 +75,30 @@ class Survey:
         left_out = {
             "Messages that did not come": plan.missing,
             "Messages that are not flipped": plan.others,
-            "Not flipped, since there is no network namespace to keep changed addresses in": plan.addresses,
+            (
+                "Not flipped, since there is no network namespace to keep changed addresses in"
+            ): plan.addresses,
         }
         self.notes = [f"{why}: {', '.join(names)}." for why, names in left_out.items() if names]
         if repeat is not None:
             if _place(repeat) not in map(_place, plan.flips):
                 raise ValueError(
-                    f"{repeat} is in no field that is flipped; take one from the report. {' '.join(self.notes)}"
+                    f"{repeat} is in no field that is flipped; take one from the report. "
+                    f"{' '.join(self.notes)}"
                 )
             return [repeat]
         for pattern in only or ("*",):
             if not any(_is_chosen(flip, pattern) for flip in plan.flips):
                 there = ", ".join(sorted({aim_of(flip).field for flip in plan.flips})) or "none"
                 raise ValueError(f"no field matches {pattern!r}; there are {there}")
-        flips = [flip for flip in plan.flips if not only or any(_is_chosen(flip, pattern) for pattern in only)]
-        controls = {_place(flip)[:-1]: msgspec.structs.replace(flip, control=True) for flip in flips}
+        flips = [
+            flip
+            for flip in plan.flips
+            if not only or any(_is_chosen(flip, pattern) for pattern in only)
+        ]
+        controls = {
+            _place(flip)[:-1]: msgspec.structs.replace(flip, control=True) for flip in flips
+        }
         return [*controls.values(), *flips]
 
     def play(self, flips: Sequence[Flip]) -> Iterator[Trial]:
@@ -116,10 +139,13 @@ def find_system(name: str) -> type[Replicated]:
     """Return the system with this name, or at `MODULE:CLASS`. Raises ValueError and TargetError."""
     if name not in SYSTEMS and ":" not in name:
         raise ValueError(
-            "name the server: --to HOST:PORT, or --through VARIABLE if COMMAND reads it from there. "
+            "name the server: --to HOST:PORT, "
+            "or --through VARIABLE if COMMAND reads it from there. "
             f"Or name a system; {suggest_alternatives(name, sorted([*SYSTEMS, S3]), 'there are')}"
         )
     found = type(find_target(SYSTEMS.get(name, name)))
     if issubclass(found, Replicated):
         return found
-    raise ValueError(f"{name} is not a subclass of Replicated; for other targets, use straybit campaign")
+    raise ValueError(
+        f"{name} is not a subclass of Replicated; for other targets, use straybit campaign"
+    )

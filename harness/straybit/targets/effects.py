@@ -24,7 +24,9 @@ from straybit_faults.values import about_wire, plausible_bits, values_in
 from straybit_faults.wire import Direction
 
 TRIES = 3
-"""Number of values that are changed in each direction, one after the other, until the target reports an effect."""
+"""Number of values that are changed in each direction, one after the other,
+until the target reports an effect.
+"""
 
 
 def find_unreported(target: Target, fork_server: ForkServer) -> Iterator[str]:
@@ -33,11 +35,21 @@ def find_unreported(target: Target, fork_server: ForkServer) -> Iterator[str]:
     Each change is made on a new system. Raises TargetError and BackendError.
     """
     with start_target(target, fork_server=fork_server) as system:
-        sent = [message for link in system.backend.links.wires() for message in _messages_on(system, link)]
+        sent = [
+            message
+            for link in system.backend.links.wires()
+            for message in _messages_on(system, link)
+        ]
     for direction in (Direction.DOWN, Direction.UP):
         changes = [*_changes_in(one for one in sent if one.direction is direction)]
-        chosen = changes[::-1][:TRIES]  # the last ones, since keys and names come before what they name
-        lines = [*takewhile(bool, (_try_change(target, fork_server, flip, change) for flip, change in chosen))]
+        chosen = changes[::-1][
+            :TRIES
+        ]  # the last ones, since keys and names come before what they name
+        lines = [
+            *takewhile(
+                bool, (_try_change(target, fork_server, flip, change) for flip, change in chosen)
+            )
+        ]
         if len(lines) == len(chosen):
             yield from lines[:1]
 
@@ -47,7 +59,9 @@ def _try_change(target: Target, fork_server: ForkServer, flip: Flip, change: str
     with start_target(target, fork_server=fork_server) as system:
         try:
             record = Trial(system, flip, budgets=dict(system.trial_budgets), raises=False).play()
-        except TargetError:  # one of its methods raised an exception, so the flip had a visible effect
+        except (
+            TargetError
+        ):  # one of its methods raised an exception, so the flip had a visible effect
             return ""
     if record.outcome is Outcome.INVALID:
         return f"{change}, and the trial proves nothing: {record.why}"
@@ -62,7 +76,9 @@ def _try_change(target: Target, fork_server: ForkServer, flip: Flip, change: str
 
 
 def _messages_on(system: System, link: str) -> tuple[CapturedMessage, ...]:
-    """Return the messages that one call of `drive` sends over new connections of `link`, and their replies."""
+    """Return the messages that one call of `drive` sends over new connections of `link`,
+    and their replies.
+    """
     proxy = system.backend.proxy
     with proxy.observe(link):
         proxy.cut(link)
@@ -81,12 +97,19 @@ def _changes_in(messages: Iterable[CapturedMessage]) -> Iterator[tuple[Flip, str
 
 
 def _changes_of(sent: CapturedMessage, number: int) -> Iterator[tuple[Flip, str]]:
-    """Yield a flip for each value that can stay plausible, and what it does. `number` counts messages of the kind."""
+    """Yield a flip for each value that can stay plausible, and what it does.
+
+    `number` counts messages of the kind.
+    """
     message = f"the reply to {sent.identity}" if sent.direction is Direction.DOWN else sent.identity
     for value in values_in(sent.wire, sent):
         if not (bits := [*plausible_bits(sent, value)]):
             continue
         bit = bits[len(bits) // 2]
         if change := changed_value(sent, value.field, bit):
-            flip = Flip(Link.parse(sent.link), sent.direction, FieldAim(sent.kind, number, value.field, (bit,)))
+            flip = Flip(
+                Link.parse(sent.link),
+                sent.direction,
+                FieldAim(sent.kind, number, value.field, (bit,)),
+            )
             yield flip, f"{message} was changed from {change.before!r} to {change.after!r}"

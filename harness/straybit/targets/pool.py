@@ -8,7 +8,9 @@ from typing import Any, Protocol, TypeVar
 
 
 class Reusable(Protocol):
-    """A running system that can be used again while it is clean, or if it has a method `renew` that succeeds."""
+    """A running system that can be used again while it is clean,
+    or if it has a method `renew` that succeeds.
+    """
 
     def prove_clean(self) -> bool:
         """Return whether the system is as good as a new one."""
@@ -18,7 +20,10 @@ R = TypeVar("R", bound=Reusable)
 
 
 class Pool:
-    """Keeps up to `size` systems running. A system runs until the context manager that started it is closed."""
+    """Keeps up to `size` systems running.
+
+    A system runs until the context manager that started it is closed.
+    """
 
     def __init__(self, size: int = 1) -> None:
         self._size = size
@@ -26,14 +31,17 @@ class Pool:
         self._doubted: set[Hashable] = set()
 
     def get(self, key: Hashable, start: Callable[[], AbstractContextManager[R]]) -> R:
-        """Return the running system for `key` if it is clean; otherwise, stop it and start a new one.
+        """Return the running system for `key` if it is clean.
 
+        Otherwise, stop it and start a new one.
         If there is no room for a new system, stop the oldest one first.
         """
         kept: R | None = self._running[key][0] if key in self._running else None
         is_trusted = key not in self._doubted
         self._doubted.discard(key)
-        if kept is not None and ((is_trusted and kept.prove_clean()) or (hasattr(kept, "renew") and kept.renew())):
+        if kept is not None and (
+            (is_trusted and kept.prove_clean()) or (hasattr(kept, "renew") and kept.renew())
+        ):
             return kept
         while key in self._running or len(self._running) >= self._size:
             self._stop(key if key in self._running else next(iter(self._running)))
@@ -47,7 +55,10 @@ class Pool:
         self._doubted.add(key)
 
     def close(self) -> None:
-        """Stop every system, oldest first. If one cannot be stopped, stop the others before raising its error."""
+        """Stop every system, oldest first.
+
+        If one cannot be stopped, stop the others before raising its error.
+        """
         with ExitStack() as stack:
             for key in reversed(self._running):
                 stack.callback(self._stop, key)

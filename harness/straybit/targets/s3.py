@@ -22,8 +22,10 @@ DEADLINE_S = 5.0
 class S3Server(msgspec.Struct, frozen=True, kw_only=True):
     """An S3 server that `command` starts. Its only link is `client:s3`.
 
-    In the command, {port} is replaced by the server's port, and {folder} by a folder that is removed afterwards.
-    `mode` selects the checksums that boto3 sends. `keys` are the access key and secret key that the server expects.
+    In the command, {port} is replaced by the server's port,
+    and {folder} by a folder that is removed afterwards.
+    `mode` selects the checksums that boto3 sends.
+    `keys` are the access key and secret key that the server expects.
     """
 
     command: str
@@ -69,8 +71,14 @@ class _Running(System):
 
     def _get(self, key: str) -> Answer:
         got = self._s3.get(BUCKET, key)
-        wrong = "was answered with other bytes than were written" if got.ok and got.body != self._written[key] else ""
-        return Answer(request=f"GET /{BUCKET}/{key}", wrong=wrong, noticed_by=got.refusal, lost=got.is_lost)
+        wrong = (
+            "was answered with other bytes than were written"
+            if got.ok and got.body != self._written[key]
+            else ""
+        )
+        return Answer(
+            request=f"GET /{BUCKET}/{key}", wrong=wrong, noticed_by=got.refusal, lost=got.is_lost
+        )
 
     def close(self) -> None:
         """Close the client's connections."""

@@ -27,7 +27,10 @@ from straybit_faults.client import ProxyError
 from straybit_faults.names import suggest_alternatives
 
 START_S = 60.0
-"""Default time limit for a target to start its services. The system then has the same time to become steady."""
+"""Default time limit for a target to start its services.
+
+The system then has the same time to become steady.
+"""
 CLEAN = frozenset({Outcome.DETECTED, Outcome.MASKED})
 """Outcomes of trials after which a system can be used again."""
 
@@ -37,7 +40,8 @@ PROGRAMS = ("straybit.backends.processes.programs",)
 
 
 def find_target(name: str) -> Target | Compose:
-    """Return the target that `name` stands for: a compose file, `MODULE:ATTR`, or an entry point in `GROUP`.
+    """Return the target that `name` stands for:
+    a compose file, `MODULE:ATTR`, or an entry point in `GROUP`.
 
     If it is a class, call it without arguments. Raises TargetError.
     """
@@ -46,7 +50,9 @@ def find_target(name: str) -> Target | Compose:
     installed = {entry.name: entry for entry in entry_points(group=GROUP)}
     if ":" not in name and name not in installed:
         there = f"; {suggest_alternatives(name, installed, 'installed are')}" if installed else ""
-        raise TargetError(f"there is no target {name!r}{there}; give MODULE:ATTR, such as shop:Shop")
+        raise TargetError(
+            f"there is no target {name!r}{there}; give MODULE:ATTR, such as shop:Shop"
+        )
     if str(Path.cwd()) not in sys.path:
         sys.path.insert(0, str(Path.cwd()))  # as `python -m` does
     try:
@@ -54,14 +60,19 @@ def find_target(name: str) -> Target | Compose:
         found = getattr(import_module(module), attribute) if attribute else installed[name].load()
         target: Target | Compose = found() if isinstance(found, type) else found
     except Exception as error:
-        raise TargetError(f"target {name!r} cannot be loaded: {type(error).__name__}: {error}") from error
+        raise TargetError(
+            f"target {name!r} cannot be loaded: {type(error).__name__}: {error}"
+        ) from error
     if not isinstance(target, Compose) and not callable(getattr(target, "start", None)):
         raise TargetError(f"target {name!r} has no method start(backend)")
     return target
 
 
 def start_fork_server() -> closing[ForkServer]:
-    """Start a fork server for the services of targets, for use in a `with` block. Raises BackendError."""
+    """Start a fork server for the services of targets, for use in a `with` block.
+
+    Raises BackendError.
+    """
     return closing(ForkServer(PROGRAMS))
 
 
@@ -77,7 +88,8 @@ def start_target(
     """Start `target` and yield the system once it is steady; stop every service afterwards.
 
     `name` is the name by which a replay command finds the target.
-    `fork_server` is one that the caller shares between systems and closes; by default the system has its own.
+    `fork_server` is one that the caller shares between systems and closes;
+    by default the system has its own.
     Raises TargetError and BackendError.
     """
     if isinstance(target, Compose):
@@ -110,7 +122,9 @@ def _await_steady(owner: str, asked: Guard, host: ProcessHost, within_s: float) 
     def crashed() -> list[str]:
         return [exit.service for exit in host.exits() if exit.status]
 
-    if missing := await_nothing_wrong(asked.steady, host.clock, within_s, give_up=crashed, every_s=0.05):
+    if missing := await_nothing_wrong(
+        asked.steady, host.clock, within_s, give_up=crashed, every_s=0.05
+    ):
         ended = "".join(f"; {name} ended: {host.last_words(name)}" for name in crashed())
         raise TargetError(f"{owner} is not steady: {missing[0]}{ended}")
 
@@ -125,22 +139,36 @@ class ReusableSystem:
     def prove_clean(self) -> bool:
         """Return whether the system works, and no earlier trial can have left hidden damage.
 
-        Damage found by a trial counts even if it is no longer visible, because a system may not implement `state`.
-        A changed message that nobody noticed may do damage later, for which the next flip would be blamed.
+        Damage found by a trial counts even if it is no longer visible,
+        because a system may not implement `state`.
+        A changed message that nobody noticed may do damage later,
+        for which the next flip would be blamed.
         """
         records = [trial.record for trial in getattr(self.system.trials, "made", ())]
-        if any(record is None or record.outcome not in CLEAN or _went_through(record) for record in records):
+        if any(
+            record is None or record.outcome not in CLEAN or _went_through(record)
+            for record in records
+        ):
             return False
         asked, spread = Guard(self.system), Spread(self._golden, ())
         try:
             doubts = self.system.backend.doubts()
             stored = filter(damage_in, asked.reread())
-            return not [*doubts, *asked.steady(), *spread.look(asked.state()), *spread.silent, *stored]
+            return not [
+                *doubts,
+                *asked.steady(),
+                *spread.look(asked.state()),
+                *spread.silent,
+                *stored,
+            ]
         except (TargetError, ProxyError):
             return False
 
     def renew(self) -> bool:
-        """Return whether the system has made itself as good as new. If so, `system` is another object from now on."""
+        """Return whether the system has made itself as good as new.
+
+        If so, `system` is another object from now on.
+        """
         if not (isinstance(self.system, ComposeSystem) and self.system.renew()):
             return False
         self.system = copy(self.system)
@@ -160,7 +188,8 @@ def start_reusable(
 ) -> Iterator[ReusableSystem]:
     """Start `target` as `start_target` does, for a `Pool`. Raises TargetError and BackendError.
 
-    `forks` is the fork server that the systems of the pool share; a compose application does not start it.
+    `forks` is the fork server that the systems of the pool share;
+    a compose application does not start it.
     """
     fork_server = None if forks is None or isinstance(target, Compose) else forks.get()
     with start_target(target, name=name, seed=seed, fork_server=fork_server) as system:

@@ -1,4 +1,6 @@
-"""Exceptions of a trial: a failure if an expectation was not met, an error if the trial proves nothing."""
+"""Exceptions of a trial: a failure if an expectation was not met,
+an error if the trial proves nothing.
+"""
 
 from __future__ import annotations
 
@@ -23,8 +25,13 @@ class InvalidTrial(_TrialError):
 
 
 class TargetError(InvalidTrial):
-    """A target does not do what straybit needs. The message names the target and the method, and says what to do."""
+    """A target does not do what straybit needs.
+
+    The message names the target and the method, and says what to do.
+    """
 
 
 class UnknownCheckError(ValueError):
-    """An expectation names a check that the system does not have, or an outcome that does not exist."""
+    """An expectation names a check that the system does not have,
+    or an outcome that does not exist.
+    """

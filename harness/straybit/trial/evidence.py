@@ -18,9 +18,11 @@ from straybit_faults.wire import Direction
 
 
 class _Past(msgspec.Struct):
-    """What earlier trials on a system left behind: flips that nobody noticed, and damage that clients found.
+    """What earlier trials on a system left behind:
+    flips that nobody noticed, and damage that clients found.
 
-    `damage` maps the request and what was wrong with its answer to whether that trial had written what was read.
+    `damage` maps the request and what was wrong with its answer to whether
+    that trial had written what was read.
     """
 
     flips: list[str] = []
@@ -28,7 +30,9 @@ class _Past(msgspec.Struct):
 
 
 def damage_in(answer: Answer) -> str:
-    """Return what is still wrong with the answer to a client that reads again, or an empty string."""
+    """Return what is still wrong with the answer to a client that reads again,
+    or an empty string.
+    """
     return answer.wrong or (f"is refused by {answer.noticed_by}" if answer.noticed_by else "")
 
 
@@ -38,11 +42,15 @@ _PAST: WeakKeyDictionary[Backend, _Past] = WeakKeyDictionary()
 class Collector:
     """Collects the evidence of one trial from `begin` to `end`.
 
-    `toxics` are the trial's toxics by name, and `receivers` the services that receive the changed messages.
-    Each toxic name is used only once in the life of a system, so a receipt belongs to exactly one trial.
+    `toxics` are the trial's toxics by name,
+    and `receivers` the services that receive the changed messages.
+    Each toxic name is used only once in the life of a system,
+    so a receipt belongs to exactly one trial.
     """
 
-    def __init__(self, system: System, toxics: Mapping[str, ToxicRequest], receivers: Collection[str]) -> None:
+    def __init__(
+        self, system: System, toxics: Mapping[str, ToxicRequest], receivers: Collection[str]
+    ) -> None:
         self._system = system
         self._backend = system.backend
         self._past = _PAST.setdefault(self._backend, _Past())
@@ -57,7 +65,9 @@ class Collector:
         self._notices: list[Notice] = []
         self._whole: set[int] = set()
         self.deaf: set[str] = set()
-        """The `unread` receivers that report what they read, so they did not read the flip; set by `all_felt`."""
+        """The `unread` receivers that report what they read, so they did not read the flip;
+        set by `all_felt`.
+        """
         self.receipts: tuple[Receipt, ...] = ()
         self.felt: dict[int, float] = {}
         self.answers: list[Answer] = []
@@ -65,11 +75,16 @@ class Collector:
         self.reread: tuple[Answer, ...] = ()
         """What they got when they read again, after the fault was removed."""
         self.is_doubtful = False
-        """Whether clients found damage that an earlier trial left, but that this trial may also have caused."""
+        """Whether clients found damage that an earlier trial left,
+        but that this trial may also have caused.
+        """
         self._old: tuple[Answer, ...] = ()
         self._before: dict[tuple[str, str], bool] = {}
         self.suspects: tuple[str, ...] = ()
-        """Flips of earlier trials on a system of a user that nobody noticed. They may do damage late."""
+        """Flips of earlier trials on a system of a user that nobody noticed.
+
+        They may do damage late.
+        """
         self.spread = Spread({}, ())
 
     def begin(self) -> None:
@@ -85,7 +100,11 @@ class Collector:
 
     def _server(self, service: str) -> str:
         replicas = self._system.application_replicas
-        return self._backend.server(service) if replicas is None or service in replicas else "the application"
+        return (
+            self._backend.server(service)
+            if replicas is None or service in replicas
+            else "the application"
+        )
 
     def end(self) -> None:
         """Collect the evidence that is available now, and ignore everything that happens later."""
@@ -94,10 +113,12 @@ class Collector:
         self._troubles, self._crashed = self.host_troubles(), self.crashed()
         self._until = self._backend.clock.now()
         if not self._system.is_own and not self.detections():
-            changed = (one.flip for one in self.receipts if one.is_about_content and not one.control)
+            changed = (
+                one.flip for one in self.receipts if one.is_about_content and not one.control
+            )
             self._past.flips += changed
 
-    # -- clients -------------------------------------------------------------------------------------------
+    # -- clients -----------------------------------------------------------------------------------
 
     def drive(self, link: str) -> None:
         """Send a little traffic over `link` and keep what its clients got."""
@@ -106,16 +127,23 @@ class Collector:
     def read_again(self) -> tuple[Answer, ...]:
         """Read again what was written, and return the answers that show damage.
 
-        Damage that was already found after an earlier trial is ignored, unless this trial used the same resource.
+        Damage that was already found after an earlier trial is ignored,
+        unless this trial used the same resource.
         """
         written = {answer.about for answer in self.answers}.union(*map(names_of, self.receipts))
         found = [self._stamp(answer, "") for answer in self._system.reread()]
-        self._old = tuple(a for a in found if (a.request, damage_in(a)) in self._before and a.about not in written)
-        self.is_doubtful = not all(self._before[answer.request, damage_in(answer)] for answer in self._old)
+        self._old = tuple(
+            a for a in found if (a.request, damage_in(a)) in self._before and a.about not in written
+        )
+        self.is_doubtful = not all(
+            self._before[answer.request, damage_in(answer)] for answer in self._old
+        )
         new = tuple(answer for answer in found if answer not in self._old)
         self.reread += new
         damaged = tuple(filter(damage_in, new))
-        self._past.damage |= {(answer.request, damage_in(answer)): answer.about in written for answer in damaged}
+        self._past.damage |= {
+            (answer.request, damage_in(answer)): answer.about in written for answer in damaged
+        }
         return damaged
 
     @property
@@ -137,7 +165,7 @@ class Collector:
         at = self._backend.clock.now() if answer.at is None else answer.at
         return msgspec.structs.replace(answer, at=at, link=answer.link or link)
 
-    # -- the proxy's receipts ------------------------------------------------------------------------------
+    # -- the proxy's receipts ----------------------------------------------------------------------
 
     def refresh(self) -> None:
         """Fetch the receipts of this trial from the proxy. Raises ProxyError."""
@@ -148,13 +176,16 @@ class Collector:
         if not self.delivered:
             self.all_felt()
             self.receipts = tuple(
-                msgspec.structs.replace(r, delivered=r.delivered or self.felt.get(r.seq)) for r in self.receipts
+                msgspec.structs.replace(r, delivered=r.delivered or self.felt.get(r.seq))
+                for r in self.receipts
             )
 
     def _drop_front_ack(self, receipt: Receipt) -> Receipt:
-        """Drop an acknowledgement by another proxy in front of the caller: it does not prove delivery to the caller.
+        """Drop an acknowledgement by another proxy in front of the caller:
+        it does not prove delivery to the caller.
 
-        A receiver that closes the connection at once may not acknowledge a message that it did read.
+        A receiver that closes the connection at once may not acknowledge a message
+        that it did read.
         """
         if not self._backend.fronted or receipt.direction == Direction.UP:
             return receipt
@@ -170,11 +201,15 @@ class Collector:
         """Names of the toxics that have found no message to flip."""
         return frozenset(self._toxics) - {r.toxic for r in self.receipts}
 
-    # -- what receivers read -------------------------------------------------------------------------------
+    # -- what receivers read -----------------------------------------------------------------------
 
     def all_felt(self) -> bool:
-        """Ask the receivers whether they read the changed message, and return whether all of them did."""
-        deaf = {receiver_of(r) for r in self.receipts if r.seq not in self._whole and not self._feel(r)}
+        """Ask the receivers whether they read the changed message,
+        and return whether all of them did.
+        """
+        deaf = {
+            receiver_of(r) for r in self.receipts if r.seq not in self._whole and not self._feel(r)
+        }
         notices = self._match_notices()
         for receipt in self.receipts:
             named = [n.at for n in notices[receipt.seq] if n.service == receiver_of(receipt)]
@@ -184,12 +219,19 @@ class Collector:
         return len(self.felt) == len(self.receipts)
 
     def _feel(self, receipt: Receipt) -> bool:
-        """Record when the message was read. Return False if the receiver is known not to have read it."""
-        if receipt.bytes and receipt.sent is None:  # any answer belongs to another request of the same name
+        """Record when the message was read.
+
+        Return False if the receiver is known not to have read it.
+        """
+        if (
+            receipt.bytes and receipt.sent is None
+        ):  # any answer belongs to another request of the same name
             return True
         about = (receipt.proxy, receipt.identity)
         replies = (a.at for a in self.answers if (a.link, a.request) == about and not a.lost)
-        moment = next((at for at in replies if at is not None and at >= (receipt.sent or 0.0)), None)
+        moment = next(
+            (at for at in replies if at is not None and at >= (receipt.sent or 0.0)), None
+        )
         if moment is None:
             can_be_read = receipt.is_about_content and not receipt.dropped
             moment = self._system.felt(receipt) if can_be_read else receipt.sent
@@ -199,10 +241,12 @@ class Collector:
         return moment != math.inf
 
     def unread(self) -> tuple[str, ...]:
-        """Return the receivers that acknowledged a changed message but are not known to have read it."""
+        """Return the receivers that acknowledged a changed message
+        but are not known to have read it.
+        """
         return tuple(sorted({receiver_of(r) for r in self.receipts if r.seq not in self.felt}))
 
-    # -- who noticed ---------------------------------------------------------------------------------------
+    # -- who noticed -------------------------------------------------------------------------------
 
     def detections(self) -> tuple[Detection, ...]:
         """Return everyone who noticed a flipped message, in order of time; `at_s` is monotonic."""
@@ -218,17 +262,33 @@ class Collector:
         `by` names a check or an algorithm. By default, any check counts.
         """
         notices = self._match_notices()
-        times = [[n.at for n in notices[r.seq] if by in (None, n.by, n.algorithm or None)] for r in self.receipts]
-        return tuple(min(at) - (r.sent or 0.0) if at else None for r, at in zip(self.receipts, times, strict=True))
+        times = [
+            [n.at for n in notices[r.seq] if by in (None, n.by, n.algorithm or None)]
+            for r in self.receipts
+        ]
+        return tuple(
+            min(at) - (r.sent or 0.0) if at else None
+            for r, at in zip(self.receipts, times, strict=True)
+        )
 
     def unattributed(self) -> tuple[str, ...]:
-        """Return a line for everything that was reported during the trial and that no flip of it explains."""
+        """Return a line for everything that was reported during the trial
+        and that no flip of it explains.
+        """
         notices, known = self._all_notices()
         counted = {notice for found in self._match_notices().values() for notice in found}
         others = known.difference(*map(names_of, self.receipts))
-        left = (notice for notice in notices if notice not in counted and notice.about not in others)
-        noticed = (f"{n.by} at {n.service} noticed something{f' about {n.about}' if n.about else ''}" for n in left)
-        return (*noticed, *(f"{a.request} {damage_in(a)}, as after an earlier trial" for a in self._old))
+        left = (
+            notice for notice in notices if notice not in counted and notice.about not in others
+        )
+        noticed = (
+            f"{n.by} at {n.service} noticed something{f' about {n.about}' if n.about else ''}"
+            for n in left
+        )
+        return (
+            *noticed,
+            *(f"{a.request} {damage_in(a)}, as after an earlier trial" for a in self._old),
+        )
 
     def _match_notices(self) -> dict[int, list[Notice]]:
         names = {receipt.seq: names_of(receipt) for receipt in self.receipts}
@@ -236,10 +296,13 @@ class Collector:
         return attribute(names, self.receipts, notices, known=known, whole=self._whole)
 
     def _all_notices(self) -> tuple[list[Notice], frozenset[str]]:
-        """Return what the system and its clients noticed during the trial, and the names of changed messages.
+        """Return what the system and its clients noticed during the trial,
+        and the names of changed messages.
 
-        Clients, and systems that run one trial at a time, can only notice this trial's flips, under any name.
-        So their notices count for this trial, unless they name a message that another flip has changed.
+        Clients, and systems that run one trial at a time,
+        can only notice this trial's flips, under any name.
+        So their notices count for this trial,
+        unless they name a message that another flip has changed.
         """
         if not self._is_over:
             self._notices += self._system.notices()
@@ -248,16 +311,24 @@ class Collector:
             for a in (*self.answers, *self.reread)
             if a.noticed_by
         ]
-        shared, ours = (self._notices, by_clients) if self._system.is_own else ([], [*self._notices, *by_clients])
+        shared, ours = (
+            (self._notices, by_clients)
+            if self._system.is_own
+            else ([], [*self._notices, *by_clients])
+        )
         known = recent = frozenset[str]().union(*map(names_of, self.receipts))
         if any(notice.about not in known for notice in (*shared, *ours)):
             book = self._backend.proxy.receipts()
             known = known.union(*map(names_of, book))
-            recent = recent.union(*(names_of(r) for r in book if r.sent is not None and r.sent >= self._began))
-        sure = (msgspec.structs.replace(n, is_sure=n.is_sure or n.about not in recent) for n in ours)
+            recent = recent.union(
+                *(names_of(r) for r in book if r.sent is not None and r.sent >= self._began)
+            )
+        sure = (
+            msgspec.structs.replace(n, is_sure=n.is_sure or n.about not in recent) for n in ours
+        )
         return [notice for notice in (*shared, *sure) if notice.at <= self._until], known
 
-    # -- who was damaged -----------------------------------------------------------------------------------
+    # -- who was damaged ---------------------------------------------------------------------------
 
     def look(self, step: Step = None) -> tuple[Damage, ...]:
         """Return what is wrong now, and remember it for the verdict."""
@@ -265,14 +336,25 @@ class Collector:
 
     def crashed(self) -> tuple[str, ...]:
         """Return the services whose process ended by itself."""
-        return self._crashed if self._is_over else tuple(e.service for e in self._exited() if not e.host)
+        return (
+            self._crashed
+            if self._is_over
+            else tuple(e.service for e in self._exited() if not e.host)
+        )
 
     def last_words(self) -> str:
-        """Return the last line in the log of the first service that crashed, as the end of a sentence."""
-        return next((f'; the last line of {e.service}: "{e.words}"' for e in self._exited() if e.words), "")
+        """Return the last line in the log of the first service that crashed,
+        as the end of a sentence.
+        """
+        return next(
+            (f'; the last line of {e.service}: "{e.words}"' for e in self._exited() if e.words), ""
+        )
 
     def host_troubles(self) -> tuple[str, ...]:
-        """Return a line for each fault of the host that affected services or evidence; any makes the trial INVALID."""
+        """Return a line for each fault of the host that affected services or evidence.
+
+        Any makes the trial INVALID.
+        """
         if self._is_over:
             return self._troubles
         return (*(f"{e.service}: {e.host}" for e in self._exited() if e.host), *self._system.lost())

@@ -11,7 +11,16 @@ import msgspec
 from straybit.target import Links
 from straybit_faults.aim import check_aim
 from straybit_faults.client import STREAMS, ProxyServer, Stream
-from straybit_faults.flip import Aim, DataAim, FieldAim, Flip, FlipIdError, Link, OffsetAim, ToxicAim
+from straybit_faults.flip import (
+    Aim,
+    DataAim,
+    FieldAim,
+    Flip,
+    FlipIdError,
+    Link,
+    OffsetAim,
+    ToxicAim,
+)
 from straybit_faults.names import suggest_alternatives
 from straybit_faults.toxics import TOXICS, Content
 from straybit_faults.wire import Direction
@@ -34,7 +43,9 @@ class ToxicRequest(msgspec.Struct, frozen=True):
 
     def arm(self, proxy: ProxyServer, name: str) -> None:
         """Add the toxic under this name. Raises ProxyError."""
-        proxy.add_toxic(self.link, self.kind, self.attributes, stream=self.stream, name=name, flip=self.flip)
+        proxy.add_toxic(
+            self.link, self.kind, self.attributes, stream=self.stream, name=name, flip=self.flip
+        )
 
 
 def BitFlip(  # noqa: N802 - a fault reads as a noun
@@ -54,28 +65,41 @@ def BitFlip(  # noqa: N802 - a fault reads as a noun
 
     `message` is the kind of message, and `ordinal` its number, counted from 0.
     With `identity`, such as `SET order:*`, only matching messages are counted.
-    Instead of these, `value` aims at a text, such as `19.99`, in any protocol; `ordinal` then counts its places.
+    Instead of these, `value` aims at a text, such as `19.99`, in any protocol;
+    `ordinal` then counts its places.
     `bit` is one of that text, by default one that leaves a plausible value.
     `direction` is `up` for requests and `down` for replies.
-    `repair` corrects the message's checksum after the flip. `control` does everything except change the bit.
-    Raises FlipIdError for an impossible flip. The trial checks whether the link, message and field exist.
+    `repair` corrects the message's checksum after the flip.
+    `control` does everything except change the bit.
+    Raises FlipIdError for an impossible flip.
+    The trial checks whether the link, message and field exist.
     """
     if value is not None:
         if not (isinstance(value, str) and value) or message or field or identity or repair:
-            raise FlipIdError('value must be a text, such as "19.99", without message, field, identity and repair')
+            raise FlipIdError(
+                'value must be a text, such as "19.99", without message, field, identity and repair'
+            )
         if not isinstance(bit, int | None):
             raise FlipIdError("a flip by value changes one bit")
         later = (("ordinal", str(ordinal)),) if ordinal else ()
-        attributes = (("bit", str(_plausible(value) if bit is None else bit)), *later, ("text", value))
+        attributes = (
+            ("bit", str(_plausible(value) if bit is None else bit)),
+            *later,
+            ("text", value),
+        )
         return _flip(link, direction, ToxicAim("bitflip", attributes), control=control)
     if message is None or field is None or bit is None:
         raise FlipIdError('a flip needs message=, field= and bit=, or a text as in value="19.99"')
     bits = (bit,) if isinstance(bit, int) else tuple(bit)
-    return _flip(link, direction, FieldAim(message, ordinal, field, bits, repair, identity), control=control)
+    return _flip(
+        link, direction, FieldAim(message, ordinal, field, bits, repair, identity), control=control
+    )
 
 
 def _plausible(value: str) -> int:
-    """Return a bit that turns the first digit or letter into another one, but not into 0: `09.99` is not JSON."""
+    """Return a bit that turns the first digit or letter into another one, but not into 0:
+    `09.99` is not JSON.
+    """
     for at, byte in enumerate(value.encode()):
         for bit in (3, 2, 1, 0):
             if re.fullmatch(rb"\d[1-9]|[A-Za-z]{2}", bytes((byte, byte ^ 1 << bit))):
@@ -86,42 +110,66 @@ def _plausible(value: str) -> int:
 def Toxic(type: str, link: str, *, direction: str = "up", **attributes: object) -> Flip:  # noqa: N802 - as above
     """Apply a toxic of any type to `link`, as in `Toxic("latency", "lb-1:storage-2", latency=200)`.
 
-    It acts for as long as the trial's `with` block runs. A toxic that changes messages must be aimed at one,
+    It acts for as long as the trial's `with` block runs.
+    A toxic that changes messages must be aimed at one,
     by `message=` and `ordinal=`, or by `connection=` and `offset=`.
     `direction` is `up` for requests and `down` for replies. Raises FlipIdError as `BitFlip` does.
     """
-    return _flip(link, direction, ToxicAim(type, tuple(sorted((n, str(value)) for n, value in attributes.items()))))
+    return _flip(
+        link,
+        direction,
+        ToxicAim(type, tuple(sorted((n, str(value)) for n, value in attributes.items()))),
+    )
 
 
 def _flip(link: str, direction: str, aim: Aim, *, control: bool = False) -> Flip:
     if direction not in {"up", "down"}:
         raise FlipIdError(f"direction {direction!r} is neither up (caller to callee) nor down")
-    return Flip.parse(str(Flip(Link.parse(link), Direction(direction), aim, control)))  # checks what it was given
+    return Flip.parse(
+        str(Flip(Link.parse(link), Direction(direction), aim, control))
+    )  # checks what it was given
 
 
 def require_flips(faults: Iterable[object]) -> None:
-    """Raise FlipIdError unless every fault acts on a link; the message says what to write instead."""
+    """Raise FlipIdError unless every fault acts on a link.
+
+    The message says what to write instead.
+    """
     for fault in faults:
         if isinstance(fault, Flip):
             continue
         if hasattr(fault, "host"):
-            raise FlipIdError(f"{fault!r} acts on a host, not on a link; use `with cluster.fault({fault!r}):`")
-        raise FlipIdError(f"this system's trials take faults such as BitFlip(...) and Toxic(...), not {fault!r}")
+            raise FlipIdError(
+                f"{fault!r} acts on a host, not on a link; use `with cluster.fault({fault!r}):`"
+            )
+        raise FlipIdError(
+            f"this system's trials take faults such as BitFlip(...) and Toxic(...), not {fault!r}"
+        )
 
 
 def check_link(link: Link, links: Links) -> str:
-    """Return the link's wire. Raises FlipIdError for an unknown link; the message lists the known ones."""
+    """Return the link's wire.
+
+    Raises FlipIdError for an unknown link; the message lists the known ones.
+    """
     wires = links.wires(link.caller)
     if str(link) not in wires:
         known = sorted(links.wires())
-        others = f"there are {', '.join(known)}" if 0 < len(known) <= 12 else "`straybit list links` names them"
+        others = (
+            f"there are {', '.join(known)}"
+            if 0 < len(known) <= 12
+            else "`straybit list links` names them"
+        )
         hint = f"{link.caller} has {', '.join(sorted(wires))}" if wires else others
         raise FlipIdError(f"there is no link {link}; {hint}")
     return wires[str(link)]
 
 
 def check_flip(flip: Flip, links: Links) -> None:
-    """Raise FlipIdError unless the flip's link, message, field and bit can exist; the message says what is possible."""
+    """Raise FlipIdError unless the flip's link, message, field and bit can exist.
+
+    The message says what is possible.
+    """
     wire, aim = check_link(flip.link, links), flip.aim
     if isinstance(aim, OffsetAim):
         return
@@ -132,9 +180,18 @@ def check_flip(flip: Flip, links: Links) -> None:
     if isinstance(aim, FieldAim):
         place = {"field": aim.field, "bits": aim.bits, "repair": aim.repair}
     elif wire != "http1":
-        raise FlipIdError(f"{aim.fault} is a fault of requests and replies; {flip.link} carries {wire}")
+        raise FlipIdError(
+            f"{aim.fault} is a fault of requests and replies; {flip.link} carries {wire}"
+        )
     try:
-        check_aim(find_wire(wire), flip.direction, aim.kind, identity=aim.identity, owners=links.owners(), **place)
+        check_aim(
+            find_wire(wire),
+            flip.direction,
+            aim.kind,
+            identity=aim.identity,
+            owners=links.owners(),
+            **place,
+        )
     except ValueError as error:
         raise FlipIdError(str(error)) from None
 
@@ -152,7 +209,13 @@ def toxic_in(wire: str, flip: Flip) -> ToxicRequest:
         case OffsetAim(connection, offset, bit):
             attributes = {"connection": connection, "offset": offset, "bit": bit}
         case FieldAim(message, ordinal, field, bits, repair):
-            attributes = {"wire": wire, "message": message, "ordinal": ordinal, "field": field, "bits": list(bits)}
+            attributes = {
+                "wire": wire,
+                "message": message,
+                "ordinal": ordinal,
+                "field": field,
+                "bits": list(bits),
+            }
             attributes |= {"repair": True} if repair else {}
         case DataAim(message, ordinal, fault):
             kind, _, argument = fault.partition(":")
@@ -168,14 +231,22 @@ def toxic_in(wire: str, flip: Flip) -> ToxicRequest:
 
 
 def _attributes(flip: Flip, aim: ToxicAim, wire: str) -> dict[str, Any]:
-    """Return a toxic's attributes with their types. Raises FlipIdError for a toxic that could never act."""
+    """Return a toxic's attributes with their types.
+
+    Raises FlipIdError for a toxic that could never act.
+    """
     toxic = TOXICS.get(aim.toxic)
     if toxic is None:
-        raise FlipIdError(f"there is no toxic {aim.toxic!r}; {suggest_alternatives(aim.toxic, TOXICS, 'there are')}")
+        raise FlipIdError(
+            f"there is no toxic {aim.toxic!r}; "
+            f"{suggest_alternatives(aim.toxic, TOXICS, 'there are')}"
+        )
     if flip.control and not issubclass(toxic, Content):
         raise FlipIdError(f"toxic {aim.toxic} cannot be a control: it changes no message")
     given = dict(aim.attributes)
-    for name in given.keys() - {*toxic.__struct_fields__}:  # a toxic without its attributes would prove nothing
+    for name in given.keys() - {
+        *toxic.__struct_fields__
+    }:  # a toxic without its attributes would prove nothing
         known = suggest_alternatives(name, toxic.__struct_fields__)
         raise FlipIdError(f"toxic {aim.toxic} has no attribute {name!r}; {known}")
     if "message" in given:

@@ -1,4 +1,6 @@
-"""A guard around a user's system: any error in one of its methods becomes one line that names the method."""
+"""A guard around a user's system:
+any error in one of its methods becomes one line that names the method.
+"""
 
 from __future__ import annotations
 
@@ -17,14 +19,20 @@ from straybit_faults.receipt import Receipt
 T = TypeVar("T")
 
 ENDED_S = 1.0
-"""How long to wait for the backend to report that a service has ended; its clients may fail earlier."""
+"""How long to wait for the backend to report that a service has ended.
+
+Its clients may fail earlier.
+"""
 
 
 _BUSY: WeakSet[System] = WeakSet()
 
 
 def call_guarded(owner: str, method: str, call: Callable[[], T], limit_s: float) -> T:
-    """Return the result of `call`. Raises TargetError if it raises or takes over `limit_s` seconds."""
+    """Return the result of `call`.
+
+    Raises TargetError if it raises or takes over `limit_s` seconds.
+    """
     answers: list[T] = []
     errors: list[BaseException] = []
 
@@ -41,12 +49,18 @@ def call_guarded(owner: str, method: str, call: Callable[[], T], limit_s: float)
         what = " ".join(f"{type(errors[0]).__name__}: {errors[0]}".split())
         raise TargetError(f"{owner}.{method} raised {what}") from errors[0]
     if not answers:
-        raise TargetError(f"{owner}.{method} did not return within {limit_s:g} s; put a timeout on what it waits for")
+        raise TargetError(
+            f"{owner}.{method} did not return within {limit_s:g} s; "
+            "put a timeout on what it waits for"
+        )
     return answers[0]
 
 
 class Guard(System):
-    """Calls `system` for one trial. Trials cannot share it, because `notices` returns each notice only once."""
+    """Calls `system` for one trial.
+
+    Trials cannot share it, because `notices` returns each notice only once.
+    """
 
     def __init__(self, system: System) -> None:
         self.backend = system.backend
@@ -65,7 +79,9 @@ class Guard(System):
     def turn(self) -> Iterator[None]:
         """Reserve the system for one trial. Raises TargetError if another trial is using it."""
         if self._system in _BUSY:
-            raise TargetError(f"{self._name} runs one trial at a time: end the other `with` block first")
+            raise TargetError(
+                f"{self._name} runs one trial at a time: end the other `with` block first"
+            )
         _BUSY.add(self._system)
         self._exits = len(self.backend.exits())
         try:
@@ -75,15 +91,22 @@ class Guard(System):
 
     def prepare(self, flips: Sequence[Flip]) -> Iterable[str]:
         """See System."""
-        return [*self.backend.doubts(), *self._all("prepare", str, lambda: self._system.prepare(flips))]
+        return [
+            *self.backend.doubts(),
+            *self._all("prepare", str, lambda: self._system.prepare(flips)),
+        ]
 
     def steady(self) -> Iterable[str]:
         """See System."""
-        return self._unless_ended(lambda: self._all("steady", str, self._system.steady), self._ended())
+        return self._unless_ended(
+            lambda: self._all("steady", str, self._system.steady), self._ended()
+        )
 
     def drive(self, link: str) -> Iterable[Answer]:
         """See System."""
-        return self._unless_ended(lambda: self._all("drive", Answer, lambda: self._system.drive(link)), ())
+        return self._unless_ended(
+            lambda: self._all("drive", Answer, lambda: self._system.drive(link)), ()
+        )
 
     def reread(self) -> Iterable[Answer]:
         """See System."""
@@ -94,7 +117,10 @@ class Guard(System):
         notices = self._all("notices", Notice, self._system.notices)
         now = self.backend.clock.now()
         if late := [notice for notice in notices if notice.at > now]:
-            raise TargetError(f"{self._name}.notices: {late[0]} is in the future; take `at` from backend.clock.now()")
+            raise TargetError(
+                f"{self._name}.notices: {late[0]} is in the future; "
+                "take `at` from backend.clock.now()"
+            )
         return notices
 
     def golden(self) -> State:
@@ -133,14 +159,18 @@ class Guard(System):
         yield from (f"{exit.service} has ended" for exit in self.backend.exits()[self._exits :])
 
     def _unless_ended(self, ask: Callable[[], T], otherwise: T) -> T:
-        """Return what `ask` returns. If it raises because a service has just ended, return `otherwise`.
+        """Return what `ask` returns.
 
-        Few clients handle a crashed service, and the crash is an outcome of the trial, not an error of the target.
+        If it raises because a service has just ended, return `otherwise`.
+        Few clients handle a crashed service, and the crash is an outcome of the trial,
+        not an error of the target.
         """
         try:
             return ask()
         except TargetError:
-            if self._exits is None or not self.backend.clock.wait_until(lambda: any(self._ended()), ENDED_S):
+            if self._exits is None or not self.backend.clock.wait_until(
+                lambda: any(self._ended()), ENDED_S
+            ):
                 raise
             return otherwise
 
@@ -158,10 +188,16 @@ class Guard(System):
         found = self._call(method, ask)
         if isinstance(found, list) and all(isinstance(one, kind) for one in found):
             return found
-        raise TargetError(f"{self._name}.{method} returned {found!r}; return a list of {kind.__name__}")
+        raise TargetError(
+            f"{self._name}.{method} returned {found!r}; return a list of {kind.__name__}"
+        )
 
     def _state(self, call: Callable[[], State]) -> State:
         state = self._call("state", call)
-        if not isinstance(state, Mapping) or any(not isinstance(one, Mapping | None) for one in state.values()):
-            raise TargetError(f"{self._name}.state returned {state!r}; return {{service: {{fact: value}}}}")
+        if not isinstance(state, Mapping) or any(
+            not isinstance(one, Mapping | None) for one in state.values()
+        ):
+            raise TargetError(
+                f"{self._name}.state returned {state!r}; return {{service: {{fact: value}}}}"
+            )
         return deepcopy(state)  # a system may reuse the same dictionary and change its values

@@ -22,13 +22,17 @@ class TrialState(msgspec.Struct, kw_only=True):
     """The course of a trial, apart from its evidence. Times are monotonic seconds.
 
     `start` is the zero point of the times in the record.
-    `doubt` says why the trial proves nothing, whatever was delivered. `host` is true if the machine is to blame.
+    `doubt` says why the trial proves nothing, whatever was delivered.
+    `host` is true if the machine is to blame.
     `hung` lists services that stopped answering.
-    `recovered_s` counts from the revert, or from the first stage of a restore. Its limit is the budget `recovery`.
+    `recovered_s` counts from the revert, or from the first stage of a restore.
+    Its limit is the budget `recovery`.
     If it is None, `missing` says what was still wrong.
-    `away` lists services that the user paused, stopped or killed; their absence was not caused by the flip.
+    `away` lists services that the user paused, stopped or killed;
+    their absence was not caused by the flip.
     `stored`: clients still got wrong data after the revert.
-    `survives`: the damage outlived the aftershock. `latent`: the damage appeared only with the aftershock.
+    `survives`: the damage outlived the aftershock.
+    `latent`: the damage appeared only with the aftershock.
     """
 
     budgets: Mapping[str, float]
@@ -49,7 +53,9 @@ class TrialState(msgspec.Struct, kw_only=True):
     recovery: str = "recovered"
 
 
-def make_record(id_: str, flips: Sequence[Flip], course: TrialState, seen: Collector) -> records.Trial:
+def make_record(
+    id_: str, flips: Sequence[Flip], course: TrialState, seen: Collector
+) -> records.Trial:
     """Judge a finished trial and return its record."""
     detections = seen.detections()
     evidence = _evidence(course, seen, detections)
@@ -58,7 +64,10 @@ def make_record(id_: str, flips: Sequence[Flip], course: TrialState, seen: Colle
         id_,
         evidence,
         course,
-        [msgspec.structs.replace(receipt, felt=seen.felt.get(receipt.seq)) for receipt in seen.receipts],
+        [
+            msgspec.structs.replace(receipt, felt=seen.felt.get(receipt.seq))
+            for receipt in seen.receipts
+        ],
         detections,
         kind=TrialKind.CONTROL if all(flip.control for flip in flips) else TrialKind.FAULT,
         why=next(_why(course, seen, evidence)),
@@ -95,7 +104,9 @@ def trial_record(
         at_s=_since(course.start, sent),
         receipts=tuple(receipt.relative_to(course.start) for receipt in receipts),
         detected_by=evidence.detected_by,
-        detections=tuple(msgspec.structs.replace(one, at_s=_since(course.start, one.at_s)) for one in detections),
+        detections=tuple(
+            msgspec.structs.replace(one, at_s=_since(course.start, one.at_s)) for one in detections
+        ),
         by_luck=by_luck(evidence.detected_by),
         phases=TrialPhases() if sent is None else _phases(sent, course, receipts, detections),
         budgets=dict(course.budgets),
@@ -129,7 +140,11 @@ def _evidence(course: TrialState, seen: Collector, detections: Sequence[Detectio
         crashed=seen.crashed(),
         hung=bool(course.hung or seen.hung),
         lost=bool(seen.lost),
-        degraded=(f"steady again after {course.recovered_s:.2f} s, over the budget of {limit_s:g} s",) if late else (),
+        degraded=(
+            f"steady again after {course.recovered_s:.2f} s, over the budget of {limit_s:g} s",
+        )
+        if late
+        else (),
         recovered=course.recovered_s is not None or bool(course.away),
     )
 
@@ -138,11 +153,16 @@ def _served(seen: Collector) -> tuple[str, ...]:
     """Return the client links that served wrong data, not counting the flipped reply itself."""
     flipped = {(receipt.proxy, receipt.identity) for receipt in seen.receipts}
     wrong = filter(is_misled, _answers(seen))
-    return tuple(sorted({a.link for a in wrong if a.request and (a.link, a.request) not in flipped}))
+    return tuple(
+        sorted({a.link for a in wrong if a.request and (a.link, a.request) not in flipped})
+    )
 
 
 def _why(course: TrialState, seen: Collector, evidence: Evidence) -> Iterator[str]:
-    """Yield the reasons for the outcome, in order of precedence; the first one is the reason to report."""
+    """Yield the reasons for the outcome, in order of precedence.
+
+    The first one is the reason to report.
+    """
     if not (evidence.delivered and evidence.golden_ok and evidence.host_ok):
         yield "; ".join(seen.host_troubles()) or course.doubt or "the flip was not delivered"
     if seen.spread.ever:
@@ -150,19 +170,28 @@ def _why(course: TrialState, seen: Collector, evidence: Evidence) -> Iterator[st
     yield from (f"{a.request} {a.wrong}".strip() for a in _answers(seen) if is_misled(a))
     if course.stored:
         yield course.missing[0]
-    if not evidence.crashed and (late := [name for name in course.hung if name in seen.spread.late]):
+    if not evidence.crashed and (
+        late := [name for name in course.hung if name in seen.spread.late]
+    ):
         yield f"{', '.join(late)} fell behind and did not catch up"
     if evidence.crashed or course.hung:
         ended, silent = (", ".join(names) or "none" for names in (evidence.crashed, course.hung))
         yield f"ended: {ended}; silent: {silent}{seen.last_words()}"
-    yield from (f"{answer.request or 'a client'} waited for an answer until it was killed" for answer in seen.hung)
+    yield from (
+        f"{answer.request or 'a client'} waited for an answer until it was killed"
+        for answer in seen.hung
+    )
     yield from evidence.degraded
     if not evidence.recovered:
         yield f"never steady again: {'; '.join(course.missing[:3])}"
     if evidence.detected_by:
         yield f"noticed by {', '.join(evidence.detected_by)}, and no wrong value was accepted"
     yield from (f"{answer.request or 'a client'} got no answer" for answer in seen.lost)
-    unread = f"; acknowledged by {', '.join(seen.unread())}, but possibly not read" if seen.unread() else ""
+    unread = (
+        f"; acknowledged by {', '.join(seen.unread())}, but possibly not read"
+        if seen.unread()
+        else ""
+    )
     yield f"nobody noticed, {'nothing differs' if seen.spread.golden else NO_STATE}{unread}"
 
 

@@ -15,19 +15,29 @@ HealthCheck = Callable[[], Iterable[str]]
 """Returns a line for each thing that is wrong."""
 
 BREAKS_WITHIN_S = 10.0
-"""How long to wait for a fault to show. Gossip notices a silent peer only after several heartbeats."""
+"""How long to wait for a fault to show.
+
+Gossip notices a silent peer only after several heartbeats.
+"""
 MAX_SLOWDOWN = 4
 """How many times as long a busy machine may make a recovery. Beyond that, it is no excuse."""
 
 
 @contextmanager
 def expect_recovery(
-    backend: Backend, probe: HealthCheck, *, test: str, budget_s: float, on_measured: Callable[[Recovery], None]
+    backend: Backend,
+    probe: HealthCheck,
+    *,
+    test: str,
+    budget_s: float,
+    on_measured: Callable[[Recovery], None],
 ) -> Iterator[None]:
     """Time the repair in the `with` block, until `probe` steadily finds nothing wrong.
 
-    The time ends when the first of the good probes has finished, because only then is the system known to work.
-    Raises InvalidTrial if nothing is wrong before the block, or if the machine may have caused the delay.
+    The time ends when the first of the good probes has finished,
+    because only then is the system known to work.
+    Raises InvalidTrial if nothing is wrong before the block,
+    or if the machine may have caused the delay.
     Raises TrialFailed if the system recovers too late or not at all.
     """
     problem = _await_problem(backend, probe)
@@ -45,7 +55,10 @@ def expect_recovery(
             steady = await_steady(probe, backend.clock, budget_s=wait_s)
         except NotSteadyError as error:
             took_s = None
-            failure = f"did not recover within {wait_s:g} s; the budget is {budget_s:g} s: {error.missing[0]}"
+            failure = (
+                f"did not recover within {wait_s:g} s; the budget is {budget_s:g} s: "
+                f"{error.missing[0]}"
+            )
         else:
             took_s = round(steady.first_ended - began, 6)
             failure = f"recovery took {took_s:.3g} s; the budget is {budget_s:g} s"
@@ -58,7 +71,10 @@ def expect_recovery(
 
 
 def _await_problem(backend: Backend, probe: HealthCheck) -> str:
-    """Return the first thing that is wrong. Raises InvalidTrial if nothing is, since any budget would then be met."""
+    """Return the first thing that is wrong.
+
+    Raises InvalidTrial if nothing is, since any budget would then be met.
+    """
     problems: list[str] = []
 
     def is_broken() -> bool:
@@ -67,14 +83,18 @@ def _await_problem(backend: Backend, probe: HealthCheck) -> str:
 
     if not backend.clock.wait_until(is_broken, BREAKS_WITHIN_S, every_s=EVERY_S):
         raise InvalidTrial(
-            f"INVALID: nothing went wrong within {BREAKS_WITHIN_S:g} s, so there is no recovery to measure; "
+            f"INVALID: nothing went wrong within {BREAKS_WITHIN_S:g} s, "
+            "so there is no recovery to measure; "
             "apply the fault before `expect_recovery`, and repair it inside the block"
         )
     return problems[0]
 
 
 def _excuse(recovery: Recovery, host: Watch) -> str:
-    """Return why the machine may have caused a missed budget; empty if the budget was met, or it cannot have."""
+    """Return why the machine may have caused a missed budget.
+
+    Empty if the budget was met, or it cannot have.
+    """
     if recovery.is_in_time:
         return ""
     if recovery.took_s is None:

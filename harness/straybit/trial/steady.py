@@ -1,4 +1,6 @@
-"""Wait for a steady state: several probes in a row, 100 ms apart, that find nothing wrong for a while."""
+"""Wait for a steady state:
+several probes in a row, 100 ms apart, that find nothing wrong for a while.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +15,8 @@ EVERY_S = 0.1
 
 
 class Steady(msgspec.Struct, frozen=True):
-    """A series of good probes: the first began at `since` and the last ended at `at`, on the monotonic clock.
+    """A series of good probes:
+    the first began at `since` and the last ended at `at`, on the monotonic clock.
 
     `first_ended` is the time from which the system was known to work.
     """
@@ -25,12 +28,15 @@ class Steady(msgspec.Struct, frozen=True):
 
 
 class NotSteadyError(RuntimeError):
-    """The system did not become steady within its budget; `missing` lists what was wrong at the last failed probe.
+    """The system did not become steady within its budget.
 
+    `missing` lists what was wrong at the last failed probe.
     `came_back` means that probes in between found nothing wrong: the system works at times.
     """
 
-    def __init__(self, budget_s: float, missing: tuple[str, ...], *, came_back: bool = False) -> None:
+    def __init__(
+        self, budget_s: float, missing: tuple[str, ...], *, came_back: bool = False
+    ) -> None:
         more = f" and {len(missing) - 3} more" if len(missing) > 3 else ""
         super().__init__(f"not steady within {budget_s:g} s: {'; '.join(missing[:3])}{more}")
         self.missing = missing
@@ -46,10 +52,12 @@ def await_steady(
     every_s: float = EVERY_S,
     for_s: float = 0.0,
 ) -> Steady:
-    """Probe until `probes` or more in a row find nothing wrong for `for_s` seconds. They start `every_s` apart.
+    """Probe until `probes` or more in a row find nothing wrong for `for_s` seconds.
 
+    They start `every_s` apart.
     Raises NotSteadyError at the first probe that finds something wrong and ends after `budget_s`.
-    A series of good probes that began in time is completed, so slow probes do not make a healthy system look broken.
+    A series of good probes that began in time is completed,
+    so slow probes do not make a healthy system look broken.
     """
     deadline = clock.now() + budget_s
     since = first_ended = 0.0
@@ -81,7 +89,10 @@ def await_nothing_wrong(
     give_up: Callable[[], object] = lambda: False,
     every_s: float = EVERY_S,
 ) -> tuple[str, ...]:
-    """Probe until nothing is wrong, time is up, or `give_up` returns something true. Return what is still wrong."""
+    """Probe until nothing is wrong, time is up, or `give_up` returns something true.
+
+    Return what is still wrong.
+    """
     wrong: tuple[str, ...] = ()
 
     def is_over() -> bool:

@@ -17,7 +17,10 @@ from straybit_faults.flip import Flip
 
 @dataclass(eq=False)
 class Trials:
-    """Creates the trials of one test on a running system. `on_trial` is called with the replay command of each."""
+    """Creates the trials of one test on a running system.
+
+    `on_trial` is called with the replay command of each.
+    """
 
     system: System
     _: KW_ONLY
@@ -27,13 +30,19 @@ class Trials:
     made: tuple[Trial, ...] = ()
     """Every trial, in order. A trial that was ended by an exception has no record."""
     unnamed: dict[Trial, TrialFailed] | None = None
-    """Failures to raise at the end of the test if it has not named these outcomes; None if they are raised at once."""
+    """Failures to raise at the end of the test if it has not named these outcomes.
+
+    None if they are raised at once.
+    """
     recoveries: tuple[Recovery, ...] = ()
     """Every recovery that the test measured, in order."""
 
-    def __call__(self, *flips: Flip, title: str = "", aftershock: bool = False, on: System | None = None) -> Trial:
-        """Return a trial of these flips. `on` is a variant of the system, for example with other traffic.
+    def __call__(
+        self, *flips: Flip, title: str = "", aftershock: bool = False, on: System | None = None
+    ) -> Trial:
+        """Return a trial of these flips.
 
+        `on` is a variant of the system, for example with other traffic.
         Raises FlipIdError for an impossible flip, and says what is possible.
         """
         require_flips(flips)
@@ -60,7 +69,9 @@ def replay_command(
     if not system.found_as:
         line = system.replay_command(flips, budgets)
         return f"{line} --aftershock" if line and aftershock else line
-    return target_command(system.found_as, flips, getattr(system.backend, "seed", 0), budgets, aftershock=aftershock)
+    return target_command(
+        system.found_as, flips, getattr(system.backend, "seed", 0), budgets, aftershock=aftershock
+    )
 
 
 def target_command(

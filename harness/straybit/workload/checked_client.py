@@ -1,4 +1,6 @@
-"""A client that records each write in the ledger before sending it, and again when it gets the reply."""
+"""A client that records each write in the ledger before sending it,
+and again when it gets the reply.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +22,10 @@ class Stored(msgspec.Struct, frozen=True):
 
 
 class LedgerClient:
-    """Writes and reads objects of `bucket` through `s3`, and checks them against `ledger`. Thread-safe if both are."""
+    """Writes and reads objects of `bucket` through `s3`, and checks them against `ledger`.
+
+    Thread-safe if both are.
+    """
 
     def __init__(self, s3: S3, ledger: Ledger, *, bucket: str = BUCKET) -> None:
         self._s3 = s3
@@ -32,7 +37,9 @@ class LedgerClient:
         return self._s3.create_bucket(self._bucket)
 
     def put(self, key: str, body: bytes) -> Reply:
-        """Write an object, and record it as acknowledged, refused (a 4xx), or uncertain (a 5xx or no reply)."""
+        """Write an object, and record it as acknowledged, refused (a 4xx),
+        or uncertain (a 5xx or no reply).
+        """
         write = self._ledger.begin(key, body)
         reply = self._s3.put(self._bucket, key, body)
         if reply.ok:
@@ -42,7 +49,9 @@ class LedgerClient:
         return reply
 
     def get(self, key: str) -> Stored:
-        """Read an object and judge it: right, wrong, lost (certainly absent) or error (no value was read)."""
+        """Read an object and judge it:
+        right, wrong, lost (certainly absent) or error (no value was read).
+        """
         reply = self._s3.get(self._bucket, key)
         absent = reply.status == 404
         outcome = reply.body if reply.ok else None if absent else OSError(reply.code)

@@ -2,10 +2,13 @@
 
 Theory of operation.
 Every write has a start and, once it is acknowledged, an end; both are numbers from one counter.
-The value of an acknowledged write is ruled out only if another acknowledged write started after its end
+The value of an acknowledged write is ruled out only
+if another acknowledged write started after its end
 (and ended before the read started): if two writes overlapped, either may have won.
-The value of a refused write is never valid. An unanswered write may take effect now, later, or never.
-The ledger stores digests, not bytes. A payload depends only on seed, key, number and size, and can be made again.
+The value of a refused write is never valid.
+An unanswered write may take effect now, later, or never.
+The ledger stores digests, not bytes.
+A payload depends only on seed, key, number and size, and can be made again.
 """
 
 from __future__ import annotations
@@ -41,7 +44,10 @@ class ValueDigest(msgspec.Struct, frozen=True):
 
 
 class Write(msgspec.Struct, frozen=True):
-    """A write that has started, or a delete if `value` is None. Pass it to `ack` or `refuse` once that is certain."""
+    """A write that has started, or a delete if `value` is None.
+
+    Pass it to `ack` or `refuse` once that is certain.
+    """
 
     key: str
     value: ValueDigest | None
@@ -54,7 +60,9 @@ class _Settled(msgspec.Struct, frozen=True):
 
 
 def payload(seed: int, key: str, size: int, number: int = 0) -> bytes:
-    """Return `size` bytes that depend only on seed, key and number (SHAKE-128), on every machine and version."""
+    """Return `size` bytes that depend only on seed, key and number (SHAKE-128),
+    on every machine and version.
+    """
     return hashlib.shake_128(f"{seed}/{key}/{number}".encode()).digest(size)
 
 
@@ -93,7 +101,10 @@ class Ledger:
             self._acked.setdefault(write.key, []).append(_Settled(write, next(self._clock)))
 
     def refuse(self, write: Write) -> None:
-        """Record that the write was certainly refused (a 4xx): its value is never valid. Leave other failures open."""
+        """Record that the write was certainly refused (a 4xx): its value is never valid.
+
+        Leave other failures open.
+        """
         with self._lock:
             self._open[write.key].remove(write)
 
@@ -103,7 +114,9 @@ class Ledger:
             return next(self._clock)
 
     def expected(self, key: str, since: int | None = None) -> frozenset[ValueDigest | None]:
-        """Return the valid values (None: no object) for a read that started at `since`, by default for one made now."""
+        """Return the valid values (None:
+        no object) for a read that started at `since`, by default for one made now.
+        """
         with self._lock:
             acked = self._acked.get(key, [])
             settled = [b for b in acked if since is None or b.ended <= since]

@@ -15,7 +15,9 @@ T = TypeVar("T")
 U = TypeVar("U")
 
 WIDTH = 4
-"""Number of clients for each request that a region starts within one deadline; more would only queue."""
+"""Number of clients for each request that a region starts within one deadline;
+more would only queue.
+"""
 
 
 class RequestResult(msgspec.Struct, frozen=True):
@@ -55,7 +57,10 @@ class WorkerPool(Protocol):
         """Run `work` as soon as a worker is free."""
 
     def each(self, work: Callable[[T], U], items: Iterable[T]) -> list[U]:
-        """Call `work` for every item and return the results in order. Raises the first error when all have ended."""
+        """Call `work` for every item and return the results in order.
+
+        Raises the first error when all have ended.
+        """
 
     def close(self) -> None:
         """Wait for running work."""
@@ -75,12 +80,16 @@ class Scheduler(Protocol):
 
 
 class Load:
-    """Open-loop requests: each region has a constant rate, whether or not earlier requests have ended.
+    """Open-loop requests: each region has a constant rate,
+    whether or not earlier requests have ended.
 
-    Use it as a context manager. `request(region, number)` performs one request within `deadline_s`, and returns
-    whether it succeeded. `rates` has the requests per second by region. `now` returns the time of the run in seconds,
+    Use it as a context manager.
+    `request(region, number)` performs one request within `deadline_s`, and returns
+    whether it succeeded. `rates` has the requests per second by region.
+    `now` returns the time of the run in seconds,
     and `started_s` is when the load was created.
-    Requests that cannot start because every client is busy count as failed, as if the clients had given up.
+    Requests that cannot start because every client is busy count as failed,
+    as if the clients had given up.
     """
 
     def __init__(
@@ -136,7 +145,9 @@ class Load:
     def success(self, region: str, since_s: float, until_s: float) -> Success:
         """Count the region's requests that began in [since_s, until_s) and have ended."""
         with self._lock:
-            hits = [s.ok for s in self._samples if s.region == region and since_s <= s.at_s < until_s]
+            hits = [
+                s.ok for s in self._samples if s.region == region and since_s <= s.at_s < until_s
+            ]
         return Success(sum(hits), len(hits))
 
     def worst(self, since_s: float, until_s: float) -> float:

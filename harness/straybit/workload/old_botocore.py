@@ -21,7 +21,9 @@ def has_checksum_settings() -> bool:
 
 
 def emulate_checksum_settings(client: S3Client, calculate: str) -> None:
-    """Make an old client behave as if both settings were `calculate`: `when_required` or `when_supported`."""
+    """Make an old client behave as if both settings were `calculate`:
+    `when_required` or `when_supported`.
+    """
     from botocore import utils  # noqa: PLC0415 - as above
 
     handlers = vars(utils)  # the type stubs describe the newest version

@@ -5,7 +5,8 @@ over plain HTTP, today's defaults send a CRC32 and sign the SHA-256 of the body;
 a client of early 2008 sent neither, and sent a Content-MD5 only if its author had thought of it.
 A mode sends the same checksums with every supported version of botocore.
 Retries are off, because a retry hides the fault.
-HTTP_PROXY is ignored: every endpoint is a link's listener on this machine, which such a proxy cannot reach.
+HTTP_PROXY is ignored: every endpoint is a link's listener on this machine,
+which such a proxy cannot reach.
 """
 
 from __future__ import annotations
@@ -30,7 +31,10 @@ if TYPE_CHECKING:
 ANY_KEYS = ("straybit", "straybit")
 """Keys for servers that do not check signatures; boto3 sends no request without keys."""
 PARSE = "client:parse"
-"""`noticed_by` of a reply that the client could not parse. That is luck: another flipped bit would have passed."""
+"""`noticed_by` of a reply that the client could not parse.
+
+That is luck: another flipped bit would have passed.
+"""
 
 
 class Mode(msgspec.Struct, frozen=True):
@@ -45,7 +49,9 @@ class Mode(msgspec.Struct, frozen=True):
 
 
 def _md5(body: bytes) -> dict[str, Any]:
-    return {"ContentMD5": base64.b64encode(hashlib.md5(body, usedforsecurity=False).digest()).decode()}
+    return {
+        "ContentMD5": base64.b64encode(hashlib.md5(body, usedforsecurity=False).digest()).decode()
+    }
 
 
 MODES: dict[str, Mode] = {
@@ -63,15 +69,25 @@ MODES: dict[str, Mode] = {
             calculate="when_supported",
             arguments=lambda _: {"ChecksumAlgorithm": "SHA256"},
         ),
-        Mode("today-default", "today", "x-amz-checksum-crc32, x-amz-content-sha256", True, "when_supported"),
+        Mode(
+            "today-default",
+            "today",
+            "x-amz-checksum-crc32, x-amz-content-sha256",
+            True,
+            "when_supported",
+        ),
     )
 }
 """Every mode in which the workload can write, by name."""
 
 
 def _crc32c(body: bytes) -> dict[str, Any]:
-    """Return the argument with the CRC32C of a body. botocore can only compute it if awscrt is installed."""
-    return {"ChecksumCRC32C": base64.b64encode(google_crc32c.value(body).to_bytes(4, "big")).decode()}
+    """Return the argument with the CRC32C of a body. botocore can only compute it
+    if awscrt is installed.
+    """
+    return {
+        "ChecksumCRC32C": base64.b64encode(google_crc32c.value(body).to_bytes(4, "big")).decode()
+    }
 
 
 DEFAULT_CHECKSUM = "default"
@@ -83,11 +99,17 @@ CHECKSUMS: dict[str, Mode] = {
     "none": MODES["2008-plain"],
     DEFAULT_CHECKSUM: MODES["today-default"],
 }
-"""The mode of a client that sends only this checksum. By default, boto3 sends a CRC32 and signs a SHA-256."""
+"""The mode of a client that sends only this checksum.
+
+By default, boto3 sends a CRC32 and signs a SHA-256.
+"""
 
 
 def checksum_name(checksum: str | None) -> str:
-    """Return the key in `CHECKSUMS` for a name in any case; None means no checksum. Raises ValueError."""
+    """Return the key in `CHECKSUMS` for a name in any case; None means no checksum.
+
+    Raises ValueError.
+    """
     name = "none" if checksum is None else str(checksum).lower().replace("-", "")
     if name not in CHECKSUMS:
         raise ValueError(f"unknown checksum {checksum!r}; choose from {', '.join(CHECKSUMS)}")
@@ -95,7 +117,10 @@ def checksum_name(checksum: str | None) -> str:
 
 
 class Reply(msgspec.Struct, frozen=True):
-    """A client's result: `ok`, or an HTTP status (0: no reply) and a code. `noticed_by` names its own check, if any."""
+    """A client's result: `ok`, or an HTTP status (0: no reply) and a code.
+
+    `noticed_by` names its own check, if any.
+    """
 
     ok: bool
     status: int = 200
@@ -106,8 +131,12 @@ class Reply(msgspec.Struct, frozen=True):
 
     @property
     def refusal(self) -> str:
-        """What noticed that something was wrong: the client's own check, or the server, as `http:STATUS:CODE`."""
-        return self.noticed_by or ("" if self.ok or not self.status else f"http:{self.status}:{self.code}")
+        """What noticed that something was wrong:
+        the client's own check, or the server, as `http:STATUS:CODE`.
+        """
+        return self.noticed_by or (
+            "" if self.ok or not self.status else f"http:{self.status}:{self.code}"
+        )
 
     @property
     def is_lost(self) -> bool:
@@ -118,9 +147,11 @@ class Reply(msgspec.Struct, frozen=True):
 class S3:
     """One boto3 client in one mode against one endpoint; safe to use from several threads.
 
-    It waits up to `deadline_s` for a connection, and again for bytes. It signs with `keys`, access and secret key.
+    It waits up to `deadline_s` for a connection, and again for bytes.
+    It signs with `keys`, access and secret key.
     Its methods raise no exception for errors of the server or the network.
-    `answer` replaces the network where there is none; its exceptions count as errors of the network.
+    `answer` replaces the network where there is none;
+    its exceptions count as errors of the network.
     """
 
     def __init__(
@@ -134,7 +165,9 @@ class S3:
         answer: Callable[[AWSPreparedRequest], AWSResponse] | None = None,
     ) -> None:
         self.mode = mode
-        self._client = _boto3_client(endpoint, mode, deadline_s, keys if all(keys) else ANY_KEYS, region)
+        self._client = _boto3_client(
+            endpoint, mode, deadline_s, keys if all(keys) else ANY_KEYS, region
+        )
         if answer is not None:
             stand_in: Callable[..., Any] = lambda request, **_: answer(request)  # noqa: E731 - typed as the stubs want it
             self._client.meta.events.register("before-send.s3", stand_in)
@@ -146,7 +179,9 @@ class S3:
     def put(self, bucket: str, key: str, body: bytes) -> Reply:
         """PUT an object in this client's mode."""
         return self._call(
-            lambda: self._client.put_object(Bucket=bucket, Key=key, Body=body, **self.mode.arguments(body))
+            lambda: self._client.put_object(
+                Bucket=bucket, Key=key, Body=body, **self.mode.arguments(body)
+            )
         )
 
     def get(self, bucket: str, key: str) -> Reply:
@@ -181,12 +216,15 @@ class S3:
         except (BotoCoreError, HTTPError) as error:
             return Reply(False, 0, type(error).__name__)
         except (ResponseParserError, ValueError, LookupError, AttributeError, TypeError) as error:
-            # invalid XML, an invalid date or number in a header, or a status that botocore cannot handle (300, 600)
+            # invalid XML, an invalid date or number in a header,
+            # or a status that botocore cannot handle (300, 600)
             return Reply(False, 0, type(error).__name__, noticed_by=PARSE)
         return Reply(True, 200, etag=found.get("ETag", "").strip('"'), body=found.get("read", b""))
 
 
-def _boto3_client(endpoint: str, mode: Mode, deadline_s: float, keys: tuple[str, str], region: str | None) -> S3Client:
+def _boto3_client(
+    endpoint: str, mode: Mode, deadline_s: float, keys: tuple[str, str], region: str | None
+) -> S3Client:
     from botocore.config import Config  # noqa: PLC0415 - with boto3
 
     settings: dict[str, Any] = {
@@ -202,7 +240,9 @@ def _boto3_client(endpoint: str, mode: Mode, deadline_s: float, keys: tuple[str,
         settings["request_checksum_calculation"] = mode.calculate
         settings["response_checksum_validation"] = mode.calculate
     with _SESSION_LOCK:
-        client: S3Client = _session(keys).client("s3", region, endpoint_url=endpoint, config=Config(**settings))
+        client: S3Client = _session(keys).client(
+            "s3", region, endpoint_url=endpoint, config=Config(**settings)
+        )
     if not has_checksum_settings():
         emulate_checksum_settings(client, mode.calculate)
     return client

@@ -1,1 +1,3 @@
-"""The load balancer: a gossip member that relays requests to storage nodes, and the alarm for faulty balancers."""
+"""The load balancer: a gossip member that relays requests to storage nodes,
+and the alarm for faulty balancers.
+"""

@@ -1,4 +1,5 @@
-"""Relays one request to a coordinator without changing its bytes, and tries another one only if there was no reply.
+"""Relays one request to a coordinator without changing its bytes,
+and tries another one only if there was no reply.
 
 The balancer gives each request a stamp, which is the same for every try:
 a write is one version, even if several coordinators carry it out.
@@ -24,11 +25,18 @@ from straybit_nodes.storage.request import COPY_SOURCE, MAX_BODY
 from straybit_nodes.topology import ServiceKind
 
 TRIES = 0.95
-"""Share of the client's deadline for all tries of a request, without its data, until the head of a reply arrives."""
+"""Share of the client's deadline for all tries of a request, without its data,
+until the head of a reply arrives.
+"""
 TRY = 0.5
-"""Share of the client's deadline for one try; it leaves time for a second one if a coordinator hangs."""
+"""Share of the client's deadline for one try.
+
+It leaves time for a second one if a coordinator hangs.
+"""
 _EXTRA_S = 8.0
-"""Additional time for a copy, a completion or a deletion of many keys, since the balancer cannot know their cost."""
+"""Additional time for a copy, a completion or a deletion of many keys,
+since the balancer cannot know their cost.
+"""
 _SPAN = re.compile("bytes=([0-9]{1,19})-([0-9]{1,19})").fullmatch
 _STAMPS = 3
 """Maximum number of stamps for one write."""
@@ -40,7 +48,9 @@ RESERVE_PER_S = 32.0
 
 
 class Account(msgspec.Struct):
-    """The data of one request: `checksum` is the header that covers its body, `code` the S3 error in the answer."""
+    """The data of one request:
+    `checksum` is the header that covers its body, `code` the S3 error in the answer.
+    """
 
     status: int = 0
     coordinator: str = ""
@@ -69,9 +79,11 @@ def allowance_s(request: Request) -> float:
 
 
 class RetryBudget:
-    """The remaining retries, at most one second's reserve plus the share of 100 requests. `clock` is in seconds.
+    """The remaining retries, at most one second's reserve plus the share of 100 requests.
 
-    Without a limit, each request to a failing cluster is sent three times, just when the cluster can least handle it.
+    `clock` is in seconds.
+    Without a limit, each request to a failing cluster is sent three times,
+    just when the cluster can least handle it.
     The design follows Finagle: a share for busy times, a reserve for quiet ones.
     """
 
@@ -110,13 +122,18 @@ class Relay:
         self._stamps = Stamps(f"lb-{machine.token_hex(4)}", machine.time_ns)
 
     async def send(
-        self, request: Request, candidates: Sequence[str], account: Account, hold: Callable[[int], None]
+        self,
+        request: Request,
+        candidates: Sequence[str],
+        account: Account,
+        hold: Callable[[int], None],
     ) -> HttpReply:
         """Relay the request to the first of the storage nodes `candidates` that replies.
 
         `account` records the coordinator that replied and the number of tries.
         `hold` is called with the size of the reply before it is read.
-        Raises S3Error ServiceUnavailable if none replies within the deadline, BadGateway for an invalid reply.
+        Raises S3Error ServiceUnavailable if none replies within the deadline,
+        BadGateway for an invalid reply.
         """
         allowance = allowance_s(request)
         deadline = machine.monotonic() + self._tries_s + allowance
@@ -140,7 +157,9 @@ class Relay:
                 certain = False
                 continue
             except HttpError as error:
-                raise S3Error("BadGateway", f"The reply of {node} cannot be passed on: {error}.") from error
+                raise S3Error(
+                    "BadGateway", f"The reply of {node} cannot be passed on: {error}."
+                ) from error
             newest = unseal_stamp(reply.header(STAMP_HEADER))
             if not newest or not certain or account.tries >= _STAMPS:
                 account.coordinator = node
@@ -148,7 +167,9 @@ class Relay:
             stamp = self._stamps.make(newest)
         raise S3Error("ServiceUnavailable", "No storage node answered; please try again.")
 
-    async def _try(self, request: Request, node: str, left: float, hold: Callable[[int], None]) -> HttpReply:
+    async def _try(
+        self, request: Request, node: str, left: float, hold: Callable[[int], None]
+    ) -> HttpReply:
         loop = asyncio.get_running_loop()
         talking = sent = replied = False
         limit = asyncio.timeout(left)
@@ -180,14 +201,18 @@ class Relay:
 
 
 def _copies(request: Request) -> bool:
-    """Return whether the request copies an object; it is then sent only once, since the source may change."""
+    """Return whether the request copies an object.
+
+    It is then sent only once, since the source may change.
+    """
     return any(name.lower() == COPY_SOURCE for name, _ in request.headers)
 
 
 def _add_stamp(request: Request, stamp: str) -> Request:
     """Return the request with its stamp, which replaces any such header from the client.
 
-    A read creates no version; its stamp only tells the coordinator that it may send interim replies.
+    A read creates no version;
+    its stamp only tells the coordinator that it may send interim replies.
     """
     headers = [(name, value) for name, value in request.headers if name.lower() != STAMP_HEADER]
     return msgspec.structs.replace(request, headers=(*headers, (STAMP_HEADER, seal_stamp(stamp))))

@@ -17,8 +17,10 @@ TRIES = 3
 class Router:
     """Chooses coordinators among the storage nodes of one region.
 
-    For an object, the candidates are the holders of its key; for any other request, all nodes in turn.
-    Nodes that are not up according to gossip are left out. Nodes that are marked or unknown come last;
+    For an object, the candidates are the holders of its key;
+    for any other request, all nodes in turn.
+    Nodes that are not up according to gossip are left out.
+    Nodes that are marked or unknown come last;
     within both groups, nodes that failed recently come last.
     """
 
@@ -27,10 +29,17 @@ class Router:
         self._nodes = sorted(region.members)
         self._turn = 0
 
-    def candidates(self, method: str, target: str, statuses: Mapping[str, int], marked: Collection[str]) -> list[str]:
-        """Return up to three storage nodes for a request. `statuses` and `marked` are about their gossip members."""
+    def candidates(
+        self, method: str, target: str, statuses: Mapping[str, int], marked: Collection[str]
+    ) -> list[str]:
+        """Return up to three storage nodes for a request.
+
+        `statuses` and `marked` are about their gossip members.
+        """
         members = self._region.members
-        names = [name for name in self._holders(method, target) if statuses.get(members[name], UP) == UP]
+        names = [
+            name for name in self._holders(method, target) if statuses.get(members[name], UP) == UP
+        ]
 
         def is_doubtful(name: str) -> bool:
             return members[name] in marked or members[name] not in statuses

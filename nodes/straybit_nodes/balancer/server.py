@@ -26,17 +26,22 @@ from straybit_nodes.storage.request import MAX_BODY
 
 LIMITS = Limits(inflight=512)
 _HOP_BY_HOP = (
-    "connection content-length expect keep-alive proxy-authenticate proxy-authorization proxy-connection "
+    "connection content-length expect keep-alive proxy-authenticate proxy-authorization "
+    "proxy-connection "
     "te trailer transfer-encoding upgrade"
 )
 HOP_BY_HOP = frozenset(_HOP_BY_HOP.split())
-"""Headers that concern one connection (RFC 9110, 7.6.1), and framing headers, which are written again."""
+"""Headers that concern one connection (RFC 9110, 7.6.1), and framing headers,
+which are written again.
+"""
 
 
 class BalancerNode:
     """A gossip member that also serves HTTP clients. It answers `Expect: 100-continue` itself."""
 
-    def __init__(self, config: NodeConfig, edges: Edges, member: GossipMember, limits: Limits = LIMITS) -> None:
+    def __init__(
+        self, config: NodeConfig, edges: Edges, member: GossipMember, limits: Limits = LIMITS
+    ) -> None:
         self._config = config
         self._edges = edges
         self._member = member
@@ -55,9 +60,15 @@ class BalancerNode:
         return self._member.state
 
     async def open(self) -> None:
-        """Listen for gossip and clients; start unless held. Raises OSError, and ValueError without `gossip_listen`."""
+        """Listen for gossip and clients; start unless held.
+
+        Raises OSError, and ValueError without `gossip_listen`.
+        """
         if self._config.gossip_listen is None:
-            raise ValueError(f"{self._config.service.name} is a balancer and needs gossip_listen in its configuration")
+            raise ValueError(
+                f"{self._config.service.name} is a balancer and needs gossip_listen in its "
+                "configuration"
+            )
         await self._member.open()
         await self.listener.open(*self._config.listen)
         self._serving = not self._config.held
@@ -74,7 +85,11 @@ class BalancerNode:
 
     def view(self) -> dict[str, Any]:
         """See Node."""
-        return {**self._member.view(), "inflight": self.listener.inflight, "suspected": self._region.suspected()}
+        return {
+            **self._member.view(),
+            "inflight": self.listener.inflight,
+            "suspected": self._region.suspected(),
+        }
 
     async def stop(self) -> None:
         """See Node. Requests in progress are completed first; each has a deadline."""
@@ -103,14 +118,18 @@ class BalancerNode:
         self._count(request, account, machine.monotonic() - began)
         return response
 
-    async def _answer(self, request: web.BaseRequest, account: Account, hold: Callable[[int], None]) -> web.Response:
+    async def _answer(
+        self, request: web.BaseRequest, account: Account, hold: Callable[[int], None]
+    ) -> web.Response:
         if not self._serving:
             raise S3Error("ServiceUnavailable", f"The balancer is {self.state}.")
         self.listener.admit()
         body = await read_raw(request, hold, MAX_BODY + FRAMING)
         account.checksum = checksum_header(request.headers) if body else ""
         statuses = {owner: entry["status"] for owner, entry in self._member.entries().items()}
-        candidates = self._router.candidates(request.method, request.raw_path, statuses, self._member.marked())
+        candidates = self._router.candidates(
+            request.method, request.raw_path, statuses, self._member.marked()
+        )
         reply = await self._relay.send(_relayed_request(request, body), candidates, account, hold)
         account.code = error_code(reply.body) if reply.status >= 400 else ""
         return _response(reply)
@@ -122,7 +141,9 @@ class BalancerNode:
             metrics.count("checksum_requests")
             if account.rejected:
                 metrics.count("checksum_rejected")
-                client = request.transport or request  # a client that has disconnected sends no more requests
+                client = (
+                    request.transport or request
+                )  # a client that has disconnected sends no more requests
                 refused = self._refused[client] = self._refused.get(client, 0) + 1
                 if refused > self._most_refused:
                     self._most_refused = refused

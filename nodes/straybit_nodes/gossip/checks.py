@@ -23,19 +23,34 @@ class Checks:
         """Return this member's own entry with its digest, if `entry-digest` is enabled."""
         return entry if self._seals is None else self._seals.seal(entry)
 
-    def filter_state(self, entries: Sequence[GossipEntry], sender: str, now: float, crc: int) -> Sequence[GossipEntry]:
-        """Return the entries of a message that pass all checks; `crc` is the checksum of its frame, for the log."""
+    def filter_state(
+        self, entries: Sequence[GossipEntry], sender: str, now: float, crc: int
+    ) -> Sequence[GossipEntry]:
+        """Return the entries of a message that pass all checks.
+
+        `crc` is the checksum of its frame, for the log.
+        """
         if self._seals is not None:
             checked = [(entry, self._seals.check(entry)) for entry in entries]
-            self._out.refused("entry-digest", sender, "state", crc, [f"{e.owner}: {why}" for e, why in checked if why])
+            self._out.refused(
+                "entry-digest",
+                sender,
+                "state",
+                crc,
+                [f"{e.owner}: {why}" for e, why in checked if why],
+            )
             entries = [entry for entry, why in checked if not why]
         return self.filter_values(entries, sender, "state", now, crc)
 
-    def filter_values(self, values: Sequence[V], sender: str, kind: str, now: float, crc: int) -> Sequence[V]:
+    def filter_values(
+        self, values: Sequence[V], sender: str, kind: str, now: float, crc: int
+    ) -> Sequence[V]:
         """Return the values whose generation and version a correct owner can have reached."""
         found = list(self._bounds.sift(values, now)) if self._bounds is not None else []
         if not found:
             return values
-        self._out.refused("value-bounds", sender, kind, crc, [f"{value.owner}: {why}" for value, why in found])
+        self._out.refused(
+            "value-bounds", sender, kind, crc, [f"{value.owner}: {why}" for value, why in found]
+        )
         bad = {value.owner for value, _ in found}
         return [value for value in values if value.owner not in bad]

@@ -2,8 +2,10 @@
 
 With checksums, a frame is verified by its raw bytes before any of its content is used.
 This includes the flags byte, so no bit of the frame can switch the check off.
-The end of the frame depends on `length`, so `guard` protects the bytes before it and is verified first.
-Without checksums, an impossible length, or one that contradicts the counts in the body, is a parse error
+The end of the frame depends on `length`,
+so `guard` protects the bytes before it and is verified first.
+Without checksums, an impossible length,
+or one that contradicts the counts in the body, is a parse error
 as soon as it can be detected.
 """
 
@@ -18,7 +20,17 @@ import google_crc32c
 import msgspec
 
 from straybit_nodes.gossip import messages as m
-from straybit_nodes.gossip.layout import BODIES, BY_TYPE, CHECKSUM_AT, GUARD_AT, HEADER, MAGIC, MAX_BODY, PROTOCOL, Body
+from straybit_nodes.gossip.layout import (
+    BODIES,
+    BY_TYPE,
+    CHECKSUM_AT,
+    GUARD_AT,
+    HEADER,
+    MAGIC,
+    MAX_BODY,
+    PROTOCOL,
+    Body,
+)
 
 _HEADER = HEADER.packed
 _CHECKSUM_END = CHECKSUM_AT + 4
@@ -42,7 +54,10 @@ class ValidFrame(msgspec.Struct, frozen=True):
 
 
 class Bad(msgspec.Struct, frozen=True):
-    """A refused frame; `by` is `gossip-crc` or `parse`. `kind` is empty if it cannot be determined."""
+    """A refused frame; `by` is `gossip-crc` or `parse`.
+
+    `kind` is empty if it cannot be determined.
+    """
 
     by: str
     why: str
@@ -61,7 +76,10 @@ def checksum(frame: bytes | bytearray) -> int:
 
 
 def reseal(frame: bytearray) -> bool:
-    """Recompute the frame's guard and checksum in place; return False if it has none or is too short."""
+    """Recompute the frame's guard and checksum in place.
+
+    Return False if it has none or is too short.
+    """
     if len(frame) < _HEADER.size or not frame[_FLAGS_AT] & _SEALED:
         return False
     frame[GUARD_AT:CHECKSUM_AT] = _guard(frame)
@@ -70,7 +88,10 @@ def reseal(frame: bytearray) -> bool:
 
 
 def encode(message: m.Message, sender: str, *, sealed: bool) -> bytes:
-    """Encode a message, with a checksum if `sealed`. Raises ValueError if a name or number does not fit."""
+    """Encode a message, with a checksum if `sealed`.
+
+    Raises ValueError if a name or number does not fit.
+    """
     kind = m.KIND_OF[type(message)]
     try:
         body = _pack_body(message)
@@ -89,7 +110,9 @@ def encode(message: m.Message, sender: str, *, sealed: bool) -> bytes:
 def _pack_header(kind: str, length: int, sender: str, sealed: bool) -> bytes:
     """Return a header whose checksum field is 0; it has its guard if `sealed`."""
     flags = _SEALED if sealed else 0
-    header = _HEADER.pack(MAGIC, PROTOCOL, BODIES[kind].type, flags, 0, length, 0, 0, _pack_name(sender))
+    header = _HEADER.pack(
+        MAGIC, PROTOCOL, BODIES[kind].type, flags, 0, length, 0, 0, _pack_name(sender)
+    )
     return header[:GUARD_AT] + _guard(header) + header[CHECKSUM_AT:] if sealed else header
 
 
@@ -98,7 +121,10 @@ def _guard(frame: bytes | bytearray) -> bytes:
 
 
 class Framer:
-    """Splits the bytes of one direction of a connection into frames. It ignores everything after a bad frame."""
+    """Splits the bytes of one direction of a connection into frames.
+
+    It ignores everything after a bad frame.
+    """
 
     __slots__ = ("_buffer", "_checked", "_lost")
 
@@ -127,14 +153,20 @@ class Framer:
 
     def _next(self) -> ValidFrame | Bad | None:
         buffer = self._buffer
-        if self._checked and len(buffer) >= CHECKSUM_AT and (right := _guard(buffer)) != buffer[GUARD_AT:CHECKSUM_AT]:
+        if (
+            self._checked
+            and len(buffer) >= CHECKSUM_AT
+            and (right := _guard(buffer)) != buffer[GUARD_AT:CHECKSUM_AT]
+        ):
             why = f"guard {buffer[GUARD_AT:CHECKSUM_AT].hex()}, header has {right.hex()}"
             return self._bad("gossip-crc", why, bytes(buffer))
         if len(buffer) < _HEADER.size:
             return self._check_incomplete(_HEADER.size)
         length = int.from_bytes(buffer[_LENGTH_AT : _LENGTH_AT + 4])
         if length > MAX_BODY:
-            return self._bad("parse", f"length {length} is over the bound of {MAX_BODY}", bytes(buffer))
+            return self._bad(
+                "parse", f"length {length} is over the bound of {MAX_BODY}", bytes(buffer)
+            )
         size = _HEADER.size + length
         if len(buffer) < size:
             return self._check_incomplete(size)
@@ -143,7 +175,9 @@ class Framer:
         return self._check_frame(raw)
 
     def _check_incomplete(self, size: int) -> Bad | None:
-        """Return an error visible before `size` bytes have arrived; always None if frames have checksums."""
+        """Return an error visible before `size` bytes have arrived;
+        always None if frames have checksums.
+        """
         if self._checked:
             return None
         raw = bytes(self._buffer)
@@ -151,7 +185,9 @@ class Framer:
             return self._bad("parse", "magic is wrong", raw)
         implied = implied_length(raw)
         if implied is not None and _HEADER.size + implied != size:
-            return self._bad("parse", f"length {size - _HEADER.size} contradicts the counts: {implied}", raw)
+            return self._bad(
+                "parse", f"length {size - _HEADER.size} contradicts the counts: {implied}", raw
+            )
         return None
 
     def _check_frame(self, raw: bytes) -> ValidFrame | Bad:
@@ -159,7 +195,9 @@ class Framer:
             stored = int.from_bytes(raw[CHECKSUM_AT:_CHECKSUM_END])
             right = checksum(raw)
             if stored != right or not raw[_FLAGS_AT] & _SEALED:
-                return self._bad("gossip-crc", f"checksum {stored:08x}, bytes have {right:08x}", raw)
+                return self._bad(
+                    "gossip-crc", f"checksum {stored:08x}, bytes have {right:08x}", raw
+                )
         try:
             return _parse(raw)
         except _Malformed as error:
@@ -177,7 +215,9 @@ class Framer:
 
 
 def implied_length(frame: bytes | bytearray) -> int | None:
-    """Return the body's length according to its kind and counts, None if they are missing or the kind is unknown."""
+    """Return the body's length according to its kind and counts,
+    None if they are missing or the kind is unknown.
+    """
     if len(frame) < _HEADER.size:
         return None
     body = BY_TYPE.get(frame[_TYPE_AT])
@@ -218,7 +258,9 @@ def _parse(raw: bytes) -> ValidFrame:
     body = BY_TYPE.get(number)
     if body is None:
         raise _Malformed(f"there is no type {number}")
-    return ValidFrame(body.kind, _unpack_name(sender), _unpack_body(body, raw), google_crc32c.value(raw))
+    return ValidFrame(
+        body.kind, _unpack_name(sender), _unpack_body(body, raw), google_crc32c.value(raw)
+    )
 
 
 def _unpack_body(body: Body, raw: bytes) -> m.Message:
@@ -228,29 +270,50 @@ def _unpack_body(body: Body, raw: bytes) -> m.Message:
     fixed = body.fixed.packed.unpack_from(raw, _HEADER.size)
     lists = raw[_HEADER.size + body.fixed.packed.size :]
     if body.kind == "digest":
-        rows = tuple([m.DigestRow(_unpack_name(row[0]), *row[1:]) for row in _ROW.iter_unpack(lists)])
+        rows = tuple(
+            [m.DigestRow(_unpack_name(row[0]), *row[1:]) for row in _ROW.iter_unpack(lists)]
+        )
         return m.Digest(rows, *fixed[:-1])
     if body.kind == "state":
         replace, everything, upto, count, _ = fixed
         split = count * _ENTRY.size
-        entries = tuple([m.GossipEntry(_unpack_name(row[0]), *row[1:]) for row in _ENTRY.iter_unpack(lists[:split])])
+        entries = tuple(
+            [
+                m.GossipEntry(_unpack_name(row[0]), *row[1:])
+                for row in _ENTRY.iter_unpack(lists[:split])
+            ]
+        )
         wanted = tuple([_unpack_name(row[0]) for row in _WANTED.iter_unpack(lists[split:])])
         return m.StateMessage(entries, wanted, bool(replace & 1), bool(everything & 1), upto)
     # The record of a kind without lists has the same fields, in the same order, as its layout.
-    return _RECORDS[body.kind](*[_unpack_name(value) if isinstance(value, bytes) else value for value in fixed])
+    return _RECORDS[body.kind](
+        *[_unpack_name(value) if isinstance(value, bytes) else value for value in fixed]
+    )
 
 
 def _pack_body(message: m.Message) -> bytes:
     if isinstance(message, m.Digest):
-        rows = [_ROW.pack(_pack_name(row.owner), row.generation, row.version, row.hash) for row in message.rows]
-        return _DIGEST.pack(message.since, message.upto, message.heard, message.summary, len(rows)) + b"".join(rows)
+        rows = [
+            _ROW.pack(_pack_name(row.owner), row.generation, row.version, row.hash)
+            for row in message.rows
+        ]
+        return _DIGEST.pack(
+            message.since, message.upto, message.heard, message.summary, len(rows)
+        ) + b"".join(rows)
     if isinstance(message, m.StateMessage):
         entries = [
-            _ENTRY.pack(_pack_name(e.owner), e.address, e.status, e.load, e.generation, e.version, e.digest)
+            _ENTRY.pack(
+                _pack_name(e.owner), e.address, e.status, e.load, e.generation, e.version, e.digest
+            )
             for e in message.entries
         ]
         wanted = [_WANTED.pack(_pack_name(name)) for name in message.wanted]
-        head = _STATE.pack(message.replace, message.everything, message.upto, len(entries), len(wanted))
+        head = _STATE.pack(
+            message.replace, message.everything, message.upto, len(entries), len(wanted)
+        )
         return b"".join([head, *entries, *wanted])
-    values = [_pack_name(value) if isinstance(value, str) else value for value in msgspec.structs.astuple(message)]
+    values = [
+        _pack_name(value) if isinstance(value, str) else value
+        for value in msgspec.structs.astuple(message)
+    ]
     return BODIES[m.KIND_OF[type(message)]].fixed.packed.pack(*values)

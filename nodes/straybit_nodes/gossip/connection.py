@@ -1,4 +1,6 @@
-"""A TCP connection that carries gossip frames, as an asyncio protocol, and a record of the frames that arrived."""
+"""A TCP connection that carries gossip frames, as an asyncio protocol,
+and a record of the frames that arrived.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +12,9 @@ from straybit_nodes.gossip.codec import Bad, Framer, ValidFrame
 
 FRAMES_KEPT = 4096
 _UNREAD_MAX = 4 << 20
-"""Maximum number of bytes waiting for a peer that does not read; beyond that, it is disconnected."""
+"""Maximum number of bytes waiting for a peer that does not read;
+beyond that, it is disconnected.
+"""
 
 
 class ConnectionOwner(Protocol):
@@ -27,7 +31,10 @@ class ConnectionOwner(Protocol):
 
 
 class GossipConnection(asyncio.Protocol):
-    """`id` is the owner's number for the connection; `checked` requires checksums on received frames."""
+    """`id` is the owner's number for the connection.
+
+    `checked` requires checksums on received frames.
+    """
 
     __slots__ = ("_framer", "_owner", "id", "transport")
 
@@ -69,7 +76,10 @@ class GossipConnection(asyncio.Protocol):
 
 
 class FrameRing:
-    """The last `FRAMES_KEPT` frames that a node received, even refused ones; they prove that a fault had an effect."""
+    """The last `FRAMES_KEPT` frames that a node received, even refused ones.
+
+    They prove that a fault had an effect.
+    """
 
     def __init__(self) -> None:
         self._frames: deque[dict[str, Any]] = deque(maxlen=FRAMES_KEPT)
@@ -77,9 +87,20 @@ class FrameRing:
 
     def add(self, frame: ValidFrame | Bad, now: float) -> None:
         """Add a frame; `now` is on the monotonic clock."""
-        self._frames.append({"seq": self._next, "t": now, "from": frame.sender, "kind": frame.kind, "crc": frame.crc})
+        self._frames.append(
+            {
+                "seq": self._next,
+                "t": now,
+                "from": frame.sender,
+                "kind": frame.kind,
+                "crc": frame.crc,
+            }
+        )
         self._next += 1
 
     def since(self, number: int) -> dict[str, Any]:
         """Return `{"next", "frames"}`: the frames from sequence number `number` on."""
-        return {"next": self._next, "frames": [frame for frame in self._frames if frame["seq"] >= number]}
+        return {
+            "next": self._next,
+            "frames": [frame for frame in self._frames if frame["seq"] >= number],
+        }

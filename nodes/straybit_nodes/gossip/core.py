@@ -1,19 +1,24 @@
-"""A gossip member without sockets or a clock: it receives messages, connections and times, and returns effects.
+"""A gossip member without sockets or a clock:
+it receives messages, connections and times, and returns effects.
 
 Theory of operation.
 Everything that this member starts by itself is a job that needs a slot.
 Rounds, tells, verifications and requests between storage nodes share a few slots and one queue.
-A job's exchange fails if its peer cannot be reached, does not answer in time, or sends an answer that is refused.
+A job's exchange fails if its peer cannot be reached, does not answer in time,
+or sends an answer that is refused.
 After a failure, the member marks the peer with the generation and version it was known by,
 tells a few random members, and verifies the peer again a few times.
 A member that is told verifies for itself, unless it has already marked the peer.
-A newer entry of a marked peer, or a message from it, removes the mark, and the peer is verified again.
+A newer entry of a marked peer, or a message from it, removes the mark,
+and the peer is verified again.
 
-A peer without newer entries for many of this member's heartbeats is contacted directly, and marked if this fails.
+A peer without newer entries for many of this member's heartbeats is contacted directly,
+and marked if this fails.
 
 If the peer has crashed, this process ends: the peer sends nothing, so its mark stays.
 If the peer's address was corrupted, it never ends:
-the peer keeps sending, each message reopens the case, and each verification goes to an address where nobody answers.
+the peer keeps sending, each message reopens the case,
+and each verification goes to an address where nobody answers.
 These verifications fill the slots, and requests wait behind them for longer than any client does.
 """
 
@@ -45,28 +50,44 @@ __all__ = ["IDLE_FACTOR", "LEAVE_FANOUT", "TOMBSTONE_BEATS", "Core", "Origin"]
 IDLE_FACTOR = 4
 """Time after which a silent inbound connection is closed, in connect timeouts."""
 LEAVE_FANOUT = 3
-"""Number of members that a leaving member informs itself; one is enough if the exchange succeeds."""
+"""Number of members that a leaving member informs itself.
+
+One is enough if the exchange succeeds.
+"""
 TOMBSTONE_BEATS = 172_800
-"""Number of own heartbeats (one day) to keep the entry of a member that left; one cut off for longer may restore it."""
+"""Number of own heartbeats (one day) to keep the entry of a member that left.
+
+One cut off for longer may restore it.
+"""
 
 
 class Core:
     """A gossip member. Every method takes `now` in seconds of one monotonic clock.
 
-    `out.drain` returns the effects to carry out after each call, and `timers.next` the time to call `wake`.
+    `out.drain` returns the effects to carry out after each call,
+    and `timers.next` the time to call `wake`.
 
     `members` are the configured addresses of all other members.
-    `view` holds what the member knows about all members, itself included; `own` creates its own entries;
+    `view` holds what the member knows about all members, itself included;
+    `own` creates its own entries;
     `jobs` are the exchanges that it starts by itself.
     Answering other members needs no slot, so it never waits for this member's own jobs.
     """
 
     def __init__(
-        self, origin: Origin, members: Mapping[str, int], rules: Rules, defences: Iterable[str], rng: Random, now: float
+        self,
+        origin: Origin,
+        members: Mapping[str, int],
+        rules: Rules,
+        defences: Iterable[str],
+        rng: Random,
+        now: float,
     ) -> None:
         defences = frozenset(defences)
         age_s = max(origin.age_s, origin.kept.heartbeats * rules.heartbeat_interval_s)
-        bounds = Bounds(origin.generation, age_s, now, rules.heartbeat_interval_s, members=len(members) + 1)
+        bounds = Bounds(
+            origin.generation, age_s, now, rules.heartbeat_interval_s, members=len(members) + 1
+        )
         self.name = origin.name
         self.rules = rules
         self.view = EntryTable(_memory_id(origin, now))
@@ -82,10 +103,14 @@ class Core:
         self.own = OwnEntry(origin, self._checks.seal)
         self._rng = rng
         self._era = 0
-        """Increases when ticks are switched or the member stops, which ends the timed rounds and heartbeats."""
+        """Increases when ticks are switched or the member stops,
+        which ends the timed rounds and heartbeats.
+        """
         self._ticks = False
         self._inbound: dict[int, tuple[str, int] | None] = {}
-        """Inbound connections; once a digest is answered, each has its peer and the `upto` of the answer."""
+        """Inbound connections; once a digest is answered,
+        each has its peer and the `upto` of the answer.
+        """
         self.subscribers: set[int] = set()
         """The connections of storage nodes: one or none."""
         self._changed: dict[str, None] = {}
@@ -101,8 +126,14 @@ class Core:
 
     # Starting and stopping
 
-    def resume(self, now: float, contacts: Iterable[str] | None = None, *, ticks: bool = True) -> None:
-        """Start. `contacts` limits the configured members to contact before they are in the view; None allows all."""
+    def resume(
+        self, now: float, contacts: Iterable[str] | None = None, *, ticks: bool = True
+    ) -> None:
+        """Start.
+
+        `contacts` limits the configured members to contact before they are in the view;
+        None allows all.
+        """
         self.jobs.start()
         if self.own.status == m.LEFT:
             self.own.status, self.own.generation = m.UP, self.own.generation + 1
@@ -113,7 +144,10 @@ class Core:
             self._send_view(conn)
 
     def tick(self, now: float, *, on: bool) -> None:
-        """Turn timed rounds and heartbeats on or off; the first ones start at a random time within an interval."""
+        """Turn timed rounds and heartbeats on or off.
+
+        The first ones start at a random time within an interval.
+        """
         self._era += 1
         self._ticks = on
         if on and self.jobs.running:
@@ -129,7 +163,10 @@ class Core:
         self.timers.clear()
 
     def clear(self) -> None:
-        """Forget all entries and marks, and create the own entry again. Raises ValueError while running."""
+        """Forget all entries and marks, and create the own entry again.
+
+        Raises ValueError while running.
+        """
         if self.jobs.running:
             raise ValueError(f"{self.name} is running; stop it before its state is cleared")
         for each in (self.view, self.jobs.marks, self.jobs.damping, self._changed):
@@ -145,14 +182,18 @@ class Core:
         self.timers.run(now)
 
     def _repeat(self, action: Callable[[float], None], interval_s: float, now: float) -> None:
-        """Call `action` at a random time within one interval, and then after each interval until this era ends."""
+        """Call `action` at a random time within one interval,
+        and then after each interval until this era ends.
+        """
         era = self._era
 
         def again(later: float) -> None:
             self.timers.add(later + interval_s, again, needed=lambda: era == self._era)
             action(later)
 
-        self.timers.add(now + self._rng.random() * interval_s, again, needed=lambda: era == self._era)
+        self.timers.add(
+            now + self._rng.random() * interval_s, again, needed=lambda: era == self._era
+        )
 
     def _round(self, now: float) -> None:
         self.jobs.round(now)
@@ -161,13 +202,16 @@ class Core:
     # The member's own entry
 
     def heartbeat(self, status: int | None = None) -> None:
-        """Increase the own version and update the load. Address and status stay as stored, even if they are wrong.
+        """Increase the own version and update the load.
 
+        Address and status stay as stored, even if they are wrong.
         If `status` is given, it replaces the stored one.
         """
         held, places = self.view.entries[self.name], self.jobs.places
         load = min(len(places.busy) + len(places.waiting), 0xFFFF)
-        self._adopt_own(self.own.next(held, held.address, held.status if status is None else status, load))
+        self._adopt_own(
+            self.own.next(held, held.address, held.status if status is None else status, load)
+        )
 
     def originate(self, status: int) -> None:
         """Set the own status and publish it."""
@@ -176,8 +220,9 @@ class Core:
         self._push()
 
     def leave(self) -> list[str]:
-        """Announce that this member leaves; return a few random members to exchange with before it is stopped.
+        """Announce that this member leaves.
 
+        Return a few random members to exchange with before it is stopped.
         Raises ValueError unless it is running.
         """
         if not self.jobs.running:
@@ -187,8 +232,14 @@ class Core:
         return self.peers.audience(self.name, LEAVE_FANOUT, self.jobs.marks)
 
     def _adopt_own(self, entry: m.GossipEntry) -> None:
-        """Store an entry about this member like any other; with the rule `owner_refutes`, correct it first."""
-        if self.rules.owner_refutes and (entry.address, entry.status) != (self.own.address, self.own.status):
+        """Store an entry about this member like any other.
+
+        With the rule `owner_refutes`, correct it first.
+        """
+        if self.rules.owner_refutes and (entry.address, entry.status) != (
+            self.own.address,
+            self.own.status,
+        ):
             entry = self.own.next(entry, self.own.address, self.own.status, entry.load)
         self.view.put(entry)
         self._changed[self.name] = None
@@ -221,7 +272,12 @@ class Core:
             newer_than_mark = owner in marks and (entry.generation, entry.version) > marks[owner]
             if newer_than_mark and entry.status != m.LEFT and self.rules.reopen_on_news:
                 self.jobs.reopen(owner, now)
-            urgent = urgent or held is None or held.address != entry.address or held.status != entry.status
+            urgent = (
+                urgent
+                or held is None
+                or held.address != entry.address
+                or held.status != entry.status
+            )
         if urgent or not self._ticks:  # other changes wait for the next round
             self._push()
         return whole
@@ -239,7 +295,9 @@ class Core:
             self._tombstones.forget(owner)
 
     def _beat(self, now: float) -> None:
-        """Make a heartbeat, contact members that have been silent for too long, and forget those that left long ago."""
+        """Make a heartbeat, contact members that have been silent for too long,
+        and forget those that left long ago.
+        """
         self.heartbeat()
         self._silence.beat += 1
         self._tombstones.beat += 1
@@ -255,13 +313,17 @@ class Core:
     def _push(self, *, replace: bool = False) -> None:
         """Send the changed entries to subscribers."""
         if self._changed and self.subscribers:
-            changed = m.StateMessage(tuple([self.view.entries[owner] for owner in self._changed]), (), replace)
+            changed = m.StateMessage(
+                tuple([self.view.entries[owner] for owner in self._changed]), (), replace
+            )
             for conn in sorted(self.subscribers):
                 self.out.add(fx.Send(conn, changed))
         self._changed.clear()
 
     def _send_view(self, conn: int) -> None:
-        self.out.add(fx.Send(conn, m.StateMessage(tuple(self.view.entries.values()), (), replace=True)))
+        self.out.add(
+            fx.Send(conn, m.StateMessage(tuple(self.view.entries.values()), (), replace=True))
+        )
 
     # Connections, inbound and outbound
 
@@ -314,7 +376,9 @@ class Core:
             self.out.refused(bad.by, bad.sender, bad.kind, bad.crc, [bad.why])
         self._cut(conn, now, f"refused by {bad.by}: {bad.why}")
 
-    def received(self, conn: int, sender: str, message: m.Message, now: float, crc: int = 0) -> None:
+    def received(
+        self, conn: int, sender: str, message: m.Message, now: float, crc: int = 0
+    ) -> None:
         """Handle a message; `crc` is the checksum of its frame, for the log."""
         job = self.jobs.places.busy.get(conn)
         if job is not None:
@@ -387,5 +451,7 @@ class Core:
 
 
 def _memory_id(origin: Origin, now: float) -> int:
-    """Return the number that identifies a member's memory: always 1 for a first start, for reproducible runs."""
+    """Return the number that identifies a member's memory:
+    always 1 for a first start, for reproducible runs.
+    """
     return 2 + crc32(struct.pack(">d", now)) if origin.kept.generation else 1

@@ -1,4 +1,6 @@
-"""What a gossip core asks of its caller: effects to carry out in the order of their creation, and timers."""
+"""What a gossip core asks of its caller:
+effects to carry out in the order of their creation, and timers.
+"""
 
 from __future__ import annotations
 
@@ -23,20 +25,26 @@ class Connect(msgspec.Struct, frozen=True, gc=False):
 
 
 class Send(msgspec.Struct, frozen=True):
-    """Send `message` on connection `id`, or answer a request from this process if `id` is `HERE`."""
+    """Send `message` on connection `id`,
+    or answer a request from this process if `id` is `HERE`.
+    """
 
     id: int
     message: Message
 
 
 class Close(msgspec.Struct, frozen=True, gc=False):
-    """Close connection `id` after sending all pending data, and ignore everything that it receives."""
+    """Close connection `id` after sending all pending data,
+    and ignore everything that it receives.
+    """
 
     id: int
 
 
 class Done(msgspec.Struct, frozen=True, gc=False):
-    """Report the end of exchange `number` to its requester in this process, with the error if there was one."""
+    """Report the end of exchange `number` to its requester in this process,
+    with the error if there was one.
+    """
 
     number: int
     error: str | None
@@ -45,7 +53,8 @@ class Done(msgspec.Struct, frozen=True, gc=False):
 class Keep(msgspec.Struct, frozen=True, gc=False):
     """Store these values, so that they survive restarts and even SIGKILL.
 
-    They are the generation of the member's own entry (0 before its first start), how often it has left,
+    They are the generation of the member's own entry (0 before its first start),
+    how often it has left,
     and the number of its heartbeats.
     """
 
@@ -64,11 +73,16 @@ class WriteLog(msgspec.Struct, frozen=True):
 Effect = Connect | Send | Close | Done | Keep | WriteLog
 
 LOGGED_MAX = 16
-"""Maximum number of log lines for one message: a flip damages one or two entries, an invalid sender thousands."""
+"""Maximum number of log lines for one message:
+a flip damages one or two entries, an invalid sender thousands.
+"""
 
 
 class Outbox:
-    """Effects in the order in which to carry them out; `detections` counts detections by defence."""
+    """Effects in the order in which to carry them out.
+
+    `detections` counts detections by defence.
+    """
 
     def __init__(self) -> None:
         self.detections: Counter[str] = Counter()
@@ -88,7 +102,9 @@ class Outbox:
         self._effects.append(WriteLog(event, fields))
 
     def refused(self, defence: str, sender: str, kind: str, crc: int, whys: Sequence[str]) -> None:
-        """Count and log what a defence refused in one message: a few lines, and one for the number of the rest."""
+        """Count and log what a defence refused in one message:
+        a few lines, and one for the number of the rest.
+        """
         if not whys:
             return
         self.detections[defence] += len(whys)
@@ -105,14 +121,18 @@ class Outbox:
 
 
 class Timers:
-    """Actions that are due at certain times. Timers are never cancelled: each says whether it is still needed."""
+    """Actions that are due at certain times.
+
+    Timers are never cancelled: each says whether it is still needed.
+    """
 
     def __init__(self) -> None:
         self._heap: list[tuple[float, int, Callable[[float], None], Callable[[], bool]]] = []
         self._order = count()
 
     def add(self, at: float, action: Callable[[float], None], needed: Callable[[], bool]) -> None:
-        """Call `action` with the current time when `at` is reached, provided that `needed` still returns True.
+        """Call `action` with the current time when `at` is reached,
+        provided that `needed` still returns True.
 
         Timers with equal times run in the order in which they were added.
         """

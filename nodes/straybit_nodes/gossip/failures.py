@@ -1,7 +1,8 @@
 """Two defences against failed exchanges, both from Amazon's report on July 2008.
 
 `failed-peer-damping` is its action (b): less gossip about failed servers.
-`gossip-alarm` is its action (c): an alarm that reports failing exchanges and the member that causes them.
+`gossip-alarm` is its action (c):
+an alarm that reports failing exchanges and the member that causes them.
 """
 
 from __future__ import annotations
@@ -11,18 +12,27 @@ from collections import Counter, deque
 WINDOW = 20
 """Number of recent exchanges that the alarm looks at."""
 SHARE = 0.2
-"""Share of the window that must have failed; a higher value makes alarms slower and more reliable."""
+"""Share of the window that must have failed.
+
+A higher value makes alarms slower and more reliable.
+"""
 OVER = 0.1
-"""An episode ends if less than this share has failed; the gap to `SHARE` avoids several alarms for one storm."""
+"""An episode ends if less than this share has failed.
+
+The gap to `SHARE` avoids several alarms for one storm.
+"""
 
 PERIOD_S = 2.0
-"""Minimum time between messages of one kind about one failed member; lower finds returned members sooner."""
+"""Minimum time between messages of one kind about one failed member;
+lower finds returned members sooner.
+"""
 
 
 class Damping:
     """If it is `on`, allows each kind of action about a failed member once in `PERIOD_S` seconds.
 
-    `talk` counts the actions about failed peers by ("reopen" | "tell" | "verify", "done" | "damped").
+    `talk` counts the actions about failed peers by ("reopen" | "tell" | "verify",
+    "done" | "damped").
     """
 
     def __init__(self, *, on: bool) -> None:
@@ -35,7 +45,9 @@ class Damping:
         self._next.clear()
 
     def may(self, kind: str, peer: str, now: float) -> bool:
-        """Return whether to "reopen", "tell" or "verify" about `peer` now, and count the decision."""
+        """Return whether to "reopen", "tell" or "verify" about `peer` now,
+        and count the decision.
+        """
         allowed = now >= self._next.get((kind, peer), 0.0)
         if allowed and self._on:
             self._next[kind, peer] = now + PERIOD_S
@@ -44,8 +56,9 @@ class Damping:
 
 
 class FailureAlarm:
-    """Raises an alarm if at least `SHARE` of the last `WINDOW` exchanges failed; the next one needs a new episode.
+    """Raises an alarm if at least `SHARE` of the last `WINDOW` exchanges failed.
 
+    The next one needs a new episode.
     The rate of gossip hardly changes when the cluster collapses, but the share of failures does.
     Peers that were never reached are not counted, since they may not have started yet.
     """

@@ -11,10 +11,13 @@ from straybit_nodes.gossip.places import Job, Places, Work
 from straybit_nodes.gossip.rules import Rules
 
 ANSWER_FACTOR = 2
-"""Time for a connected peer to answer, in connect timeouts: the peer is alive, but may be slow or paused.
+"""Time for a connected peer to answer, in connect timeouts:
+the peer is alive, but may be slow or paused.
 
-If a slow peer were treated like one that cannot be reached, a busy machine alone could cause the collapse of July 2008.
-A higher value suits a machine that is short of processor time; a lower one detects paused servers sooner.
+If a slow peer were treated like one that cannot be reached,
+a busy machine alone could cause the collapse of July 2008.
+A higher value suits a machine that is short of processor time;
+a lower one detects paused servers sooner.
 """
 
 
@@ -26,7 +29,13 @@ class Jobs:
     """
 
     def __init__(
-        self, origin: Origin, peers: Peers, rules: Rules, defences: frozenset[str], out: fx.Outbox, timers: fx.Timers
+        self,
+        origin: Origin,
+        peers: Peers,
+        rules: Rules,
+        defences: frozenset[str],
+        out: fx.Outbox,
+        timers: fx.Timers,
     ) -> None:
         self.running = False
         self.places = Places(rules.slots, rules.queue)
@@ -46,26 +55,37 @@ class Jobs:
         self._tickets: dict[tuple[int, int], Job] = {}
 
     def round(self, now: float, peer: str | None = None, done: int | None = None) -> None:
-        """Exchange with `peer`, or a random member; if `done` is given, a `Done` with this number reports the end."""
+        """Exchange with `peer`, or a random member.
+
+        If `done` is given, a `Done` with this number reports the end.
+        """
         peer = peer if peer is not None else self._peers.partner(self.marks)
         if peer is None:
             self._report_done(done, "there is nobody to gossip with")
         else:
-            self._enter(Job(self._out.number(), Work.GOSSIP, peer, self._rules.verify_retries, done=done), now)
+            self._enter(
+                Job(self._out.number(), Work.GOSSIP, peer, self._rules.verify_retries, done=done),
+                now,
+            )
 
     def request(self, number: int, peer: str, now: float, conn: int = fx.HERE) -> None:
-        """Request a place for talking to `peer`, after an exchange with it; `Granted` or `Denied` is the answer.
+        """Request a place for talking to `peer`, after an exchange with it.
 
+        `Granted` or `Denied` is the answer.
         `conn` is the connection of the subscriber that sent the request.
         """
         ticket = (conn, number)
         address = self._peers.address(peer)
         job = Job(self._out.number(), Work.REQUEST, peer, self._rules.verify_retries, ticket=ticket)
         if not self.running or address is None or ticket in self._tickets:
-            self._report_failure(job, Reason.STOPPED if not self.running else Reason.UNKNOWN, "unknown")
+            self._report_failure(
+                job, Reason.STOPPED if not self.running else Reason.UNKNOWN, "unknown"
+            )
         elif not self._rules.gossip_before_request:
             self._grant(job, address)
-        elif peer in self.marks and not self._origin.balancer:  # otherwise, one paused server would block all others
+        elif (
+            peer in self.marks and not self._origin.balancer
+        ):  # otherwise, one paused server would block all others
             self._report_failure(job, Reason.FAILED, f"{peer} is marked as failed")
         else:
             self._tickets[ticket] = job
@@ -126,7 +146,9 @@ class Jobs:
             self.leave(job, now)
 
     def fail(self, job: Job, now: float, why: str) -> None:
-        """Handle a failed exchange: mark the peer, tell other members, and verify the peer again later."""
+        """Handle a failed exchange:
+        mark the peer, tell other members, and verify the peer again later.
+        """
         self.leave(job, now)
         if job.work is Work.TELL:
             return
@@ -140,13 +162,19 @@ class Jobs:
             return
         if self._rules.tell_count and self.damping.may("tell", job.peer, now):
             for target in self._peers.audience(job.peer, self._rules.tell_count, self.marks):
-                self._enter(Job(self._out.number(), Work.TELL, target, about=(job.peer, *known)), now)
+                self._enter(
+                    Job(self._out.number(), Work.TELL, target, about=(job.peer, *known)), now
+                )
         if job.retries > 0 and len(self._verifications) < self.places.queue:
             self._verify_later(job.peer, job.retries - 1, now)
 
     def check_rumour(self, peer: str, now: float) -> None:
         """Handle a message from another member that it could not reach `peer`."""
-        if peer != self._origin.name and peer not in self.marks and self._peers.address(peer) is not None:
+        if (
+            peer != self._origin.name
+            and peer not in self.marks
+            and self._peers.address(peer) is not None
+        ):
             self.verify(peer, self._rules.verify_retries, now)
 
     def reopen(self, peer: str, now: float) -> None:
@@ -196,7 +224,9 @@ class Jobs:
 
     def _enter(self, job: Job, now: float) -> None:
         if self._peers.address(job.peer) is None or not self.running:
-            self._report_failure(job, Reason.UNKNOWN, f"{job.peer} is not known or this member is not running")
+            self._report_failure(
+                job, Reason.UNKNOWN, f"{job.peer} is not known or this member is not running"
+            )
         elif not self.places.enter(job, now):
             self._report_failure(job, Reason.FULL, "the queue is full")
         elif job.id in self.places.busy:

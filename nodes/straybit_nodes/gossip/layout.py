@@ -1,7 +1,9 @@
-"""The position of every field in a gossip frame: one table, used by the codec, the wire description and the docs.
+"""The position of every field in a gossip frame:
+one table, used by the codec, the wire description and the docs.
 
 All numbers are big-endian; names are 16 bytes of ASCII, padded with NUL.
-A frame is the header, followed by a body of `length` bytes: the fixed fields of its kind, then its lists in order.
+A frame is the header, followed by a body of `length` bytes:
+the fixed fields of its kind, then its lists in order.
 """
 
 from __future__ import annotations
@@ -19,7 +21,9 @@ PROTOCOL = 2
 """Version 1 had neither `guard` nor `digest`."""
 NAME_SIZE = 16
 MAX_BODY = 1 << 20
-"""Maximum size of a frame's body in bytes: enough for 22,000 entries, ten times the largest cluster."""
+"""Maximum size of a frame's body in bytes:
+enough for 22,000 entries, ten times the largest cluster.
+"""
 
 
 class Item(msgspec.Struct, frozen=True):
@@ -45,7 +49,9 @@ class FieldTable:
     def fields(self, at: int, prefix: str = "") -> Iterator[Field]:
         """Yield the fields of a record that begins at `at`; `prefix` is added before each name."""
         for item in self.items:
-            yield Field(prefix + item.name, at, item.size, item.cls, number=not item.code.endswith("s"))
+            yield Field(
+                prefix + item.name, at, item.size, item.cls, number=not item.code.endswith("s")
+            )
             at += item.size
 
     def offset(self, name: str) -> int:
@@ -54,7 +60,8 @@ class FieldTable:
 
 
 class Body(msgspec.Struct, frozen=True):
-    """The body of one kind: fixed fields, then rows for each (name of the count field, row format) in its lists.
+    """The body of one kind: fixed fields, then rows for each (name of the count field,
+    row format) in its lists.
 
     `way` is the direction in which such frames travel, or None for both.
     """
@@ -73,8 +80,12 @@ HEADER = FieldTable(
     Item("flags", "B", C.FLAGS),  # bit 0: a checksum is present
     Item("reserved", "B", C.FLAGS),
     Item("length", "I", C.LENGTH),  # size of the body
-    Item("guard", "I", C.CHECKSUM),  # CRC32C of everything before it, which determines where the frame ends
-    Item("checksum", "I", C.CHECKSUM),  # CRC32C of the whole frame, computed with this field set to 0
+    Item(
+        "guard", "I", C.CHECKSUM
+    ),  # CRC32C of everything before it, which determines where the frame ends
+    Item(
+        "checksum", "I", C.CHECKSUM
+    ),  # CRC32C of the whole frame, computed with this field set to 0
     Item("sender", "16s"),
 )
 GUARD_AT = HEADER.offset("guard")
@@ -93,7 +104,11 @@ _ENTRY = FieldTable(
     Item("digest", "Q", C.CHECKSUM),  # computed by the owner, see `seal`
 )
 _DIGEST = FieldTable(
-    Item("since", "Q"), Item("upto", "Q"), Item("heard", "Q"), Item("summary", "Q"), Item("rows", "H", C.LENGTH)
+    Item("since", "Q"),
+    Item("upto", "Q"),
+    Item("heard", "Q"),
+    Item("summary", "Q"),
+    Item("rows", "H", C.LENGTH),
 )
 _STATE = FieldTable(
     Item("replace", "B", C.FLAGS),
@@ -106,8 +121,19 @@ _STATE = FieldTable(
 BODIES: dict[str, Body] = {
     body.kind: body
     for body in (
-        Body("digest", 1, _DIGEST, (("rows", FieldTable(_OWNER, _GENERATION, _VERSION, Item("hash", "Q"))),)),
-        Body("state", 2, _STATE, (("entries", _ENTRY), ("wants", FieldTable(Item("wanted", "16s")))), way=None),
+        Body(
+            "digest",
+            1,
+            _DIGEST,
+            (("rows", FieldTable(_OWNER, _GENERATION, _VERSION, Item("hash", "Q"))),),
+        ),
+        Body(
+            "state",
+            2,
+            _STATE,
+            (("entries", _ENTRY), ("wants", FieldTable(Item("wanted", "16s")))),
+            way=None,
+        ),
         Body("failed", 3, FieldTable(_OWNER, _GENERATION, _VERSION)),
         Body("place", 4, FieldTable(_ID, Item("peer", "16s"))),
         Body("granted", 5, FieldTable(_ID, _ADDRESS), way=Direction.DOWN),

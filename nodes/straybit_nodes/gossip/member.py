@@ -105,7 +105,9 @@ class GossipMember:
         self._kept.close()
 
     async def resume(self, contacts: tuple[str, ...] | None) -> None:
-        """Start; `contacts` are the configured members that may be contacted before they are in the view."""
+        """Start; `contacts` are the configured members
+        that may be contacted before they are in the view.
+        """
         self._set_state("running")
         self.core.resume(machine.monotonic(), contacts, ticks=self._ticks)
         self._carry_out()
@@ -118,7 +120,10 @@ class GossipMember:
         await self._wait_closed()
 
     async def leave(self) -> None:
-        """Tell a few other members that this one leaves, then stop. Raises BadCommandError 409 unless it is running."""
+        """Tell a few other members that this one leaves, then stop.
+
+        Raises BadCommandError 409 unless it is running.
+        """
         if self.state != "running":
             raise BadCommandError(409, f"this member is {self.state}; only a running one can leave")
         audience = self.core.leave()
@@ -126,7 +131,10 @@ class GossipMember:
         await self.stop()
 
     async def clear(self) -> None:
-        """Forget every entry and mark, in memory and on disk. Raises BadCommandError 409 while running."""
+        """Forget every entry and mark, in memory and on disk.
+
+        Raises BadCommandError 409 while running.
+        """
         if self.state == "running":
             raise BadCommandError(409, "this member is running; stop it before it is cleared")
         self.core.clear()
@@ -143,7 +151,10 @@ class GossipMember:
 
     def routes(self) -> Routes:
         """Return the control port's routes of a gossip node."""
-        return {**member_routes(self), ("POST", "/leave"): lambda _: state_after(self, self.leave())}
+        return {
+            **member_routes(self),
+            ("POST", "/leave"): lambda _: state_after(self, self.leave()),
+        }
 
     def entries(self) -> dict[str, dict[str, int]]:
         """Return the known entries of all members, including this one."""
@@ -178,11 +189,16 @@ class GossipMember:
         }
 
     async def exchange(self, peer: str | None) -> str | None:
-        """Exchange with `peer`, or a random member; return an error message, or None. Raises BadCommandError."""
+        """Exchange with `peer`, or a random member; return an error message, or None.
+
+        Raises BadCommandError.
+        """
         if self.state != "running":
             raise BadCommandError(409, f"this member is {self.state}; resume it first")
         if peer is not None and (peer == self.core.name or self.core.peers.address(peer) is None):
-            raise BadCommandError(400, f"{peer!r} is not a peer; there are {', '.join(self.core.peers.known())}")
+            raise BadCommandError(
+                400, f"{peer!r} is not a peer; there are {', '.join(self.core.peers.known())}"
+            )
         number = self.core.out.number()
         over: asyncio.Future[str | None] = asyncio.get_running_loop().create_future()
         self._exchanges[number] = over
@@ -203,7 +219,10 @@ class GossipMember:
         self._carry_out()
 
     def place(self, peer: str) -> AbstractAsyncContextManager[int]:
-        """Hold a place for talking to `peer`, and yield its address. Raises ConnectionError if the place is denied."""
+        """Hold a place for talking to `peer`, and yield its address.
+
+        Raises ConnectionError if the place is denied.
+        """
         return self._places.place(peer)
 
     def _serve(self, message: Message) -> None:
@@ -253,14 +272,20 @@ class GossipMember:
         self._connection_ended.set()
 
     async def _wait_closed(self, *, subscribers: bool = False) -> None:
-        """Wait until all connections are closed, except those of subscribers unless `subscribers`."""
+        """Wait until all connections are closed,
+        except those of subscribers unless `subscribers`.
+        """
         try:
             async with asyncio.timeout(_CLOSE_TIMEOUT_S):
-                while self._dialling or len(self._open) > (0 if subscribers else len(self.core.subscribers)):
+                while self._dialling or len(self._open) > (
+                    0 if subscribers else len(self.core.subscribers)
+                ):
                     self._connection_ended.clear()
                     await self._connection_ended.wait()
         except TimeoutError:
-            self._log.write("state", state=self.state, why=f"{len(self._open)} connections would not close")
+            self._log.write(
+                "state", state=self.state, why=f"{len(self._open)} connections would not close"
+            )
 
     async def _dial(self, number: int, address: int) -> None:
         connection = GossipConnection(self, checked=self._sealed, number=number)
@@ -294,7 +319,8 @@ class GossipMember:
 
     def _apply(self, effect: fx.Effect) -> None:
         match effect:
-            case fx.Send():  # the most frequent effects; patterns that capture fields take several times as long
+            # the most frequent effects; patterns that capture fields take several times as long
+            case fx.Send():
                 if effect.id == fx.HERE:
                     self._places.take_answer(effect.message)
                 elif connection := self._connections.get(effect.id):
@@ -306,7 +332,9 @@ class GossipMember:
                 if task := self._dialling.pop(effect.id, None):
                     task.cancel()
             case fx.Connect(number, address):
-                self._dialling[number] = asyncio.get_running_loop().create_task(self._dial(number, address))
+                self._dialling[number] = asyncio.get_running_loop().create_task(
+                    self._dial(number, address)
+                )
             case fx.Done(number, error):
                 over = self._exchanges.pop(number, None)
                 if over is not None and not over.done():
@@ -321,7 +349,9 @@ class GossipMember:
         out, jobs, totals = self.core.out, self.core.jobs, self._metrics.totals
         totals["detections"] = {(defence,): total for defence, total in out.detections.items()}
         totals["exchanges"] = {(result,): total for result, total in jobs.exchanges.items()}
-        totals["slot_seconds"] = {(work,): total for work, total in jobs.places.spent(machine.monotonic()).items()}
+        totals["slot_seconds"] = {
+            (work,): total for work, total in jobs.places.spent(machine.monotonic()).items()
+        }
         totals["failed_talk"] = {**jobs.damping.talk}
 
     def _set_state(self, state: str) -> None:

@@ -1,4 +1,6 @@
-"""The messages that members exchange: one record per kind of gossip message, and the entry that they contain."""
+"""The messages that members exchange:
+one record per kind of gossip message, and the entry that they contain.
+"""
 
 from __future__ import annotations
 
@@ -10,16 +12,24 @@ from typing import get_args
 import msgspec
 
 UP = 1
-"""The only status of a member that serves requests; every other value means "not serving" and is stored unchanged."""
+"""The only status of a member that serves requests.
+
+Every other value means "not serving" and is stored unchanged.
+"""
 
 LEFT = 0xFE
-"""The status of a member that has announced its leave; it takes eight flipped bits to turn `UP` into it."""
+"""The status of a member that has announced its leave.
+
+It takes eight flipped bits to turn `UP` into it.
+"""
 
 _HASHED = Struct(">IBHQQ")
 
 
 class DigestRow(msgspec.Struct, frozen=True, gc=False):
-    """A digest's row for one entry: the owner, the generation and version, and a hash of the entry."""
+    """A digest's row for one entry:
+    the owner, the generation and version, and a hash of the entry.
+    """
 
     owner: str
     generation: int
@@ -31,7 +41,8 @@ class GossipEntry(msgspec.Struct, frozen=True):
     """The state of one member as another one knows it; the generation is in seconds since 1970.
 
     `digest` is computed by the owner (see `seal`); it is 0 if `entry-digest` is off.
-    `row` is derived from the other fields except `digest`. It is created with the entry, since every exchange needs it.
+    `row` is derived from the other fields except `digest`.
+    It is created with the entry, since every exchange needs it.
     """
 
     owner: str
@@ -55,9 +66,11 @@ class GossipEntry(msgspec.Struct, frozen=True):
 
 
 class Digest(msgspec.Struct, frozen=True):
-    """Opens an exchange: the caller's entries that changed after its mark `since`, or all of them if that is 0.
+    """Opens an exchange: the caller's entries that changed after its mark `since`,
+    or all of them if that is 0.
 
-    `upto` is the caller's current mark, `heard` the receiver's mark up to which the caller has its changes,
+    `upto` is the caller's current mark,
+    `heard` the receiver's mark up to which the caller has its changes,
     and `summary` a hash of all the caller's entries. `sync` explains their use.
     """
 
@@ -72,7 +85,8 @@ class StateMessage(msgspec.Struct, frozen=True):
     """Entries for the receiver, and the owners whose entries the sender requests.
 
     `replace` tells a subscriber to forget all entries that are not included.
-    `everything` requests all entries; `upto` is the sender's mark up to which the receiver now has its changes.
+    `everything` requests all entries;
+    `upto` is the sender's mark up to which the receiver now has its changes.
     """
 
     entries: tuple[GossipEntry, ...]
@@ -91,7 +105,10 @@ class Failed(msgspec.Struct, frozen=True):
 
 
 class PlaceMessage(msgspec.Struct, frozen=True):
-    """A storage node requests a place for talking to `peer` from its gossip node; `id` is its own number for it."""
+    """A storage node requests a place for talking to `peer` from its gossip node.
+
+    `id` is its own number for it.
+    """
 
     id: int
     peer: str
@@ -134,6 +151,10 @@ class Ok(msgspec.Struct, frozen=True):
     """Confirms that `Failed` was received."""
 
 
-Message = Digest | StateMessage | Failed | PlaceMessage | Granted | Denied | Release | Subscribe | Ok
-KIND_OF: dict[type, str] = {record: record.__name__.removesuffix("Message").lower() for record in get_args(Message)}
+Message = (
+    Digest | StateMessage | Failed | PlaceMessage | Granted | Denied | Release | Subscribe | Ok
+)
+KIND_OF: dict[type, str] = {
+    record: record.__name__.removesuffix("Message").lower() for record in get_args(Message)
+}
 """The name of each kind of message, as in flip ids."""

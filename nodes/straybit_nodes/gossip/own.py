@@ -11,7 +11,10 @@ from straybit_nodes.gossip.effects import Keep
 from straybit_nodes.gossip.messages import UP, GossipEntry
 
 SAID_KEPT = 64
-"""Number of (generation, status) pairs that a member remembers from its own entries; each leave adds two."""
+"""Number of (generation, status) pairs that a member remembers from its own entries.
+
+Each leave adds two.
+"""
 _VERSION_MAX = (1 << 64) - 1
 
 
@@ -35,7 +38,8 @@ class Origin(msgspec.Struct, frozen=True, kw_only=True):
 class OwnEntry:
     """Creates a member's entries about itself; `seal` adds the owner's digest to each.
 
-    `said` holds all (generation, status) pairs of its entries, for checking what other members believe about it.
+    `said` holds all (generation, status) pairs of its entries,
+    for checking what other members believe about it.
     """
 
     def __init__(self, origin: Origin, seal: Callable[[GossipEntry], GossipEntry]) -> None:
@@ -46,7 +50,9 @@ class OwnEntry:
         self._seal = seal
 
     def first(self, kept_generation: int = 0) -> GossipEntry:
-        """Return the first entry of a member, which has the true values and is newer than the one kept on disk."""
+        """Return the first entry of a member,
+        which has the true values and is newer than the one kept on disk.
+        """
         self._remember()
         generation = max(self.generation, kept_generation)
         return self._seal(GossipEntry(self.name, self.address, self.status, 0, generation, 0))

@@ -14,9 +14,13 @@ PROBE_EVERY = 10
 
 
 class Peers:
-    """All other members in the view, and the `configured` ones (name: address) even before they are in the view."""
+    """All other members in the view, and the `configured` ones (name:
+    address) even before they are in the view.
+    """
 
-    def __init__(self, own: str, configured: Mapping[str, int], view: EntryTable, rng: Random) -> None:
+    def __init__(
+        self, own: str, configured: Mapping[str, int], view: EntryTable, rng: Random
+    ) -> None:
         self._own = own
         self._configured = dict(configured)
         self._view = view
@@ -45,7 +49,9 @@ class Peers:
         return self._known
 
     def address(self, peer: str) -> int | None:
-        """Return the address of `peer` from its entry or the configuration, None if it is unknown or has left."""
+        """Return the address of `peer` from its entry or the configuration,
+        None if it is unknown or has left.
+        """
         entry = self._view.entries.get(peer)
         if entry is None:
             return self._configured.get(peer)
@@ -78,10 +84,12 @@ class Peers:
 
 
 class Silence:
-    """Finds members that have been silent for too long. It keeps owners in the order of their last news.
+    """Finds members that have been silent for too long.
 
+    It keeps owners in the order of their last news.
     Time is measured in the member's own heartbeats instead of seconds:
-    a member that was paused, or whose clock jumped, had no heartbeats in the meantime and therefore suspects nobody.
+    a member that was paused,
+    or whose clock jumped, had no heartbeats in the meantime and therefore suspects nobody.
     """
 
     def __init__(self) -> None:
@@ -98,7 +106,10 @@ class Silence:
         self._heard.pop(owner, None)
 
     def overdue(self, beats: int) -> list[str]:
-        """Return the owners without news for `beats` heartbeats; each is reported again only after as many more."""
+        """Return the owners without news for `beats` heartbeats.
+
+        Each is reported again only after as many more.
+        """
         due = list(takewhile(lambda owner: self.beat - self._heard[owner] >= beats, self._heard))
         for owner in due:
             self.heard(owner)

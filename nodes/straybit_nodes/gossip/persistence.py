@@ -1,4 +1,5 @@
-"""The data that a member stores on disk: the time of its first start, and the last `Keep` of its core.
+"""The data that a member stores on disk:
+the time of its first start, and the last `Keep` of its core.
 
 They are in a memory-mapped file, so they survive SIGKILL without a write for each heartbeat.
 They may be lost in a power failure.

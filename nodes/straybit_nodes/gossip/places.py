@@ -1,6 +1,8 @@
-"""Places for outbound work: a few slots, and one bounded queue in front of them, first come, first served.
+"""Places for outbound work:
+a few slots, and one bounded queue in front of them, first come, first served.
 
-Only work that this member starts by itself needs a place: gossip, tells, verifications and requests.
+Only work that this member starts by itself needs a place:
+gossip, tells, verifications and requests.
 Answering other members needs none.
 Otherwise two members that wait for each other would block each other's slots,
 and a single crash would be enough to stop everything permanently.
@@ -25,9 +27,11 @@ class Work(StrEnum):
 class Job:
     """One piece of outbound work with `peer`; `id` is also the number of its connection.
 
-    `retries` is the number of verifications that may follow a failure; `about` is the content of a tell.
+    `retries` is the number of verifications that may follow a failure;
+    `about` is the content of a tell.
     `mark` is the `upto` of the digest that opened the exchange.
-    `ticket` is (connection, number) of a request for a place; `done` is the number of a commanded exchange.
+    `ticket` is (connection, number) of a request for a place;
+    `done` is the number of a commanded exchange.
     """
 
     id: int
@@ -44,7 +48,10 @@ class Job:
 
 
 class Places:
-    """The slots and the queue. If `slots` is None, the number of slots is unlimited, and nothing ever waits."""
+    """The slots and the queue.
+
+    If `slots` is None, the number of slots is unlimited, and nothing ever waits.
+    """
 
     def __init__(self, slots: int | None, queue: int) -> None:
         self._slots = slots
@@ -54,8 +61,9 @@ class Places:
         self._spent = dict.fromkeys(Work, 0.0)
 
     def enter(self, job: Job, now: float) -> bool:
-        """Put a job into a slot or the queue; return False if both are full. It has a slot if `job.id in busy`.
+        """Put a job into a slot or the queue; return False if both are full.
 
+        It has a slot if `job.id in busy`.
         A commanded job (with `done`) gets an extra slot at once,
         since it is not part of the work that the member does by itself.
         """
@@ -80,7 +88,9 @@ class Places:
 
     def drop(self, work: Work, peer: str) -> None:
         """Remove queued jobs of this kind with this peer; jobs in slots continue."""
-        for number in [each for each, job in self.waiting.items() if job.peer == peer and job.work is work]:
+        for number in [
+            each for each, job in self.waiting.items() if job.peer == peer and job.work is work
+        ]:
             del self.waiting[number]
 
     def clear(self, now: float) -> list[Job]:
@@ -92,7 +102,9 @@ class Places:
         return jobs
 
     def spent(self, now: float) -> dict[Work, float]:
-        """Return the time that slots were used for each kind of work, in seconds, including work in progress."""
+        """Return the time that slots were used for each kind of work,
+        in seconds, including work in progress.
+        """
         spent = dict(self._spent)
         for job in self.busy.values():
             spent[job.work] += now - job.began

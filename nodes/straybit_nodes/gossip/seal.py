@@ -1,12 +1,18 @@
-"""`entry-digest`: the owner's digest of its entry, which is passed on with the entry and verified by each member.
+"""`entry-digest`: the owner's digest of its entry,
+which is passed on with the entry and verified by each member.
 
-A checksum of a message is computed again on every hop, so it only proves that the sender sent these bytes:
-data that was damaged in the sender's memory gets a correct checksum (ARPANET's routing updates of 1980, RFC 789).
-This digest is computed only once, by the owner, when it creates the entry; no other member computes it again.
+A checksum of a message is computed again on every hop,
+so it only proves that the sender sent these bytes:
+data that was damaged in the sender's memory gets a correct checksum (ARPANET's routing updates of
+1980, RFC 789).
+This digest is computed only once, by the owner, when it creates the entry;
+no other member computes it again.
 
-It is BLAKE2b over all other fields, keyed with the cluster's key and personalised with the owner's name,
+It is BLAKE2b over all other fields,
+keyed with the cluster's key and personalised with the owner's name,
 so a digest of another member or another cluster does not match.
-The key is derived from the seed with which every member was started: it detects damage, but gives no security.
+The key is derived from the seed with which every member was started:
+it detects damage, but gives no security.
 """
 
 from __future__ import annotations
@@ -39,7 +45,11 @@ class Seals:
     def check(self, entry: GossipEntry) -> str | None:
         """Return why an entry's digest is wrong, or None if it is correct."""
         right = self._right(entry)
-        return None if entry.digest == right else f"digest {entry.digest:016x}, the entry has {right:016x}"
+        return (
+            None
+            if entry.digest == right
+            else f"digest {entry.digest:016x}, the entry has {right:016x}"
+        )
 
     def _right(self, entry: GossipEntry) -> int:
         made = blake2b(entry.packed, digest_size=SIZE, key=self._key, person=entry.owner.encode())

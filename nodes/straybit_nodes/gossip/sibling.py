@@ -1,4 +1,6 @@
-"""A storage node's connection to its gossip node, which provides the view and places for talking to peers."""
+"""A storage node's connection to its gossip node,
+which provides the view and places for talking to peers.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +24,9 @@ _RECONNECT_AFTER_S = 0.05
 
 
 class Sibling:
-    """One persistent connection, which is reopened whenever it breaks; known entries are kept in the meantime."""
+    """One persistent connection, which is reopened whenever it breaks;
+    known entries are kept in the meantime.
+    """
 
     def __init__(self, config: NodeConfig, edges: Edges) -> None:
         self._service = config.service
@@ -104,19 +108,25 @@ class Sibling:
             with contextlib.suppress(OSError):
                 self._gone.clear()
                 place = await self._edges.dials.find(self._service.address, ServiceKind.GOSSIP)
-                await loop.create_connection(lambda: GossipConnection(self, checked=self._sealed), *place)
+                await loop.create_connection(
+                    lambda: GossipConnection(self, checked=self._sealed), *place
+                )
                 await self._gone.wait()
             await asyncio.sleep(_RECONNECT_AFTER_S)
 
     def _take_state(self, state: StateMessage, frame: ValidFrame) -> None:
         if state.replace:
             self._entries.clear()
-        self._entries.update((entry.owner, entry) for entry in state.entries if self._verify_entry(entry, frame))
+        self._entries.update(
+            (entry.owner, entry) for entry in state.entries if self._verify_entry(entry, frame)
+        )
 
     def _verify_entry(self, entry: GossipEntry, frame: ValidFrame) -> bool:
         why = self._seals.check(entry) if self._seals is not None else None
         if why is not None:
-            self._refuse(Bad("entry-digest", f"{entry.owner}: {why}", frame.kind, frame.sender, frame.crc))
+            self._refuse(
+                Bad("entry-digest", f"{entry.owner}: {why}", frame.kind, frame.sender, frame.crc)
+            )
         return why is None
 
     def _refuse(self, bad: Bad) -> None:

@@ -1,18 +1,24 @@
 """The digests and deltas of an exchange between two members.
 
 Theory of operation.
-Every view counts its changes, and after an exchange both members remember how far each knows the changes of the other.
+Every view counts its changes,
+and after an exchange both members remember how far each knows the changes of the other.
 The next exchange carries rows for later changes, and the entries that the other member lacks:
 its size depends on the number of changes, not on the number of entries.
 
 A mark is only useful to a member that received all changes before it.
-So a digest says after which mark its rows begin, and up to which mark its sender has the receiver's changes.
-If the receiver lacks earlier changes (its memory is new, or it missed the end of an exchange), it says so in its answer
+So a digest says after which mark its rows begin,
+and up to which mark its sender has the receiver's changes.
+If the receiver lacks earlier changes (its memory is new,
+or it missed the end of an exchange), it says so in its answer
 and gets everything.
-If the sender's mark refers to a memory that the receiver no longer has, the receiver sends all it has.
-A member that restarts has not sent anything yet, so its first digest to each member carries all its rows.
+If the sender's mark refers to a memory that the receiver no longer has,
+the receiver sends all it has.
+A member that restarts has not sent anything yet,
+so its first digest to each member carries all its rows.
 Marks are never trusted for long:
-if both members have nothing to send, their summaries must be equal, or they send each other everything.
+if both members have nothing to send, their summaries must be equal,
+or they send each other everything.
 So a flipped mark, or an exchange whose end was refused, costs one more exchange but no entry.
 """
 
@@ -23,7 +29,9 @@ from straybit_nodes.gossip.view import EntryTable, same_memory
 
 
 class Sync:
-    """The marks of one member's exchanges: up to where peers have its changes, and up to where it has theirs."""
+    """The marks of one member's exchanges:
+    up to where peers have its changes, and up to where it has theirs.
+    """
 
     def __init__(self, own: str, view: EntryTable) -> None:
         self._own = own
@@ -41,7 +49,9 @@ class Sync:
         return Digest(rows, since, view.mark, self._heard.get(peer, 0), view.summary)
 
     def answer(self, sender: str, digest: Digest) -> StateMessage:
-        """Return the callee's message: entries that the caller lacks, its own entry, and the owners it requests."""
+        """Return the callee's message:
+        entries that the caller lacks, its own entry, and the owners it requests.
+        """
         view = self._view
         told, send, want = self._compare(digest)
         heard = self._heard.get(sender, 0)
@@ -56,20 +66,29 @@ class Sync:
             send.append(view.entries[self._own])
         return StateMessage(tuple(send), tuple(want), everything=not joined, upto=view.mark)
 
-    def reply(self, peer: str, opened: int, state: StateMessage, *, quiet: bool, whole: bool) -> StateMessage:
-        """Return the caller's last message, after merging `state`. `opened` is the `upto` of the caller's digest.
+    def reply(
+        self, peer: str, opened: int, state: StateMessage, *, quiet: bool, whole: bool
+    ) -> StateMessage:
+        """Return the caller's last message, after merging `state`.
 
-        `quiet` means that only `state` has changed the view since the digest, so the peer knows everything.
+        `opened` is the `upto` of the caller's digest.
+        `quiet` means that only `state` has changed the view since the digest,
+        so the peer knows everything.
         `whole` False means that some entries of `state` were refused and have to be sent again.
         """
         view = self._view
         upto = view.mark if quiet else opened
         self.end(peer, upto, state, whole=whole)
-        entries = tuple(view.entries.values()) if state.everything else view.pick(state.wanted, self._own)
+        entries = (
+            tuple(view.entries.values()) if state.everything else view.pick(state.wanted, self._own)
+        )
         return StateMessage(entries, upto=upto)
 
     def end(self, peer: str, upto: int, last: StateMessage, *, whole: bool) -> None:
-        """Store the marks of an exchange after merging the peer's `last` message; `upto` is that of the own message."""
+        """Store the marks of an exchange after merging the peer's `last` message.
+
+        `upto` is that of the own message.
+        """
         _store_mark(self._told, peer, upto)
         _store_mark(self._heard, peer, last.upto if whole else 0)
 
@@ -79,16 +98,21 @@ class Sync:
         self._heard.pop(peer, None)
 
     def _compare(self, digest: Digest) -> tuple[set[str], list[GossipEntry], list[str]]:
-        """Return the owners of the rows, the entries that are newer here, and the owners whose entries are newer there.
+        """Return the owners of the rows, the entries that are newer here,
+        and the owners whose entries are newer there.
 
         If versions are equal but hashes differ, the entry is both sent and requested.
         """
         find = self._view.entries.get
         told = {row.owner for row in digest.rows}
-        send: dict[str, GossipEntry] = {}  # by owner, since a damaged or invalid digest may name one many times
+        send: dict[
+            str, GossipEntry
+        ] = {}  # by owner, since a damaged or invalid digest may name one many times
         want: dict[str, None] = {}
         # most rows match the stored entries, and a comprehension skips them twice as fast as a loop
-        for row in [row for row in digest.rows if (held := find(row.owner)) is None or held.row is not row]:
+        for row in [
+            row for row in digest.rows if (held := find(row.owner)) is None or held.row is not row
+        ]:
             owner = row.owner
             held = find(owner)
             if held is None:

@@ -12,7 +12,10 @@ _NUMBER_MAX = 0xFFFFFFFF
 
 
 class Tickets:
-    """The requests of one node. `send` is called with each message to the gossip member that grants them."""
+    """The requests of one node.
+
+    `send` is called with each message to the gossip member that grants them.
+    """
 
     def __init__(self, send: Callable[[Message], None]) -> None:
         self._send = send
@@ -37,12 +40,18 @@ class Tickets:
                 self._send(Release(number))
 
     def take_answer(self, message: Message) -> None:
-        """Complete or fail a request if `message` is the answer to one; ignore any other message."""
+        """Complete or fail a request if `message` is the answer to one;
+        ignore any other message.
+        """
         match message:
-            case Granted(number, address) if number in self._waiting and not self._waiting[number].done():
+            case Granted(number, address) if (
+                number in self._waiting and not self._waiting[number].done()
+            ):
                 self._waiting[number].set_result(address)
             case Denied(number, reason) if number in self._waiting:
-                words = Reason(reason).name.lower() if reason in list(Reason) else f"reason {reason}"
+                words = (
+                    Reason(reason).name.lower() if reason in list(Reason) else f"reason {reason}"
+                )
                 _fail(self._waiting[number], f"the gossip node gave no slot: {words}")
 
     def deny_all(self, why: str) -> None:

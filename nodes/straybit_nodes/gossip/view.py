@@ -8,7 +8,10 @@ from operator import attrgetter
 from straybit_nodes.gossip.messages import LEFT, DigestRow, GossipEntry
 
 _COUNT_BITS = 40
-"""Bits of a mark that count changes: enough for 2,000 per second for 17 years. The other 24 identify the memory."""
+"""Bits of a mark that count changes: enough for 2,000 per second for 17 years.
+
+The other 24 identify the memory.
+"""
 _rank = attrgetter("generation", "version", "address", "status", "load")
 
 
@@ -24,12 +27,15 @@ def format_entry(entry: GossipEntry) -> dict[str, int]:
 
 
 class EntryTable:
-    """Entries by owner. New entries are ignored beyond `LIMIT` owners, so that the view always fits into a frame.
+    """Entries by owner.
 
-    `mark` identifies the memory and counts its changes, so changes before and after a mark can be distinguished,
+    New entries are ignored beyond `LIMIT` owners, so that the view always fits into a frame.
+    `mark` identifies the memory and counts its changes,
+    so changes before and after a mark can be distinguished,
     and a mark of another memory (of a process that has ended) is recognised.
     `summary` is equal for two views with the same entries, except those of members that have left.
-    `memory` identifies the memory; after `clear` it is 1 again, so that cleared clusters behave identically.
+    `memory` identifies the memory;
+    after `clear` it is 1 again, so that cleared clusters behave identically.
     """
 
     LIMIT = 16_384
@@ -60,7 +66,9 @@ class EntryTable:
             del self._changed[owner]
 
     def better(self, entry: GossipEntry) -> bool:
-        """Return whether the rules prefer this entry to the stored one; tombstones of unknown members are ignored."""
+        """Return whether the rules prefer this entry to the stored one;
+        tombstones of unknown members are ignored.
+        """
         held = self.entries.get(entry.owner)
         if held is None:
             return len(self.entries) < self.LIMIT and entry.status != LEFT
@@ -78,7 +86,9 @@ class EntryTable:
         return tuple([entry.row for entry in self.entries.values()])
 
     def since(self, mark: int) -> list[GossipEntry] | None:
-        """Return the entries that changed after `mark`, the latest first, or None if the mark is of another memory."""
+        """Return the entries that changed after `mark`, the latest first,
+        or None if the mark is of another memory.
+        """
         if not same_memory(mark, self.mark) or mark > self.mark:
             return None
         entries = self.entries
@@ -99,8 +109,10 @@ def wins(theirs: GossipEntry, ours: GossipEntry) -> bool:
     """Return whether `theirs` replaces `ours`; both must have the same owner.
 
     The larger generation wins, then the larger version.
-    A correct owner never creates two different entries with the same version, so if these are equal, one is damaged.
-    The larger entry wins, as in last-writer-wins registers, so all members end with the same one in any order.
+    A correct owner never creates two different entries with the same version,
+    so if these are equal, one is damaged.
+    The larger entry wins, as in last-writer-wins registers,
+    so all members end with the same one in any order.
     """
     return _rank(theirs) > _rank(ours)
 

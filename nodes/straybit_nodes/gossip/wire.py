@@ -11,7 +11,16 @@ from typing import ClassVar
 
 from straybit_faults.wire import Conversation, Direction, Field, FieldClass, Message
 from straybit_nodes.gossip.codec import implied_length, reseal
-from straybit_nodes.gossip.layout import BODIES, BY_TYPE, HEADER, MAGIC, MAX_BODY, NAME_SIZE, PROTOCOL, Body
+from straybit_nodes.gossip.layout import (
+    BODIES,
+    BY_TYPE,
+    HEADER,
+    MAGIC,
+    MAX_BODY,
+    NAME_SIZE,
+    PROTOCOL,
+    Body,
+)
 
 _HEADER = HEADER.packed
 
@@ -56,19 +65,32 @@ class GossipWire:
         return reseal(message)
 
     def fields(self, kind: str) -> tuple[tuple[str, FieldClass, int | None], ...]:
-        """Return name, class and bits of every field of that kind. Raises ValueError for an unknown kind."""
+        """Return name, class and bits of every field of that kind.
+
+        Raises ValueError for an unknown kind.
+        """
         if kind not in BODIES:
             raise ValueError(f"gossip has no message {kind!r}; it has {', '.join(BODIES)}")
         body = BODIES[kind]
         tables = [("", HEADER), ("", body.fixed), *(("OWNER.", table) for _, table in body.lists)]
-        return tuple((owner + item.name, item.cls, 8 * item.size) for owner, table in tables for item in table.items)
+        return tuple(
+            (owner + item.name, item.cls, 8 * item.size)
+            for owner, table in tables
+            for item in table.items
+        )
 
 
 def _layout(frame: bytes, body: Body) -> Iterator[Field]:
     yield from HEADER.fields(0)
     at = _HEADER.size
     yield from body.fixed.fields(at)
-    fixed = dict(zip((i.name for i in body.fixed.items), body.fixed.packed.unpack_from(frame, at), strict=True))
+    fixed = dict(
+        zip(
+            (i.name for i in body.fixed.items),
+            body.fixed.packed.unpack_from(frame, at),
+            strict=True,
+        )
+    )
     at += body.fixed.packed.size
     for count, table in body.lists:
         for _ in range(fixed[count]):

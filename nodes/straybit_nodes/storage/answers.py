@@ -26,9 +26,13 @@ class S3Reply(msgspec.Struct, frozen=True):
     body: bytes = b""
 
 
-def xml_reply(name: str, *contents: Mapping[str, object], headers: Mapping[str, str] | None = None) -> S3Reply:
+def xml_reply(
+    name: str, *contents: Mapping[str, object], headers: Mapping[str, str] | None = None
+) -> S3Reply:
     """Return a successful reply whose body is the `document` with this name and these contents."""
-    return S3Reply(200, {"Content-Type": "application/xml", **(headers or {})}, document(name, *contents))
+    return S3Reply(
+        200, {"Content-Type": "application/xml", **(headers or {})}, document(name, *contents)
+    )
 
 
 def copy_reply(name: str, record: Record) -> S3Reply:
@@ -63,7 +67,7 @@ def iso_date(stamp: str) -> str:
     return datetime.fromtimestamp(stamp_time_s(stamp), UTC).strftime("%Y-%m-%dT%H:%M:%S.000Z")
 
 
-# -- XML in S3's format, which only needs elements with text or other elements -----------------------------------------
+# -- XML in S3's format, which only needs elements with text or other elements ---------------------
 
 _NAMESPACE = ' xmlns="http://s3.amazonaws.com/doc/2006-03-01/"'
 _HEAD = '<?xml version="1.0" encoding="UTF-8"?>\n'
@@ -71,18 +75,27 @@ _NOT_XML = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\ufffe\uffff]")
 
 
 def document(name: str, *contents: Mapping[str, object], attributes: str = _NAMESPACE) -> bytes:
-    """Return a complete document with the root element `name`, which has the elements of `contents` in order.
+    """Return a complete document with the root element `name`,
+    which has the elements of `contents` in order.
 
-    A mapping becomes an element with other elements, a list becomes one element for each item, and None is skipped.
-    Characters that XML 1.0 does not allow are written as references, as in S3; lenient parsers accept them.
+    A mapping becomes an element with other elements, a list becomes one element for each item,
+    and None is skipped.
+    Characters that XML 1.0 does not allow are written as references, as in S3;
+    lenient parsers accept them.
     """
     inside = "".join(map(_elements, contents))
     return f"{_HEAD}<{name}{attributes}>{inside}</{name}>".encode("utf-8", "replace")
 
 
 def _elements(values: Mapping[str, object]) -> str:
-    named = ((name, item) for name, value in values.items() for item in (value if isinstance(value, list) else [value]))
-    return "".join(f"<{name}>{_format_value(item)}</{name}>" for name, item in named if item is not None)
+    named = (
+        (name, item)
+        for name, value in values.items()
+        for item in (value if isinstance(value, list) else [value])
+    )
+    return "".join(
+        f"<{name}>{_format_value(item)}</{name}>" for name, item in named if item is not None
+    )
 
 
 def _format_value(value: object) -> str:

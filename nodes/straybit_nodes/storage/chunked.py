@@ -2,7 +2,8 @@
 
     HEXSIZE[;chunk-signature=HEX64] CRLF  bytes CRLF  ...  0[;chunk-signature=...] CRLF  trailers  CRLF
 
-Source: Amazon S3 API reference, "Signature calculations for the Authorization header: transferring payload in
+Source: Amazon S3 API reference, "Signature calculations for the Authorization header:
+transferring payload in
 multiple chunks" and "... including trailing headers". If the request is signed and says so,
 each chunk and the trailers carry a signature that is based on the previous one.
 """
@@ -18,13 +19,18 @@ from straybit_nodes.storage.signatures import Signed
 _HEAD = re.compile(rb"([0-9a-fA-F]{1,8})(?:;chunk-signature=([0-9a-fA-F]{64}))?")
 _HEAD_LIMIT = 256
 _TRAILER_LIMIT = 4096
-_TRAILERS = re.compile(rb"((?:[!-9;-~]+:[ -~]*\n?\r\n){0,8})\r\n")  # MinIO's client for Go sends the \n as well
+_TRAILERS = re.compile(
+    rb"((?:[!-9;-~]+:[ -~]*\n?\r\n){0,8})\r\n"
+)  # MinIO's client for Go sends the \n as well
 _SIGNATURE = "x-amz-trailer-signature"
 
 
-def decode(framed: bytes, decoded_length: int, signed: Signed | None = None) -> tuple[bytes, dict[str, str]]:
-    """Return the body and its trailers (with names in lower case); if `signed` is given, verify all signatures.
+def decode(
+    framed: bytes, decoded_length: int, signed: Signed | None = None
+) -> tuple[bytes, dict[str, str]]:
+    """Return the body and its trailers (with names in lower case).
 
+    If `signed` is given, verify all signatures.
     Raises S3Error IncompleteBody if the framing or the length is wrong,
     MalformedTrailerError if a trailer cannot be parsed, SignatureDoesNotMatch.
     """
@@ -43,7 +49,9 @@ def decode(framed: bytes, decoded_length: int, signed: Signed | None = None) -> 
         at += size + 2
     body = b"".join(parts)
     if len(body) != decoded_length:
-        raise _framing_error(f"the chunks hold {len(body)} bytes, x-amz-decoded-content-length says {decoded_length}")
+        raise _framing_error(
+            f"the chunks hold {len(body)} bytes, x-amz-decoded-content-length says {decoded_length}"
+        )
     trailers = _trailers(framed[at:])
     told = trailers.pop(_SIGNATURE, "")
     if signed and trailers:
@@ -54,7 +62,9 @@ def decode(framed: bytes, decoded_length: int, signed: Signed | None = None) -> 
 
 def _verify(signature: bytes, right: str) -> str:
     if not hmac.compare_digest(signature, right.encode()):
-        raise S3Error("SignatureDoesNotMatch", "A signature inside the aws-chunked body does not match.")
+        raise S3Error(
+            "SignatureDoesNotMatch", "A signature inside the aws-chunked body does not match."
+        )
     return right
 
 
@@ -69,7 +79,10 @@ def _chunk_head(framed: bytes, at: int) -> tuple[int, bytes, int]:
 def _trailers(rest: bytes) -> dict[str, str]:
     match = _TRAILERS.fullmatch(rest) if len(rest) <= _TRAILER_LIMIT else None
     if match is None:
-        raise S3Error("MalformedTrailerError", "The trailers are not a few lines of NAME:VALUE and an empty one.")
+        raise S3Error(
+            "MalformedTrailerError",
+            "The trailers are not a few lines of NAME:VALUE and an empty one.",
+        )
     lines = (line.partition(":") for line in match[1].decode().split("\r\n")[:-1])
     return {name.strip().lower(): value.strip() for name, _, value in lines}
 

@@ -1,6 +1,8 @@
-"""Conditional requests, which compare a version's ETag and date with the client's headers (RFC 9110, 13).
+"""Conditional requests, which compare a version's ETag and date
+with the client's headers (RFC 9110, 13).
 
-The precedence is that of the RFC and S3: If-Match over If-Unmodified-Since, If-None-Match over If-Modified-Since.
+The precedence is that of the RFC and S3:
+If-Match over If-Unmodified-Since, If-None-Match over If-Modified-Since.
 """
 
 from __future__ import annotations
@@ -12,18 +14,32 @@ from straybit_nodes.storage.errors import S3Error
 from straybit_nodes.storage.record import Record, stamp_time_s
 from straybit_nodes.storage.request import COPY_SOURCE
 
-WRITE_CONDITIONS = ("if-match", "if-none-match", "x-amz-if-match-last-modified-time", "x-amz-if-match-size")
+WRITE_CONDITIONS = (
+    "if-match",
+    "if-none-match",
+    "x-amz-if-match-last-modified-time",
+    "x-amz-if-match-size",
+)
 """Headers that make a write depend on the existing version."""
 
 
 def range_applies(record: Record, headers: Mapping[str, str]) -> bool:
-    """Return whether to apply a Range: If-Range is missing, or matches this version's ETag or date."""
+    """Return whether to apply a Range:
+    If-Range is missing, or matches this version's ETag or date.
+    """
     text = headers.get("if-range")
-    return text is None or text == f'"{record.etag}"' or _parse_date(text) == int(stamp_time_s(record.stamp))
+    return (
+        text is None
+        or text == f'"{record.etag}"'
+        or _parse_date(text) == int(stamp_time_s(record.stamp))
+    )
 
 
 def check_copy(record: Record, headers: Mapping[str, str]) -> None:
-    """Check the source of a copy against `x-amz-copy-source-if-*`. Raises S3Error PreconditionFailed."""
+    """Check the source of a copy against `x-amz-copy-source-if-*`.
+
+    Raises S3Error PreconditionFailed.
+    """
     if not_modified(record, headers, f"{COPY_SOURCE}-"):
         raise _precondition_error()
 
@@ -41,12 +57,15 @@ def check_write(record: Record | None, headers: Mapping[str, str]) -> None:
         raise S3Error("NotImplemented", "This server offers If-None-Match on a write only with *.")
     if record is None and "if-match" in headers:
         raise S3Error("NoSuchKey", "The specified key does not exist.")
-    if record is not None and (none_match is not None or not _matches(record, headers.get("if-match", "*"))):
+    if record is not None and (
+        none_match is not None or not _matches(record, headers.get("if-match", "*"))
+    ):
         raise _precondition_error()
 
 
 def not_modified(record: Record, headers: Mapping[str, str], prefix: str = "") -> bool:
-    """Return whether the client already has this version, so that a GET or HEAD is answered with 304.
+    """Return whether the client already has this version,
+    so that a GET or HEAD is answered with 304.
 
     Raises S3Error PreconditionFailed.
     """
@@ -65,13 +84,18 @@ def not_modified(record: Record, headers: Mapping[str, str], prefix: str = "") -
 
 
 def _matches(record: Record, header: str) -> bool:
-    """Return whether a header lists the record's ETag, with or without quotes; weak ETags count as strong ones."""
+    """Return whether a header lists the record's ETag, with or without quotes;
+    weak ETags count as strong ones.
+    """
     tags = {tag.strip().removeprefix("W/").strip('"') for tag in header.split(",")}
     return "*" in tags or record.etag in tags
 
 
 def _parse_date(header: str) -> float | None:
-    """Return a date in seconds since 1970; None for a missing or invalid one, which is ignored (RFC 9110, 13.1.3)."""
+    """Return a date in seconds since 1970.
+
+    None for a missing or invalid one, which is ignored (RFC 9110, 13.1.3).
+    """
     try:
         return parsedate_to_datetime(header).timestamp()
     except (TypeError, ValueError, OverflowError):
@@ -79,4 +103,6 @@ def _parse_date(header: str) -> float | None:
 
 
 def _precondition_error() -> S3Error:
-    return S3Error("PreconditionFailed", "At least one of the pre-conditions you specified did not hold")
+    return S3Error(
+        "PreconditionFailed", "At least one of the pre-conditions you specified did not hold"
+    )

@@ -2,37 +2,49 @@
 
 Theory of operation.
 
-A key is held by three nodes. Every version has a stamp, and the largest stamp is the newest version.
+A key is held by three nodes.
+Every version has a stamp, and the largest stamp is the newest version.
 A request has a single stamp, even if several coordinators carry it out.
 The balancer creates it when the request arrives; without a balancer, the coordinator creates it.
 So if a coordinator pauses during a write, and resumes after the client has written again,
 it needs no check of its own: the holders refuse its version because it is older.
 
-*Write.* The version goes to all three holders, and the write is acknowledged when two have accepted it.
-An earlier acknowledged version is also on two holders, so at least one of them has replaced it with this version.
+*Write.* The version goes to all three holders,
+and the write is acknowledged when two have accepted it.
+An earlier acknowledged version is also on two holders,
+so at least one of them has replaced it with this version.
 Therefore this version is newer, even if a clock is wrong.
-If a clock was behind, the holders refuse the version. The write may be repeated with a newer stamp (`Outdated`),
-but only if no read can have returned it; otherwise the write would seem to happen twice. This is certain
-if the coordinator itself has a newer version and has sent nothing, or if two holders never had this version.
+If a clock was behind, the holders refuse the version.
+The write may be repeated with a newer stamp (`Outdated`),
+but only if no read can have returned it; otherwise the write would seem to happen twice.
+This is certain
+if the coordinator itself has a newer version and has sent nothing,
+or if two holders never had this version.
 Only the node that created the stamp may create another one, since only this node knows whether
-another coordinator received the same request. Otherwise the client is told that the outcome is unknown (503).
+another coordinator received the same request.
+Otherwise the client is told that the outcome is unknown (503).
 
 *Read.* Two holders are asked, plus another one for each that fails or is slow.
-If both have the same version, it is the answer. If only one has the newest version, a failed write may have left it,
+If both have the same version, it is the answer.
+If only one has the newest version, a failed write may have left it,
 and the next read might not find it. So the read copies it to a second holder before it answers.
 A key is considered absent only if two holders say so.
 
 With `replica-compare`, a read also compares the holders' data for the same version:
 if it differs, the answer is the data on which two of three agree, or an error.
-`on_divergence` is called for every key that differs between holders; the mender then copies it (see `mender`).
+`on_divergence` is called for every key that differs between holders;
+the mender then copies it (see `mender`).
 
-*Buckets* are stored on every node of the region. Changing a bucket needs a majority, and so does looking one up
-that this node does not know. If the node knows the bucket, it does not ask others, which makes writes faster;
+*Buckets* are stored on every node of the region.
+Changing a bucket needs a majority, and so does looking one up
+that this node does not know.
+If the node knows the bucket, it does not ask others, which makes writes faster;
 a node that missed a deletion therefore still accepts writes.
 A list of objects asks every node of the region, and one of them may fail to answer:
 an acknowledged object is on two holders, so at least one of them has answered.
 
-The coordinator answers ServiceUnavailable if two holders, or for a list two nodes of the region, cannot be reached.
+The coordinator answers ServiceUnavailable if two holders,
+or for a list two nodes of the region, cannot be reached.
 """
 
 from __future__ import annotations
@@ -73,9 +85,11 @@ def _full_range(record: Record) -> range:
 
 @dataclass(eq=False)
 class Coordinator:
-    """Carries out requests on `replicas`, which are all nodes of this region by name, including this one (`node`).
+    """Carries out requests on `replicas`, which are all nodes of this region by name,
+    including this one (`node`).
 
-    `order` sorts replicas for reading, with those likely to answer first. `compare` enables `replica-compare`.
+    `order` sorts replicas for reading, with those likely to answer first.
+    `compare` enables `replica-compare`.
     `on_divergence` is called with (bucket, key) if holders have different versions,
     `on_conflict` with (bucket, key, why) if they have different bytes of the same version.
     To fill one page, it asks each replica at most `pulls` times for `pull_keys` records.
@@ -100,9 +114,11 @@ class Coordinator:
         self.legs = Gathering(self.deadline_s)
 
     async def write(self, record: Record, data: bytes = b"") -> Record:
-        """Write a version of an object or bucket, or a delete marker, to a quorum of its holders, and return it.
+        """Write a version of an object or bucket, or a delete marker, to a quorum of its holders,
+        and return it.
 
-        A record without a stamp gets one, and a newer one if necessary. If a record with a stamp needs a newer one,
+        A record without a stamp gets one, and a newer one if necessary.
+        If a record with a stamp needs a newer one,
         and no read can have returned it, this raises Outdated.
         """
         if record.stamp:
@@ -130,9 +146,11 @@ class Coordinator:
     async def fetch(
         self, bucket: str, key: str, wanted: Callable[[Record], range | None] = _full_range
     ) -> tuple[Record, bytes] | None:
-        """Return the newest version of an object and the bytes selected by `wanted`, None if absent or deleted.
+        """Return the newest version of an object and the bytes selected by `wanted`,
+        None if absent or deleted.
 
-        `wanted` is called with the record before any data is read; if it raises an error, the read ends.
+        `wanted` is called with the record before any data is read;
+        if it raises an error, the read ends.
         """
         holding = self.holders(bucket, key)
         for _ in range(_READS):
@@ -140,7 +158,11 @@ class Coordinator:
             newest = newest_of(found.values())
             if newest is None:
                 return None
-            having = [name for name in holding if (record := found.get(name)) and record.stamp == newest.stamp]
+            having = [
+                name
+                for name in holding
+                if (record := found.get(name)) and record.stamp == newest.stamp
+            ]
             others = [name for name in holding if name not in having]
             if len(having) < len(found):
                 self.on_divergence(bucket, key)
@@ -156,7 +178,9 @@ class Coordinator:
         raise S3Error("ServiceUnavailable", "The object is being overwritten; please try again.")
 
     async def survey(self, bucket: str, key: str) -> dict[str, Record | None]:
-        """Return the record on each holder that answers, for an object, part or bucket, including delete markers."""
+        """Return the record on each holder that answers, for an object, part or bucket,
+        including delete markers.
+        """
         calls = [partial(self._find_on, name, bucket, key) for name in self.holders(bucket, key)]
         return dict(await self.legs.all(calls))
 
@@ -168,7 +192,9 @@ class Coordinator:
         names = holders(self.replicas, *home(bucket, key)) if key else sorted(self.replicas)
         return tuple(sorted(self.order(names), key=lambda name: name != self.node))
 
-    async def spread(self, record: Record, sources: Sequence[str], targets: Sequence[str], need: int) -> bool:
+    async def spread(
+        self, record: Record, sources: Sequence[str], targets: Sequence[str], need: int
+    ) -> bool:
         """Copy a version unchanged from the first of `sources` that has it to `need` of `targets`.
 
         Return False if there is a newer version. Raises S3Error ServiceUnavailable.
@@ -186,12 +212,15 @@ class Coordinator:
         return True
 
     async def settle(self, record: Record) -> None:
-        """Resolve a conflict: write the data that most holders have as a new version right after the current one.
+        """Resolve a conflict: write the data that most holders have
+        as a new version right after the current one.
 
         Raises S3Error ServiceUnavailable if no two holders agree.
         """
         right, data = await self._fetch_agreed(record, "")
-        await self.write(msgspec.structs.replace(right, stamp=make_stamp(0, self.node, right.stamp)), data)
+        await self.write(
+            msgspec.structs.replace(right, stamp=make_stamp(0, self.node, right.stamp)), data
+        )
 
     async def bucket(self, name: str) -> Record | None:
         """Return the bucket's record, None if there is no such bucket."""
@@ -216,7 +245,9 @@ class Coordinator:
     async def buckets(self) -> tuple[Record, ...]:
         """Return all buckets by name."""
         everyone = self.holders("", "")
-        lists = await self.legs.first([self.replicas[node].buckets for node in everyone], quorum(everyone))
+        lists = await self.legs.first(
+            [self.replicas[node].buckets for node in everyone], quorum(everyone)
+        )
         by_stamp = sorted(itertools.chain(*lists), key=lambda record: record.stamp)
         newest = {record.bucket: record for record in by_stamp}
         return tuple(record for _, record in sorted(newest.items()) if not record.deleted)
@@ -228,7 +259,8 @@ class Coordinator:
         after, more = query.after, True
         for _ in range(self.pulls):
             calls = [
-                partial(self.replicas[node].scan, bucket, query.prefix, after, self.pull_keys) for node in everyone
+                partial(self.replicas[node].scan, bucket, query.prefix, after, self.pull_keys)
+                for node in everyone
             ]
             batches = await self.legs.first(calls, max(1, len(everyone) - 1), all_at_once=True)
             merged = merge(batches)
@@ -243,7 +275,8 @@ class Coordinator:
     async def _read(
         self, newest: Record, names: Sequence[str], span: range | None, why: str
     ) -> tuple[Record, bytes] | None:
-        """Return the bytes `span` of a version from the first of `names` that has it, or None if it was replaced.
+        """Return the bytes `span` of a version from the first of `names` that has it,
+        or None if it was replaced.
 
         `why` says how holders differ in it, or is "" if they do not.
         """
@@ -268,7 +301,11 @@ class Coordinator:
         holding = self.holders(record.bucket, record.key)
         calls = [partial(self.replicas[name].fetch, record.bucket, record.key) for name in holding]
         found = await self.legs.all(calls, record.size)
-        same = [got for got in found if got and got[0].stamp == record.stamp and not _describe_mismatch(*got)]
+        same = [
+            got
+            for got in found
+            if got and got[0].stamp == record.stamp and not _describe_mismatch(*got)
+        ]
         for got in same:
             if sum(other[0].contents == got[0].contents for other in same) >= quorum(holding):
                 return got
@@ -282,8 +319,12 @@ class Coordinator:
     async def _find_on(self, node: str, bucket: str, key: str) -> tuple[str, Record | None]:
         return node, await self.replicas[node].find(bucket, key)
 
-    async def _fetch_from(self, names: Sequence[str], newest: Record, span: range) -> tuple[Record, bytes] | None:
-        """Return the bytes `span` of a version from the first of `names` that has it, None if it was replaced."""
+    async def _fetch_from(
+        self, names: Sequence[str], newest: Record, span: range
+    ) -> tuple[Record, bytes] | None:
+        """Return the bytes `span` of a version from the first of `names` that has it,
+        None if it was replaced.
+        """
         wanted = None if span == _full_range(newest) else span
         for name in names:
             call = self.replicas[name].fetch(newest.bucket, newest.key, wanted)
@@ -302,8 +343,13 @@ class Coordinator:
             return record.stamp if record else ""
         return ""
 
-    async def _write(self, record: Record, data: bytes, nodes: Sequence[str] = (), need: int = 0) -> None:
-        """Write a version to `need` of `nodes`, by default its holders. Raises Outdated, as described above."""
+    async def _write(
+        self, record: Record, data: bytes, nodes: Sequence[str] = (), need: int = 0
+    ) -> None:
+        """Write a version to `need` of `nodes`, by default its holders.
+
+        Raises Outdated, as described above.
+        """
         nodes = nodes or self.holders(record.bucket, record.key)
         need = need or quorum(nodes)
         newer: list[str] = []
@@ -349,4 +395,7 @@ def _describe_mismatch(record: Record, data: bytes) -> str:
     found = crc(data)
     if record.deleted or (found, len(data)) == (record.crc, record.size):
         return ""
-    return f"the data has CRC32C {found:08x} and {len(data)} bytes, its record says {record.crc:08x} and {record.size}"
+    return (
+        f"the data has CRC32C {found:08x} and {len(data)} bytes, "
+        f"its record says {record.crc:08x} and {record.size}"
+    )

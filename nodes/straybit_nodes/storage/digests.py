@@ -41,25 +41,39 @@ ALGORITHMS = tuple(_COMPUTE)
 
 
 def check(body: bytes, headers: Mapping[str, str], trailers: Mapping[str, str]) -> dict[str, str]:
-    """Verify a body by the digests in the headers, whose names may be in any case, and the trailers.
+    """Verify a body by the digests in the headers, whose names may be in any case,
+    and the trailers.
 
     Return the checksum to store with it, `{algorithm: base64}`, or {} if the client sent none.
     Raises Refused with the code BadDigest or XAmzContentSHA256Mismatch if the body does not match,
-    InvalidDigest, InvalidRequest or InvalidArgument for a malformed digest, MalformedTrailerError for a missing one.
+    InvalidDigest, InvalidRequest or InvalidArgument for a malformed digest,
+    MalformedTrailerError for a missing one.
     """
     md5, payload = headers.get("content-md5"), headers.get("x-amz-content-sha256", "")
     malformed = Refused("InvalidDigest", "The Content-MD5 you specified is not valid.")
     if md5 is not None and _differs(md5, _md5_of(body), malformed):
-        raise Refused("BadDigest", "The Content-MD5 you specified did not match what we received.", algorithm="md5")
+        raise Refused(
+            "BadDigest",
+            "The Content-MD5 you specified did not match what we received.",
+            algorithm="md5",
+        )
     sent = [(name, headers[name]) for name in _checksum_headers(headers)]
     if trailer := headers.get("x-amz-trailer", "").strip().lower():
         sent.append((trailer, trailers.get(trailer, "")))
     if len(sent) > 1:
-        raise Refused("InvalidRequest", "Expecting a single x-amz-checksum- header. Multiple types are not allowed.")
-    checksums = {name.removeprefix(PREFIX): _verify_checksum(name, value, body) for name, value in sent}
+        raise Refused(
+            "InvalidRequest",
+            "Expecting a single x-amz-checksum- header. Multiple types are not allowed.",
+        )
+    checksums = {
+        name.removeprefix(PREFIX): _verify_checksum(name, value, body) for name, value in sent
+    }
     if payload and payload != "UNSIGNED-PAYLOAD" and not payload.startswith("STREAMING-"):
         if not _SHA256.fullmatch(payload):
-            raise Refused("InvalidArgument", "x-amz-content-sha256 must be UNSIGNED-PAYLOAD, STREAMING-..., or a hash.")
+            raise Refused(
+                "InvalidArgument",
+                "x-amz-content-sha256 must be UNSIGNED-PAYLOAD, STREAMING-..., or a hash.",
+            )
         if payload != hashlib.sha256(body).hexdigest():
             message = "The x-amz-content-sha256 you specified did not match the body."
             raise Refused("XAmzContentSHA256Mismatch", message, algorithm="sha256")
@@ -69,9 +83,14 @@ def check(body: bytes, headers: Mapping[str, str], trailers: Mapping[str, str]) 
 def checksum_header(headers: Mapping[str, str]) -> str:
     """Return the name of the header with a digest of the body, or "" if there is none.
 
-    The signed hash of the payload counts if there is no stronger digest. Header names may be in any case.
+    The signed hash of the payload counts if there is no stronger digest.
+    Header names may be in any case.
     """
-    signed = ["x-amz-content-sha256"] if _SHA256.fullmatch(headers.get("x-amz-content-sha256", "")) else []
+    signed = (
+        ["x-amz-content-sha256"]
+        if _SHA256.fullmatch(headers.get("x-amz-content-sha256", ""))
+        else []
+    )
     names = ("content-md5", *_checksum_headers(headers), "x-amz-trailer", *signed)
     return next((name for name in names if name in headers), "")
 
@@ -92,7 +111,11 @@ def _md5_of(body: bytes) -> bytes:
 
 def _checksum_headers(headers: Iterable[str]) -> list[str]:
     """Return the names of the headers with checksums, in lower case."""
-    return sorted(name for name in map(str.lower, headers) if name.startswith(PREFIX) and name not in _NOT_DIGESTS)
+    return sorted(
+        name
+        for name in map(str.lower, headers)
+        if name.startswith(PREFIX) and name not in _NOT_DIGESTS
+    )
 
 
 def _verify_checksum(header: str, value: str, body: bytes) -> str:
@@ -100,17 +123,28 @@ def _verify_checksum(header: str, value: str, body: bytes) -> str:
     algorithm = header.removeprefix(PREFIX)
     if not header.startswith(PREFIX) or algorithm not in _COMPUTE:
         known = ", ".join(_COMPUTE)
-        raise Refused("InvalidRequest", f"The checksum {header} is not supported here; use one of {known}.")
+        raise Refused(
+            "InvalidRequest", f"The checksum {header} is not supported here; use one of {known}."
+        )
     if not value:
-        raise Refused("MalformedTrailerError", f"The trailer {header} was announced but did not come.")
-    if _differs(value, _COMPUTE[algorithm](body), Refused("InvalidRequest", f"Value for {header} header is invalid.")):
+        raise Refused(
+            "MalformedTrailerError", f"The trailer {header} was announced but did not come."
+        )
+    if _differs(
+        value,
+        _COMPUTE[algorithm](body),
+        Refused("InvalidRequest", f"Value for {header} header is invalid."),
+    ):
         message = f"The {algorithm.upper()} you specified did not match the calculated checksum."
         raise Refused("BadDigest", message, algorithm=algorithm)
     return value.strip()
 
 
 def _differs(text: str, right: bytes, invalid: Refused) -> bool:
-    """Return whether a digest in base64 is not the right one. Raises `invalid` if it cannot be a digest of its kind."""
+    """Return whether a digest in base64 is not the right one.
+
+    Raises `invalid` if it cannot be a digest of its kind.
+    """
     try:
         value = base64.b64decode(text.strip(), validate=True)
     except ValueError:

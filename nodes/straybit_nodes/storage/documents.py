@@ -1,7 +1,8 @@
 """Parses the XML documents that clients send; anything else is refused as `MalformedXML`.
 
 Only UTF-8 without a document type is accepted, since S3's documents declare no entities.
-Parsing a large document takes a while. Call these functions in a thread: they regularly let other threads run.
+Parsing a large document takes a while.
+Call these functions in a thread: they regularly let other threads run.
 """
 
 from __future__ import annotations
@@ -19,9 +20,14 @@ MAX_DOCUMENT = 4 * 1024 * 1024
 """Maximum size of a document in bytes: 10,000 parts with a checksum each need about 3 MB."""
 _PART_NUMBER = re.compile("[0-9]{1,8}")
 _MARKS_MAX = 250_000
-"""Maximum number of characters that are costly to parse: 10,000 parts with two checksums each have about 200,000."""
+"""Maximum number of characters that are costly to parse:
+10,000 parts with two checksums each have about 200,000.
+"""
 _SLICE = 64 * 1024
-"""Number of characters passed to the parser at a time; it holds the interpreter lock until it has read them."""
+"""Number of characters passed to the parser at a time.
+
+It holds the interpreter lock until it has read them.
+"""
 MAX_DELETES = 1000
 """Maximum number of keys in one deletion (S3 API reference, DeleteObjects)."""
 
@@ -51,9 +57,16 @@ def parse_delete(body: bytes) -> tuple[tuple[NamedObject, ...], bool]:
     objects = root.findall("{*}Object")
     if not 1 <= len(objects) <= MAX_DELETES:
         raise _malformed(f"it names {len(objects)} objects, not 1 to {MAX_DELETES}")
-    if any(item.findall(f"{{*}}{name}") for item in objects for name in ("LastModifiedTime", "Size")):
-        raise S3Error("NotImplemented", "This server does not offer LastModifiedTime and Size in a deletion.")
-    keys = tuple(NamedObject(_text(item, "Key"), _text(item, "VersionId"), _text(item, "ETag")) for item in objects)
+    if any(
+        item.findall(f"{{*}}{name}") for item in objects for name in ("LastModifiedTime", "Size")
+    ):
+        raise S3Error(
+            "NotImplemented", "This server does not offer LastModifiedTime and Size in a deletion."
+        )
+    keys = tuple(
+        NamedObject(_text(item, "Key"), _text(item, "VersionId"), _text(item, "ETag"))
+        for item in objects
+    )
     if not all(item.key for item in keys):
         raise _malformed("an object has no key")
     return keys, _text(root, "Quiet").lower() == "true"
@@ -71,7 +84,10 @@ def parse_complete(body: bytes) -> tuple[NamedPart, ...]:
 
 
 def parse_create_bucket(body: bytes) -> str:
-    """Return the location in the body of CreateBucket, or "" if there is none. Raises S3Error MalformedXML."""
+    """Return the location in the body of CreateBucket, or "" if there is none.
+
+    Raises S3Error MalformedXML.
+    """
     return _text(_root(body, "CreateBucketConfiguration"), "LocationConstraint") if body else ""
 
 
@@ -80,7 +96,9 @@ def _named_part(item: ElementTree.Element) -> NamedPart:
     if not _PART_NUMBER.fullmatch(number) or not 1 <= int(number) <= MAX_PARTS or not etag:
         raise _malformed("a part lacks its PartNumber or its ETag")
     sent = [child for child in item if _name(child).startswith("Checksum")]
-    checksums = {_name(child).removeprefix("Checksum").lower(): (child.text or "").strip() for child in sent}
+    checksums = {
+        _name(child).removeprefix("Checksum").lower(): (child.text or "").strip() for child in sent
+    }
     return NamedPart(int(number), etag, checksums)
 
 
@@ -115,4 +133,6 @@ def _text(element: ElementTree.Element, name: str) -> str:
 
 
 def _malformed(why: str) -> S3Error:
-    return S3Error("MalformedXML", f"The XML you provided was not well-formed or did not validate: {why}.")
+    return S3Error(
+        "MalformedXML", f"The XML you provided was not well-formed or did not validate: {why}."
+    )

@@ -6,7 +6,8 @@ _CODES = {
     400: (
         "AuthorizationHeaderMalformed AuthorizationQueryParametersError BadDigest EntityTooLarge "
         "EntityTooSmall IncompleteBody InvalidArgument InvalidBucketName InvalidDigest InvalidPart "
-        "InvalidPartOrder InvalidRequest InvalidURI KeyTooLongError MalformedTrailerError MalformedXML "
+        "InvalidPartOrder InvalidRequest InvalidURI KeyTooLongError MalformedTrailerError "
+        "MalformedXML "
         "MetadataTooLarge RequestTimeout XAmzContentSHA256Mismatch"
     ),
     403: "AccessDenied InvalidAccessKeyId RequestTimeTooSkewed SignatureDoesNotMatch",
@@ -24,8 +25,13 @@ _CODES = {
 """Error codes by HTTP status."""
 _STATUS = {code: status for status, codes in _CODES.items() for code in codes.split()}
 
-INTEGRITY_CODES = frozenset({"BadDigest", "InvalidDigest", "XAmzContentSHA256Mismatch", "XAmzContentChecksumMismatch"})
-"""Codes of a 400 for a body that differs from what the client sent; the last one is only used by other servers."""
+INTEGRITY_CODES = frozenset(
+    {"BadDigest", "InvalidDigest", "XAmzContentSHA256Mismatch", "XAmzContentChecksumMismatch"}
+)
+"""Codes of a 400 for a body that differs from what the client sent.
+
+The last one is only used by other servers.
+"""
 
 
 class S3Error(Exception):
@@ -40,7 +46,8 @@ class S3Error(Exception):
 class Refused(S3Error):
     """Raised if `content-checksum` refuses a request, because its body or its digests were damaged.
 
-    `algorithm` names the checksum that did not match, such as `md5`. It is empty if none could be compared.
+    `algorithm` names the checksum that did not match, such as `md5`.
+    It is empty if none could be compared.
     """
 
     def __init__(self, code: str, message: str, *, algorithm: str = "") -> None:
@@ -49,7 +56,9 @@ class Refused(S3Error):
 
 
 class Outdated(S3Error):
-    """Raised if a write that no read can have returned needs a stamp larger than `newest` to take effect."""
+    """Raised if a write that no read can have returned needs a stamp larger than `newest`
+    to take effect.
+    """
 
     def __init__(self, newest: str) -> None:
         super().__init__("ServiceUnavailable", "A newer version is there; please try again.")

@@ -1,4 +1,6 @@
-"""Sends requests to several replicas at once, with deadlines, and asks others if some fail or are slow."""
+"""Sends requests to several replicas at once, with deadlines,
+and asks others if some fail or are slow.
+"""
 
 from __future__ import annotations
 
@@ -11,15 +13,23 @@ from straybit_nodes.storage.errors import S3Error
 T = TypeVar("T")
 
 LEGS = 0.85
-"""Share of the client's deadline for all replica requests, without data; less than the balancer's share of 0.95."""
+"""Share of the client's deadline for all replica requests, without data;
+less than the balancer's share of 0.95.
+"""
 HEDGE = 0.3
-"""Share of the client's deadline after which a read asks another holder in addition to one that has not answered."""
+"""Share of the client's deadline after which a read asks another holder
+in addition to one that has not answered.
+"""
 RATE = 2 * 1024 * 1024
-"""Bytes per second for which a deadline is extended: boto3 sends ten parts of a large object at the same time."""
+"""Bytes per second for which a deadline is extended:
+boto3 sends ten parts of a large object at the same time.
+"""
 
 
 class Gathering:
-    """The pending calls of one coordinator, each limited to its share of the client's `deadline_s`."""
+    """The pending calls of one coordinator,
+    each limited to its share of the client's `deadline_s`.
+    """
 
     def __init__(self, deadline_s: float) -> None:
         self._legs_s = LEGS * deadline_s
@@ -33,9 +43,15 @@ class Gathering:
             await asyncio.wait(set(self.tasks))
 
     async def first(
-        self, calls: Sequence[Callable[[], Awaitable[T]]], need: int, *, all_at_once: bool = False, size: int = 0
+        self,
+        calls: Sequence[Callable[[], Awaitable[T]]],
+        need: int,
+        *,
+        all_at_once: bool = False,
+        size: int = 0,
     ) -> list[T]:
-        """Return the first `need` answers to `calls`; another call is started for each that fails or is slow.
+        """Return the first `need` answers to `calls`;
+        another call is started for each that fails or is slow.
 
         Calls that are no longer needed are not cancelled.
         """
@@ -49,14 +65,20 @@ class Gathering:
                     while waiting and len(pending) + len(answers) < wanted:
                         pending.add(self._begin(waiting.pop(0), size))
                     if len(pending) + len(answers) < need:
-                        raise S3Error("ServiceUnavailable", "Too few replicas answered; please try again.")
+                        raise S3Error(
+                            "ServiceUnavailable", "Too few replicas answered; please try again."
+                        )
                     done, pending = await asyncio.wait(
-                        pending, timeout=self._hedge_s if waiting else None, return_when=asyncio.FIRST_COMPLETED
+                        pending,
+                        timeout=self._hedge_s if waiting else None,
+                        return_when=asyncio.FIRST_COMPLETED,
                     )
                     answers += [task.result() for task in done if not _has_failed(task)]
                     wanted += 0 if done else 1
         except TimeoutError:
-            raise S3Error("ServiceUnavailable", "Too few replicas answered in time; please try again.") from None
+            raise S3Error(
+                "ServiceUnavailable", "Too few replicas answered in time; please try again."
+            ) from None
         return answers
 
     async def all(self, calls: Sequence[Callable[[], Awaitable[T]]], size: int = 0) -> list[T]:
@@ -74,7 +96,8 @@ class Gathering:
     def _on_done(self, task: asyncio.Task[T]) -> None:
         self.tasks.discard(task)
         if not task.cancelled():
-            task.exception()  # retrieved so that asyncio does not report the exception of an abandoned request
+            # retrieved so that asyncio does not report the exception of an abandoned request
+            task.exception()
 
     async def await_in_time(self, call: Awaitable[T], size: int) -> T:
         """Return the answer to one call that transfers about `size` bytes. Raises TimeoutError."""

@@ -10,10 +10,12 @@ from straybit_nodes import machine
 
 @dataclass
 class StorageHost:
-    """A host whose disk takes `delay_s` longer for every read and write, and whose clock is wrong by `offset_s`.
+    """A host whose disk takes `delay_s` longer for every read and write,
+    and whose clock is wrong by `offset_s`.
 
     The disk has `free` bytes left; None means no limit.
-    `wait` and `write` must be called in the thread that does the work; while the disk is slow, never in the event loop.
+    `wait` and `write` must be called in the thread that does the work;
+    while the disk is slow, never in the event loop.
     """
 
     delay_s: float = 0.0
@@ -30,7 +32,10 @@ class StorageHost:
             machine.sleep(self.delay_s)
 
     def write(self, size: int) -> None:
-        """Simulate the delay before `size` bytes are written. Raises OSError if the disk is full."""
+        """Simulate the delay before `size` bytes are written.
+
+        Raises OSError if the disk is full.
+        """
         self.wait()
         if self.free is not None:
             if size >= self.free:

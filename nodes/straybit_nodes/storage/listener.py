@@ -26,21 +26,29 @@ class Limits(msgspec.Struct, frozen=True):
     memory: int = 256 * 1024 * 1024
     """Maximum number of bytes of bodies in memory."""
     end_s: float = 2.0
-    """How long to wait for requests when stopping: longer than any deadline, but not as long as a stalled client."""
+    """How long to wait for requests when stopping:
+    longer than any deadline, but not as long as a stalled client.
+    """
     linger_s: float = LINGER_S
-    """How long to read and drop the rest of a refused body, so that its sender can still receive the answer."""
+    """How long to read and drop the rest of a refused body,
+    so that its sender can still receive the answer.
+    """
 
 
 class S3Listener(HttpListener):
-    """Answers each request with the result of `answer`, which should turn its errors into a `refusal`.
+    """Answers each request with the result of `answer`,
+    which should turn its errors into a `refusal`.
 
-    `answer` gets the request and a function, which it must call with the size of data before holding it in memory.
+    `answer` gets the request and a function,
+    which it must call with the size of data before holding it in memory.
     The function raises S3Error SlowDown if there is not enough memory left.
     """
 
     def __init__(self, answer: Answer, log: NodeLog, limits: Limits) -> None:
         super().__init__(
-            self._handle, lambda why: log.write("parse-error", target="", why=why), linger_s=limits.linger_s
+            self._handle,
+            lambda why: log.write("parse-error", target="", why=why),
+            linger_s=limits.linger_s,
         )
         self._limits = limits
         self._free = limits.memory
@@ -59,12 +67,18 @@ class S3Listener(HttpListener):
     def refusal(self, request: web.BaseRequest, error: Exception) -> web.Response:
         """Return the answer to a failed request; unexpected errors are also logged."""
         if not isinstance(error, S3Error):
-            self._log.write("error", method=request.method, target=request.raw_path, why=repr(error))
+            self._log.write(
+                "error", method=request.method, target=request.raw_path, why=repr(error)
+            )
             error = S3Error("InternalError", "We encountered an internal error. Please try again.")
         headers = {"Content-Type": "application/xml", **own_headers()}
         if isinstance(error, Outdated):
             headers[STAMP_HEADER] = seal_stamp(error.newest)
-        body = b"" if request.method == "HEAD" else error_xml(error, request.raw_path, headers["x-amz-request-id"])
+        body = (
+            b""
+            if request.method == "HEAD"
+            else error_xml(error, request.raw_path, headers["x-amz-request-id"])
+        )
         return web.Response(status=error.status, body=body, headers=headers)
 
     async def wait_idle(self, *others: Callable[[], Awaitable[None]]) -> None:
@@ -74,7 +88,10 @@ class S3Listener(HttpListener):
                 for idle in (self._idle.wait, *others):
                     await idle()
         except TimeoutError:
-            why = f"{self.inflight} requests were still under way {self._limits.end_s} s after the stop"
+            why = (
+                f"{self.inflight} requests were still under way {self._limits.end_s} s "
+                "after the stop"
+            )
             self._log.write("error", why=why)
 
     async def _handle(self, request: web.BaseRequest) -> web.StreamResponse:
@@ -92,7 +109,8 @@ class S3Listener(HttpListener):
         try:
             response = await self._answer(request, hold)
             if not request.content.is_eof():
-                response.force_close()  # the body was not read, so the next bytes on this connection are not a request
+                # the body was not read, so the next bytes on this connection are not a request
+                response.force_close()
             return await send(request, response)
         finally:
             self._free += held

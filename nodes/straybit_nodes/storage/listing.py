@@ -1,6 +1,8 @@
-"""Pure functions for lists of objects: they merge the records of several nodes and cut them into pages.
+"""Pure functions for lists of objects:
+they merge the records of several nodes and cut them into pages.
 
-Each node answers with a `Batch`: its records after a certain key, in order, including delete markers.
+Each node answers with a `Batch`:
+its records after a certain key, in order, including delete markers.
 If a batch was cut, keys after its last key may be missing.
 So a merged list is only complete up to the smallest of these last keys, its horizon.
 """
@@ -41,7 +43,9 @@ class Batch(msgspec.Struct, frozen=True):
 
 
 class ListQuery(msgspec.Struct, frozen=True):
-    """A request for the keys after `after`, except those with the common prefix `listed` from the previous page."""
+    """A request for the keys after `after`,
+    except those with the common prefix `listed` from the previous page.
+    """
 
     prefix: str = ""
     delimiter: str = ""
@@ -51,7 +55,9 @@ class ListQuery(msgspec.Struct, frozen=True):
 
 
 class Page(msgspec.Struct, frozen=True):
-    """One page; `next_token`, and `next_marker` for clients without tokens, are empty on the last page."""
+    """One page; `next_token`, and `next_marker` for clients without tokens,
+    are empty on the last page.
+    """
 
     contents: tuple[Summary, ...]
     prefixes: tuple[str, ...]
@@ -60,7 +66,8 @@ class Page(msgspec.Struct, frozen=True):
 
 
 def parse_list(query: Mapping[str, str], marker: str = "") -> ListQuery:
-    """Parse the query of ListObjectsV2, or of an older list, which continues after the key or prefix in `marker`.
+    """Parse the query of ListObjectsV2, or of an older list,
+    which continues after the key or prefix in `marker`.
 
     Raises S3Error InvalidArgument.
     """
@@ -69,23 +76,38 @@ def parse_list(query: Mapping[str, str], marker: str = "") -> ListQuery:
     if not marker and query.get("continuation-token"):
         after, listed = _read_token(query["continuation-token"])
     elif marker and delimiter and after.endswith(delimiter) and len(after) > len(prefix):
-        after, listed = after + "\U0010ffff", after  # continue behind the keys with this common prefix
+        after, listed = (
+            after + "\U0010ffff",
+            after,
+        )  # continue behind the keys with this common prefix
     if query.get("encoding-type", "url") != "url":
         raise S3Error("InvalidArgument", "Invalid Encoding Method specified in Request")
     return ListQuery(prefix, delimiter, parse_limit(query, "max-keys"), after, listed)
 
 
 def parse_limit(query: Mapping[str, str], name: str) -> int:
-    """Return the maximum length of a list, which is the parameter `name`. Raises S3Error InvalidArgument."""
+    """Return the maximum length of a list, which is the parameter `name`.
+
+    Raises S3Error InvalidArgument.
+    """
     return min(parse_number(name, query.get(name) or str(MAX_KEYS), 2**31 - 1), MAX_KEYS)
 
 
 def merge(batches: Sequence[Batch]) -> list[Summary]:
-    """Return the newest version of each key in any batch, in order, up to the horizon, including delete markers."""
-    horizon = min((batch.items[-1].key for batch in batches if batch.more and batch.items), default=None)
-    items = [item for batch in batches for item in batch.items if horizon is None or item.key <= horizon]
+    """Return the newest version of each key in any batch, in order, up to the horizon,
+    including delete markers.
+    """
+    horizon = min(
+        (batch.items[-1].key for batch in batches if batch.more and batch.items), default=None
+    )
+    items = [
+        item for batch in batches for item in batch.items if horizon is None or item.key <= horizon
+    ]
     items.sort(key=lambda item: item.key)
-    return [max(versions, key=lambda item: item.stamp) for _, versions in groupby(items, key=lambda item: item.key)]
+    return [
+        max(versions, key=lambda item: item.stamp)
+        for _, versions in groupby(items, key=lambda item: item.key)
+    ]
 
 
 def cut(items: Iterable[Summary], query: ListQuery, *, more: bool) -> Page:

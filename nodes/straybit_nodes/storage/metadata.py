@@ -10,19 +10,32 @@ from straybit_nodes.storage.errors import S3Error
 from straybit_nodes.storage.record import Record
 
 _STORED = frozenset(
-    {"cache-control", "content-disposition", "content-encoding", "content-language", "content-type", "expires"}
+    {
+        "cache-control",
+        "content-disposition",
+        "content-encoding",
+        "content-language",
+        "content-type",
+        "expires",
+    }
 )
 _META = "x-amz-meta-"
 _META_LIMIT = 2048
 _STORED_LIMIT = 6144
-_REFUSED = ("x-amz-object-lock-", "x-amz-server-side-encryption", "x-amz-tagging", "x-amz-website-redirect-location")
+_REFUSED = (
+    "x-amz-object-lock-",
+    "x-amz-server-side-encryption",
+    "x-amz-tagging",
+    "x-amz-website-redirect-location",
+)
 """Headers that must be refused, since a client would wrongly assume that they took effect."""
 
 
 def stored_headers(headers: Mapping[str, str]) -> dict[str, str]:
     """Return the headers of a write to store with the object, with names in lower case.
 
-    Raises S3Error MetadataTooLarge, InvalidArgument (not UTF-8), NotImplemented (encryption, tags, locks).
+    Raises S3Error MetadataTooLarge, InvalidArgument (not UTF-8),
+    NotImplemented (encryption, tags, locks).
     """
     for name in map(str.lower, headers):
         if name.startswith(_REFUSED):
@@ -32,17 +45,24 @@ def stored_headers(headers: Mapping[str, str]) -> dict[str, str]:
     if encoding := ",".join(part for part in encodings if part and part != "aws-chunked"):
         kept["content-encoding"] = encoding
     try:
-        meta = sum(len((name + value).encode()) for name, value in kept.items() if name.startswith(_META))
+        meta = sum(
+            len((name + value).encode()) for name, value in kept.items() if name.startswith(_META)
+        )
         total = sum(len((name + value).encode()) for name, value in kept.items())
     except UnicodeEncodeError:
         raise S3Error("InvalidArgument", "A header is not UTF-8.") from None
     if meta > _META_LIMIT or total > _STORED_LIMIT:
-        raise S3Error("MetadataTooLarge", "Your metadata headers exceed the maximum allowed metadata size.")
+        raise S3Error(
+            "MetadataTooLarge", "Your metadata headers exceed the maximum allowed metadata size."
+        )
     return kept
 
 
 def object_headers(record: Record, query: Mapping[str, str]) -> dict[str, str]:
-    """Return the headers to send with an object; `response-*` parameters of a query override stored ones."""
+    """Return the headers to send with an object.
+
+    `response-*` parameters of a query override stored ones.
+    """
     kept = {name: value for name, value in record.headers.items() if _is_stored(name)}
     for name in _STORED:
         if (value := query.get(f"response-{name}")) is not None:
@@ -60,14 +80,21 @@ def object_headers(record: Record, query: Mapping[str, str]) -> dict[str, str]:
 
 def asked_checksum(record: Record, headers: Mapping[str, str]) -> dict[str, str]:
     """Return the stored checksum if the client requests it."""
-    return checksum_headers(record) if headers.get("x-amz-checksum-mode", "").upper() == "ENABLED" else {}
+    return (
+        checksum_headers(record)
+        if headers.get("x-amz-checksum-mode", "").upper() == "ENABLED"
+        else {}
+    )
 
 
 def checksum_headers(record: Record) -> dict[str, str]:
     """Return the headers of the stored checksum and its type, if there is one."""
     if not record.checksums:
         return {}
-    return {**{PREFIX + name: value for name, value in record.checksums.items()}, f"{PREFIX}type": record.checksum_type}
+    return {
+        **{PREFIX + name: value for name, value in record.checksums.items()},
+        f"{PREFIX}type": record.checksum_type,
+    }
 
 
 def _is_stored(name: str) -> bool:

@@ -1,13 +1,18 @@
 """The operations on multipart uploads.
 
 Theory of operation.
-An upload is a record stored beside the objects (see `parts`); its parts are records with the same name and a number.
-The upload's record has the stamp of its bucket as its ETag, so if a bucket is deleted and created again,
+An upload is a record stored beside the objects (see `parts`);
+its parts are records with the same name and a number.
+The upload's record has the stamp of its bucket as its ETag,
+so if a bucket is deleted and created again,
 the new bucket does not have the uploads of the old one.
-A completion compares every part with the client's list, joins the parts, and writes one object like a PUT:
+A completion compares every part with the client's list, joins the parts,
+and writes one object like a PUT:
 the object is either complete or absent, and bit N of the object is bit N of its file.
-Then a delete marker replaces the upload's record, and each holder that receives it deletes the parts.
-If a completion is repeated because its answer was lost, it finds the object by its ETag, which depends on the parts.
+Then a delete marker replaces the upload's record,
+and each holder that receives it deletes the parts.
+If a completion is repeated because its answer was lost, it finds the object by its ETag,
+which depends on the parts.
 """
 
 from __future__ import annotations
@@ -43,14 +48,28 @@ from straybit_nodes.storage.parts import (
     stored_name,
 )
 from straybit_nodes.storage.record import Record
-from straybit_nodes.storage.request import COPY_SOURCE, MAX_BODY, S3Call, check_size, parse_number, parse_range
+from straybit_nodes.storage.request import (
+    COPY_SOURCE,
+    MAX_BODY,
+    S3Call,
+    check_size,
+    parse_number,
+    parse_range,
+)
 
 MIN_PART = 5 * 1024 * 1024
-"""Minimum size in bytes of all parts but the last (S3 User Guide, "Amazon S3 multipart upload limits")."""
+"""Minimum size in bytes of all parts but the last (S3 User Guide,
+"Amazon S3 multipart upload limits").
+"""
 _ALGORITHM = f"{PREFIX}algorithm"
 _TYPE = f"{PREFIX}type"
 _OWNED = {"Initiator": OWNER, "Owner": OWNER, "StorageClass": "STANDARD"}
-_KINDS = {"crc64nvme": {"FULL_OBJECT"}, "sha1": {"COMPOSITE"}, "sha256": {"COMPOSITE"}, "sha512": {"COMPOSITE"}}
+_KINDS = {
+    "crc64nvme": {"FULL_OBJECT"},
+    "sha1": {"COMPOSITE"},
+    "sha256": {"COMPOSITE"},
+    "sha512": {"COMPOSITE"},
+}
 """The checksum types of algorithms that do not have both."""
 
 
@@ -79,22 +98,34 @@ class UploadService(ObjectService):
             sent = next(iter(call.checksums), "null")
             raise S3Error(
                 "InvalidRequest",
-                f"Checksum Type mismatch occurred, expected checksum Type: {needed}, actual checksum Type: {sent}",
+                (
+                    "Checksum Type mismatch occurred, expected checksum Type: "
+                    f"{needed}, actual checksum Type: {sent}"
+                ),
             )
-        record = await self._put(call, upload, number, call.body, etag=call.md5, checksums=call.checksums)
+        record = await self._put(
+            call, upload, number, call.body, etag=call.md5, checksums=call.checksums
+        )
         checksums = {PREFIX + name: value for name, value in record.checksums.items()}
         return S3Reply(200, {"ETag": f'"{record.etag}"', **checksums})
 
     async def list_parts(self, call: S3Call) -> S3Reply:
         """ListParts."""
         await self._require_upload(call)
-        marker = parse_number("part-number-marker", call.query.get("part-number-marker") or "0", MAX_PARTS)
+        marker = parse_number(
+            "part-number-marker", call.query.get("part-number-marker") or "0", MAX_PARTS
+        )
         limit = parse_limit(call.query, "max-parts")
         upload = call.query["uploadId"]
         found = await self._scan(call, prefix=part_key(call.key, upload, 0)[:-5])
         parts = {number: item for item in found if (number := split_part_key(item.key)[2]) > marker}
         shown = [
-            {"PartNumber": number, "LastModified": iso_date(part.stamp), "ETag": f'"{part.etag}"', "Size": part.size}
+            {
+                "PartNumber": number,
+                "LastModified": iso_date(part.stamp),
+                "ETag": f'"{part.etag}"',
+                "Size": part.size,
+            }
             for number, part in [*parts.items()][:limit]
         ]
         named = {"Bucket": call.bucket, "Key": call.key, "UploadId": upload, **_OWNED}
@@ -107,14 +138,22 @@ class UploadService(ObjectService):
         return xml_reply("ListPartsResult", named, page, {"Part": shown})
 
     async def list_multipart_uploads(self, call: S3Call) -> S3Reply:
-        """ListMultipartUploads, sorted by key and upload; uploads after the first 10,000 or so parts are missing."""
+        """ListMultipartUploads, sorted by key and upload;
+        uploads after the first 10,000 or so parts are missing.
+        """
         if call.query.get("delimiter"):
-            raise S3Error("NotImplemented", "This server does not offer a delimiter on a list of uploads.")
+            raise S3Error(
+                "NotImplemented", "This server does not offer a delimiter on a list of uploads."
+            )
         bucket = await self.coordinator.need_bucket(call.bucket)
         limit = parse_limit(call.query, "max-uploads")
         found = await self._scan(call, call.query.get("prefix", ""))
-        named = ((split_part_key(item.key), item.stamp) for item in found if item.etag >= bucket.stamp)
-        uploads = sorted((key, upload, stamp) for (key, upload, number), stamp in named if number == 0)
+        named = (
+            (split_part_key(item.key), item.stamp) for item in found if item.etag >= bucket.stamp
+        )
+        uploads = sorted(
+            (key, upload, stamp) for (key, upload, number), stamp in named if number == 0
+        )
         after = (call.query.get("key-marker", ""), call.query.get("upload-id-marker", "") or "~")
         behind = [upload for upload in uploads if not after[0] or upload[:2] > after]
         return _uploads_reply(call, behind, limit)
@@ -123,11 +162,21 @@ class UploadService(ObjectService):
         """CompleteMultipartUpload."""
         named = await asyncio.to_thread(parse_complete, call.body)
         begun = await self._find(call)
-        record = await (self._find_completed(call, named) if begun is None else self._complete(call, begun, named))
-        place = {"Location": f"/{call.bucket}/{quote(call.key)}", "Bucket": call.bucket, "Key": call.key}
+        record = await (
+            self._find_completed(call, named)
+            if begun is None
+            else self._complete(call, begun, named)
+        )
+        place = {
+            "Location": f"/{call.bucket}/{quote(call.key)}",
+            "Bucket": call.bucket,
+            "Key": call.key,
+        }
         kind = record.checksum_type if record.checksums else None
         digests = {"ETag": f'"{record.etag}"', **checksum_elements(record), "ChecksumType": kind}
-        return xml_reply("CompleteMultipartUploadResult", place, digests, headers=checksum_headers(record))
+        return xml_reply(
+            "CompleteMultipartUploadResult", place, digests, headers=checksum_headers(record)
+        )
 
     async def _complete(self, call: S3Call, begun: Record, named: Sequence[NamedPart]) -> Record:
         """Join the named parts into an object, end the upload, and return the object's record."""
@@ -136,7 +185,8 @@ class UploadService(ObjectService):
         if lacking := [part.number for part in named if needed and needed not in part.checksums]:
             raise S3Error(
                 "InvalidRequest",
-                f"The upload was created using a {needed} checksum. The complete request must include the checksum "
+                f"The upload was created using a {needed} checksum. "
+                "The complete request must include the checksum "
                 f"for each part. It was missing for part {lacking[0]} in the request.",
             )
         parts = await self._fetch_parts(call, named)
@@ -148,7 +198,11 @@ class UploadService(ObjectService):
             stamp=call.stamp,
             parts=tuple(part.size for part in records),
             etag=_joint_etag(named),
-            headers={name: value for name, value in begun.headers.items() if name not in {_ALGORITHM, _TYPE}},
+            headers={
+                name: value
+                for name, value in begun.headers.items()
+                if name not in {_ALGORITHM, _TYPE}
+            },
             checksums=await asyncio.to_thread(self._object_checksums, call, begun, data, records),
             composite=bool(needed),
         )
@@ -168,18 +222,34 @@ class UploadService(ObjectService):
             ranged = parse_range(text, source.size)
             if ranged is None or text != f"bytes={ranged.start}-{ranged.stop - 1}":
                 raise S3Error(
-                    "InvalidArgument", "The x-amz-copy-source-range value must be of the form bytes=first-last"
+                    "InvalidArgument",
+                    "The x-amz-copy-source-range value must be of the form bytes=first-last",
                 )
             data = data[ranged.start : ranged.stop]
         algorithm = self._algorithm(begun)
-        checksums = {algorithm: await asyncio.to_thread(compute, algorithm, data)} if algorithm else {}
+        checksums = (
+            {algorithm: await asyncio.to_thread(compute, algorithm, data)} if algorithm else {}
+        )
         etag = await asyncio.to_thread(md5_hex, data)
-        kept = await self._put(call, call.query["uploadId"], number, data, etag=etag, checksums=checksums)
+        kept = await self._put(
+            call, call.query["uploadId"], number, data, etag=etag, checksums=checksums
+        )
         return copy_reply("CopyPartResult", kept)
 
-    async def _put(self, call: S3Call, upload: str, number: int, data: bytes = b"", **fields: Any) -> Record:  # noqa: ANN401 - as Record
+    async def _put(
+        self,
+        call: S3Call,
+        upload: str,
+        number: int,
+        data: bytes = b"",
+        **fields: Any,  # noqa: ANN401 - as Record
+    ) -> Record:
         """Store a part, or the upload itself as number 0; `fields` are those of its record."""
-        name = {"bucket": parts_bucket(call.bucket), "key": part_key(call.key, upload, number), "stamp": call.stamp}
+        name = {
+            "bucket": parts_bucket(call.bucket),
+            "key": part_key(call.key, upload, number),
+            "stamp": call.stamp,
+        }
         return await self.coordinator.write(Record(**name | fields), data)
 
     async def _end(self, call: S3Call) -> None:
@@ -198,12 +268,21 @@ class UploadService(ObjectService):
         return record
 
     async def _scan(self, call: S3Call, prefix: str) -> tuple[Summary, ...]:
-        """Return the uploads and parts of the call's bucket whose stored keys begin with `prefix`, in order."""
-        page = await self.coordinator.page(parts_bucket(call.bucket), ListQuery(prefix, max_keys=MAX_PARTS + 1))
+        """Return the uploads and parts of the call's bucket whose stored keys begin
+        with `prefix`, in order.
+        """
+        page = await self.coordinator.page(
+            parts_bucket(call.bucket), ListQuery(prefix, max_keys=MAX_PARTS + 1)
+        )
         return page.contents
 
-    async def _fetch_parts(self, call: S3Call, named: Sequence[NamedPart]) -> list[tuple[Record, bytes]]:
-        """Return the parts that the client named, with their data. Raises S3Error if they cannot be joined."""
+    async def _fetch_parts(
+        self, call: S3Call, named: Sequence[NamedPart]
+    ) -> list[tuple[Record, bytes]]:
+        """Return the parts that the client named, with their data.
+
+        Raises S3Error if they cannot be joined.
+        """
         parts: list[tuple[Record, bytes]] = []
 
         def wanted(record: Record) -> range:
@@ -214,35 +293,59 @@ class UploadService(ObjectService):
         for part in named:
             name = part_key(call.key, call.query["uploadId"], part.number)
             got = await self.coordinator.fetch(parts_bucket(call.bucket), name, wanted)
-            if got is None or got[0].etag != part.etag or (self.checksums and _contradicts(part, got[0])):
-                raise S3Error("InvalidPart", f"Part {part.number} is missing, or its ETag or checksum differs.")
+            if (
+                got is None
+                or got[0].etag != part.etag
+                or (self.checksums and _contradicts(part, got[0]))
+            ):
+                raise S3Error(
+                    "InvalidPart",
+                    f"Part {part.number} is missing, or its ETag or checksum differs.",
+                )
             if parts and parts[-1][0].size < MIN_PART:
-                raise S3Error("EntityTooSmall", "Your proposed upload is smaller than the minimum allowed size")
+                raise S3Error(
+                    "EntityTooSmall",
+                    "Your proposed upload is smaller than the minimum allowed size",
+                )
             parts.append(got)
         size = str(sum(part.size for part, _ in parts))
         if call.headers.get("x-amz-mp-object-size", size) != size:
             raise S3Error(
-                "InvalidRequest", "The provided 'x-amz-mp-object-size' header does not match the upload's size."
+                "InvalidRequest",
+                "The provided 'x-amz-mp-object-size' header does not match the upload's size.",
             )
         return parts
 
     def _algorithm(self, begun: Record) -> str:
-        """Return the algorithm of an upload's checksum, or "" if it has none or `content-checksum` is off."""
+        """Return the algorithm of an upload's checksum,
+        or "" if it has none or `content-checksum` is off.
+        """
         return begun.headers.get(_ALGORITHM, "").lower() if self.checksums else ""
 
     def _part_algorithm(self, begun: Record) -> str:
-        """Return the algorithm of which each part needs a checksum, or "" if the upload has no composite checksum."""
+        """Return the algorithm of which each part needs a checksum,
+        or "" if the upload has no composite checksum.
+        """
         return self._algorithm(begun) if begun.headers.get(_TYPE) == "COMPOSITE" else ""
 
-    def _object_checksums(self, call: S3Call, begun: Record, data: bytes, parts: Sequence[Record]) -> dict[str, str]:
+    def _object_checksums(
+        self, call: S3Call, begun: Record, data: bytes, parts: Sequence[Record]
+    ) -> dict[str, str]:
         """Return the checksum to store with the object. Raises S3Error BadDigest."""
         algorithm = self._algorithm(begun)
         if not algorithm:
             return {}
-        value = _composite_checksum(algorithm, parts) if self._part_algorithm(begun) else compute(algorithm, data)
+        value = (
+            _composite_checksum(algorithm, parts)
+            if self._part_algorithm(begun)
+            else compute(algorithm, data)
+        )
         told = call.headers.get(PREFIX + algorithm, value)
         if told != value and told != value.partition("-")[0]:
-            raise S3Error("BadDigest", f"The {algorithm.upper()} you specified did not match the calculated checksum.")
+            raise S3Error(
+                "BadDigest",
+                f"The {algorithm.upper()} you specified did not match the calculated checksum.",
+            )
         return {algorithm: value}
 
     async def _find_completed(self, call: S3Call, named: Sequence[NamedPart]) -> Record:
@@ -254,7 +357,9 @@ class UploadService(ObjectService):
 
 
 def _uploads_reply(call: S3Call, uploads: Sequence[tuple[str, str, str]], limit: int) -> S3Reply:
-    """Return the answer to ListMultipartUploads: at most `limit` of `uploads`, each of which is (key, id, stamp)."""
+    """Return the answer to ListMultipartUploads:
+    at most `limit` of `uploads`, each of which is (key, id, stamp).
+    """
     encode = key_encoder(call.query)
     shown = uploads[:limit]
     last = shown[-1] if shown and len(uploads) > limit else None
@@ -270,7 +375,8 @@ def _uploads_reply(call: S3Call, uploads: Sequence[tuple[str, str, str]], limit:
         "IsTruncated": len(uploads) > limit,
     }
     items = [
-        {"Key": encode(key), "UploadId": upload, **_OWNED, "Initiated": iso_date(stamp)} for key, upload, stamp in shown
+        {"Key": encode(key), "UploadId": upload, **_OWNED, "Initiated": iso_date(stamp)}
+        for key, upload, stamp in shown
     ]
     return xml_reply("ListMultipartUploadsResult", head, {"Upload": items})
 
@@ -281,11 +387,17 @@ def _checksum_kind(headers: Mapping[str, str]) -> dict[str, str]:
     kind = headers.get(_TYPE, "").upper()
     if not algorithm:
         if kind:
-            raise S3Error("InvalidRequest", "The x-amz-checksum-type header wants the x-amz-checksum-algorithm header.")
+            raise S3Error(
+                "InvalidRequest",
+                "The x-amz-checksum-type header wants the x-amz-checksum-algorithm header.",
+            )
         return {}
     kind = kind or ("FULL_OBJECT" if algorithm == "crc64nvme" else "COMPOSITE")
     if kind not in _KINDS.get(algorithm, {"COMPOSITE", "FULL_OBJECT"}):
-        raise S3Error("InvalidRequest", f"The {kind} checksum type cannot be used with the {algorithm} algorithm.")
+        raise S3Error(
+            "InvalidRequest",
+            f"The {kind} checksum type cannot be used with the {algorithm} algorithm.",
+        )
     return {_ALGORITHM: algorithm.upper(), _TYPE: kind}
 
 
@@ -295,7 +407,9 @@ def _contradicts(named: NamedPart, part: Record) -> bool:
 
 
 def _joint_etag(parts: Sequence[NamedPart]) -> str:
-    """Return the MD5 of the parts' MD5s, followed by their number, or "" if an ETag is not an MD5."""
+    """Return the MD5 of the parts' MD5s, followed by their number,
+    or "" if an ETag is not an MD5.
+    """
     try:
         joined = b"".join(bytes.fromhex(part.etag) for part in parts)
     except ValueError:

@@ -8,16 +8,40 @@ from dataclasses import dataclass
 
 import msgspec
 
-from straybit_nodes.storage.answers import S3Reply, checksum_elements, copy_reply, http_date, xml_reply
-from straybit_nodes.storage.conditions import WRITE_CONDITIONS, check_copy, check_write, not_modified, range_applies
+from straybit_nodes.storage.answers import (
+    S3Reply,
+    checksum_elements,
+    copy_reply,
+    http_date,
+    xml_reply,
+)
+from straybit_nodes.storage.conditions import (
+    WRITE_CONDITIONS,
+    check_copy,
+    check_write,
+    not_modified,
+    range_applies,
+)
 from straybit_nodes.storage.coordinator import Coordinator
 from straybit_nodes.storage.digests import ALGORITHMS, compute, md5_hex
 from straybit_nodes.storage.documents import NamedObject, parse_delete
 from straybit_nodes.storage.errors import S3Error
-from straybit_nodes.storage.metadata import asked_checksum, checksum_headers, object_headers, stored_headers
+from straybit_nodes.storage.metadata import (
+    asked_checksum,
+    checksum_headers,
+    object_headers,
+    stored_headers,
+)
 from straybit_nodes.storage.parts import parse_part_number
 from straybit_nodes.storage.record import Record
-from straybit_nodes.storage.request import COPY_SOURCE, S3Call, check_key, check_version, parse_range, parse_target
+from straybit_nodes.storage.request import (
+    COPY_SOURCE,
+    S3Call,
+    check_key,
+    check_version,
+    parse_range,
+    parse_target,
+)
 
 _DELETES_AT_ONCE = 8
 """Concurrent deletions of one DeleteObjects; each needs two places, and a node has only a few."""
@@ -37,7 +61,9 @@ class ObjectService:
         kept = stored_headers(call.headers)
         await self.coordinator.need_bucket(call.bucket)
         await self._check_existing(call)
-        record = await self.coordinator.write(_version(call, call.md5, kept, call.checksums), call.body)
+        record = await self.coordinator.write(
+            _version(call, call.md5, kept, call.checksums), call.body
+        )
         return S3Reply(200, {"ETag": f'"{record.etag}"', **checksum_headers(record)})
 
     async def get_object(self, call: S3Call) -> S3Reply:
@@ -54,18 +80,28 @@ class ObjectService:
         answer, span = _describe(got[0], call)
         if span is None:
             return answer
-        return S3Reply(answer.status, {**answer.headers, **await _part_checksum(*got, call)}, got[1])
+        return S3Reply(
+            answer.status, {**answer.headers, **await _part_checksum(*got, call)}, got[1]
+        )
 
     async def head_object(self, call: S3Call) -> S3Reply:
         """HeadObject."""
         answer, span = _describe(await self._require_object(call), call)
-        return answer if span is None else S3Reply(answer.status, {**answer.headers, "Content-Length": str(len(span))})
+        return (
+            answer
+            if span is None
+            else S3Reply(answer.status, {**answer.headers, "Content-Length": str(len(span))})
+        )
 
     async def get_object_attributes(self, call: S3Call) -> S3Reply:
         """GetObjectAttributes."""
         record = await self._require_object(call)
-        asked = {name.strip() for name in call.headers.get("x-amz-object-attributes", "").split(",")}
-        whole = {name: value.partition("-")[0] for name, value in checksum_elements(record).items()}  # without -PARTS
+        asked = {
+            name.strip() for name in call.headers.get("x-amz-object-attributes", "").split(",")
+        }
+        whole = {
+            name: value.partition("-")[0] for name, value in checksum_elements(record).items()
+        }  # without -PARTS
         attributes = {
             "ETag": record.etag,
             "Checksum": {**whole, "ChecksumType": record.checksum_type} if whole else None,
@@ -74,7 +110,9 @@ class ObjectService:
             "ObjectSize": record.size,
         }
         shown = {name: value for name, value in attributes.items() if name in asked}
-        return xml_reply("GetObjectAttributesResponse", shown, headers={"Last-Modified": http_date(record.stamp)})
+        return xml_reply(
+            "GetObjectAttributesResponse", shown, headers={"Last-Modified": http_date(record.stamp)}
+        )
 
     async def delete_object(self, call: S3Call) -> S3Reply:
         """DeleteObject; deleting a missing object is not an error."""
@@ -84,12 +122,16 @@ class ObjectService:
         return S3Reply(204)
 
     async def delete_objects(self, call: S3Call) -> S3Reply:
-        """DeleteObjects: keys are deleted independently, and the answer lists those that could not be deleted."""
+        """DeleteObjects: keys are deleted independently,
+        and the answer lists those that could not be deleted.
+        """
         items, quiet = await asyncio.to_thread(parse_delete, call.body)
         await self.coordinator.need_bucket(call.bucket)
         slots = asyncio.Semaphore(_DELETES_AT_ONCE)
         results = await asyncio.gather(*(self._try_delete(slots, call, item) for item in items))
-        return xml_reply("DeleteResult", *(result for result in results if "Error" in result or not quiet))
+        return xml_reply(
+            "DeleteResult", *(result for result in results if "Error" in result or not quiet)
+        )
 
     async def _copy(self, call: S3Call) -> S3Reply:
         directive = call.headers.get("x-amz-metadata-directive", "COPY").upper()
@@ -100,8 +142,10 @@ class ObjectService:
         if directive == "COPY" and (source.bucket, source.key) == (call.bucket, call.key):
             raise S3Error(
                 "InvalidRequest",
-                "This copy request is illegal because it is trying to copy an object to itself without changing "
-                "the object's metadata, storage class, website redirect location or encryption attributes.",
+                "This copy request is illegal because it is trying to copy an object to itself "
+                "without changing "
+                "the object's metadata, storage class, "
+                "website redirect location or encryption attributes.",
             )
         await self._check_existing(call)
         kept = stored_headers(call.headers)
@@ -112,7 +156,9 @@ class ObjectService:
         version = _version(call, await asyncio.to_thread(md5_hex, data), headers, checksums)
         return copy_reply("CopyObjectResult", await self.coordinator.write(version, data))
 
-    async def _try_delete(self, slots: asyncio.Semaphore, call: S3Call, item: NamedObject) -> dict[str, object]:
+    async def _try_delete(
+        self, slots: asyncio.Semaphore, call: S3Call, item: NamedObject
+    ) -> dict[str, object]:
         """Delete one key of DeleteObjects, and return its element of the answer."""
         named = {"Key": item.key, "VersionId": item.version or None}
         try:
@@ -120,14 +166,18 @@ class ObjectService:
             check_version(item.version or "null")
             async with slots:
                 if item.etag:
-                    check_write(await self.coordinator.find(call.bucket, item.key), {"if-match": item.etag})
+                    check_write(
+                        await self.coordinator.find(call.bucket, item.key), {"if-match": item.etag}
+                    )
                 await self._delete(call, item.key)
         except S3Error as error:
             return {"Error": {**named, "Code": error.code, "Message": error}}
         return {"Deleted": named}
 
     async def _delete(self, call: S3Call, key: str) -> None:
-        await self.coordinator.write(Record(bucket=call.bucket, key=key, stamp=call.stamp, deleted=True))
+        await self.coordinator.write(
+            Record(bucket=call.bucket, key=key, stamp=call.stamp, deleted=True)
+        )
 
     async def _require_object(self, call: S3Call) -> Record:
         record = await self.coordinator.find(call.bucket, call.key)
@@ -138,13 +188,15 @@ class ObjectService:
     async def _fetch_source(self, call: S3Call) -> tuple[Record, bytes]:
         """Return the source object of a copy, if it meets the conditions in the headers.
 
-        Raises S3Error InvalidArgument, NoSuchBucket, NoSuchKey, NoSuchVersion, PreconditionFailed, SlowDown.
+        Raises S3Error InvalidArgument, NoSuchBucket, NoSuchKey, NoSuchVersion,
+        PreconditionFailed, SlowDown.
         """
         source = call.headers[COPY_SOURCE]
         bucket, key, query = parse_target("/" + source.removeprefix("/"))
         if not bucket or not key:
             raise S3Error(
-                "InvalidArgument", "Copy Source must mention the source bucket and key: sourcebucket/sourcekey"
+                "InvalidArgument",
+                "Copy Source must mention the source bucket and key: sourcebucket/sourcekey",
             )
         check_version(query.get("versionId", "null"))
 
@@ -159,36 +211,61 @@ class ObjectService:
         return got
 
     async def _check_existing(self, call: S3Call) -> None:
-        """Check the conditions of a write against the existing version. Raises the same errors as `check_write`."""
+        """Check the conditions of a write against the existing version.
+
+        Raises the same errors as `check_write`.
+        """
         if any(name in call.headers for name in WRITE_CONDITIONS):
             record = await self.coordinator.find(call.bucket, call.key)
             if record is None or record.stamp != call.stamp:  # else another coordinator wrote it
                 check_write(record, call.headers)
 
     async def _missing_key_error(self, bucket: str) -> S3Error:
-        """Return the error for a missing key. Raises S3Error NoSuchBucket if the bucket is missing as well."""
+        """Return the error for a missing key.
+
+        Raises S3Error NoSuchBucket if the bucket is missing as well.
+        """
         await self.coordinator.need_bucket(bucket)
         return S3Error("NoSuchKey", "The specified key does not exist.")
 
 
 def _version(call: S3Call, etag: str, headers: dict[str, str], checksums: dict[str, str]) -> Record:
-    return Record(bucket=call.bucket, key=call.key, stamp=call.stamp, etag=etag, headers=headers, checksums=checksums)
+    return Record(
+        bucket=call.bucket,
+        key=call.key,
+        stamp=call.stamp,
+        etag=etag,
+        headers=headers,
+        checksums=checksums,
+    )
 
 
 def _describe(record: Record, call: S3Call) -> tuple[S3Reply, range | None]:
-    """Return the reply to a read without its body, and the range of bytes to add, or None if there is no body."""
+    """Return the reply to a read without its body, and the range of bytes to add,
+    or None if there is no body.
+    """
     headers = object_headers(record, call.query)
     if not_modified(record, call.headers):
-        return S3Reply(304, {name: value for name, value in headers.items() if name != "Content-Type"}), None
-    span = parse_range(call.headers.get("range"), record.size) if range_applies(record, call.headers) else None
+        return S3Reply(
+            304, {name: value for name, value in headers.items() if name != "Content-Type"}
+        ), None
+    span = (
+        parse_range(call.headers.get("range"), record.size)
+        if range_applies(record, call.headers)
+        else None
+    )
     if "partNumber" in call.query:
         if span is not None:
-            raise S3Error("InvalidRequest", "Cannot specify both Range header and partNumber query parameter.")
+            raise S3Error(
+                "InvalidRequest", "Cannot specify both Range header and partNumber query parameter."
+            )
         span = _part_range(record, parse_part_number(call.query))
         headers |= {"x-amz-mp-parts-count": str(len(record.parts))} if record.parts else {}
     if span is None:
         return S3Reply(200, {**headers, **asked_checksum(record, call.headers)}), range(record.size)
-    headers |= {"Content-Range": f"bytes {span.start}-{span.stop - 1}/{record.size}"} if span else {}
+    headers |= (
+        {"Content-Range": f"bytes {span.start}-{span.stop - 1}/{record.size}"} if span else {}
+    )
     return S3Reply(206, headers), span
 
 
@@ -201,7 +278,10 @@ async def _part_checksum(record: Record, data: bytes, call: S3Call) -> dict[str,
 
 
 def _part_range(record: Record, number: int) -> range:
-    """Return the range of a part in its object; an object that was not uploaded in parts has a single part."""
+    """Return the range of a part in its object.
+
+    An object that was not uploaded in parts has a single part.
+    """
     sizes = record.parts or (record.size,)
     if number > len(sizes):
         raise S3Error("InvalidPartNumber", "The requested partnumber is not satisfiable")
@@ -210,10 +290,14 @@ def _part_range(record: Record, number: int) -> range:
 
 
 def parse_algorithm(headers: Mapping[str, str]) -> str:
-    """Return the algorithm in `x-amz-checksum-algorithm`, or "" if there is none. Raises S3Error InvalidRequest."""
+    """Return the algorithm in `x-amz-checksum-algorithm`, or "" if there is none.
+
+    Raises S3Error InvalidRequest.
+    """
     name = headers.get("x-amz-checksum-algorithm", "").lower()
     if name and name not in ALGORITHMS:
         raise S3Error(
-            "InvalidRequest", f"Checksum algorithm provided is unsupported; use one of {', '.join(ALGORITHMS)}."
+            "InvalidRequest",
+            f"Checksum algorithm provided is unsupported; use one of {', '.join(ALGORITHMS)}.",
         )
     return name

@@ -1,7 +1,9 @@
-"""Where the parts of an upload are stored until it is complete: in a separate bucket that no client can name.
+"""Where the parts of an upload are stored until it is complete:
+in a separate bucket that no client can name.
 
 The upload itself is a record with the number 0, and its parts have the numbers 1 to 10,000.
-They are stored, verified, replicated and repaired like objects, by the holders of the object's own key.
+They are stored, verified, replicated and repaired like objects,
+by the holders of the object's own key.
 """
 
 from __future__ import annotations
@@ -20,7 +22,9 @@ _TAIL = _UPLOAD + 7
 
 
 def parts_bucket(bucket: str) -> str:
-    """Return the name of the bucket for a bucket's parts; clients cannot use `+` in bucket names."""
+    """Return the name of the bucket for a bucket's parts;
+    clients cannot use `+` in bucket names.
+    """
     return bucket + _MARK
 
 
@@ -40,7 +44,10 @@ def split_part_key(text: str) -> tuple[str, str, int]:
 
 
 def home(bucket: str, key: str) -> tuple[str, str]:
-    """Return the object whose holders store this record; for a part, that is the object it will belong to."""
+    """Return the object whose holders store this record.
+
+    For a part, that is the object it will belong to.
+    """
     if not is_parts(bucket):
         return bucket, key
     return bucket.removesuffix(_MARK), key[:-_TAIL]
@@ -54,7 +61,8 @@ def parse_part_number(query: Mapping[str, str]) -> int:
 def stored_name(bucket: str, key: str, query: Mapping[str, str]) -> tuple[str, str]:
     """Return the bucket and key under which the target of a request between nodes is stored.
 
-    Raises S3Error NoSuchUpload for an invalid upload id, InvalidArgument for an invalid part number.
+    Raises S3Error NoSuchUpload for an invalid upload id,
+    InvalidArgument for an invalid part number.
     """
     if not key and "uploads" in query:
         return parts_bucket(bucket), ""
@@ -63,4 +71,6 @@ def stored_name(bucket: str, key: str, query: Mapping[str, str]) -> tuple[str, s
     upload, number = query["uploadId"], query.get("partNumber", "0")
     if len(upload) != _UPLOAD or not (upload.isascii() and upload.isalnum()):
         raise S3Error("NoSuchUpload", "The specified multipart upload does not exist.")
-    return parts_bucket(bucket), part_key(key, upload, parse_number("Part number", number, MAX_PARTS))
+    return parts_bucket(bucket), part_key(
+        key, upload, parse_number("Part number", number, MAX_PARTS)
+    )

@@ -1,6 +1,7 @@
 """Determines which storage nodes hold a key, and how many of them must answer.
 
-Holders are the first `REPLICAS` storage nodes of the region by rendezvous hashing (Thaler and Ravishankar, 1998).
+Holders are the first `REPLICAS` storage nodes of the region
+by rendezvous hashing (Thaler and Ravishankar, 1998).
 All nodes in the topology are considered, even if gossip does not show them as up:
 a node that is down, cleared or misreported keeps its keys. So any two holders that answer a read
 include at least one of the two that acknowledged a write.
@@ -17,9 +18,13 @@ REPLICAS = 3
 
 
 def holders(nodes: Iterable[str], bucket: str, key: str) -> tuple[str, ...]:
-    """Return the names of the holders of `key`, best first; fewer than three if there are fewer nodes."""
+    """Return the names of the holders of `key`, best first;
+    fewer than three if there are fewer nodes.
+    """
     what = f"{bucket}/{key}".encode()
-    return tuple(sorted(nodes, key=lambda node: (_score(node, what), node), reverse=True)[:REPLICAS])
+    return tuple(
+        sorted(nodes, key=lambda node: (_score(node, what), node), reverse=True)[:REPLICAS]
+    )
 
 
 def quorum(holding: Sized) -> int:

@@ -1,8 +1,10 @@
 """The record of an object, and its format on disk.
 
-A file has the format `data | record as JSON | length of the record u32 | CRC32C of the record u32 | magic`, big-endian.
+A file has the format
+`data | record as JSON | length of the record u32 | CRC32C of the record u32 | magic`, big-endian.
 The data comes first, so a bit has the same position in the object and in the file.
-Since each object has a single file, a write needs only one rename, and data and record always have the same version.
+Since each object has a single file, a write needs only one rename,
+and data and record always have the same version.
 """
 
 from __future__ import annotations
@@ -16,14 +18,22 @@ import google_crc32c
 import msgspec
 
 BLOCK = 1024 * 1024
-"""Size of a block in bytes; each has its own checksum, so that a part of a large object can be read and verified."""
+"""Size of a block in bytes.
+
+Each has its own checksum, so that a part of a large object can be read and verified.
+"""
 STAMP_HEADER = "x-straybit-stamp"
-"""In a balancer's request, its stamp; in the reply, the stamp of a newer version if the request needs a larger one."""
+"""In a balancer's request, its stamp.
+
+In the reply, the stamp of a newer version if the request needs a larger one.
+"""
 
 _MAGIC = b"straybt1"
 _TRAILER = struct.Struct(">II8s")
 FOOTER_MAX = 32 * 1024
-"""Maximum size of a footer in bytes: a key and its headers have at most 7 KiB before JSON escapes them."""
+"""Maximum size of a footer in bytes:
+a key and its headers have at most 7 KiB before JSON escapes them.
+"""
 _SEALED_STAMP = re.compile(r"([0-9]{20}-[A-Za-z0-9-]{1,64}) ([0-9a-f]{8})")
 
 
@@ -36,10 +46,13 @@ class Record(msgspec.Struct, frozen=True, kw_only=True):
 
     `stamp` orders versions: the largest is the newest.
     `crc` is the CRC32C of the stored data, `blocks` those of its blocks of `BLOCK` bytes.
-    `etag` is the hex MD5 of the data, without quotes. `parts` are the sizes of the parts in which it was uploaded.
-    `checksums` maps algorithms to the client's checksums in base64. `composite` checksums are computed from those
+    `etag` is the hex MD5 of the data, without quotes.
+    `parts` are the sizes of the parts in which it was uploaded.
+    `checksums` maps algorithms to the client's checksums in base64.
+    `composite` checksums are computed from those
     of an upload's parts, and end in `-PARTS`, like the ETag.
-    `headers` are returned with the object: content type, encoding and similar ones, and `x-amz-meta-*`.
+    `headers` are returned with the object:
+    content type, encoding and similar ones, and `x-amz-meta-*`.
     """
 
     bucket: str
@@ -87,8 +100,9 @@ def footer(record: Record) -> bytes:
 
 
 def parse_footer(tail: bytes, *, verify: bool = True) -> Record:
-    """Return the record from the last bytes of a file, which must include the whole footer. Raises Damaged.
+    """Return the record from the last bytes of a file, which must include the whole footer.
 
+    Raises Damaged.
     If `verify` is False, any record that can be parsed is accepted.
     """
     if len(tail) < _TRAILER.size:
@@ -137,5 +151,7 @@ def unseal_stamp(text: str) -> str:
 
 
 def stamp_time_s(stamp: str) -> float:
-    """Return the time at which a version was created, in seconds since 1970, by its coordinator's clock."""
+    """Return the time at which a version was created,
+    in seconds since 1970, by its coordinator's clock.
+    """
     return int(stamp.partition("-")[0]) / 1e9

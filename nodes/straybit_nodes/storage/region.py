@@ -11,19 +11,30 @@ from straybit_nodes.edges import Edges
 from straybit_nodes.topology import ServiceKind
 
 _SUSPECT_S = 2.0
-"""How long a failure is remembered: long enough to help the next requests, short enough to use the node again soon."""
+"""How long a failure is remembered:
+long enough to help the next requests, short enough to use the node again soon.
+"""
 
 
 class StorageRegion:
-    """The storage nodes in the region of `config.service`: how to reach them, and which of them failed recently.
+    """The storage nodes in the region of `config.service`:
+    how to reach them, and which of them failed recently.
 
-    `place` holds a place for talking to a gossip member, and yields its address according to gossip.
+    `place` holds a place for talking to a gossip member,
+    and yields its address according to gossip.
     """
 
     def __init__(
-        self, config: NodeConfig, edges: Edges, place: Callable[[str], AbstractAsyncContextManager[int]]
+        self,
+        config: NodeConfig,
+        edges: Edges,
+        place: Callable[[str], AbstractAsyncContextManager[int]],
     ) -> None:
-        near = [m for m in config.members if m.kind is ServiceKind.GOSSIP and m.region == config.service.region]
+        near = [
+            m
+            for m in config.members
+            if m.kind is ServiceKind.GOSSIP and m.region == config.service.region
+        ]
         self.members = {f"storage-{member.number}": member.name for member in near}
         """The gossip member of each storage node."""
         self.dials = edges.dials
@@ -32,7 +43,10 @@ class StorageRegion:
         self._suspect_until: dict[str, float] = {}
 
     def place(self, node: str) -> AbstractAsyncContextManager[int]:
-        """Hold a place for talking to a storage node, and yield its address. Raises ConnectionError if it is denied."""
+        """Hold a place for talking to a storage node, and yield its address.
+
+        Raises ConnectionError if it is denied.
+        """
         return self._place(self.members[node])
 
     def report_failure(self, node: str, why: str) -> None:

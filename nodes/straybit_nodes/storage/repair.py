@@ -1,14 +1,19 @@
 """Repairs replication: copies versions that a holder missed, lost or found damaged.
 
 Theory of operation.
-The mender is told about keys to repair by a coordinator whose leg failed (a hint), by a read whose holders differ,
+The mender is told about keys to repair by a coordinator whose leg failed (a hint),
+by a read whose holders differ,
 and by a read or the scrubber that found damage. It queues each key once, up to a limit.
-To repair a key, it asks the holders for their records, and copies the newest version, delete marker or bucket
+To repair a key, it asks the holders for their records,
+and copies the newest version, delete marker or bucket
 to each holder that lacks it. As for any read, two holders must give valid answers:
 so an acknowledged version is among the answers, and cannot be replaced by an older one.
-A node that restarts cannot know what it missed, and hints are lost if their node dies or has too many:
-then a full comparison checks all records against those of every other node of the region, in both directions.
-Failed repairs are tried again, with a delay that doubles up to a limit; if there is nothing to repair, nothing is sent.
+A node that restarts cannot know what it missed,
+and hints are lost if their node dies or has too many:
+then a full comparison checks all records against those of every other node of the region,
+in both directions.
+Failed repairs are tried again, with a delay that doubles up to a limit;
+if there is nothing to repair, nothing is sent.
 """
 
 from __future__ import annotations
@@ -39,9 +44,13 @@ Without them, the comparisons of eight nodes that start together make the first 
 FIRST_S = 0.5
 """Delay before the first try, since most failures of legs are short."""
 LAST_S = 8.0
-"""Maximum delay between tries, and so the longest time that a returning node waits for the versions it missed."""
+"""Maximum delay between tries,
+and so the longest time that a returning node waits for the versions it missed.
+"""
 _ANSWER = 2 * 1024 * 1024
-"""Size in bytes that is assumed for a page of records, which determines the deadline of its request."""
+"""Size in bytes that is assumed for a page of records,
+which determines the deadline of its request.
+"""
 
 
 class Mender:
@@ -125,7 +134,11 @@ class Mender:
         newest = newest_of(found.values())
         if newest is None or len(found) < quorum(holding):
             return newest is None and len(found) == len(holding)
-        having = {name: record for name, record in found.items() if record and record.stamp == newest.stamp}
+        having = {
+            name: record
+            for name, record in found.items()
+            if record and record.stamp == newest.stamp
+        }
         differ = len({record.contents for record in having.values()}) > 1
         if not self._store.is_sound(bucket, key):
             having.pop(self._node, None)
@@ -142,7 +155,8 @@ class Mender:
     async def _compare_all(self, pause_s: float) -> bool:
         """Compare with every other node, and queue every key that differs between holders.
 
-        Return whether every node answered and could read all its records; if one did not answer, compare again later.
+        Return whether every node answered and could read all its records;
+        if one did not answer, compare again later.
         """
         for bucket, key in self._store.damaged():
             self.note(bucket, key)
@@ -155,16 +169,26 @@ class Mender:
         return all(compared)
 
     async def _compare_with(self, other: str) -> bool | None:
-        """Compare with another node; return whether it could read all its records, or None if it did not answer."""
+        """Compare with another node.
+
+        Return whether it could read all its records, or None if it did not answer.
+        """
         in_time, replica = self._coordinator.legs.await_in_time, self._replicas[other]
         try:
-            theirs = {(record.bucket, ""): record.stamp for record in await in_time(replica.buckets(), _ANSWER)}
-            buckets = {bucket for bucket, _ in theirs} | {record.bucket for record in self._store.buckets()}
+            theirs = {
+                (record.bucket, ""): record.stamp
+                for record in await in_time(replica.buckets(), _ANSWER)
+            }
+            buckets = {bucket for bucket, _ in theirs} | {
+                record.bucket for record in self._store.buckets()
+            }
             whole = True
             for bucket in sorted(buckets | set(map(parts_bucket, buckets))):
                 after: str | None = ""
                 while after is not None:
-                    batch = await in_time(replica.scan(bucket, "", after, MAX_KEYS, partial=True), _ANSWER)
+                    batch = await in_time(
+                        replica.scan(bucket, "", after, MAX_KEYS, partial=True), _ANSWER
+                    )
                     theirs |= {(bucket, item.key): item.stamp for item in batch.items}
                     whole &= not batch.partial
                     after = batch.items[-1].key if batch.more and batch.items else None
@@ -173,7 +197,11 @@ class Mender:
         own = {(record.bucket, record.key): record.stamp for record in self._store.records()}
         for bucket, key in sorted({name for name, _ in own.items() ^ theirs.items()}):
             holding = self._coordinator.holders(bucket, key)
-            if self._node in holding and other in holding and not is_obsolete_part(self._store, bucket, key):
+            if (
+                self._node in holding
+                and other in holding
+                and not is_obsolete_part(self._store, bucket, key)
+            ):
                 self.note(bucket, key)
             await asyncio.sleep(0)  # lets the event loop answer requests in between
         return whole

@@ -1,4 +1,6 @@
-"""Replicas: nodes that hold records, including this one, from which the coordinator reads and to which it writes."""
+"""Replicas: nodes that hold records,
+including this one, from which the coordinator reads and to which it writes.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +16,9 @@ from straybit_nodes.storage.record import Damaged, Record
 from straybit_nodes.storage.store import ObjectStore
 
 _INLINE = 64 * 1024
-"""Maximum size in bytes of an object that is read in the event loop, since using a thread would take longer."""
+"""Maximum size in bytes of an object that is read in the event loop,
+since using a thread would take longer.
+"""
 
 
 class ReplicaError(OSError):
@@ -22,7 +26,10 @@ class ReplicaError(OSError):
 
 
 class StaleVersionError(ReplicaError):
-    """Raised if a replica refuses a version because it has a newer one, of `stamp`; it never stored the refused one."""
+    """Raised if a replica refuses a version because it has a newer one, of `stamp`.
+
+    It never stored the refused one.
+    """
 
     def __init__(self, stamp: str) -> None:
         super().__init__(f"a newer version is there, of {stamp}")
@@ -32,20 +39,34 @@ class StaleVersionError(ReplicaError):
 class Replica(Protocol):
     """A node that holds records.
 
-    Every method raises OSError if the replica fails: ReplicaError, Damaged, TimeoutError, or an error of the disk.
+    Every method raises OSError if the replica fails:
+    ReplicaError, Damaged, TimeoutError, or an error of the disk.
     """
 
     async def put(self, record: Record, data: bytes) -> None:
-        """Store a version durably; storing the same version again is not an error. Raises StaleVersionError."""
+        """Store a version durably; storing the same version again is not an error.
+
+        Raises StaleVersionError.
+        """
 
     async def find(self, bucket: str, key: str) -> Record | None:
-        """Return the newest record, which may be a delete marker; if the key is empty, return the bucket's record."""
+        """Return the newest record, which may be a delete marker.
 
-    async def fetch(self, bucket: str, key: str, span: range | None = None) -> tuple[Record, bytes] | None:
+        If the key is empty, return the bucket's record.
+        """
+
+    async def fetch(
+        self, bucket: str, key: str, span: range | None = None
+    ) -> tuple[Record, bytes] | None:
         """Return the newest record with its data, or with only the bytes in `span`."""
 
-    async def scan(self, bucket: str, prefix: str, after: str, limit: int, *, partial: bool = False) -> Batch:
-        """Return up to `limit` records after `after`, with delete markers; `partial` allows an incomplete list."""
+    async def scan(
+        self, bucket: str, prefix: str, after: str, limit: int, *, partial: bool = False
+    ) -> Batch:
+        """Return up to `limit` records after `after`, with delete markers.
+
+        `partial` allows an incomplete list.
+        """
 
     async def buckets(self) -> tuple[Record, ...]:
         """Return every bucket's record, including delete markers."""
@@ -56,7 +77,8 @@ class LocalReplica:
     """The node's own store; writes and long reads run in threads.
 
     `verify` enables `read-verify`, which compares stored bytes with their checksum on every read.
-    If they differ, `on_damage` is called once with (bucket, key, why), the file is moved to quarantine,
+    If they differ, `on_damage` is called once with (bucket, key, why),
+    the file is moved to quarantine,
     and the read fails.
     Storing the delete marker of an upload removes its parts.
     """
@@ -73,7 +95,9 @@ class LocalReplica:
         """See Replica."""
         return self.store.find(bucket, key)
 
-    async def fetch(self, bucket: str, key: str, span: range | None = None) -> tuple[Record, bytes] | None:
+    async def fetch(
+        self, bucket: str, key: str, span: range | None = None
+    ) -> tuple[Record, bytes] | None:
         """See Replica."""
         record = await self.find(bucket, key)
         if record is None or record.deleted:
@@ -81,13 +105,17 @@ class LocalReplica:
         try:
             if record.size <= _INLINE and not self.store.host.delay_s:
                 return self.store.read(bucket, key, verify=self.verify, span=span)
-            return await asyncio.to_thread(self.store.read, bucket, key, verify=self.verify, span=span)
+            return await asyncio.to_thread(
+                self.store.read, bucket, key, verify=self.verify, span=span
+            )
         except Damaged as error:
             if await asyncio.to_thread(self.store.quarantine, bucket, key, record.stamp):
                 self.on_damage(bucket, key, str(error))
             raise
 
-    async def scan(self, bucket: str, prefix: str, after: str, limit: int, *, partial: bool = False) -> Batch:
+    async def scan(
+        self, bucket: str, prefix: str, after: str, limit: int, *, partial: bool = False
+    ) -> Batch:
         """See Replica."""
         return self.store.list(bucket, prefix, after, limit, skip_unreadable=partial)
 
@@ -113,11 +141,15 @@ class LocalReplica:
             if replaced < record.stamp:
                 raise StaleVersionError(known.stamp)
             if replaced > record.stamp:
-                raise ReplicaError("newer versions are there, and this one may have been here before them")
+                raise ReplicaError(
+                    "newer versions are there, and this one may have been here before them"
+                )
 
 
 def is_obsolete_part(store: ObjectStore, bucket: str, key: str) -> bool:
-    """Return whether this is a part of an upload that has ended, and is therefore no longer needed."""
+    """Return whether this is a part of an upload that has ended,
+    and is therefore no longer needed.
+    """
     if not is_parts(bucket) or not key:
         return False
     name, upload, number = split_part_key(key)

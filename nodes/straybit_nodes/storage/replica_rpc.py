@@ -1,6 +1,7 @@
 """Requests between storage nodes, called legs: each needs a place and opens a new connection.
 
-A leg is an S3 request with the same method and target as the client's, so that a fault on a link can find it by name.
+A leg is an S3 request with the same method and target as the client's,
+so that a fault on a link can find it by name.
 It has three additional headers:
 
     x-straybit-replica: the run's token; a sender without it is treated as a client
@@ -50,7 +51,8 @@ CRC_HEADER = "x-straybit-crc32c"
 class RemoteReplica:
     """Another storage node of `region`, reached by legs. Implements `Replica`.
 
-    `checksums` enables `content-checksum`; `on_damage` is called with (method, target, why) for a reply that fails it.
+    `checksums` enables `content-checksum`;
+    `on_damage` is called with (method, target, why) for a reply that fails it.
     """
 
     node: str
@@ -62,26 +64,37 @@ class RemoteReplica:
     async def put(self, record: Record, data: bytes) -> None:
         """See Replica."""
         method = "DELETE" if record.deleted else "PUT"
-        async with self._leg(method, target_of(record.bucket, record.key), pack_record(record), data) as reply:
+        async with self._leg(
+            method, target_of(record.bucket, record.key), pack_record(record), data
+        ) as reply:
             if reply.status == 409:
-                raise StaleVersionError(unpack_record(reply.header(RECORD_HEADER), record.bucket, record.key).stamp)
+                raise StaleVersionError(
+                    unpack_record(reply.header(RECORD_HEADER), record.bucket, record.key).stamp
+                )
 
     async def find(self, bucket: str, key: str) -> Record | None:
         """See Replica."""
         async with self._leg("HEAD", target_of(bucket, key)) as reply:
             return _record(reply, bucket, key)
 
-    async def fetch(self, bucket: str, key: str, span: range | None = None) -> tuple[Record, bytes] | None:
+    async def fetch(
+        self, bucket: str, key: str, span: range | None = None
+    ) -> tuple[Record, bytes] | None:
         """See Replica."""
         text = f"bytes={span.start}-{span.stop - 1}" if span is not None else ""
         async with self._leg("GET", target_of(bucket, key), span=text) as reply:
             record = _record(reply, bucket, key)
             return None if record is None else (record, reply.body)
 
-    async def scan(self, bucket: str, prefix: str, after: str, limit: int, *, partial: bool = False) -> Batch:
+    async def scan(
+        self, bucket: str, prefix: str, after: str, limit: int, *, partial: bool = False
+    ) -> Batch:
         """See Replica."""
         kind = "uploads" if is_parts(bucket) else "list-type=2"
-        query = f"?{kind}&prefix={quote(prefix, safe='')}&start-after={quote(after, safe='')}&max-keys={limit}"
+        query = (
+            f"?{kind}&prefix={quote(prefix, safe='')}&start-after="
+            f"{quote(after, safe='')}&max-keys={limit}"
+        )
         query += "&partial" if partial else ""
         async with self._leg("GET", target_of(home(bucket, "")[0], "") + query) as reply:
             return _BATCH.decode(reply.body)
@@ -95,8 +108,9 @@ class RemoteReplica:
     async def _leg(
         self, method: str, target: str, record: str = "", body: bytes = b"", span: str = ""
     ) -> AsyncIterator[HttpReply]:
-        """Send one request and yield its reply. The block raises ValueError if it cannot read the reply.
+        """Send one request and yield its reply.
 
+        The block raises ValueError if it cannot read the reply.
         Raises ReplicaError unless the reply is valid and its status is 2xx, 404 or 409.
         """
         subject = f"{method} {target}{span}"
@@ -132,13 +146,19 @@ class RemoteReplica:
 
 @dataclass(eq=False)
 class LegService:
-    """Answers the legs of other nodes from this node's own store. `checksums` enables `content-checksum`."""
+    """Answers the legs of other nodes from this node's own store.
+
+    `checksums` enables `content-checksum`.
+    """
 
     local: LocalReplica
     checksums: bool
 
     async def answer(self, request: web.BaseRequest, hold: Callable[[int], None]) -> S3Reply:
-        """Answer one leg; `hold` is called with the size of data before it is read. Raises Refused, S3Error."""
+        """Answer one leg; `hold` is called with the size of data before it is read.
+
+        Raises Refused, S3Error.
+        """
         method, headers = request.method, request.headers
         body = await read_raw(request, hold, MAX_BODY) if method == "PUT" else b""
         record, span = headers.get(RECORD_HEADER, ""), headers.get("range", "")
@@ -160,7 +180,9 @@ class LegService:
         except OSError as error:
             raise S3Error("InternalError", str(error)) from error
         if self.checksums:
-            crc = leg_crc(f"{reply.status} {subject}", reply.headers.get(RECORD_HEADER, ""), reply.body)
+            crc = leg_crc(
+                f"{reply.status} {subject}", reply.headers.get(RECORD_HEADER, ""), reply.body
+            )
             return S3Reply(reply.status, {**reply.headers, CRC_HEADER: crc}, reply.body)
         return reply
 
@@ -171,7 +193,9 @@ class LegService:
             return _reply(409, await self.local.find(record.bucket, record.key))
         return S3Reply(200)
 
-    async def _fetch(self, bucket: str, key: str, span: range | None, hold: Callable[[int], None]) -> S3Reply:
+    async def _fetch(
+        self, bucket: str, key: str, span: range | None, hold: Callable[[int], None]
+    ) -> S3Reply:
         record = await self.local.find(bucket, key)
         if record is not None:
             hold(record.size if span is None else min(record.size, len(span)))
@@ -201,7 +225,10 @@ def _record(reply: HttpReply, bucket: str, key: str) -> Record | None:
 
 
 def target_of(bucket: str, key: str) -> str:
-    """Return the request target of an object, part or bucket; all bytes except A-Z a-z 0-9 - . _ ~ / are quoted."""
+    """Return the request target of an object, part or bucket.
+
+    All bytes except A-Z a-z 0-9 - . _ ~ / are quoted.
+    """
     if is_parts(bucket):
         name, upload, number = split_part_key(key)
         return f"{target_of(home(bucket, key)[0], name)}?partNumber={number}&uploadId={upload}"
@@ -214,7 +241,10 @@ def pack_record(record: Record) -> str:
 
 
 def unpack_record(text: str, bucket: str, key: str) -> Record:
-    """Decode the record of an object from a header's value. Raises ValueError if it is invalid or another object's."""
+    """Decode the record of an object from a header's value.
+
+    Raises ValueError if it is invalid or another object's.
+    """
     try:
         record = decode_record(base64.b64decode(text, validate=True))
     except msgspec.DecodeError as error:  # no ValueError in old versions of msgspec
@@ -227,9 +257,11 @@ def unpack_record(text: str, bucket: str, key: str) -> Record:
 
 
 def leg_crc(subject: str, record: str, body: bytes) -> str:
-    """Return the checksum of a message between nodes: the CRC32C of subject, record and body as 8 hex digits.
+    """Return the checksum of a message between nodes:
+    the CRC32C of subject, record and body as 8 hex digits.
 
-    `subject` is `METHOD TARGET` of a request, followed by its `Range`, and `STATUS METHOD TARGET` of its reply.
+    `subject` is `METHOD TARGET` of a request, followed by its `Range`,
+    and `STATUS METHOD TARGET` of its reply.
     Without it, a damaged target or status could make an existing object seem absent.
     """
     head = f"{subject}\n{record}\n".encode("utf-8", "surrogateescape")

@@ -14,7 +14,9 @@ from straybit_nodes.storage.errors import S3Error
 MAX_KEY = 1024
 """Maximum size of a key in bytes of UTF-8 (S3 User Guide, "Naming Amazon S3 objects")."""
 MAX_BODY = 64 * 1024 * 1024
-"""Maximum size of an object in bytes, also for multipart uploads, since bodies are verified in memory first."""
+"""Maximum size of an object in bytes, also for multipart uploads,
+since bodies are verified in memory first.
+"""
 COPY_SOURCE = "x-amz-copy-source"
 """The header that turns a write into a copy."""
 
@@ -23,17 +25,25 @@ _RANGE = re.compile(r"bytes=([0-9]*)-([0-9]*)")
 _DIGITS = 19
 """Maximum number of digits in a number from a client: enough for any size, and fast to convert."""
 _NOT_OFFERED = (
-    "abac accelerate acl analytics annotation cors encryption intelligent-tiering inventory legal-hold "
+    "abac accelerate acl analytics annotation cors encryption intelligent-tiering inventory "
+    "legal-hold "
     "lifecycle logging metadataAnnotationTable metadataConfiguration metadataInventoryTable "
-    "metadataJournalTable metadataTable metrics notification object-lock ownershipControls policy policyStatus "
-    "publicAccessBlock renameObject replication requestPayment restore retention select session tagging torrent "
+    "metadataJournalTable metadataTable metrics notification object-lock ownershipControls policy "
+    "policyStatus "
+    "publicAccessBlock renameObject replication requestPayment restore retention select session "
+    "tagging torrent "
     "website"
 )
-"""S3's sub-resources that this server does not support; they are refused so that they are not mistaken for others."""
+"""S3's sub-resources that this server does not support.
+
+They are refused so that they are not mistaken for others.
+"""
 
 
 class Operation(Enum):
-    """S3's operations: method, number of names in the path (1: bucket, 2: bucket and key), and sub-resource."""
+    """S3's operations: method, number of names in the path (1: bucket, 2:
+    bucket and key), and sub-resource.
+    """
 
     LIST_BUCKETS = ("GET", 0, "")
     CREATE_BUCKET = ("PUT", 1, "")
@@ -62,7 +72,15 @@ _OPERATIONS = {operation.value: operation for operation in Operation} | {
     ("GET", 2, "partNumber"): Operation.GET_OBJECT,
     ("HEAD", 2, "partNumber"): Operation.HEAD_OBJECT,
 }
-_SUB_RESOURCES = ("location", "versioning", "versions", "uploads", "delete", "attributes", "uploadId")
+_SUB_RESOURCES = (
+    "location",
+    "versioning",
+    "versions",
+    "uploads",
+    "delete",
+    "attributes",
+    "uploadId",
+)
 _OPTIONS = ("partNumber", "list-type")
 """Parameters that select an operation if there is no sub-resource."""
 _METHODS = frozenset({"GET", "HEAD", "PUT", "POST", "DELETE"})
@@ -71,10 +89,13 @@ _METHODS = frozenset({"GET", "HEAD", "PUT", "POST", "DELETE"})
 class S3Call(msgspec.Struct, frozen=True):
     """A parsed request; `bucket` and `key` are empty if the request does not name them.
 
-    The other fields are set when its body was received and verified; `headers` must be looked up in lower case.
-    `checksums` are the checksums of the body that the client sent, `{algorithm: base64}`; `md5` is its MD5 in hex.
+    The other fields are set when its body was received and verified;
+    `headers` must be looked up in lower case.
+    `checksums` are the checksums of the body that the client sent, `{algorithm: base64}`;
+    `md5` is its MD5 in hex.
     `stamp` is the stamp that a balancer gave the request, or "" if there was no balancer.
-    `hold` is called with the size of data before it is read into memory; it may raise S3Error SlowDown.
+    `hold` is called with the size of data before it is read into memory;
+    it may raise S3Error SlowDown.
     """
 
     operation: Operation
@@ -133,22 +154,31 @@ def check_size(size: int, limit: int) -> None:
 
 
 def check_version(version: str) -> None:
-    """Raise S3Error NoSuchVersion unless the version is `null`, the only one in buckets without versioning."""
+    """Raise S3Error NoSuchVersion unless the version is `null`,
+    the only one in buckets without versioning.
+    """
     if version != "null":
         raise S3Error("NoSuchVersion", "The specified version does not exist.")
 
 
 def parse_number(name: str, text: str, most: int, *, least: int = 0) -> int:
-    """Parse the number that a client sent as `name`. Raises S3Error InvalidArgument if it is out of range."""
+    """Parse the number that a client sent as `name`.
+
+    Raises S3Error InvalidArgument if it is out of range.
+    """
     if text.isascii() and text.isdigit() and len(text) <= _DIGITS and least <= int(text) <= most:
         return int(text)
-    raise S3Error("InvalidArgument", f"{name} must be an integer between {least} and {most}, inclusive.")
+    raise S3Error(
+        "InvalidArgument", f"{name} must be an integer between {least} and {most}, inclusive."
+    )
 
 
 def parse_range(header: str | None, size: int) -> range | None:
-    """Return the range of a GET, or None for the whole object; an invalid header is ignored (RFC 9110, 14.2).
+    """Return the range of a GET, or None for the whole object.
 
-    Raises S3Error InvalidRange if it lies outside of the object, InvalidArgument if its numbers are too long.
+    An invalid header is ignored (RFC 9110, 14.2).
+    Raises S3Error InvalidRange if it lies outside of the object,
+    InvalidArgument if its numbers are too long.
     """
     match = _RANGE.fullmatch(header.strip()) if header else None
     if match is None or match[0] == "bytes=-":
@@ -176,14 +206,19 @@ def _operation(method: str, query: dict[str, str], depth: int) -> Operation:
     if method not in _METHODS:
         raise S3Error("MethodNotAllowed", f"S3 does not have the method {method}.")
     if operation is None:
-        raise S3Error("NotImplemented", f"This server does not offer {method}{' ?' + sub if sub else ''} here.")
+        raise S3Error(
+            "NotImplemented",
+            f"This server does not offer {method}{' ?' + sub if sub else ''} here.",
+        )
     if sub == "list-type" and query[sub] != "2":
         raise S3Error("InvalidArgument", "list-type must be 2.")
     return operation
 
 
 def _origin(target: str) -> str:
-    """Return the target in origin form, also if it was in absolute form, as for proxies (RFC 9112, 3.2)."""
+    """Return the target in origin form, also if it was in absolute form,
+    as for proxies (RFC 9112, 3.2).
+    """
     if target.lower().startswith(("http://", "https://")):
         slash = target.find("/", target.index("//") + 2)
         target = target[slash:] if slash >= 0 else "/"

@@ -1,6 +1,7 @@
 """`scrub`: slowly reads all stored bytes in the background, to find damage before a client does.
 
-A pass checks each file that exists when it begins. It pauses between files, so that it reads at most `RATE` bytes
+A pass checks each file that exists when it begins.
+It pauses between files, so that it reads at most `RATE` bytes
 per second, and waits `EVERY_S` before the next pass.
 """
 
@@ -22,7 +23,9 @@ FILE_COST = 16 * 1024
 
 
 def pause_s(size: int, rate: float) -> float:
-    """Return how long to wait after a file of `size` bytes to read `rate` bytes per second on average."""
+    """Return how long to wait after a file of `size` bytes to read `rate` bytes per
+    second on average.
+    """
     return (size + FILE_COST) / rate
 
 

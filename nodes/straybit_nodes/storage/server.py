@@ -1,4 +1,6 @@
-"""The storage node: its listener, its state, the assignment of requests to services, and its control routes."""
+"""The storage node: its listener, its state, the assignment of requests to services,
+and its control routes.
+"""
 
 from __future__ import annotations
 
@@ -36,13 +38,16 @@ _SCRUB_RATE = 1e9
 
 
 class StorageNode:
-    """One storage node, which coordinates clients' requests and answers those of other nodes from its own store.
+    """One storage node, which coordinates clients' requests
+    and answers those of other nodes from its own store.
 
     `sibling` is its connection to the gossip node of the same server.
     While the node is held or stopped, it answers every request with 503.
     """
 
-    def __init__(self, config: NodeConfig, edges: Edges, sibling: Sibling, limits: Limits | None = None) -> None:
+    def __init__(
+        self, config: NodeConfig, edges: Edges, sibling: Sibling, limits: Limits | None = None
+    ) -> None:
         self._config = config
         self._edges = edges
         self._sibling = sibling
@@ -50,9 +55,14 @@ class StorageNode:
         name, now_ns = config.service.name, self._store.host.now_ns
         checksums = "content-checksum" in config.defences
         region = self._region = StorageRegion(config, edges, sibling.place)
-        local = LocalReplica(self._store, "read-verify" in config.defences, partial(self._on_damage, "read-verify"))
+        local = LocalReplica(
+            self._store, "read-verify" in config.defences, partial(self._on_damage, "read-verify")
+        )
         on_bad_reply = partial(self._report, "content-checksum", algorithm="crc32c")
-        remote = {node: RemoteReplica(node, region, config.token, checksums, on_bad_reply) for node in region.members}
+        remote = {
+            node: RemoteReplica(node, region, config.token, checksums, on_bad_reply)
+            for node in region.members
+        }
         self._coordinator = Coordinator(
             name,
             remote | {name: local},  # this node needs no legs to itself
@@ -61,12 +71,16 @@ class StorageNode:
             order=region.order,
             now_ns=now_ns,
             on_divergence=lambda *name: self._mender.note(*name),  # noqa: PLW0108 - there is no mender yet
-            on_conflict=lambda bucket, key, why: self._report("replica-compare", "GET", target_of(bucket, key), why),
+            on_conflict=lambda bucket, key, why: self._report(
+                "replica-compare", "GET", target_of(bucket, key), why
+            ),
         )
         self._mender = Mender(self._coordinator, self._store, self._on_mended)
         self._scrubber = Scrubber(self._store, partial(self._on_damage, "scrub"))
         self.listener = S3Listener(self._handle, edges.log, limits or Limits())
-        credentials = Credentials(config.access_key, config.secret_key) if config.access_key else None
+        credentials = (
+            Credentials(config.access_key, config.secret_key) if config.access_key else None
+        )
         self._front = Front(S3Service(self._coordinator, checksums), credentials, now_ns)
         self._legs = LegService(local, checksums)
         self.state = "held"
@@ -134,11 +148,15 @@ class StorageNode:
     async def _handle(self, request: web.BaseRequest, hold: Callable[[int], None]) -> web.Response:
         try:
             answer = await self._answer(request, hold)
-            response = web.Response(status=answer.status, body=answer.body, headers={**own_headers(), **answer.headers})
+            response = web.Response(
+                status=answer.status, body=answer.body, headers={**own_headers(), **answer.headers}
+            )
         except Exception as error:  # an error in one request must not stop the node
             if isinstance(error, Refused):
                 details = {"code": error.code, "algorithm": error.algorithm}
-                self._report("content-checksum", request.method, request.raw_path, str(error), **details)
+                self._report(
+                    "content-checksum", request.method, request.raw_path, str(error), **details
+                )
             response = self.listener.refusal(request, error)
         self._edges.metrics.count("requests", str(response.status))
         return response
@@ -154,17 +172,30 @@ class StorageNode:
             raise S3Error("AccessDenied", "Access Denied")
         return await self._legs.answer(request, hold)
 
-    def _report(self, defence: str, method: str, target: str, why: str, *, code: str = "", algorithm: str = "") -> None:
+    def _report(
+        self,
+        defence: str,
+        method: str,
+        target: str,
+        why: str,
+        *,
+        code: str = "",
+        algorithm: str = "",
+    ) -> None:
         """Log and count that `defence` refused a request or found damage.
 
         `code` is the resulting S3 error, and `algorithm` the checksum that did not match.
         """
         self._edges.metrics.count("detections", defence)
         request = {"method": method, "target": target}
-        self._edges.log.write("refused", defence=defence, **request, code=code, algorithm=algorithm, why=why)
+        self._edges.log.write(
+            "refused", defence=defence, **request, code=code, algorithm=algorithm, why=why
+        )
 
     def _on_damage(self, defence: str, bucket: str, key: str, why: str) -> None:
-        """Report a file that `read-verify` or `scrub` moved to quarantine, and queue its key for repair."""
+        """Report a file that `read-verify` or `scrub` moved to quarantine,
+        and queue its key for repair.
+        """
         self._edges.metrics.count("quarantined")
         self._report(defence, "GET", target_of(bucket, key), why, algorithm="crc32c")
         self._mender.note(bucket, key)
@@ -175,16 +206,26 @@ class StorageNode:
 
 
 def _host_routes(store: ObjectStore, scrubber: Scrubber, mender: Mender) -> Routes:
-    """Return the control routes for a storage node's host. Each fault returns the values before and after."""
+    """Return the control routes for a storage node's host.
+
+    Each fault returns the values before and after.
+    """
     host = store.host
 
     def objects(_: Ask) -> object:
         names = ("bucket", "key", "size", "etag", "stamp", "crc")
-        kept = [record for record in store.records() if not (record.deleted or is_parts(record.bucket))]
+        kept = [
+            record for record in store.records() if not (record.deleted or is_parts(record.bucket))
+        ]
         return [{name: getattr(record, name) for name in names} for record in kept]
 
     def rot(ask: Ask) -> object:
-        where = ask.get("bucket", str), ask.get("key", str), ask.get("offset", int), ask.get("bit", int)
+        where = (
+            ask.get("bucket", str),
+            ask.get("key", str),
+            ask.get("offset", int),
+            ask.get("bit", int),
+        )
         try:
             before, after = store.rot(*where)
         except LookupError as error:
@@ -195,7 +236,9 @@ def _host_routes(store: ObjectStore, scrubber: Scrubber, mender: Mender) -> Rout
         before = {"delay_ms": round(host.delay_s * 1000), "free": host.free}
         delay_ms, free = ask.get("delay_ms", int, 0), ask.get("free", int, -1)
         if not 0 <= delay_ms <= 60_000 or free < -1:
-            raise BadCommandError(400, "delay_ms must be 0 to 60000, free bytes from 0 up, or -1 for a disk with room")
+            raise BadCommandError(
+                400, "delay_ms must be 0 to 60000, free bytes from 0 up, or -1 for a disk with room"
+            )
         host.delay_s = delay_ms / 1000
         host.free = None if free < 0 else free
         return {"before": before, "after": {"delay_ms": delay_ms, "free": host.free}}
@@ -213,7 +256,10 @@ def _host_routes(store: ObjectStore, scrubber: Scrubber, mender: Mender) -> Rout
 
     return {
         ("GET", "/objects"): objects,
-        ("GET", "/health"): lambda _: {"damaged": len(store.damaged()) + store.unnamed, "waiting": mender.waiting},
+        ("GET", "/health"): lambda _: {
+            "damaged": len(store.damaged()) + store.unnamed,
+            "waiting": mender.waiting,
+        },
         ("POST", "/rot"): rot,
         ("POST", "/disk"): disk,
         ("POST", "/clock"): wrong_clock,

@@ -13,7 +13,9 @@ from straybit_nodes.storage.record import Record
 from straybit_nodes.storage.request import S3Call
 
 _FIRST_PLACE = "us-east-1"
-"""The region in which creating an existing bucket is not an error, for old clients (S3 API reference, CreateBucket)."""
+"""The region in which creating an existing bucket is not an error,
+for old clients (S3 API reference, CreateBucket).
+"""
 
 
 class S3Service(UploadService):
@@ -30,7 +32,9 @@ class S3Service(UploadService):
     async def list_buckets(self, _call: S3Call) -> S3Reply:
         """ListBuckets."""
         buckets = await self.coordinator.buckets()
-        items = [{"Name": bucket.bucket, "CreationDate": iso_date(bucket.stamp)} for bucket in buckets]
+        items = [
+            {"Name": bucket.bucket, "CreationDate": iso_date(bucket.stamp)} for bucket in buckets
+        ]
         return xml_reply("ListAllMyBucketsResult", {"Owner": OWNER, "Buckets": {"Bucket": items}})
 
     async def create_bucket(self, call: S3Call) -> S3Reply:
@@ -38,7 +42,10 @@ class S3Service(UploadService):
         place = parse_create_bucket(call.body)
         there = await self.coordinator.bucket(call.bucket)
         if there is not None and place not in {"", _FIRST_PLACE}:
-            raise S3Error("BucketAlreadyOwnedByYou", "Your previous request to create the named bucket succeeded.")
+            raise S3Error(
+                "BucketAlreadyOwnedByYou",
+                "Your previous request to create the named bucket succeeded.",
+            )
         if there is None:
             await self.coordinator.write(Record(bucket=call.bucket, key="", stamp=call.stamp))
         return S3Reply(200, {"Location": f"/{call.bucket}"})
@@ -63,10 +70,14 @@ class S3Service(UploadService):
         await self.coordinator.need_bucket(call.bucket)
         page = await self.coordinator.page(call.bucket, ListQuery(max_keys=1))
         while page.next_marker and not page.contents:  # only delete markers so far
-            page = await self.coordinator.page(call.bucket, ListQuery(max_keys=1, after=page.next_marker))
+            page = await self.coordinator.page(
+                call.bucket, ListQuery(max_keys=1, after=page.next_marker)
+            )
         if page.contents:
             raise S3Error("BucketNotEmpty", "The bucket you tried to delete is not empty")
-        await self.coordinator.write(Record(bucket=call.bucket, key="", stamp=call.stamp, deleted=True))
+        await self.coordinator.write(
+            Record(bucket=call.bucket, key="", stamp=call.stamp, deleted=True)
+        )
         return S3Reply(204)
 
     async def list_objects_v2(self, call: S3Call) -> S3Reply:
@@ -79,14 +90,24 @@ class S3Service(UploadService):
             "NextContinuationToken": page.next_token or None,
         }
         owner = OWNER if call.query.get("fetch-owner", "").lower() == "true" else None
-        return xml_reply("ListBucketResult", head, markers, _page_elements(call, page, "Contents", Owner=owner))
+        return xml_reply(
+            "ListBucketResult", head, markers, _page_elements(call, page, "Contents", Owner=owner)
+        )
 
     async def list_objects(self, call: S3Call) -> S3Reply:
-        """ListObjects, which clients used before 2016. The answer has NextMarker whenever there is more."""
+        """ListObjects, which clients used before 2016.
+
+        The answer has NextMarker whenever there is more.
+        """
         head, page = await self._list(call, marker="marker")
         encode = key_encoder(call.query)
-        markers = {"Marker": encode(call.query.get("marker", "")), "NextMarker": encode(page.next_marker) or None}
-        return xml_reply("ListBucketResult", head, markers, _page_elements(call, page, "Contents", Owner=OWNER))
+        markers = {
+            "Marker": encode(call.query.get("marker", "")),
+            "NextMarker": encode(page.next_marker) or None,
+        }
+        return xml_reply(
+            "ListBucketResult", head, markers, _page_elements(call, page, "Contents", Owner=OWNER)
+        )
 
     async def list_object_versions(self, call: S3Call) -> S3Reply:
         """ListObjectVersions; since buckets are unversioned, every version is `null`."""
@@ -95,11 +116,16 @@ class S3Service(UploadService):
         markers = {"KeyMarker": encode(call.query.get("key-marker", "")), "VersionIdMarker": ""}
         if page.next_token:
             markers |= {"NextKeyMarker": encode(page.next_marker), "NextVersionIdMarker": "null"}
-        versions = _page_elements(call, page, "Version", VersionId="null", IsLatest=True, Owner=OWNER)
+        versions = _page_elements(
+            call, page, "Version", VersionId="null", IsLatest=True, Owner=OWNER
+        )
         return xml_reply("ListVersionsResult", head, markers, versions)
 
     async def _list(self, call: S3Call, marker: str) -> tuple[Mapping[str, object], Page]:
-        """Return the elements with which every list begins, and one page; `marker` is as for `parse_list`."""
+        """Return the elements with which every list begins, and one page.
+
+        `marker` is as for `parse_list`.
+        """
         query, encode = parse_list(call.query, marker), key_encoder(call.query)
         await self.coordinator.need_bucket(call.bucket)
         page = await self.coordinator.page(call.bucket, query)
@@ -115,7 +141,9 @@ class S3Service(UploadService):
 
 
 def _page_elements(call: S3Call, page: Page, item: str, **values: object) -> Mapping[str, object]:
-    """Return the common prefixes of a page, and an element `item` for each object, to which `values` are added."""
+    """Return the common prefixes of a page,
+    and an element `item` for each object, to which `values` are added.
+    """
     encode = key_encoder(call.query)
     items = [
         {

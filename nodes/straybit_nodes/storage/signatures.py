@@ -1,17 +1,21 @@
 """Verifies S3's signatures, given the bytes of a request, the secret and the time.
 
 *Version 4.*
-Source: Amazon S3 API reference, "Authenticating Requests (AWS Signature Version 4)": the header, the query string,
+Source: Amazon S3 API reference, "Authenticating Requests (AWS Signature Version 4)":
+the header, the query string,
 and the signatures of the chunks and of the trailer of an aws-chunked body.
 
     canonical request = METHOD, path, query, headers, names of headers, payload, one a line
     string to sign    = AWS4-HMAC-SHA256, time, scope, sha256(canonical request), one a line
     signature         = HMAC(key of day, region and service, string to sign)
 
-*Version 2* is only accepted in presigned URLs, where boto3 and the AWS command line use it by default.
-Source: Amazon S3 User Guide, "Authenticating requests using the REST API", query string authentication.
+*Version 2* is only accepted in presigned URLs,
+where boto3 and the AWS command line use it by default.
+Source: Amazon S3 User Guide, "Authenticating requests using the REST API",
+query string authentication.
 
-    string to sign = METHOD, Content-MD5, Content-Type, Expires, x-amz- headers, resource, one a line
+    string to sign = METHOD, Content-MD5, Content-Type, Expires,
+    x-amz- headers, resource, one a line
     signature      = base64(HMAC-SHA1(secret, string to sign))
 """
 
@@ -51,7 +55,9 @@ class Credentials(msgspec.Struct, frozen=True):
 
 
 class Signed(msgspec.Struct, frozen=True):
-    """A request with a valid signature; computes the signatures of its chunks, each based on the previous one."""
+    """A request with a valid signature;
+    computes the signatures of its chunks, each based on the previous one.
+    """
 
     key: bytes
     time: str
@@ -60,7 +66,9 @@ class Signed(msgspec.Struct, frozen=True):
 
     def chunk(self, before: str, body: bytes) -> str:
         """Return the signature of a chunk that follows one with the signature `before`."""
-        return self._sign("AWS4-HMAC-SHA256-PAYLOAD", before, EMPTY_SHA256, hashlib.sha256(body).hexdigest())
+        return self._sign(
+            "AWS4-HMAC-SHA256-PAYLOAD", before, EMPTY_SHA256, hashlib.sha256(body).hexdigest()
+        )
 
     def trailer(self, before: str, lines: bytes) -> str:
         """Return the signature of the trailers, whose lines end with a line feed."""
@@ -70,10 +78,14 @@ class Signed(msgspec.Struct, frozen=True):
         return _hmac(self.key, "\n".join((kind, self.time, self.scope, *parts))).hex()
 
 
-def verify(method: str, target: str, headers: Mapping[str, str], *, credentials: Credentials, now_s: float) -> Signed:
-    """Verify the signature of a request, given its method, its raw target, and its headers with names in lower case.
+def verify(
+    method: str, target: str, headers: Mapping[str, str], *, credentials: Credentials, now_s: float
+) -> Signed:
+    """Verify the signature of a request, given its method, its raw target,
+    and its headers with names in lower case.
 
-    Raises S3Error AccessDenied (a missing or expired signature), InvalidAccessKeyId, RequestTimeTooSkewed,
+    Raises S3Error AccessDenied (a missing or expired signature),
+    InvalidAccessKeyId, RequestTimeTooSkewed,
     SignatureDoesNotMatch, AuthorizationHeaderMalformed, AuthorizationQueryParametersError.
     """
     path, _, query_text = target.partition("?")
@@ -87,21 +99,38 @@ def verify(method: str, target: str, headers: Mapping[str, str], *, credentials:
     if not complete or credential is None or credential[2][:8] != time[:8]:
         raise S3Error(
             _QUERY_ERROR if presigned else "AuthorizationHeaderMalformed",
-            "The authorization wants a Credential, SignedHeaders, a Signature and a time of the same day.",
+            (
+                "The authorization wants a Credential, SignedHeaders, "
+                "a Signature and a time of the same day."
+            ),
         )
     access_key, scope = credential.groups()
     if access_key != credentials.access_key:
-        raise S3Error("InvalidAccessKeyId", "The AWS Access Key Id you provided does not exist in our records.")
+        raise S3Error(
+            "InvalidAccessKeyId",
+            "The AWS Access Key Id you provided does not exist in our records.",
+        )
     _check_time(time, now_s, int(claim["Expires"]) if presigned else None)
-    _check_names(names, headers, ["host"] if presigned else ["host", *(n for n in headers if n.startswith("x-amz-"))])
+    _check_names(
+        names,
+        headers,
+        ["host"] if presigned else ["host", *(n for n in headers if n.startswith("x-amz-"))],
+    )
     payload = headers.get("x-amz-content-sha256", "UNSIGNED-PAYLOAD" if presigned else "")
     if not payload:
-        raise S3Error("InvalidRequest", "Missing required header for this request: x-amz-content-sha256")
+        raise S3Error(
+            "InvalidRequest", "Missing required header for this request: x-amz-content-sha256"
+        )
     canonical = "\n".join(
         (
             method,
             quote(unquote_to_bytes(path), safe="/~"),
-            "&".join(f"{k}={v}" for k, v in sorted((_quote(k), _quote(v)) for k, v in query if k != "X-Amz-Signature")),
+            "&".join(
+                f"{k}={v}"
+                for k, v in sorted(
+                    (_quote(k), _quote(v)) for k, v in query if k != "X-Amz-Signature"
+                )
+            ),
             "".join(f"{name}:{' '.join(headers[name].split())}\n" for name in names),
             ";".join(names),
             payload,
@@ -126,9 +155,14 @@ def _parse_header(headers: Mapping[str, str]) -> dict[str, str]:
     kind, _, rest = headers.get("authorization", "").partition(" ")
     time = headers.get("x-amz-date", "")
     if not kind or not time:
-        raise S3Error("AccessDenied", "Access Denied: AWS authentication requires Authorization and x-amz-date headers")
+        raise S3Error(
+            "AccessDenied",
+            "Access Denied: AWS authentication requires Authorization and x-amz-date headers",
+        )
     if kind != _ALGORITHM:
-        raise S3Error("InvalidRequest", f"This authorization mechanism is not supported; use {_ALGORITHM}.")
+        raise S3Error(
+            "InvalidRequest", f"This authorization mechanism is not supported; use {_ALGORITHM}."
+        )
     return {**dict(part.strip().partition("=")[::2] for part in rest.split(",")), "Date": time}
 
 
@@ -138,7 +172,9 @@ def _parse_presigned(query: Mapping[str, str]) -> dict[str, str]:
         raise S3Error(_QUERY_ERROR, f'X-Amz-Algorithm only supports "{_ALGORITHM}"')
     text = query.get("X-Amz-Expires", "")
     if not (text.isascii() and text.isdigit() and len(text) < 9 and 0 < int(text) <= EXPIRES_MAX_S):
-        raise S3Error(_QUERY_ERROR, f"X-Amz-Expires must be a number from 1 to {EXPIRES_MAX_S} seconds")
+        raise S3Error(
+            _QUERY_ERROR, f"X-Amz-Expires must be a number from 1 to {EXPIRES_MAX_S} seconds"
+        )
     return {name.removeprefix("X-Amz-"): value for name, value in query.items()}
 
 
@@ -146,20 +182,28 @@ def _check_time(time: str, now_s: float, expires_s: int | None) -> None:
     try:
         made = datetime.strptime(time, "%Y%m%dT%H%M%SZ").replace(tzinfo=UTC).timestamp()
     except ValueError:
-        raise S3Error("AccessDenied", "AWS authentication requires a valid Date or x-amz-date header") from None
+        raise S3Error(
+            "AccessDenied", "AWS authentication requires a valid Date or x-amz-date header"
+        ) from None
     if expires_s is None and abs(now_s - made) > SKEW_S:
         raise S3Error(
-            "RequestTimeTooSkewed", "The difference between the request time and the current time is too large."
+            "RequestTimeTooSkewed",
+            "The difference between the request time and the current time is too large.",
         )
     if expires_s is not None and not made - SKEW_S <= now_s <= made + expires_s:
         raise S3Error("AccessDenied", "Request has expired, or is not valid yet")
 
 
-def _check_names(signed: Sequence[str], headers: Mapping[str, str], required: Sequence[str]) -> None:
+def _check_names(
+    signed: Sequence[str], headers: Mapping[str, str], required: Sequence[str]
+) -> None:
     """Check that all signed headers are present, and that all required headers are signed."""
-    if wrong := sorted({name for name in signed if name not in headers} | set(required) - set(signed)):
+    if wrong := sorted(
+        {name for name in signed if name not in headers} | set(required) - set(signed)
+    ):
         raise S3Error(
-            "AccessDenied", f"There were headers present in the request which were not signed: {', '.join(wrong)}"
+            "AccessDenied",
+            f"There were headers present in the request which were not signed: {', '.join(wrong)}",
         )
 
 
@@ -171,10 +215,19 @@ def _hmac(key: bytes, text: str) -> bytes:
     return hmac.digest(key, text.encode("utf-8", "surrogateescape"), "sha256")
 
 
-# -- version 2 ---------------------------------------------------------------------------------------------------------
+# -- version 2 -------------------------------------------------------------------------------------
 
 _SIGNED_V2 = frozenset(
-    {"delete", "location", "partNumber", "uploadId", "uploads", "versionId", "versioning", "versions"}
+    {
+        "delete",
+        "location",
+        "partNumber",
+        "uploadId",
+        "uploads",
+        "versionId",
+        "versioning",
+        "versions",
+    }
 )
 """Parameters that are part of the signed resource, in addition to all `response-*` parameters."""
 _SECONDS_MAX = 2**40
@@ -182,10 +235,14 @@ _SECONDS_MAX = 2**40
 
 def is_presigned(target: str) -> bool:
     """Return whether a raw target has a signature of version 2."""
-    return any(parameter.startswith("AWSAccessKeyId=") for parameter in target.partition("?")[2].split("&"))
+    return any(
+        parameter.startswith("AWSAccessKeyId=") for parameter in target.partition("?")[2].split("&")
+    )
 
 
-def verify_url(method: str, target: str, headers: Mapping[str, str], *, credentials: Credentials, now_s: float) -> None:
+def verify_url(
+    method: str, target: str, headers: Mapping[str, str], *, credentials: Credentials, now_s: float
+) -> None:
     """Verify a presigned URL; `headers` are the request's, with names in lower case.
 
     Raises S3Error AccessDenied, InvalidAccessKeyId, InvalidArgument, SignatureDoesNotMatch.
@@ -193,15 +250,29 @@ def verify_url(method: str, target: str, headers: Mapping[str, str], *, credenti
     path, _, text = target.partition("?")
     query = dict(parse_qsl(text, keep_blank_values=True))
     if query["AWSAccessKeyId"] != credentials.access_key:
-        raise S3Error("InvalidAccessKeyId", "The AWS Access Key Id you provided does not exist in our records.")
+        raise S3Error(
+            "InvalidAccessKeyId",
+            "The AWS Access Key Id you provided does not exist in our records.",
+        )
     if now_s > parse_number("Expires", query.get("Expires", ""), _SECONDS_MAX):
         raise S3Error("AccessDenied", "Request has expired")
     sent = {**headers, **query}  # boto3 moves signed headers into the query
     amz = sorted(f"{name}:{value}" for name, value in sent.items() if name.startswith("x-amz-"))
     signed = sorted(name for name in query if name in _SIGNED_V2 or name.startswith("response-"))
     resource = "&".join(f"{name}={query[name]}" if query[name] else name for name in signed)
-    lines = (method, sent.get("content-md5", ""), sent.get("content-type", ""), query["Expires"], *amz)
+    lines = (
+        method,
+        sent.get("content-md5", ""),
+        sent.get("content-type", ""),
+        query["Expires"],
+        *amz,
+    )
     to_sign = "\n".join((*lines, path + ("?" + resource if resource else "")))
-    right = base64.b64encode(hmac.digest(credentials.secret_key.encode(), to_sign.encode(), "sha1")).decode()
+    right = base64.b64encode(
+        hmac.digest(credentials.secret_key.encode(), to_sign.encode(), "sha1")
+    ).decode()
     if not hmac.compare_digest(right.encode(), query.get("Signature", "").encode()):
-        raise S3Error("SignatureDoesNotMatch", "The signature of this URL is not right; try signature version s3v4.")
+        raise S3Error(
+            "SignatureDoesNotMatch",
+            "The signature of this URL is not right; try signature version s3v4.",
+        )

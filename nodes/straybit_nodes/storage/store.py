@@ -1,13 +1,17 @@
 """Stores objects durably in files.
 
-A write creates a temporary file, syncs it, renames it, and syncs the folder, before it is acknowledged. After a crash,
-a key has either its old or its new version, complete. Temporary files left by a crash are deleted when the store opens.
+A write creates a temporary file, syncs it, renames it,
+and syncs the folder, before it is acknowledged. After a crash,
+a key has either its old or its new version, complete.
+Temporary files left by a crash are deleted when the store opens.
 File names are hashes of keys, so no key can refer to a file outside of the store.
 An index of all records is kept in memory and needs about 1 kB per object.
 Delete markers are never removed.
 
-A damaged file is moved to `quarantine` and never served. Its key remains *damaged*, even after a restart,
-until the same or a newer version replaces it. If it were treated as absent, an acknowledged object could seem missing.
+A damaged file is moved to `quarantine` and never served.
+Its key remains *damaged*, even after a restart,
+until the same or a newer version replaces it.
+If it were treated as absent, an acknowledged object could seem missing.
 If its record is readable, the store still reports that version.
 
 Tolerated: the process may end at any time. Detected: a stored bit changes (`Damaged`).
@@ -29,7 +33,16 @@ import msgspec
 
 from straybit_nodes.storage.host import StorageHost
 from straybit_nodes.storage.listing import Batch, Summary
-from straybit_nodes.storage.record import BLOCK, FOOTER_MAX, Damaged, Record, block_crcs, crc, footer, parse_footer
+from straybit_nodes.storage.record import (
+    BLOCK,
+    FOOTER_MAX,
+    Damaged,
+    Record,
+    block_crcs,
+    crc,
+    footer,
+    parse_footer,
+)
 
 
 class ObjectStore:
@@ -43,7 +56,9 @@ class ObjectStore:
         self._records: dict[str, dict[str, Record]] = {}
         self._keys: dict[str, list[str]] = {}
         self._damaged: dict[Path, tuple[str, str] | None] = {}
-        """The (bucket, key) of each file in quarantine, or None if its record is unreadable and so unknown."""
+        """The (bucket, key) of each file in quarantine,
+        or None if its record is unreadable and so unknown.
+        """
         self._replaced: dict[tuple[str, str], str] = {}
 
     def open(self) -> None:
@@ -79,7 +94,8 @@ class ObjectStore:
         return record
 
     def replaced_stamp(self, bucket: str, key: str) -> str:
-        """Return the stamp of the version that the newest one replaced on this node, or "" if there was none.
+        """Return the stamp of the version that the newest one replaced on this node,
+        or "" if there was none.
 
         After a restart, it is unknown, and the result is larger than any stamp.
         """
@@ -101,10 +117,14 @@ class ObjectStore:
     def records(self) -> tuple[Record, ...]:
         """Return every record: buckets, objects, parts of uploads, and delete markers."""
         with self._lock:
-            return tuple(record for records in self._records.values() for record in records.values())
+            return tuple(
+                record for records in self._records.values() for record in records.values()
+            )
 
     def give_up(self) -> None:
-        """Move files with unreadable records to `lost`, because no other node has their contents."""
+        """Move files with unreadable records to `lost`,
+        because no other node has their contents.
+        """
         with self._lock:
             for path in filter(self._is_unreadable, [*self._damaged]):
                 (self._root / "lost").mkdir(exist_ok=True)
@@ -112,14 +132,19 @@ class ObjectStore:
                     self._quarantine_path(path).replace(self._root / "lost" / path.name)
                 del self._damaged[path]
 
-    def list(self, bucket: str, prefix: str, after: str, limit: int, *, skip_unreadable: bool = False) -> Batch:
-        """Return up to `limit` records after `after` whose keys begin with `prefix`, including delete markers.
+    def list(
+        self, bucket: str, prefix: str, after: str, limit: int, *, skip_unreadable: bool = False
+    ) -> Batch:
+        """Return up to `limit` records after `after` whose keys begin with `prefix`,
+        including delete markers.
 
         Raises Damaged if a key may be missing from the list, because a record cannot be read.
         With `skip_unreadable`, the list is marked as `partial` instead.
         """
         folder = self._root / "objects" / bucket
-        partial = any(path.parent == folder and self._is_unreadable(path) for path in [*self._damaged])
+        partial = any(
+            path.parent == folder and self._is_unreadable(path) for path in [*self._damaged]
+        )
         if partial and not skip_unreadable:
             raise Damaged("a record of this bucket could not be read when the store was opened")
         with self._lock:
@@ -129,11 +154,15 @@ class ObjectStore:
         return Batch(items, more=len(records) > limit, partial=partial)
 
     def put(self, record: Record, data: bytes) -> bool:
-        """Store a version durably; return False without any change if the same or a newer version exists.
+        """Store a version durably.
 
-        `crc`, `blocks` and `size` of the record are computed from `data`. If this raises OSError, nothing was stored.
+        Return False without any change if the same or a newer version exists.
+        `crc`, `blocks` and `size` of the record are computed from `data`.
+        If this raises OSError, nothing was stored.
         """
-        record = msgspec.structs.replace(record, size=len(data), crc=crc(data), blocks=block_crcs(data))
+        record = msgspec.structs.replace(
+            record, size=len(data), crc=crc(data), blocks=block_crcs(data)
+        )
         temporary = self._root.joinpath("tmp", str(next(self._numbers)))
         path = self._path(record.bucket, record.key)
         folder = path.parent
@@ -158,7 +187,9 @@ class ObjectStore:
         return True
 
     def drop(self, bucket: str, prefix: str, *, keep: str) -> None:
-        """Remove all records under `prefix` except `keep`, with their files: the parts of a finished upload."""
+        """Remove all records under `prefix` except `keep`, with their files:
+        the parts of a finished upload.
+        """
         with self._lock:
             keys = self._keys.get(bucket, [])
             for key in [key for key in _keys_under(keys, prefix) if key != keep]:
@@ -170,7 +201,10 @@ class ObjectStore:
                 keys.remove(key)
 
     def quarantine(self, bucket: str, key: str, stamp: str) -> bool:
-        """Move the damaged file of the version `stamp` to quarantine; return False if it is there or was replaced."""
+        """Move the damaged file of the version `stamp` to quarantine.
+
+        Return False if it is there or was replaced.
+        """
         path = self._path(bucket, key)
         with self._lock:
             known = self._known(bucket, key)
@@ -180,7 +214,9 @@ class ObjectStore:
             self._damaged[path] = (bucket, key)
         return True
 
-    def read(self, bucket: str, key: str, *, verify: bool, span: range | None = None) -> tuple[Record, bytes]:
+    def read(
+        self, bucket: str, key: str, *, verify: bool, span: range | None = None
+    ) -> tuple[Record, bytes]:
         """Return the newest version and its data, or only the bytes in `span`, from the same file.
 
         With `verify`, the blocks that are read are compared with their checksums.
@@ -194,7 +230,9 @@ class ObjectStore:
             record = _read_footer(file, verify=verify)
             if (record.bucket, record.key) != (bucket, key):
                 raise Damaged("the record is another object's")
-            first, end = (span.start, min(span.stop, record.size)) if span is not None else (0, record.size)
+            first, end = (
+                (span.start, min(span.stop, record.size)) if span is not None else (0, record.size)
+            )
             begin, stop = first - first % BLOCK, min(end + -end % BLOCK, record.size)
             file.seek(begin)
             data = file.read(stop - begin)
@@ -209,7 +247,11 @@ class ObjectStore:
         Raises LookupError if the object or byte does not exist.
         """
         record = self.find(bucket, key)
-        size = record.size if record is not None and not record.deleted and self.is_sound(bucket, key) else 0
+        size = (
+            record.size
+            if record is not None and not record.deleted and self.is_sound(bucket, key)
+            else 0
+        )
         if not (0 <= offset < size and 0 <= bit < 8):
             raise LookupError(f"there is no bit {bit} of byte {offset} of {bucket}/{key} here")
         with self._path(bucket, key).open("r+b") as file:
@@ -234,7 +276,11 @@ class ObjectStore:
     def _should_store(self, record: Record, path: Path) -> bool:
         """Return whether a version is newer than the stored one, or repairs it."""
         known = self._known(record.bucket, record.key)
-        return known is None or record.stamp > known.stamp or (record.stamp == known.stamp and path in self._damaged)
+        return (
+            known is None
+            or record.stamp > known.stamp
+            or (record.stamp == known.stamp and path in self._damaged)
+        )
 
     def _quarantine_path(self, path: Path) -> Path:
         return self._root / "quarantine" / path.relative_to(self._root)
@@ -247,7 +293,9 @@ class ObjectStore:
         _sync_folder(path.parent)
 
     def _load_quarantined(self, aside: Path) -> None:
-        """Handle a file found in quarantine after a restart: its key was either repaired or is still damaged."""
+        """Handle a file found in quarantine after a restart:
+        its key was either repaired or is still damaged.
+        """
         path = self._root / aside.relative_to(self._root / "quarantine")
         if path.exists():
             aside.unlink()

@@ -1,6 +1,7 @@
 """An application for tests: `web` queues what it gets, `worker` stores it, and `web` returns it.
 
-MODE says what happens to an order on its way: `plain`, `sealed` (with a CRC), `packed` (compressed, then binary),
+MODE says what happens to an order on its way:
+`plain`, `sealed` (with a CRC), `packed` (compressed, then binary),
 `tls` (the store speaks TLS) or `upload` (any bytes).
 """
 
@@ -44,11 +45,15 @@ class Vault:
 
     def set(self, key, value):
         """Store a value."""
-        urllib.request.urlopen(f"https://vault:8443/{key}", value, context=self.context, timeout=5).close()
+        urllib.request.urlopen(
+            f"https://vault:8443/{key}", value, context=self.context, timeout=5
+        ).close()
 
     def get(self, key):
         """Return a value, or nothing."""
-        with urllib.request.urlopen(f"https://vault:8443/{key}", context=self.context, timeout=5) as answer:
+        with urllib.request.urlopen(
+            f"https://vault:8443/{key}", context=self.context, timeout=5
+        ) as answer:
             return answer.read()
 
 
@@ -70,7 +75,9 @@ class Web(BaseHTTPRequestHandler):
         found = store.get("invoice") if self.path != "/health" else b""
         if found and found != b"no" and MODE == "packed":
             found = b'{"price": %.2f}' % struct.unpack("<d", found)
-        self.answer(404 if found is None or (self.path != "/health" and not found) else 200, found or b"")
+        self.answer(
+            404 if found is None or (self.path != "/health" and not found) else 200, found or b""
+        )
 
     def answer(self, status, body):
         """Send a reply."""
@@ -106,12 +113,17 @@ def work():
         if waiting is None:
             continue
         if MODE == "plain":
-            print("warning: checkpoint", "".join(random.choices("ghijklmnop", k=12)), flush=True)  # never the same
+            print(
+                "warning: checkpoint", "".join(random.choices("ghijklmnop", k=12)), flush=True
+            )  # never the same
         try:
             body = unpack(waiting[1])
             if MODE == "plain" and json.loads(body)["price"] > 50:
                 print("free shipping", flush=True)  # the worker believes a wrong price
-            store.set("invoice", struct.pack("<d", json.loads(body)["price"]) if MODE == "packed" else body)
+            store.set(
+                "invoice",
+                struct.pack("<d", json.loads(body)["price"]) if MODE == "packed" else body,
+            )
         except (ValueError, zlib.error) as error:
             print(f"{error} (logged in with {os.environ['QUEUE_PASSWORD']})", flush=True)
             store.set("invoice", b"no")
@@ -119,7 +131,9 @@ def work():
 
 def lock():
     """Serve the store that speaks TLS."""
-    command = "openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=vault -keyout /tmp/key -out /tmp/cert"
+    command = (
+        "openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=vault -keyout /tmp/key -out /tmp/cert"
+    )
     subprocess.run(command.split(), check=True, capture_output=True)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain("/tmp/cert", "/tmp/key")

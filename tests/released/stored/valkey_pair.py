@@ -15,13 +15,26 @@ class ValkeyPair(Replicated):
         self.clients = self.connect(RespClient)
         proxy = self.backend.link("replica:primary", (HOST, self.clients["primary"].port), "resp")
         for name, client in self.clients.items():
-            words = ["--bind", HOST, "--port", client.port, "--dir", self.backend.folder, "--dbfilename", name]
-            words += ["--replicaof", *proxy] if name == "replica" else ["--repl-diskless-sync-delay", 0]
+            words = [
+                "--bind",
+                HOST,
+                "--port",
+                client.port,
+                "--dir",
+                self.backend.folder,
+                "--dbfilename",
+                name,
+            ]
+            words += (
+                ["--replicaof", *proxy] if name == "replica" else ["--repl-diskless-sync-delay", 0]
+            )
             words += [word for key, value in self.settings.items() for word in (f"--{key}", value)]
             self.backend.run(name, [self.program.path, *words])
 
     def write(self, key, value):
-        self.clients["primary"].ask(*(("HDEL", "prices", key) if value is None else ("HSET", "prices", key, value)))
+        self.clients["primary"].ask(
+            *(("HDEL", "prices", key) if value is None else ("HSET", "prices", key, value))
+        )
 
     def read(self, server):
         words = self.clients[server].ask("HGETALL", "prices")

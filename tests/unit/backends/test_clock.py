@@ -31,7 +31,11 @@ def test_calls_run_together_and_answer_in_order(clock):
             event.set()
         return number, event.wait(10)
 
-    assert clock.together([lambda n=n: wait(n) for n in range(3)]) == ((0, True), (1, True), (2, True))
+    assert clock.together([lambda n=n: wait(n) for n in range(3)]) == (
+        (0, True),
+        (1, True),
+        (2, True),
+    )
     assert clock.together([]) == ()
     with pytest.raises(ZeroDivisionError):
         clock.together([lambda: 1, lambda: 1 / 0])

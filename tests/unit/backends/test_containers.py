@@ -41,7 +41,9 @@ class Stream:
         at = 0
         while True:
             with self.changed:
-                self.changed.wait_for(lambda at=at: len(self.chunks) > at or self.over or self.error, 30)
+                self.changed.wait_for(
+                    lambda at=at: len(self.chunks) > at or self.over or self.error, 30
+                )
                 if len(self.chunks) == at:
                     if self.error:
                         raise self.error
@@ -100,7 +102,13 @@ class FakeEngine:
         return call(self.api)
 
     def containers(self, label):
-        return [{"Id": "1", "State": "running", "Labels": {RUN: "a-run", SERVICE: NAME, ONE_OFF: "False"}}]
+        return [
+            {
+                "Id": "1",
+                "State": "running",
+                "Labels": {RUN: "a-run", SERVICE: NAME, ONE_OFF: "False"},
+            }
+        ]
 
 
 @pytest.fixture
@@ -121,7 +129,9 @@ def gone_s():
 @pytest.fixture
 def containers(engine, exits, tmp_path, gone_s):
     """One container, followed."""
-    made = ClusterContainers(engine, cluster_folder(tmp_path), SimpleNamespace(close=lambda: None), gone_s=gone_s)
+    made = ClusterContainers(
+        engine, cluster_folder(tmp_path), SimpleNamespace(close=lambda: None), gone_s=gone_s
+    )
     made.find()
     made.follow(exits.append)
     yield made
@@ -142,7 +152,9 @@ def soon(check):
 
 @pytest.mark.parametrize("gone_s", [0])
 def test_a_log_that_ends_before_its_container_makes_no_verdict(engine, containers, exits):
-    """A log that ends early is a host failure, since a flip would seem unnoticed without the log."""
+    """A log that ends early is a host failure,
+    since a flip would seem unnoticed without the log.
+    """
     engine.api.streams[-1].write(error=OSError("connection reset"))
     assert soon(lambda: exits)
     assert [(exit.service, exit.host) for exit in exits] == [
@@ -160,7 +172,10 @@ def test_a_log_ends_with_its_container(engine, containers, exits):
 
 
 def test_a_log_continues_after_a_restart_without_repeating_lines(engine, tmp_path):
-    """The engine gives the whole log again; each line is written once, in order, though the first stream is slow."""
+    """The engine gives the whole log again.
+
+    Each line is written once, in order, though the first stream is slow.
+    """
     log, errors = tmp_path / "log", tmp_path / "err"
     first, second = engine.api.streams[0], Stream()
     ended = []
@@ -179,10 +194,13 @@ def test_a_log_continues_after_a_restart_without_repeating_lines(engine, tmp_pat
 
 
 @pytest.mark.parametrize(
-    ("looked", "host"), [(True, "killed for memory"), (False, "somebody else ended it with SIGKILL")]
+    ("looked", "host"),
+    [(True, "killed for memory"), (False, "somebody else ended it with SIGKILL")],
 )
 def test_a_killed_container_is_checked_for_out_of_memory(engine, containers, exits, looked, host):
-    """A killed container is checked for an OOM kill, which some engines report late or not at all."""
+    """A killed container is checked for an OOM kill,
+    which some engines report late or not at all.
+    """
     engine.api.state = {"Running": False, "ExitCode": 137, "OOMKilled": looked}
     containers._event("die", NAME, {"exitCode": "137"}, float("inf"))
     assert [exit.host for exit in exits] == [host]
@@ -201,7 +219,9 @@ def test_an_exit_arrives_as_an_event_and_so_does_the_loss_of_the_engine(engine, 
 
 
 def test_all_nodes_stop_their_traffic_before_a_container_is_stopped(engine, containers):
-    """A node that does not answer is stopped all the same, and one that does not run is not asked."""
+    """A node that does not answer is stopped all the same,
+    and one that does not run is not asked.
+    """
     calls = []
 
     def stop():
@@ -228,7 +248,9 @@ def test_a_refused_pause_changes_nothing(engine, containers):
 
 
 def test_a_refused_start_changes_nothing(engine, containers):
-    """A container that the engine refuses to start still counts as ended, and no new exit is reported."""
+    """A container that the engine refuses to start still counts as ended,
+    and no new exit is reported.
+    """
     containers.ending(NAME)
     containers._event("die", NAME, {"exitCode": "0"}, float("inf"))
     engine.api.state, engine.api.refuses = {"Running": False, "ExitCode": 0}, "start"
@@ -245,22 +267,31 @@ def unremovable():
     raise error
 
 
-@pytest.mark.parametrize("first", [BackendError("gossip-1 ended"), ControlError("gossip-1 is silent")])
+@pytest.mark.parametrize(
+    "first", [BackendError("gossip-1 ended"), ControlError("gossip-1 is silent")]
+)
 def test_a_start_that_fails_is_reported_with_what_is_left_of_it(first):
     """A failed cleanup does not hide the first error."""
-    with pytest.raises(BackendError, match="gossip-1 .* the engine is silent; `straybit sweep`") as failed:
+    with pytest.raises(
+        BackendError, match="gossip-1 .* the engine is silent; `straybit sweep`"
+    ) as failed:
         with clean_up_on_error(unremovable):
             raise first
     assert failed.value.left == "containers of the run a-run"
 
 
 def test_an_interrupted_start_is_an_interruption_unless_something_is_left():
-    """Ctrl-C is the cause of the error that names what is left, so that the last line can say both."""
+    """Ctrl-C is the cause of the error that names what is left,
+    so that the last line can say both.
+    """
     taken = []
     with pytest.raises(KeyboardInterrupt), clean_up_on_error(lambda: taken.append("all")):
         raise KeyboardInterrupt
     assert taken == ["all"]
-    with pytest.raises(BackendError, match="^KeyboardInterrupt; .*silent") as failed, clean_up_on_error(unremovable):
+    with (
+        pytest.raises(BackendError, match="^KeyboardInterrupt; .*silent") as failed,
+        clean_up_on_error(unremovable),
+    ):
         raise KeyboardInterrupt
     assert interruption(failed.value) is not None
 
@@ -273,7 +304,9 @@ def test_containers_that_cannot_be_removed_are_named_by_their_label(engine, tmp_
 
     home = cluster_folder(tmp_path / "home")
     containers = ClusterContainers(engine, home, SimpleNamespace(close=fail), is_temporary=True)
-    with pytest.raises(BackendError, match=f"label {RUN}={containers.run}: `straybit sweep`") as failed:
+    with pytest.raises(
+        BackendError, match=f"label {RUN}={containers.run}: `straybit sweep`"
+    ) as failed:
         containers.clean(keep=False)
     assert failed.value.left == f"containers of the run {containers.run}"
     assert not home.exists()
@@ -281,9 +314,16 @@ def test_containers_that_cannot_be_removed_are_named_by_their_label(engine, tmp_
 
 @pytest.mark.parametrize(
     ("said", "fails", "attempts", "is_left"),
-    [(IN_USE, 2, 3, False), (IN_USE, 99, 5, True), ("no space left", 1, 1, True), ("not found", 1, 1, False)],
+    [
+        (IN_USE, 2, 3, False),
+        (IN_USE, 99, 5, True),
+        ("no space left", 1, 1, True),
+        ("not found", 1, 1, False),
+    ],
 )
-def test_only_a_network_that_is_in_use_is_tried_again(engine, monkeypatch, said, fails, attempts, is_left):
+def test_only_a_network_that_is_in_use_is_tried_again(
+    engine, monkeypatch, said, fails, attempts, is_left
+):
     """An engine may need a moment after the last container of a network is gone."""
     monkeypatch.setattr(leftovers._remove_one.retry, "sleep", lambda _: None)
     asked = []
@@ -294,7 +334,9 @@ def test_only_a_network_that_is_in_use_is_tried_again(engine, monkeypatch, said,
             raise EngineError(said, said)
 
     engine.api.remove_network = remove_network
-    errors = leftovers.remove(engine, leftovers.Leftover("a-run", "", False, networks=("a-run_cluster",)))
+    errors = leftovers.remove(
+        engine, leftovers.Leftover("a-run", "", False, networks=("a-run_cluster",))
+    )
     assert (len(asked), errors) == (attempts, (said,) * is_left)
 
 
@@ -306,14 +348,18 @@ tun0\t0000DA0A\t00000000\t0001\t0\t0\t0\t0000FEFF\t0\t0\t0
 
 
 def test_the_hosts_own_routes_are_left_alone(tmp_path):
-    """Subnets that the host routes, as behind a VPN, are chosen last, and the engine's own are never chosen."""
+    """Subnets that the host routes, as behind a VPN, are chosen last,
+    and the engine's own are never chosen.
+    """
     table = tmp_path / "route"
     table.write_text(ROUTES)
     vpn, engines = ipaddress.ip_network("10.218.0.0/15"), ipaddress.ip_network("10.220.0.0/16")
     assert subnets._routes(ROUTES) == [vpn]
     engine = SimpleNamespace(ask=lambda *_: [{"IPAM": {"Config": [{"Subnet": "10.220.0.9/16"}]}}])
     for _ in range(20):
-        nets = [ipaddress.ip_network(f"{net}.0/24") for net in subnets.free_nets(engine, table=table)]
+        nets = [
+            ipaddress.ip_network(f"{net}.0/24") for net in subnets.free_nets(engine, table=table)
+        ]
         assert len(nets) == subnets.ATTEMPTS
         assert not any(net.subnet_of(vpn) or net.subnet_of(engines) for net in nets)
     table.write_text(ROUTES + "tun1\t0000000A\t00000000\t0001\t0\t0\t0\t000000FF\t0\t0\t0\n")

@@ -18,7 +18,10 @@ ABROAD = "6.10.14-linuxkit"
 
 @pytest.fixture
 def engine(tmp_path, monkeypatch):
-    """A fake engine with images, on the path and in the SDK; each test sets the information that it reports."""
+    """A fake engine with images, on the path and in the SDK.
+
+    Each test sets the information that it reports.
+    """
     script = tmp_path / "docker"
     monkeypatch.setenv("PATH", str(tmp_path))
     monkeypatch.setenv("DOCKER_HOST", "unix:///somewhere.sock")
@@ -28,7 +31,12 @@ def engine(tmp_path, monkeypatch):
     def make(*, compose="2.40.3", api="1.41", **info):
         script.write_text(f"#!/bin/sh\necho {compose}\n")
         script.chmod(0o755)
-        said = {"ServerVersion": "20.10.24", "KernelVersion": HERE, "OperatingSystem": "Debian GNU/Linux 12", **info}
+        said = {
+            "ServerVersion": "20.10.24",
+            "KernelVersion": HERE,
+            "OperatingSystem": "Debian GNU/Linux 12",
+            **info,
+        }
         monkeypatch.setattr(docker, "APIClient", lambda **_: Api(said, api))
 
     return make
@@ -70,7 +78,9 @@ def test_a_suitable_engine_has_no_problems(engine):
 
 
 def test_an_engine_on_another_kernel_is_reported_with_both_kernels(engine):
-    """The doctor names both kernels if they differ, since Docker Desktop's machine has its own clock."""
+    """The doctor names both kernels if they differ,
+    since Docker Desktop's machine has its own clock.
+    """
     engine(KernelVersion=ABROAD, OperatingSystem="Docker Desktop")
     assert missing() == {
         "clock": f"the engine (Docker Desktop) runs on the kernel {ABROAD}, straybit on {HERE}, "
@@ -92,12 +102,17 @@ def test_an_engine_that_does_not_name_its_kernel_is_accepted(engine):
 
 
 def test_a_cluster_is_not_started_on_another_kernel(engine):
-    """An engine on another kernel is refused with the doctor's message, since times would be silently wrong."""
+    """An engine on another kernel is refused with the doctor's message,
+    since times would be silently wrong.
+    """
     engine(KernelVersion=ABROAD, OperatingSystem="Docker Desktop")
     with pytest.raises(EngineError) as caught:
         find_engine()
     assert str(caught.value) == missing()["clock"]
-    with DockerBackend() as backend, pytest.raises(EngineError, match=f"kernel {ABROAD}, straybit on {HERE}"):
+    with (
+        DockerBackend() as backend,
+        pytest.raises(EngineError, match=f"kernel {ABROAD}, straybit on {HERE}"),
+    ):
         _ = backend.engine
 
 
@@ -112,7 +127,9 @@ def test_what_is_left_on_another_kernel_can_be_removed(engine, monkeypatch, caps
 
 @pytest.mark.parametrize("limits", [{"MemoryLimit": True}, {"PidsLimit": True}, {}])
 def test_an_engine_without_root_needs_limits(engine, limits):
-    """A rootless engine needs the memory and pids controllers, without which containers have no limits."""
+    """A rootless engine needs the memory and pids controllers,
+    without which containers have no limits.
+    """
     engine(SecurityOptions=["name=seccomp", "name=rootless"], **limits)
     help_ = "delegate the cgroup controllers memory and pids to your user, or run it as root"
     assert missing() == {"rootless": f"the engine runs without root; {help_}"}
@@ -122,18 +139,24 @@ def test_an_engine_without_root_that_has_limits_is_accepted(engine):
     """A rootless engine that supports limits is accepted, and reported as rootless."""
     engine(SecurityOptions=["name=rootless"], MemoryLimit=True, PidsLimit=True)
     assert missing() == {}
-    assert ("rootless", "the engine runs without root") in [(found.what, found.seen) for found in examine()]
+    assert ("rootless", "the engine runs without root") in [
+        (found.what, found.seen) for found in examine()
+    ]
 
 
 def test_an_old_compose_plugin_is_reported_with_the_minimum_version(engine):
     """The doctor reports an old compose plugin with the same message that refuses a cluster."""
     engine(compose="2.21.0")
     told = missing()["compose plugin"]
-    assert told.startswith("the compose plugin is version 2.21.0, and 2.24 is the oldest that is supported; ")
+    assert told.startswith(
+        "the compose plugin is version 2.21.0, and 2.24 is the oldest that is supported; "
+    )
     assert told.endswith("; install the compose plugin, version 2.24 or newer")
 
 
-@pytest.mark.parametrize(("api", "old"), [("1.40", True), ("1.9", True), ("1.41", False), ("2.0", False), ("", False)])
+@pytest.mark.parametrize(
+    ("api", "old"), [("1.40", True), ("1.9", True), ("1.41", False), ("2.0", False), ("", False)]
+)
 def test_an_old_engine_is_reported_with_the_minimum_version(engine, api, old):
     """An engine whose API version is too old is reported with the minimum version."""
     engine(api=api)
@@ -159,7 +182,9 @@ def test_an_old_engine_is_reported_with_the_minimum_version(engine, api, old):
     ids=["no permission", "no engine"],
 )
 def test_an_inaccessible_socket_is_reported_with_advice(engine, monkeypatch, error, begins, help_):
-    """A socket that this user may not open gets a different message and advice than a missing engine."""
+    """A socket that this user may not open gets a different message
+    and advice than a missing engine.
+    """
 
     def knock(_):
         raise error
@@ -179,7 +204,9 @@ def test_an_engine_that_stops_answering_is_reported(engine, monkeypatch):
 
     engine()
     monkeypatch.setattr("straybit.backends.doctor.image_doubts", silent)
-    assert missing() == {"engine": "the image straybit cannot be looked at: timed out; restart the engine"}
+    assert missing() == {
+        "engine": "the image straybit cannot be looked at: timed out; restart the engine"
+    }
 
 
 def test_the_doctor_says_what_works_with_a_compose_file(engine):

@@ -74,9 +74,13 @@ def test_a_process_that_cannot_be_killed_does_not_stop_cleanup(tmp_path):
 
 
 def test_a_cluster_that_cannot_be_built_leaves_nothing(tmp_path, monkeypatch):
-    """When the fork server cannot note the folder, the folder goes, and the ports are free again."""
+    """When the fork server cannot note the folder, the folder goes,
+    and the ports are free again.
+    """
     fork_server = FakeForkServer(tidy_fails=True)
-    monkeypatch.setattr("straybit.backends.processes.fork_server.ForkServer", lambda *_, **__: fork_server)
+    monkeypatch.setattr(
+        "straybit.backends.processes.fork_server.ForkServer", lambda *_, **__: fork_server
+    )
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
     with ProcessBackend() as backend, pytest.raises(ForkServerError, match="did not answer"):
         backend.start(Topology.gossip_only(2))
@@ -95,7 +99,9 @@ class Broken:
 def test_a_backend_stops_its_fork_server_even_if_a_cluster_fails_to_close(monkeypatch):
     """The backend closes its fork server even if a cluster cannot be closed."""
     fork_server = FakeForkServer()
-    monkeypatch.setattr("straybit.backends.processes.fork_server.ForkServer", lambda *_, **__: fork_server)
+    monkeypatch.setattr(
+        "straybit.backends.processes.fork_server.ForkServer", lambda *_, **__: fork_server
+    )
     backend = ProcessBackend()
     backend._fork_server.get()
     backend._clusters = [Broken()]
@@ -107,7 +113,9 @@ def test_a_backend_stops_its_fork_server_even_if_a_cluster_fails_to_close(monkey
 def test_clusters_close_their_backends_even_if_a_cluster_cannot_be_closed(monkeypatch):
     """The error of the cluster is raised after every backend has been closed."""
     closed = []
-    backend = SimpleNamespace(launch=lambda _: closing(Broken()), close=lambda: closed.append("backend"))
+    backend = SimpleNamespace(
+        launch=lambda _: closing(Broken()), close=lambda: closed.append("backend")
+    )
     monkeypatch.setattr(clusters_module, "open_backend", lambda _: closing(backend))
     clusters = Clusters()
     clusters.cluster(("process", None))
@@ -176,7 +184,9 @@ class Slow:
         self.closed = True
 
 
-@pytest.mark.parametrize(("run", "left"), [("straybit-1", "containers of the run straybit-1"), ("", "processes")])
+@pytest.mark.parametrize(
+    ("run", "left"), [("straybit-1", "containers of the run straybit-1"), ("", "processes")]
+)
 def test_a_cluster_that_could_not_be_taken_down_says_what_is_left(tmp_path, run, left):
     """If cleanup fails during Ctrl-C, the context of the KeyboardInterrupt says what is left."""
     with pytest.raises(KeyboardInterrupt) as caught:
@@ -186,7 +196,10 @@ def test_a_cluster_that_could_not_be_taken_down_says_what_is_left(tmp_path, run,
 
 
 class InterruptedGuardian:
-    """Ctrl-C comes while it starts containers. `closed` counts its cleanups, which raise `error` if there is one."""
+    """Ctrl-C comes while it starts containers.
+
+    `closed` counts its cleanups, which raise `error` if there is one.
+    """
 
     def __init__(self, error=None):
         self.error = error
@@ -218,6 +231,10 @@ def test_a_start_that_is_interrupted_takes_down_what_it_made(tmp_path, monkeypat
 
 def test_an_interrupted_start_that_cannot_be_taken_down_says_what_is_left(tmp_path, monkeypatch):
     """The interrupt is the cause of that error."""
-    with pytest.raises(BackendError, match="what is left of this run carries the label .*`straybit sweep`") as caught:
-        start_with(InterruptedGuardian(EngineError("no Docker engine answers")), tmp_path, monkeypatch)
+    with pytest.raises(
+        BackendError, match="what is left of this run carries the label .*`straybit sweep`"
+    ) as caught:
+        start_with(
+            InterruptedGuardian(EngineError("no Docker engine answers")), tmp_path, monkeypatch
+        )
     assert isinstance(interruption(caught.value), KeyboardInterrupt)

@@ -13,18 +13,28 @@ import pytest
 
 from straybit.backends.clock import LIVE
 from straybit.backends.containers import engine as engine_module
-from straybit.backends.containers.engine import EngineError, ask_docker, compose_version, find_engine, locate_engine
+from straybit.backends.containers.engine import (
+    EngineError,
+    ask_docker,
+    compose_version,
+    find_engine,
+    locate_engine,
+)
 from straybit.backends.containers.guardian import ComposeCall, DockerCall, Guardian
 from straybit.backends.doctor import examine
 
 
 @pytest.fixture
 def client(tmp_path, monkeypatch):
-    """A docker client that says and returns what a test wants, or does it, and nothing else on the path."""
+    """A docker client that says and returns what a test wants, or does it,
+    and nothing else on the path.
+    """
 
     def make(said="", code=1, *, does=""):
         script = tmp_path / "docker"
-        script.write_text(f"#!/bin/sh\n{does}\n" if does else f"#!/bin/sh\necho '{said}' >&2\nexit {code}\n")
+        script.write_text(
+            f"#!/bin/sh\n{does}\n" if does else f"#!/bin/sh\necho '{said}' >&2\nexit {code}\n"
+        )
         script.chmod(0o755)
         monkeypatch.setenv("PATH", f"{tmp_path}{os.pathsep}/bin{os.pathsep}/usr/bin")
 
@@ -35,7 +45,8 @@ def test_no_engine_is_one_line(monkeypatch, tmp_path):
     """If no engine is listening, the error names the address and says what to do."""
     monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/nobody.sock")
     with pytest.raises(
-        EngineError, match="no Docker engine answers at unix:///.*; start it, or name another in DOCKER"
+        EngineError,
+        match="no Docker engine answers at unix:///.*; start it, or name another in DOCKER",
     ):
         find_engine()
 
@@ -54,13 +65,19 @@ def test_no_permission_has_its_own_message(monkeypatch, tmp_path):
 
 @pytest.mark.parametrize(
     "said",
-    ["docker: compose is not a docker command.", "unknown flag: --short\n\nTo get more help with docker, read on"],
+    [
+        "docker: compose is not a docker command.",
+        "unknown flag: --short\n\nTo get more help with docker, read on",
+    ],
 )
 def test_no_compose_plugin_is_one_line(client, said):
-    """A missing compose plugin is one line that says what to install, instead of the client's whole help text."""
+    """A missing compose plugin is one line that says what to install,
+    instead of the client's whole help text.
+    """
     client(said)
     with pytest.raises(
-        EngineError, match=r"^no working Docker Compose plugin was found; install it, version 2.24 or newer$"
+        EngineError,
+        match=r"^no working Docker Compose plugin was found; install it, version 2.24 or newer$",
     ):
         compose_version()
 
@@ -69,7 +86,8 @@ def test_no_client_is_one_line(monkeypatch, tmp_path):
     """A missing docker client is reported in one line, with advice."""
     monkeypatch.setenv("PATH", str(tmp_path))
     with pytest.raises(
-        EngineError, match="no docker client on the path; install Docker, or run with --backend process"
+        EngineError,
+        match="no docker client on the path; install Docker, or run with --backend process",
     ):
         compose_version()
     assert [f.what for f in examine() if not f.ok] == ["client"]
@@ -78,20 +96,37 @@ def test_no_client_is_one_line(monkeypatch, tmp_path):
 @pytest.mark.parametrize(
     ("said", "told"),
     [
-        ("Error response from daemon: Bind for 127.0.0.1:2008 failed: port is already allocated", "name another port"),
+        (
+            "Error response from daemon: Bind for 127.0.0.1:2008 failed: port is already allocated",
+            "name another port",
+        ),
         ("write /var/lib/docker/x: no space left on device", "the disk is full"),
-        ("Error response from daemon: No such image: straybit:0.1.0", "make it with `straybit image`"),
+        (
+            "Error response from daemon: No such image: straybit:0.1.0",
+            "make it with `straybit image`",
+        ),
         (
             "Cannot connect to the Docker daemon at unix:///x. Is the docker daemon running?",
             "start it, or name another",
         ),
-        ("write /var/lib/docker/x: no space left on device", "`docker system df` and `docker system prune`$"),
-        ("permission denied while trying to connect to the Docker daemon socket at unix:///x", "add yourself to the"),
-        ("cannot restrict inter-container communication: no such file", r"br_netfilter \(`modprobe br_netfilter`\)$"),
+        (
+            "write /var/lib/docker/x: no space left on device",
+            "`docker system df` and `docker system prune`$",
+        ),
+        (
+            "permission denied while trying to connect to the Docker daemon socket at unix:///x",
+            "add yourself to the",
+        ),
+        (
+            "cannot restrict inter-container communication: no such file",
+            r"br_netfilter \(`modprobe br_netfilter`\)$",
+        ),
     ],
 )
 def test_a_compose_error_is_reported_with_advice(client, tmp_path, said, told):
-    """A compose error is one line that quotes its last output and gives advice for common problems."""
+    """A compose error is one line that quotes its last output
+    and gives advice for common problems.
+    """
     client(said)
     with pytest.raises(EngineError, match=told) as caught:
         ask_docker(["compose", "up"])
@@ -115,10 +150,13 @@ def test_a_recent_compose_plugin_is_accepted(client, version):
 
 @pytest.mark.parametrize("version", ["2.23.3", "v2.3.4", "1.29.2"])
 def test_an_old_compose_plugin_is_refused_with_both_versions(client, version):
-    """An old compose plugin, which would reject our file, is refused with its version and the minimum."""
+    """An old compose plugin, which would reject our file,
+    is refused with its version and the minimum.
+    """
     client(does=f"echo {version}")
     with pytest.raises(
-        EngineError, match=f"plugin is version {version}, and 2.24 is the oldest that is supported; install"
+        EngineError,
+        match=f"plugin is version {version}, and 2.24 is the oldest that is supported; install",
     ):
         compose_version()
 
@@ -157,7 +195,9 @@ def test_compose_is_ended_with_all_it_started_before_an_interrupt_goes_on(client
 
 
 def test_compose_is_ended_if_the_interrupt_comes_while_it_is_started(client, monkeypatch):
-    """On a busy machine, compose may already run when the interrupt reaches the call that starts it."""
+    """On a busy machine, compose may already run when the interrupt reaches the call
+    that starts it.
+    """
     client(does="exec sleep 60")
     started = []
 
@@ -176,7 +216,12 @@ def test_compose_is_ended_if_the_interrupt_comes_while_it_is_started(client, mon
 @pytest.mark.slow
 def test_compose_that_will_not_stop_is_killed_with_its_children(client, tmp_path):
     """A compose command that ignores SIGINT is killed with its children when its time is up."""
-    client(does=f"trap '' INT; sleep 60 & echo $! >{tmp_path}/child; echo $$ >{tmp_path}/self; wait; wait; sleep 60")
+    client(
+        does=(
+            f"trap '' INT; sleep 60 & echo $! >{tmp_path}/child; echo $$ >{tmp_path}/self; wait; "
+            "wait; sleep 60"
+        )
+    )
     with pytest.raises(EngineError, match="not finished within 1 s"):
         ask_docker(["compose", "up"], budget_s=1.0)
     assert all(has_ended(int((tmp_path / name).read_text())) for name in ("child", "self"))
@@ -201,16 +246,27 @@ def test_the_terminals_interrupt_does_not_reach_compose(client, tmp_path):
     assert own == session
 
 
-# -- the guardian ------------------------------------------------------------------------------------------------------
+# -- the guardian ----------------------------------------------------------------------------------
 
 
 def test_the_guardian_undoes_the_last_action_first_and_reports_all_errors(client, tmp_path):
-    """An action that fails is undone as well, and one that cannot be undone does not stop the others."""
-    client(does=f'echo "$*" $NET >>{tmp_path}/calls; echo "$1 broke" >&2; case $1 in bad*) exit 1; esac')
+    """An action that fails is undone as well,
+    and one that cannot be undone does not stop the others.
+    """
+    client(
+        does=(
+            f'echo "$*" $NET >>{tmp_path}/calls; echo "$1 broke" >&2; case $1 in bad*) exit 1; esac'
+        )
+    )
     guardian = Guardian()
-    guardian.do(ComposeCall(("up",), {"NET": "10.1.2"}, options=("-p", "shop")), undo=[DockerCall(("first",))])
+    guardian.do(
+        ComposeCall(("up",), {"NET": "10.1.2"}, options=("-p", "shop")),
+        undo=[DockerCall(("first",))],
+    )
     with pytest.raises(EngineError, match="^docker bad failed: bad broke$"):
-        guardian.do(DockerCall(("bad",)), undo=[DockerCall(("bad1",)), DockerCall(("bad2",), may_fail=True)])
+        guardian.do(
+            DockerCall(("bad",)), undo=[DockerCall(("bad1",)), DockerCall(("bad2",), may_fail=True)]
+        )
     with pytest.raises(EngineError, match="^docker bad1 failed: bad1 broke$"):
         guardian.close()
     calls = (tmp_path / "calls").read_text().splitlines()
@@ -224,23 +280,37 @@ def test_an_empty_network_that_the_engine_keeps_is_only_a_warning(client, caplog
     guardian.do(DockerCall(("up",), may_fail=True), undo=[DockerCall(("network", "rm"))])
     guardian.close()
     (line,) = caplog.messages
-    assert line.endswith("has active endpoints; restart the engine, and `straybit sweep` removes it")
+    assert line.endswith(
+        "has active endpoints; restart the engine, and `straybit sweep` removes it"
+    )
 
 
-# -- where the engine is -----------------------------------------------------------------------------------------------
+# -- where the engine is ---------------------------------------------------------------------------
 
 
 @pytest.fixture
 def config(tmp_path, monkeypatch):
-    """The docker client's folder, with a current context `here`, and `away`, which has certificates."""
-    for name in ("DOCKER_HOST", "DOCKER_CONTEXT", "DOCKER_TLS", "DOCKER_TLS_VERIFY", "DOCKER_CERT_PATH"):
+    """The docker client's folder, with a current context `here`,
+    and `away`, which has certificates.
+    """
+    for name in (
+        "DOCKER_HOST",
+        "DOCKER_CONTEXT",
+        "DOCKER_TLS",
+        "DOCKER_TLS_VERIFY",
+        "DOCKER_CERT_PATH",
+    ):
         monkeypatch.delenv(name, raising=False)
     folder = tmp_path / "config"
     monkeypatch.setenv("DOCKER_CONFIG", str(folder))
     for name, host in (("here", "unix:///here.sock"), ("away", "tcp://away:2376")):
         hashed = hashlib.sha256(name.encode()).hexdigest()
         (folder / "contexts/meta" / hashed).mkdir(parents=True)
-        meta = {"Name": name, "Metadata": {}, "Endpoints": {"docker": {"Host": host, "SkipTLSVerify": False}}}
+        meta = {
+            "Name": name,
+            "Metadata": {},
+            "Endpoints": {"docker": {"Host": host, "SkipTLSVerify": False}},
+        }
         (folder / "contexts/meta" / hashed / "meta.json").write_text(json.dumps(meta))
         if name == "away":
             certificates(folder / "contexts/tls" / hashed / "docker")
@@ -262,7 +332,9 @@ def told(client, tmp_path):
 
 
 def test_the_engine_is_where_the_current_context_says(config, client, tmp_path):
-    """The engine's address comes from the current context, which is also passed to the docker client."""
+    """The engine's address comes from the current context,
+    which is also passed to the docker client.
+    """
     assert (locate_engine().host, locate_engine().tls) == ("unix:///here.sock", None)
     assert told(client, tmp_path) == "none here"
 
@@ -302,9 +374,13 @@ def test_a_host_that_is_named_goes_before_any_context(config, client, tmp_path, 
     assert told(client, tmp_path) == "tcp://there:2375 none"
 
 
-@pytest.mark.parametrize(("variable", "verify"), [("DOCKER_TLS_VERIFY", True), ("DOCKER_TLS", False)])
+@pytest.mark.parametrize(
+    ("variable", "verify"), [("DOCKER_TLS_VERIFY", True), ("DOCKER_TLS", False)]
+)
 def test_a_hosts_certificates_are_used(config, tmp_path, monkeypatch, variable, verify):
-    """Both TLS variables send the client certificate, but only DOCKER_TLS_VERIFY verifies the server."""
+    """Both TLS variables send the client certificate,
+    but only DOCKER_TLS_VERIFY verifies the server.
+    """
     folder = certificates(tmp_path / "certificates")
     monkeypatch.setenv("DOCKER_HOST", "tcp://there:2376")
     monkeypatch.setenv("DOCKER_CERT_PATH", str(folder))
@@ -317,14 +393,18 @@ def test_certificates_that_are_missing_are_one_line(config, monkeypatch):
     """The error for missing certificates says where they were looked for."""
     monkeypatch.setenv("DOCKER_HOST", "tcp://there:2376")
     monkeypatch.setenv("DOCKER_TLS_VERIFY", "1")
-    with pytest.raises(EngineError, match=f"^TLS needs ca.pem, cert.pem and key.pem in {config} .DOCKER_CERT_PATH"):
+    with pytest.raises(
+        EngineError, match=f"^TLS needs ca.pem, cert.pem and key.pem in {config} .DOCKER_CERT_PATH"
+    ):
         find_engine()
 
 
 def test_a_context_that_is_not_there_is_one_line(config, monkeypatch):
     """An unknown context is a one-line error; there is no fallback to another engine."""
     monkeypatch.setenv("DOCKER_CONTEXT", "gone")
-    with pytest.raises(EngineError, match="^the docker context gone is not there; `docker context ls` lists"):
+    with pytest.raises(
+        EngineError, match="^the docker context gone is not there; `docker context ls` lists"
+    ):
         find_engine()
 
 

@@ -1,4 +1,6 @@
-"""Tracking containers, with events that are late, repeated, out of order, or about an earlier start."""
+"""Tracking containers, with events that are late, repeated, out of order,
+or about an earlier start.
+"""
 
 import signal
 import threading
@@ -51,7 +53,10 @@ def test_an_end_that_was_asked_for_is_no_news(ends, told):
 
 
 def test_the_end_of_a_start_that_is_over_is_not_heard(ends, told):
-    """A busy engine may report an exit after the container has restarted; that is not a crash of the new start."""
+    """A busy engine may report an exit after the container has restarted.
+
+    That is not a crash of the new start.
+    """
     before = now()
     ends.ending("gossip-1")
     ends.died("gossip-1", KILLED, before)
@@ -74,10 +79,21 @@ def test_the_end_of_a_start_that_is_over_is_not_heard(ends, told):
         (-11, False, False, ""),
         (1, True, False, ""),
     ],
-    ids=["event before the end", "seen when looked at", "killed", "terminated", "told to end", "SIGSEGV", "an error"],
+    ids=[
+        "event before the end",
+        "seen when looked at",
+        "killed",
+        "terminated",
+        "told to end",
+        "SIGSEGV",
+        "an error",
+    ],
 )
 def test_whose_doing_an_end_was(ends, told, status, event, looked, host):
-    """A crash is the service's own; a kill, by an operator or the kernel, is not, and proves nothing about a flip."""
+    """A crash is the service's own.
+
+    A kill, by an operator or the kernel, is not, and proves nothing about a flip.
+    """
     if event:
         ends.short_of_memory("gossip-1", now())
     ends.died("gossip-1", status, now(), oom=looked)

@@ -1,4 +1,6 @@
-"""The fork server: reserved ports, children that inherit none of its files, and no processes left when it ends."""
+"""The fork server: reserved ports, children that inherit none of its files,
+and no processes left when it ends.
+"""
 
 import errno
 import os
@@ -71,9 +73,11 @@ def listener(tmp_path, monkeypatch):
 
 def until(check, wanted=True):
     """Wait until `check` returns the wanted value."""
-    retry(retry=retry_if_result(lambda seen: seen != wanted), stop=stop_after_delay(SOON_S), wait=wait_fixed(0.005))(
-        check
-    )()
+    retry(
+        retry=retry_if_result(lambda seen: seen != wanted),
+        stop=stop_after_delay(SOON_S),
+        wait=wait_fixed(0.005),
+    )(check)()
 
 
 def answers(port: int) -> bool:
@@ -135,7 +139,9 @@ def test_reserved_port_is_given_to_nobody_else(fork_server):
 
 
 def test_no_outgoing_connection_gets_a_reserved_port(fork_server):
-    """A connection that may only start from a reserved port cannot start; once it is released it can."""
+    """A connection that may only start from a reserved port cannot start;
+    once it is released it can.
+    """
     (port,) = fork_server.reserve(1)
     with socket.create_server(("127.0.0.1", 0)) as server:
         with pytest.raises(OSError) as caught, connected_from(port, server):
@@ -147,10 +153,14 @@ def test_no_outgoing_connection_gets_a_reserved_port(fork_server):
 
 
 def test_killed_listener_can_come_back_at_once(listener, exits, tmp_path):
-    """A service on a reserved port can be killed with connections open, refuses, and listens again there."""
+    """A service on a reserved port can be killed with connections open, refuses,
+    and listens again there.
+    """
     (port,) = listener.reserve(1)
     for _ in range(3):
-        pid = listener.fork("straybit_listener:listen", port, errors=tmp_path / "err", on_exit=exits.put)
+        pid = listener.fork(
+            "straybit_listener:listen", port, errors=tmp_path / "err", on_exit=exits.put
+        )
         until(lambda: answers(port))
         with socket.create_connection(("127.0.0.1", port), 1):
             listener.signal(pid, signal.SIGKILL)
@@ -202,9 +212,13 @@ def test_close_ends_paused_and_stubborn_children(listener, tmp_path):
 
 
 def test_nobody_survives_the_harness(tmp_path):
-    """SIGKILL of the harness ends the fork server and its children, and removes what was temporary."""
+    """SIGKILL of the harness ends the fork server and its children,
+    and removes what was temporary.
+    """
     (tmp_path / "temporary").mkdir()
-    with subprocess.Popen([sys.executable, "-c", HARNESS, str(tmp_path)], stdout=subprocess.PIPE, text=True) as harness:
+    with subprocess.Popen(
+        [sys.executable, "-c", HARNESS, str(tmp_path)], stdout=subprocess.PIPE, text=True
+    ) as harness:
         pids = [int(word) for word in harness.stdout.readline().split()]
         assert len(pids) == 4
         harness.kill()
@@ -213,7 +227,10 @@ def test_nobody_survives_the_harness(tmp_path):
 
 
 def test_nobody_survives_the_fork_server(listener, exits, tmp_path):
-    """SIGKILL of the fork server ends its children; they are reported as killed, and the next call fails."""
+    """SIGKILL of the fork server ends its children.
+
+    They are reported as killed, and the next call fails.
+    """
     pid = listener.fork("signal:pause", errors=tmp_path / "err", on_exit=exits.put)
     os.kill(listener.pid, signal.SIGKILL)
     until(lambda: gone(pid))
@@ -241,4 +258,6 @@ def test_a_listeners_mistake_does_not_end_the_reader(fork_server, exits, tmp_pat
     fork_server.fork("os:_exit", 0, errors=tmp_path / "err", on_exit=exits.put)
     assert [exits.get(timeout=SOON_S).status for _ in range(2)] == [0, 0]
     assert fork_server.reserve(1)
-    assert [record.message for record in caplog.records] == ["a listener failed to handle the exit of a process"]
+    assert [record.message for record in caplog.records] == [
+        "a listener failed to handle the exit of a process"
+    ]

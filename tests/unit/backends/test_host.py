@@ -16,7 +16,10 @@ from straybit.backends.processes.host import ProcessHost
 from straybit.environment import ERRORS
 from straybit_faults.client import ProxyError
 
-ECHO = "import socket, sys\nit = socket.create_connection(('127.0.0.1', sys.argv[1]))\nwhile it.send(it.recv(99)): pass"
+ECHO = (
+    "import socket, sys\nit = socket.create_connection(('127.0.0.1', sys.argv[1]))\n"
+    "while it.send(it.recv(99)): pass"
+)
 AIM = {"wire": "framed", "message": "frame", "field": "payload", "bit": 0}
 
 
@@ -35,19 +38,26 @@ def host(forks):
 def test_a_service_gets_its_environment_user_and_signal(host):
     script = "trap 'echo stopped; exit' INT; echo $PRICE $(id -u); tail -f /dev/null & wait"
     options = {"env": {"PRICE": "19.99"}, "user": "nobody", "stop": signal.SIGINT}
-    host.run("shop", ["sh", "-c", script], ready=lambda: host.log("shop")[-2] in "0123456789", **options)
+    host.run(
+        "shop", ["sh", "-c", script], ready=lambda: host.log("shop")[-2] in "0123456789", **options
+    )
     host.restart("shop")
     line = f"19.99 {os.geteuid() or pwd.getpwnam('nobody').pw_uid}"
     assert host.log("shop").splitlines() == [line, "stopped", line]
 
 
 def test_a_service_that_ends_before_it_is_ready_is_quoted(host):
-    with pytest.raises(BackendError, match=r"shop ended with 3 before it was ready.*\n +port in use"):
+    with pytest.raises(
+        BackendError, match=r"shop ended with 3 before it was ready.*\n +port in use"
+    ):
         host.run("shop", ["sh", "-c", "echo port in use; exit 3"], ready=lambda: False)
 
 
 def test_no_port_is_given_twice(host):
-    """Ports differ although no service listens on them yet; the kernel alone would repeat some of so many."""
+    """Ports differ although no service listens on them yet.
+
+    The kernel alone would repeat some of so many.
+    """
     assert len({host.port() for _ in range(500)}) == 500
 
 
@@ -92,11 +102,15 @@ def ask(host):
         ("any:any", 5, "001000", "b:x up"),
     ],
 )
-def test_one_message_is_flipped_and_its_receipt_names_the_caller(host, ask, link, ordinal, answers, hit):
+def test_one_message_is_flipped_and_its_receipt_names_the_caller(
+    host, ask, link, ordinal, answers, hit
+):
     assert host.links.wires(link.partition(":")[0])[link] == "framed"
     host.proxy.add_toxic(link, "bitflip", {**AIM, "ordinal": ordinal}, name="one")
     assert "".join(map(ask, "cabcab")) == answers
-    assert [(one.toxic, f"{one.link} {one.direction}") for one in host.proxy.receipts(link)] == [("one", hit)]
+    assert [(one.toxic, f"{one.link} {one.direction}") for one in host.proxy.receipts(link)] == [
+        ("one", hit)
+    ]
     host.proxy.remove_toxic(link, "one")
     assert host.doubts() == ()
 
@@ -107,7 +121,9 @@ def test_a_toxic_for_one_caller_is_not_applied_to_all(host, ask):
 
 
 def test_errors_count_again_when_a_stopped_service_comes_back(tmp_path):
-    """Errors caused by its absence, those of every start, and usual ones with longer numbers are ignored."""
+    """Errors caused by its absence, those of every start,
+    and usual ones with longer numbers are ignored.
+    """
     path, log = tmp_path / "db.err", ErrorLog()
     path.write_text(f"7 error: {'memory is overcommitted; ' * 20}\n")
     log.follow("db", path, "error")

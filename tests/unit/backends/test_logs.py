@@ -56,7 +56,10 @@ def test_each_line_comes_once_and_half_a_line_waits(follower, log):
 
 
 def test_what_is_there_already_is_no_news(log):
-    """With `news`, existing lines are skipped; a log that is created later is read from its start."""
+    """With `news`, existing lines are skipped.
+
+    A log that is created later is read from its start.
+    """
     append(log, line(event="one"))
     follower = Follower({"gossip-1": log, "gossip-2": log.with_name("gossip-2.ndjson")}, news=True)
     append(log, line(event="two"))
@@ -89,7 +92,9 @@ def test_a_log_that_cannot_be_read_has_a_gap_each_time(follower, log):
     assert follower.gaps["gossip-1"] == 3
 
 
-@pytest.mark.parametrize("rubbish", ["not json\n", "[1]\n", '{"event": "x"}\n', '{"t": "x", "event": "y"}\n', "\n"])
+@pytest.mark.parametrize(
+    "rubbish", ["not json\n", "[1]\n", '{"event": "x"}\n', '{"t": "x", "event": "y"}\n', "\n"]
+)
 def test_unreadable_line_is_said_and_the_next_one_read(follower, log, rubbish):
     """An invalid line is returned as `unreadable` and does not affect other lines."""
     append(log, rubbish + line(event="next"))

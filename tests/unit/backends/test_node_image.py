@@ -10,8 +10,14 @@ NODES = Path(__file__).parents[3] / "nodes"
 
 
 def test_every_package_of_the_nodes_has_a_version_range():
-    """`straybit image` downloads exactly the packages that `make image` does, within straybit's requirements."""
-    listed = {line for line in (NODES / "requirements.txt").read_text().splitlines() if not line.startswith("#")}
+    """`straybit image` downloads exactly the packages that `make image` does,
+    within straybit's requirements.
+    """
+    listed = {
+        line
+        for line in (NODES / "requirements.txt").read_text().splitlines()
+        if not line.startswith("#")
+    }
     requirements = [Requirement(text) for text in node_requirements()]
     assert {requirement.name for requirement in requirements} == listed
     assert all(requirement.specifier for requirement in requirements)

@@ -69,7 +69,10 @@ def test_oldest_go_first_at_the_limit(observers):
 
 
 def test_a_long_log_is_read_completely(observers, log):
-    """Everything that was written until now is seen, also if it takes several reads; it stays when the log is gone."""
+    """Everything that was written until now is seen, also if it takes several reads.
+
+    It stays when the log is gone.
+    """
     line = json.dumps({"t": 1, "event": "request", "path": "x" * (READ_BYTES // 20)})
     log.write_text(f"{line}\n" * 50)
     assert observers.mark() == 50

@@ -14,12 +14,16 @@ from straybit.backends.containers.owner import is_alive, this_owner
 
 def label(**changed):
     """Return this process's label, with some parts replaced."""
-    words = dict(zip(("host", "pid", "start", "boot", "namespace"), this_owner().split("/"), strict=True))
+    words = dict(
+        zip(("host", "pid", "start", "boot", "namespace"), this_owner().split("/"), strict=True)
+    )
     return "/".join({**words, **{name: str(word) for name, word in changed.items()}}.values())
 
 
 def test_an_owner_is_alive_while_its_process_runs():
-    """The label names host, process and its start, so that a later process with its number is another."""
+    """The label names host, process and its start,
+    so that a later process with its number is another.
+    """
     start = int(this_owner().split("/")[2])
     assert is_alive(this_owner()) is True
     assert is_alive(label(start=start - 1)) is False
@@ -45,7 +49,9 @@ def test_a_zombie_is_dead():
 
 @pytest.mark.parametrize("place", ["host", "boot", "namespace"])
 def test_an_owner_on_another_machine_boot_or_namespace_is_unknown(place):
-    """An owner on another machine, boot or namespace is unknown, since its pid means another process here."""
+    """An owner on another machine, boot or namespace is unknown,
+    since its pid means another process here.
+    """
     assert is_alive(label(**{place: "elsewhere"})) is None
 
 
@@ -58,7 +64,9 @@ def test_boot_and_namespace_are_in_the_label():
 
 
 def test_the_owner_of_an_incomplete_label_is_unknown():
-    """The owner is unknown for a label from an earlier version, a manual start, or a malformed label."""
+    """The owner is unknown for a label from an earlier version, a manual start,
+    or a malformed label.
+    """
     old = "/".join(this_owner().split("/")[:3])
     assert [is_alive(owner) for owner in (old, "", "by-hand", "a/b/c")] == [None] * 4
 

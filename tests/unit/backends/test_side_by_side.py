@@ -36,7 +36,10 @@ def test_the_first_error_is_raised_once_all_have_ended():
 
 
 def test_an_interrupt_while_work_is_handed_out_comes_after_that(monkeypatch):
-    """An interrupt during submission, which would leave a lock held, is deferred; all work still runs."""
+    """An interrupt during submission, which would leave a lock held, is deferred.
+
+    All work still runs.
+    """
     submit, done = ThreadPoolExecutor.submit, threading.Semaphore(0)
 
     def interrupted(self, *args):
@@ -88,7 +91,9 @@ def test_the_usual_handler_is_back_and_other_threads_change_none():
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
 def test_termination_signals_are_deferred_until_the_block_ends(number):
-    """A termination signal that has a handler is deferred until the block ends, then delivered once."""
+    """A termination signal that has a handler is deferred until the block ends,
+    then delivered once.
+    """
     heard, held = [], []
     usual = signal.signal(number, lambda number, _: heard.append(number))
     try:
@@ -102,7 +107,9 @@ def test_termination_signals_are_deferred_until_the_block_ends(number):
 
 
 def test_a_deferred_signal_that_raises_does_not_suppress_others():
-    """After Ctrl-C and SIGTERM, as when a job is cancelled, both are delivered and both handlers are restored."""
+    """After Ctrl-C and SIGTERM,
+    as when a job is cancelled, both are delivered and both handlers are restored.
+    """
     heard = []
     usual = signal.signal(signal.SIGTERM, lambda *_: heard.append(signal.getsignal(signal.SIGINT)))
     ctrl_c = signal.getsignal(signal.SIGINT)

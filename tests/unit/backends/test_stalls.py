@@ -63,25 +63,41 @@ def test_on_the_real_clock_it_ends_when_told():
 
 
 @pytest.mark.parametrize(
-    ("ours", "excuse"), [(10, "other programs took 40% of the processors"), (25, ""), (90, "")], ids=str
+    ("ours", "excuse"),
+    [(10, "other programs took 40% of the processors"), (25, ""), (90, "")],
+    ids=str,
 )
 def test_processors_that_others_take_are_an_excuse(ours, excuse):
-    """Half of the time was busy; what counts is the share that was not spent by our own processes."""
-    looks = [Spent(busy=100, idle=100, ours={1: 40}), Spent(busy=150, idle=150, ours={1: 40, 2: ours})]
-    assert watch(*[TICK_S] * 110, looks=looks).excuse == excuse
-
-
-@pytest.mark.parametrize(("waited_s", "excuse"), [(1.0, ""), (1.5, "other programs took 60% of the processors")])
-def test_neighbours_are_an_excuse_only_if_our_processes_queue(waited_s, excuse):
-    """Another worker of the same run is busy. That delays a cluster at work, but not a service that hangs."""
+    """Half of the time was busy;
+    what counts is the share that was not spent by our own processes.
+    """
     looks = [
-        Spent(100, 100, ours={1: 40}, neighbours={2: 10}, waited_s={1: 7.0}, at=5.0),
-        Spent(200, 100, ours={1: 80}, neighbours={2: 70}, waited_s={1: 7.0 + waited_s, 3: 1.0}, at=6.0),
+        Spent(busy=100, idle=100, ours={1: 40}),
+        Spent(busy=150, idle=150, ours={1: 40, 2: ours}),
     ]
     assert watch(*[TICK_S] * 110, looks=looks).excuse == excuse
 
 
-@pytest.mark.parametrize(("idle", "overload"), [(4, "the processors were fully busy for 3 s"), (6, "")], ids=str)
+@pytest.mark.parametrize(
+    ("waited_s", "excuse"), [(1.0, ""), (1.5, "other programs took 60% of the processors")]
+)
+def test_neighbours_are_an_excuse_only_if_our_processes_queue(waited_s, excuse):
+    """Another worker of the same run is busy.
+
+    That delays a cluster at work, but not a service that hangs.
+    """
+    looks = [
+        Spent(100, 100, ours={1: 40}, neighbours={2: 10}, waited_s={1: 7.0}, at=5.0),
+        Spent(
+            200, 100, ours={1: 80}, neighbours={2: 70}, waited_s={1: 7.0 + waited_s, 3: 1.0}, at=6.0
+        ),
+    ]
+    assert watch(*[TICK_S] * 110, looks=looks).excuse == excuse
+
+
+@pytest.mark.parametrize(
+    ("idle", "overload"), [(4, "the processors were fully busy for 3 s"), (6, "")], ids=str
+)
 def test_a_machine_without_idle_processors_is_too_small(idle, overload):
     """In the second look, half of the time was idle, and in the next three this share."""
     times = [(0, 0), (50, 50), *((50 + n * (100 - idle), 50 + n * idle) for n in (1, 2, 3))]
@@ -90,8 +106,12 @@ def test_a_machine_without_idle_processors_is_too_small(idle, overload):
     assert (host.overload, host.excuse) == (overload, "")
 
 
-@pytest.mark.parametrize(("processes", "late_s"), [(1, 2.98), (1000, 0.0)], ids=["stalled", "many processes"])
-def test_a_stall_during_a_look_counts_and_its_usual_cost_does_not(tmp_path, monkeypatch, processes, late_s):
+@pytest.mark.parametrize(
+    ("processes", "late_s"), [(1, 2.98), (1000, 0.0)], ids=["stalled", "many processes"]
+)
+def test_a_stall_during_a_look_counts_and_its_usual_cost_does_not(
+    tmp_path, monkeypatch, processes, late_s
+):
     """A scan takes three seconds, spent either on one process or evenly on a thousand."""
     time = Time(*[TICK_S] * 51)
 
@@ -113,7 +133,9 @@ def stat(pid, name, parent, group, ticks):
 
 
 def test_our_processes_are_our_descendants_the_kernel_and_containers(tmp_path, monkeypatch):
-    """Processes that work for a trial do not count as other programs, whatever session they are in."""
+    """Processes that work for a trial do not count as other programs,
+    whatever session they are in.
+    """
     (tmp_path / "stat").write_text("cpu  100 10 20 500 5 1 2 3 0 0\ncpu0 1 1 1 1 1 1 1 1 0 0\n")
     monkeypatch.setattr(os, "getpid", lambda: 20)
     monkeypatch.setattr(os, "getpgrp", lambda: 10)

@@ -24,7 +24,10 @@ from straybit_nodes.balancer.alarm import FALSE_ALARM_RATE, MIN_REJECTED, _chanc
     ],
 )
 def test_the_one_that_stands_out_is_named(counts, named):
-    """A balancer is reported if chance cannot explain its share of refusals; a single balancer is never reported."""
+    """A balancer is reported if chance cannot explain its share of refusals.
+
+    A single balancer is never reported.
+    """
     assert culprits(counts) == named
 
 
@@ -46,9 +49,13 @@ def life(rng, shares, rate, requests):
     return False
 
 
-@pytest.mark.parametrize(("shares", "rate"), [((1, 1, 1), 0.1), ((1, 4, 4), 0.05), ((3, 1, 1), 0.1)])
+@pytest.mark.parametrize(
+    ("shares", "rate"), [((1, 1, 1), 0.1), ((1, 4, 4), 0.05), ((3, 1, 1), 0.1)]
+)
 def test_a_clean_cluster_is_left_in_peace(shares, rate):
-    """Client errors that affect all balancers alike raise an alarm in at most the stated share of clusters."""
+    """Client errors that affect all balancers alike raise an alarm
+    in at most the stated share of clusters.
+    """
     alarmed = sum(life(random.Random(seed), shares, rate, 500) for seed in range(120))
     assert alarmed / 120 <= 3 * FALSE_ALARM_RATE
 
@@ -59,7 +66,9 @@ def test_a_bad_balancer_is_named_before_its_tenth_refusal():
 
 
 def test_a_chance_whose_first_term_is_next_to_nothing_is_right():
-    """Far below the expected count, the first term underflows to 0, but the probability is still 1."""
+    """Far below the expected count, the first term underflows to 0,
+    but the probability is still 1.
+    """
     assert _chance(520, 57, 1472, 1009) == pytest.approx(1)
 
 
@@ -69,14 +78,21 @@ def exact_chance(requests, rejected, total, refused):
     ways, in_tail = comb(requests, rejected) * comb(others, refused - rejected), 0
     for count in range(rejected, refused + 1):
         in_tail += ways
-        ways = ways * (requests - count) * (refused - count) // ((count + 1) * (others - refused + count + 1))
+        ways = (
+            ways
+            * (requests - count)
+            * (refused - count)
+            // ((count + 1) * (others - refused + count + 1))
+        )
     return in_tail / comb(total, refused)
 
 
 @pytest.mark.slow
 @given(st.data())
 def test_the_chance_agrees_with_counting(data):
-    """The result is the tail of the hypergeometric distribution, from no refusals to all of them."""
+    """The result is the tail of the hypergeometric distribution,
+    from no refusals to all of them.
+    """
     total = data.draw(st.integers(1, 100_000))
     requests = data.draw(st.integers(0, total))
     refused = data.draw(st.integers(0, min(total, 2_000)))

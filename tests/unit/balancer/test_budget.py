@@ -14,7 +14,10 @@ def spend(budget):
 
 
 def test_a_budget_is_spent_and_earned():
-    """An idle budget holds more than one second's reserve; each request adds a fifth, and each second a reserve."""
+    """An idle budget holds more than one second's reserve.
+
+    Each request adds a fifth, and each second a reserve.
+    """
     now = [0.0]
     budget = RetryBudget(lambda: now[0])
     assert spend(budget) == int(RESERVE_PER_S + 100 * RETRY_SHARE)
@@ -28,7 +31,9 @@ def test_a_budget_is_spent_and_earned():
 
 @given(st.lists(st.tuples(st.floats(0, 2), st.integers(0, 50)), max_size=30))
 def test_retries_are_a_share_of_requests_and_a_reserve(seconds):
-    """In any period, retries never exceed the share, the reserve and the saved-up budget together."""
+    """In any period, retries never exceed the share,
+    the reserve and the saved-up budget together.
+    """
     now, requests, taken = [0.0], 0, 0
     budget = RetryBudget(lambda: now[0])
     for passed, count in seconds:

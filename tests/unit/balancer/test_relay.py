@@ -65,7 +65,9 @@ class Member:
 
 
 class Backend:
-    """Storage nodes on sockets that read each request completely, then answer according to `script`."""
+    """Storage nodes on sockets that read each request completely,
+    then answer according to `script`.
+    """
 
     def __init__(self, script):
         self.script = list(script)
@@ -76,7 +78,9 @@ class Backend:
         lower = head.lower()
         body = b""
         if b"content-length: " in lower:
-            body = await reader.readexactly(int(lower.split(b"content-length: ")[1].split(b"\r\n")[0]))
+            body = await reader.readexactly(
+                int(lower.split(b"content-length: ")[1].split(b"\r\n")[0])
+            )
         elif b"transfer-encoding: chunked" in lower:
             body = await reader.readuntil(b"0\r\n\r\n")
         self.heard.append((head, body))
@@ -89,8 +93,13 @@ class Backend:
 
 
 def talk(tmp_path, script, *requests, member=None, deadline_s=1.0, limits=LIMITS):
-    """Send `requests` over one connection; return the replies, what storage nodes received, log lines and metrics."""
-    return asyncio.run(_talk(tmp_path, script, requests, member or Member(), Rules(deadline_s=deadline_s), limits))
+    """Send `requests` over one connection.
+
+    Return the replies, what storage nodes received, log lines and metrics.
+    """
+    return asyncio.run(
+        _talk(tmp_path, script, requests, member or Member(), Rules(deadline_s=deadline_s), limits)
+    )
 
 
 async def _talk(tmp_path, script, requests, member, rules, limits):
@@ -101,7 +110,9 @@ async def _talk(tmp_path, script, requests, member, rules, limits):
     config = NodeConfig(
         service=TOPOLOGY.service("lb-2"),
         members=TOPOLOGY.members(),
-        dials=tuple(Dial(m.address, ServiceKind.STORAGE, "127.0.0.1", port) for m in TOPOLOGY.members()),
+        dials=tuple(
+            Dial(m.address, ServiceKind.STORAGE, "127.0.0.1", port) for m in TOPOLOGY.members()
+        ),
         listen=("127.0.0.1", 0),
         control=("127.0.0.1", 0),
         gossip_listen=("127.0.0.1", 0),
@@ -123,7 +134,12 @@ async def _talk(tmp_path, script, requests, member, rules, limits):
     server.close()
     edges.log.close()
     lines = [msgspec.json.decode(line) for line in log.read_bytes().splitlines()]
-    return answer, backend.heard, [line for line in lines if line["event"] == "request"], edges.metrics
+    return (
+        answer,
+        backend.heard,
+        [line for line in lines if line["event"] == "request"],
+        edges.metrics,
+    )
 
 
 def count(metrics, name):
@@ -131,7 +147,8 @@ def count(metrics, name):
 
 
 PUT = (
-    b"PUT /photos/a%20b/%C3%BC//..%2F?x=%20+y HTTP/1.1\r\nHost: s3.example:80\r\nX-Odd-Case: Yes\r\n"
+    b"PUT /photos/a%20b/%C3%BC//..%2F?x=%20+y HTTP/1.1\r\nHost: s3.example:80\r\n"
+    b"X-Odd-Case: Yes\r\n"
     b"Content-MD5: abc\r\nContent-Length: 4\r\nConnection: close\r\n\r\nbody"
 )
 
@@ -147,12 +164,19 @@ def test_the_request_goes_on_byte_for_byte(tmp_path):
     assert answer.startswith(b"HTTP/1.1 200 OK\r\n")
     assert b'ETag: "x"' in answer
     assert answer.endswith(b"\r\n\r\nok")
-    assert (line["status"], line["tries"], line["checksum"], line["code"]) == (200, 1, "content-md5", "")
+    assert (line["status"], line["tries"], line["checksum"], line["code"]) == (
+        200,
+        1,
+        "content-md5",
+        "",
+    )
     assert (count(metrics, "checksum_requests"), count(metrics, "checksum_rejected")) == (1, 0)
 
 
 def test_a_refused_digest_is_logged_and_counted(tmp_path):
-    """The balancer counts what the alarm needs: requests with a digest that get a 400 with an integrity code."""
+    """The balancer counts what the alarm needs:
+    requests with a digest that get a 400 with an integrity code.
+    """
     body = b"<Error><Code>BadDigest</Code></Error>"
     reply = b"HTTP/1.1 400 Bad Request\r\nContent-Length: %d\r\n\r\n%b" % (len(body), body)
     answer, _, (line,), metrics = talk(tmp_path, [reply], PUT)
@@ -162,18 +186,27 @@ def test_a_refused_digest_is_logged_and_counted(tmp_path):
 
 
 def test_refusals_of_one_client_are_counted_apart(tmp_path):
-    """The most refusals on one connection are counted; the alarm ignores them, since that client may be broken."""
+    """The most refusals on one connection are counted.
+
+    The alarm ignores them, since that client may be broken.
+    """
     body = b"<Error><Code>BadDigest</Code></Error>"
     reply = b"HTTP/1.1 400 Bad Request\r\nContent-Length: %d\r\n\r\n%b" % (len(body), body)
     kept = PUT.replace(b"Connection: close\r\n", b"")
     _, _, lines, metrics = talk(tmp_path, [reply] * 3, kept, kept, PUT)
     assert len(lines) == 3
-    assert (count(metrics, "checksum_rejected"), count(metrics, "checksum_rejected_one_client")) == (3, 3)
+    assert (
+        count(metrics, "checksum_rejected"),
+        count(metrics, "checksum_rejected_one_client"),
+    ) == (3, 3)
 
 
 def test_a_request_without_a_digest_is_not_counted(tmp_path):
     """The hash of a GET's empty body does not count as a digest."""
-    get = b"GET /photos/k HTTP/1.1\r\nHost: x\r\nx-amz-content-sha256: %b\r\nConnection: close\r\n\r\n" % (b"0" * 64)
+    get = (
+        b"GET /photos/k HTTP/1.1\r\nHost: x\r\nx-amz-content-sha256: %b\r\n"
+        b"Connection: close\r\n\r\n"
+    ) % (b"0" * 64)
     _, _, (line,), metrics = talk(tmp_path, [OK], get)
     assert line["checksum"] == ""
     assert count(metrics, "checksum_requests") == 0
@@ -196,7 +229,12 @@ def test_three_tries_are_all(tmp_path):
     answer, heard, (line,), _ = talk(tmp_path, [b""] * 3, PUT)
     assert answer.startswith(b"HTTP/1.1 503 ")
     assert b"<Code>ServiceUnavailable</Code>" in answer
-    assert (len(heard), line["tries"], line["code"], line["coordinator"]) == (3, 3, "ServiceUnavailable", "")
+    assert (len(heard), line["tries"], line["code"], line["coordinator"]) == (
+        3,
+        3,
+        "ServiceUnavailable",
+        "",
+    )
 
 
 def test_a_denied_place_counts_as_no_reply(tmp_path):
@@ -221,7 +259,9 @@ def test_a_denied_place_counts_as_no_reply(tmp_path):
     ],
 )
 def test_a_broken_reply_is_502_and_no_other_try(tmp_path, reply):
-    """A reply that has started but cannot be read ends the request, since the write may have happened."""
+    """A reply that has started but cannot be read ends the request,
+    since the write may have happened.
+    """
     answer, heard, (line,), _ = talk(tmp_path, [reply, OK], PUT)
     assert answer.startswith(b"HTTP/1.1 502 ")
     assert (len(heard), line["code"]) == (1, "BadGateway")
@@ -251,7 +291,9 @@ def test_without_a_retry_left_one_try_is_all(tmp_path, monkeypatch):
 
 
 def test_all_tries_together_have_a_deadline(tmp_path):
-    """If every coordinator hangs, the client still gets an answer within the configured deadline."""
+    """If every coordinator hangs,
+    the client still gets an answer within the configured deadline.
+    """
     answer, heard, (line,), _ = talk(tmp_path, [None] * 3, PUT, deadline_s=0.2)
     assert answer.startswith(b"HTTP/1.1 503 ")
     assert len(heard) <= 2  # if the first try ends late, no time is left for a second one
@@ -259,19 +301,26 @@ def test_all_tries_together_have_a_deadline(tmp_path):
 
 
 def test_framing_is_kept(tmp_path):
-    """A chunked body stays chunked, a PUT without a length gets none, and the balancer answers Expect itself."""
+    """A chunked body stays chunked, a PUT without a length gets none,
+    and the balancer answers Expect itself.
+    """
     chunked = (
-        b"PUT /photos/k HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\nConnection: close\r\n\r\n"
+        b"PUT /photos/k HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n"
+        b"Connection: close\r\n\r\n"
         b"3\r\nabc\r\n2\r\nde\r\n0\r\n\r\n"
     )
     _, ((head, body),), _, _ = talk(tmp_path, [OK], chunked)
     assert b"Transfer-Encoding: chunked" in head
     assert b"Content-Length" not in head
     assert body == b"5\r\nabcde\r\n0\r\n\r\n"
-    _, ((head, body),), _, _ = talk(tmp_path, [OK], b"PUT /photos/k HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
+    _, ((head, body),), _, _ = talk(
+        tmp_path, [OK], b"PUT /photos/k HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"
+    )
     assert b"Content-Length" not in head
     _, ((head, body),), _, _ = talk(
-        tmp_path, [OK], b"PUT /photos/k HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
+        tmp_path,
+        [OK],
+        b"PUT /photos/k HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\nConnection: close\r\n\r\n",
     )
     assert b"Content-Length: 0" in head
     expecting = PUT.replace(b"Connection: close", b"Expect: 100-continue\r\nConnection: close")
@@ -281,7 +330,9 @@ def test_framing_is_kept(tmp_path):
 
 
 def test_a_client_keeps_its_connection(tmp_path):
-    """Several requests share one client connection, but each uses a new connection to a coordinator."""
+    """Several requests share one client connection,
+    but each uses a new connection to a coordinator.
+    """
     first = PUT.replace(b"Connection: close\r\n", b"")
     answer, heard, lines, _ = talk(tmp_path, [OK, OK], first, PUT)
     assert answer.count(b"HTTP/1.1 200 OK") == 2
@@ -291,7 +342,9 @@ def test_a_client_keeps_its_connection(tmp_path):
 def test_a_head_keeps_the_length_of_what_it_has_no_body_of(tmp_path):
     """The reply to HEAD contains the object's length."""
     reply = b"HTTP/1.1 200 OK\r\nContent-Length: 12345\r\n\r\n"
-    answer, _, _, _ = talk(tmp_path, [reply], b"HEAD /photos/k HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
+    answer, _, _, _ = talk(
+        tmp_path, [reply], b"HEAD /photos/k HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"
+    )
     assert b"Content-Length: 12345" in answer
     assert answer.endswith(b"\r\n\r\n")
 
@@ -313,7 +366,9 @@ def test_requests_beyond_the_bound_are_told_to_slow_down(tmp_path):
 
 @pytest.mark.parametrize("sizes", [(50_000_000,), (50_000_000, 100)])
 def test_a_coordinator_that_says_what_it_reads_is_given_time(tmp_path, monkeypatch, sizes):
-    """An interim reply that announces a size extends the deadline of the try, whatever follows it."""
+    """An interim reply that announces a size extends the deadline of the try,
+    whatever follows it.
+    """
     waits = "".join(f"HTTP/1.1 100 Continue\r\nx-straybit-size: {size}\r\n\r\n" for size in sizes)
     late = []
 
@@ -342,7 +397,9 @@ def test_an_upload_of_many_parts_is_answered(tmp_path, interim, status):
     assert len(heard) == 1
 
 
-@pytest.mark.parametrize(("range_", "more_s"), [("bytes=0-2097152", 1), ("bytes=5-", 0), ("bytes=9-1", 0)])
+@pytest.mark.parametrize(
+    ("range_", "more_s"), [("bytes=0-2097152", 1), ("bytes=5-", 0), ("bytes=9-1", 0)]
+)
 def test_a_range_is_given_time_for_its_size(range_, more_s):
     """Requested data extends the deadline just like sent data."""
     request = relay_module.Request("GET", "/photos/k", (("Range", range_),), b"", "none")
@@ -357,12 +414,22 @@ def outdated(stamp):
 
 def stamps(heard):
     heads = (head.decode().lower().split("\r\n") for head, _ in heard)
-    return [unseal_stamp(line.partition(": ")[2]) for head in heads for line in head if STAMP_HEADER in line]
+    return [
+        unseal_stamp(line.partition(": ")[2])
+        for head in heads
+        for line in head
+        if STAMP_HEADER in line
+    ]
 
 
 def test_a_write_keeps_its_stamp_in_every_try(tmp_path):
-    """A write has one stamp, however many coordinators receive it; a client cannot choose the stamp."""
-    forged = PUT.replace(b"Host:", f"{STAMP_HEADER}: {seal_stamp(make_stamp(1, 'x'))}\r\nHost:".encode())
+    """A write has one stamp, however many coordinators receive it.
+
+    A client cannot choose the stamp.
+    """
+    forged = PUT.replace(
+        b"Host:", f"{STAMP_HEADER}: {seal_stamp(make_stamp(1, 'x'))}\r\nHost:".encode()
+    )
     _, heard, _, _ = talk(tmp_path, [b"", b"", OK], forged)
     assert len(stamps(heard)) == 3
     assert len(set(stamps(heard))) == 1
@@ -371,7 +438,9 @@ def test_a_write_keeps_its_stamp_in_every_try(tmp_path):
 
 def test_a_read_is_stamped(tmp_path):
     """The stamp tells a coordinator that it may announce how much it reads."""
-    _, heard, _, _ = talk(tmp_path, [OK], b"GET /photos/k HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
+    _, heard, _, _ = talk(
+        tmp_path, [OK], b"GET /photos/k HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"
+    )
     assert all(stamps(heard))
     assert len(stamps(heard)) == 1
 
@@ -386,7 +455,9 @@ def test_a_write_that_needs_a_newer_stamp_gets_one(tmp_path):
 
 
 def test_a_write_that_may_have_happened_gets_no_newer_stamp(tmp_path):
-    """After an unanswered try the write may have been read, so the client is told that the outcome is unknown."""
+    """After an unanswered try the write may have been read,
+    so the client is told that the outcome is unknown.
+    """
     answer, heard, _, _ = talk(tmp_path, [b"", outdated(make_stamp(10**19, "x")), OK], PUT)
     assert answer.startswith(b"HTTP/1.1 503 ")
     assert len(heard) == 2
@@ -402,7 +473,9 @@ def test_a_copy_is_sent_once(tmp_path):
 
 def test_a_reply_beyond_the_memory_bound_is_not_read(tmp_path):
     """The total memory of request bodies and of replies that wait for their clients is limited."""
-    replies = [b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n" % size + bytes(size) for size in (101, 100)]
+    replies = [
+        b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n" % size + bytes(size) for size in (101, 100)
+    ]
     get = b"GET /photos/k HTTP/1.1\r\nHost: x\r\n%b\r\n"
     requests = (get % b"", get % b"Connection: close\r\n")
     answer, _, lines, _ = talk(tmp_path, replies, *requests, limits=Limits(memory=100))

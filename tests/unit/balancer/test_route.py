@@ -32,7 +32,9 @@ def tried(router, *request):
 
 
 def test_an_objects_holders_are_tried_best_first():
-    """The candidates for a key are its holders in the balancer's region, in the same order on every balancer."""
+    """The candidates for a key are its holders in the balancer's region,
+    in the same order on every balancer.
+    """
     assert tried(router(), "GET", "/photos/k", UP, ()) == holders(US, "photos", "k")
 
 
@@ -60,5 +62,8 @@ def test_those_that_failed_lately_come_behind():
 def test_requests_without_a_key_go_to_all_in_turn():
     """Bucket requests and unparsable requests are spread over the region."""
     turns = router()
-    firsts = [tried(turns, "GET", target, UP, ())[0] for target in ("/", "/photos", "/UPPER", "*", "/%FF/x")]
+    firsts = [
+        tried(turns, "GET", target, UP, ())[0]
+        for target in ("/", "/photos", "/UPPER", "*", "/%FF/x")
+    ]
     assert sorted(firsts) == US

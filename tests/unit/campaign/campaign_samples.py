@@ -13,7 +13,9 @@ AIMED = MessageSelector.parse("gossip-1:gossip-2/state")
 
 
 def field(name, at, length, cls="payload", number=True):
-    return RecordedField(name=name, at=at, length=length, cls=FieldClass(cls), number=number, value="00" * length)
+    return RecordedField(
+        name=name, at=at, length=length, cls=FieldClass(cls), number=number, value="00" * length
+    )
 
 
 MESSAGE = Recorded(
@@ -34,7 +36,9 @@ PLAN = census(MESSAGE, SETUP)
 
 
 def played(plan, ends, **more):
-    """Every trial of a plan: `ends` maps (field, bit) or field to an outcome; anything else is MASKED."""
+    """Every trial of a plan: `ends` maps (field, bit) or field to an outcome;
+    anything else is MASKED.
+    """
     return [one(spec, ends, **more) for spec in plan.trials()]
 
 

@@ -25,7 +25,9 @@ def test_what_got_worse_is_told_by_field():
 
 def test_what_got_better_is_no_reason_to_fail():
     """In the other direction, nothing gets worse."""
-    found = compare(drawn({"gossip-1.version": "SPREAD"}), drawn({("gossip-1.version", 3): "SPREAD"}))
+    found = compare(
+        drawn({"gossip-1.version": "SPREAD"}), drawn({("gossip-1.version", 3): "SPREAD"})
+    )
     assert [str(change) for change in found.changes] == ["-63 dangerous bits in `version`"]
     assert not found.worse
 
@@ -41,7 +43,10 @@ def test_worse_and_better_in_one_field_are_both_told():
 
 def test_each_field_has_its_own_bits():
     """One bit that got worse is enough to fail."""
-    old, new = {("type", 1): "CRASH", ("length", 0): "HANG"}, {("type", 2): "HANG", ("gossip-1.load", 5): "SILENT"}
+    old, new = (
+        {("type", 1): "CRASH", ("length", 0): "HANG"},
+        {("type", 2): "HANG", ("gossip-1.load", 5): "SILENT"},
+    )
     found = compare(drawn(old), drawn(new))
     assert {change.field: (change.more, change.less, change.bits) for change in found.changes} == {
         "type": (1, 1, ("+type/2", "-type/1")),
@@ -61,7 +66,9 @@ def test_bits_that_one_map_did_not_try_prove_nothing():
     plan = sample(MESSAGE, SETUP, Margin(), size=20)
     found = compare(drawn({}, plan), drawn({"gossip-1.version": "SPREAD"}))
     assert found.changes[0].more == plan.drawn["gossip-1.version"]
-    assert found.partial == ("old is partial: it tried 20 of 128 bits, and only those that both tried are compared",)
+    assert found.partial == (
+        "old is partial: it tried 20 of 128 bits, and only those that both tried are compared",
+    )
     assert compare(drawn({}), drawn({})).partial == ()
 
 
@@ -84,7 +91,9 @@ def test_without_a_baseline_every_dangerous_bit_is_new():
     """With a baseline, only the bits that are not dangerous in it are new."""
     new = drawn({"type": "SILENT"})
     assert len(newly_dangerous(None, new)) == 8
-    assert newly_dangerous(drawn({("type", 0): "HANG"}), new) == {("type", bit) for bit in range(1, 8)}
+    assert newly_dangerous(drawn({("type", 0): "HANG"}), new) == {
+        ("type", bit) for bit in range(1, 8)
+    }
 
 
 def test_a_baseline_says_nothing_of_bits_that_it_did_not_try():
@@ -103,6 +112,8 @@ def test_a_map_is_read_from_its_folder_or_refused_in_a_line(tmp_path):
     (tmp_path / "map.json").write_bytes(whole[:100])
     with pytest.raises(MapError, match="is not a map"):
         read_map(tmp_path)
-    (tmp_path / "map.json").write_bytes(msgspec.json.encode({**msgspec.json.decode(whole), "schema": 7}))
+    (tmp_path / "map.json").write_bytes(
+        msgspec.json.encode({**msgspec.json.decode(whole), "schema": 7})
+    )
     with pytest.raises(MapError, match="schema 7, and this straybit reads 1"):
         read_map(tmp_path)

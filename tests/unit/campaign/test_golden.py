@@ -51,12 +51,18 @@ def test_the_messages_of_a_target_may_vary():
         ({"outcome": "DETECTED"}, "without a fault it ended DETECTED, all quiet"),
         ({"outcome": "INVALID"}, "without a fault it ended INVALID"),
         ({"requests_lost": 1}, "without a fault it lost 1 request legs"),
-        ({"receipts": (msgspec.structs.replace(RECEIPT, crc="deadbeef"),)}, r"another message \(deadbeef\) than was"),
+        (
+            {"receipts": (msgspec.structs.replace(RECEIPT, crc="deadbeef"),)},
+            r"another message \(deadbeef\) than was",
+        ),
     ],
 )
 def test_what_is_not_steady_ends_the_campaign(change, says):
     """Either of the two runs can fail this check, on any backend."""
-    change = {name: type(getattr(one(PLAN.trials()[0], {}), name))(value) for name, value in change.items()}
+    change = {
+        name: type(getattr(one(PLAN.trials()[0], {}), name))(value)
+        for name, value in change.items()
+    }
     for changes in ((change, {}), ({}, change)):
         with pytest.raises(BackendError, match=says):
             play_golden_runs(PLAN, Lanes(*changes), "process")

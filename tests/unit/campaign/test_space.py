@@ -1,4 +1,6 @@
-"""The space of a message: its bits, those that a sample draws, and the positions of the controls."""
+"""The space of a message: its bits, those that a sample draws,
+and the positions of the controls.
+"""
 
 import pytest
 from campaign_samples import AIMED, MESSAGE, PLAN, SETUP, field, replace
@@ -62,7 +64,10 @@ def test_the_largest_census_has_50000_bits():
 def test_a_census_that_no_memory_could_hold_is_refused_at_once():
     """A sample of the same message is fine."""
     large = replace(MESSAGE, fields=(replace(MESSAGE.fields[0], length=6251),))
-    with pytest.raises(ValueError, match=r"50,008 flips are too many for a campaign without a limit \(50,000\); use"):
+    with pytest.raises(
+        ValueError,
+        match=r"50,008 flips are too many for a campaign without a limit \(50,000\); use",
+    ):
         census(large, SETUP)
     assert len(faults(census(large, SETUP, ends_early=True))) == 50_008
     assert len(faults(sample(large, SETUP, Margin()))) == sample_size(0.05, 0.95, population=50_008)
@@ -72,7 +77,9 @@ def test_a_census_that_no_memory_could_hold_is_refused_at_once():
 def test_a_sample_has_the_same_limit_as_a_census(size, flips):
     """A sample of more than 50,000 flips is refused, also if it becomes a census."""
     large = replace(MESSAGE, length=6251, fields=(field("body", 0, 6251),))
-    with pytest.raises(ValueError, match=rf"^{flips} flips are too many for a campaign without a limit \(50,000\)"):
+    with pytest.raises(
+        ValueError, match=rf"^{flips} flips are too many for a campaign without a limit \(50,000\)"
+    ):
         sample(large, SETUP, Margin(), size=size)
 
 
@@ -82,9 +89,13 @@ def test_repair_is_in_every_flip_of_the_plan():
 
 
 def test_every_flip_of_a_repaired_census_can_be_armed():
-    """A repair would undo a flip in the checksum itself, which the proxy refuses: these are left unrepaired."""
+    """A repair would undo a flip in the checksum itself, which the proxy refuses:
+    these are left unrepaired.
+    """
     setup = Setup(nodes=2)
-    plan = census(record_message(MessageSelector.parse("gossip-1:gossip-2/state"), setup), setup, repair=True)
+    plan = census(
+        record_message(MessageSelector.parse("gossip-1:gossip-2/state"), setup), setup, repair=True
+    )
     for flip in faults(plan):
         check_flip(flip, Topology.gossip_only(2))
     assert {flip.aim.field for flip in faults(plan) if not flip.aim.repair} == {"checksum", "guard"}
@@ -125,9 +136,15 @@ def test_fewer_draws_than_fields_come_from_anywhere():
         assert 0 not in sample(MESSAGE, replace(SETUP, seed=seed), Margin(), size=5).drawn.values()
 
 
-@given(st.dictionaries(st.text("abc", min_size=1), st.integers(1, 200), min_size=1, max_size=8), st.data())
+@given(
+    st.dictionaries(st.text("abc", min_size=1), st.integers(1, 200), min_size=1, max_size=8),
+    st.data(),
+)
 def test_draws_are_shared_out_by_size(sizes, data):
-    """The total is as requested; each stratum gets from one draw to all, and is less than one draw off its share."""
+    """The total is as requested.
+
+    Each stratum gets from one draw to all, and is less than one draw off its share.
+    """
     wanted = data.draw(st.integers(len(sizes), sum(sizes.values())))
     shares = allocate(sizes, wanted)
     total = sum(sizes.values())
@@ -137,7 +154,9 @@ def test_draws_are_shared_out_by_size(sizes, data):
 
 
 def test_what_is_left_goes_to_the_largest_remainder():
-    """Remainders work as in an election, except for a field that already got its minimum of one draw."""
+    """Remainders work as in an election,
+    except for a field that already got its minimum of one draw.
+    """
     assert allocate({"a": 12, "b": 28}, 4) == {"a": 1, "b": 3}
     assert allocate({"a": 18, "b": 12}, 3) == {"a": 2, "b": 1}
     assert allocate({"a": 1, "b": 15, "c": 14}, 10) == {"a": 1, "b": 5, "c": 4}
@@ -145,7 +164,9 @@ def test_what_is_left_goes_to_the_largest_remainder():
 
 def test_a_recorded_message_has_its_fields_as_they_were():
     """A field of unknown length has no bits to count."""
-    wire = Message("state", 6, (Field("type", 0, 1, FieldClass.TYPE), Field("rest", 1, 0), Field("seq", 2, 4)))
+    wire = Message(
+        "state", 6, (Field("type", 0, 1, FieldClass.TYPE), Field("rest", 1, 0), Field("seq", 2, 4))
+    )
     message = describe_message(AIMED, wire, bytes(range(6)), crc="0badf00d")
     assert [(field.name, field.at, field.value) for field in message.fields] == [
         ("type", 0, "00"),
@@ -163,7 +184,10 @@ def test_too_few_draws_for_every_field_are_refused():
 
 def test_trial_ids_tell_campaigns_apart():
     """Another seed or defence gives another prefix; the number is the position in the plan."""
-    plans = [census(MESSAGE, replace(SETUP, **change)) for change in ({}, {"seed": 9}, {"defences": ("gossip-crc",)})]
+    plans = [
+        census(MESSAGE, replace(SETUP, **change))
+        for change in ({}, {"seed": 9}, {"defences": ("gossip-crc",)})
+    ]
     words = {plan.trials()[0].id.partition("-")[0] for plan in plans}
     word = setup_word(SETUP, PLAN.flips)
     assert len(words) == 3
@@ -184,7 +208,15 @@ def test_a_message_is_said_by_link_direction_kind_and_ordinal():
         == AIMED
         == MessageSelector("gossip-1:gossip-2", Direction.UP, "state")
     )
-    assert str(MessageSelector.parse("gossip-1:gossip-2/down/state/2")) == "gossip-1:gossip-2/down/state/2"
-    for wrong in ("gossip-1:gossip-2", "gossip-1/state", "gossip-1:gossip-2/state/x", "gossip-1:gossip-2/up/state/1/2"):
+    assert (
+        str(MessageSelector.parse("gossip-1:gossip-2/down/state/2"))
+        == "gossip-1:gossip-2/down/state/2"
+    )
+    for wrong in (
+        "gossip-1:gossip-2",
+        "gossip-1/state",
+        "gossip-1:gossip-2/state/x",
+        "gossip-1:gossip-2/up/state/1/2",
+    ):
         with pytest.raises(ValueError, match=r"such as gossip-1:gossip-2"):
             MessageSelector.parse(wrong)

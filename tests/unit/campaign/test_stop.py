@@ -35,7 +35,9 @@ def test_durations_are_read_with_their_unit(text, seconds):
 @pytest.mark.parametrize("text", ["SPRED", "SPREAD=0", "SPREAD=x", "=3"])
 def test_a_stop_that_cannot_be_is_refused(text):
     """An unknown outcome or an invalid number is rejected."""
-    with pytest.raises(ValueError, match=r"is not an outcome; choose from|is not OUTCOME or OUTCOME=N"):
+    with pytest.raises(
+        ValueError, match=r"is not an outcome; choose from|is not OUTCOME or OUTCOME=N"
+    ):
         read_stop([text], None)
 
 
@@ -47,7 +49,9 @@ def test_a_duration_that_cannot_be_is_refused(text):
 
 
 def test_the_count_knows_its_rate_and_what_is_left():
-    """The rate is that of this session, ten trials in ten seconds; trials of earlier sessions count as done."""
+    """The rate is that of this session, ten trials in ten seconds;
+    trials of earlier sessions count as done.
+    """
     tally = Tally(planned=141, done=21, dangerous=9, played=10, elapsed_s=10.0)
     assert tally.line() == "21 of 141 trials, 1.0/s, 120 s left, 9 dangerous"
 

@@ -1,4 +1,6 @@
-"""The results of a campaign: a trial counts once, nothing is played twice, and the database is a copy."""
+"""The results of a campaign:
+a trial counts once, nothing is played twice, and the database is a copy.
+"""
 
 import itertools
 import sqlite3
@@ -47,7 +49,10 @@ def store():
 
 
 def test_a_trial_counts_once(store):
-    """The last verdict counts, because damage may appear later. An INVALID attempt does not replace it."""
+    """The last verdict counts, because damage may appear later.
+
+    An INVALID attempt does not replace it.
+    """
     first, second = PLAN.trials()[1:3]
     store.put(one(first, {}))
     store.put(one(first, dict.fromkeys(FIELDS, "SPREAD")))
@@ -59,7 +64,9 @@ def test_a_trial_counts_once(store):
 
 
 def test_a_control_that_the_host_failed_once_does_not_stop_a_campaign(store, tmp_path):
-    """An INVALID first attempt of a control does not count for `--stop-at INVALID` once a later one is valid."""
+    """An INVALID first attempt of a control does not count
+    for `--stop-at INVALID` once a later one is valid.
+    """
 
     class FailsOnce(Lanes):
         def run(self, backend, specs):
@@ -71,8 +78,13 @@ def test_a_control_that_the_host_failed_once_does_not_stop_a_campaign(store, tmp
 
 
 def test_progress_counts_earlier_sessions_and_new_verdicts_once(store, tmp_path, monkeypatch):
-    """The rate is that of this session. The damage of an earlier trial appears late, and comes with the next one."""
-    monkeypatch.setattr("straybit.campaign.conduct.time", SimpleNamespace(monotonic=itertools.count(3.0).__next__))
+    """The rate is that of this session.
+
+    The damage of an earlier trial appears late, and comes with the next one.
+    """
+    monkeypatch.setattr(
+        "straybit.campaign.conduct.time", SimpleNamespace(monotonic=itertools.count(3.0).__next__)
+    )
     for trial in played(PLAN, {})[:11]:
         store.put(trial)
 
@@ -83,7 +95,9 @@ def test_progress_counts_earlier_sessions_and_new_verdicts_once(store, tmp_path,
 
     tally = conduct(store, tmp_path, Late(dict.fromkeys(FIELDS, "SPREAD")))
     assert tally == Tally(planned=141, done=21, dangerous=10, played=10, elapsed_s=10.0)
-    assert store.counts == Counter({Outcome.MASKED: 9, Outcome.CRASH: 1, Outcome.SPREAD: 9})  # two were controls
+    assert store.counts == Counter(
+        {Outcome.MASKED: 9, Outcome.CRASH: 1, Outcome.SPREAD: 9}
+    )  # two were controls
 
 
 def test_rows_stand_in_the_plans_order_whatever_ended_first(store):
@@ -95,7 +109,10 @@ def test_rows_stand_in_the_plans_order_whatever_ended_first(store):
 
 
 def test_the_database_has_a_row_for_each_trial(store, tmp_path):
-    """Other programs get the record as JSON beside the searchable columns; a damaged file is replaced."""
+    """Other programs get the record as JSON beside the searchable columns.
+
+    A damaged file is replaced.
+    """
     (tmp_path / DATABASE).write_bytes(b"torn")
     for leftover in (".new", "-wal", "-shm"):
         (tmp_path / f"{DATABASE}{leftover}").write_bytes(b"half")
@@ -106,7 +123,9 @@ def test_the_database_has_a_row_for_each_trial(store, tmp_path):
     assert [path.name for path in tmp_path.iterdir()] == [DATABASE]
     with closing(sqlite3.connect(tmp_path / DATABASE)) as database:
         rows = database.execute("SELECT * FROM trials ORDER BY number").fetchall()
-    assert [(row[0], row[4]) for row in rows] == [(n, str(trial.outcome)) for n, trial in enumerate(trials)]
+    assert [(row[0], row[4]) for row in rows] == [
+        (n, str(trial.outcome)) for n, trial in enumerate(trials)
+    ]
     assert msgspec.json.decode(rows[7][5])["id"] == rows[7][1] == trials[7].id
     for *columns, crc in rows:
         assert crc == google_crc32c.value("\0".join(map(str, columns)).encode())
@@ -145,7 +164,9 @@ def test_what_a_worker_raises_ends_the_session_and_keeps_what_was_done(store, tm
 
 
 def test_a_campaign_is_read_from_its_journals_alone(store, tmp_path):
-    """This works even if a journal is cut within a line: only the trials after the cut are played again."""
+    """This works even if a journal is cut within a line:
+    only the trials after the cut are played again.
+    """
     ends = {"type": "SPREAD", "length": "DETECTED"}
     for number in (30, 60, None):
         with suppress(KeyboardInterrupt):
@@ -168,7 +189,9 @@ def test_a_campaign_with_only_an_old_database_keeps_its_trials(tmp_path):
         database.execute("CREATE TABLE meta AS SELECT 'backend' AS key, 'sim' AS value")
         database.execute("INSERT INTO meta VALUES ('plan', ?)", [msgspec.json.encode(PLAN)])
         database.execute("CREATE TABLE trials (number, record)")
-        database.executemany("INSERT INTO trials VALUES (?, ?)", enumerate(map(msgspec.json.encode, trials)))
+        database.executemany(
+            "INSERT INTO trials VALUES (?, ?)", enumerate(map(msgspec.json.encode, trials))
+        )
     conduct(read_campaign(tmp_path), tmp_path, Lanes(dies_at=0), stop=Stop(within_s=0.0))
     assert list(read_campaign(tmp_path).trials()) == trials
 
@@ -184,7 +207,10 @@ def test_a_complete_campaign_is_not_played_again(store, tmp_path):
 
 
 def test_a_campaign_stops_at_what_it_was_to_find(store, tmp_path):
-    """This includes outcomes that an earlier session found; a time limit only counts this session."""
+    """This includes outcomes that an earlier session found.
+
+    A time limit only counts this session.
+    """
     lanes = Lanes(dict.fromkeys(FIELDS, "SPREAD"))
     for stop in (Stop({Outcome.SPREAD: 3}), Stop({Outcome.SPREAD: 2})):
         tally = conduct(store, tmp_path, lanes, stop=stop)
@@ -197,11 +223,16 @@ def test_a_journal_says_what_was_played_on(store, tmp_path):
     conduct(store, tmp_path, Lanes())
     conduct(Store(census(MESSAGE, Setup(target="shop:Shop")), "process"), tmp_path, Lanes())
     heads = [next(read_journal(path)) for path in journal_paths(tmp_path)]
-    assert [(head.target, head.servers) for head in heads] == [("reference", {"eu": (3, 0)}), ("shop:Shop", {})]
+    assert [(head.target, head.servers) for head in heads] == [
+        ("reference", {"eu": (3, 0)}),
+        ("shop:Shop", {}),
+    ]
 
 
 def test_every_try_is_in_the_journal_and_one_counts(store, tmp_path):
-    """A trial that the host failed twice has three lines in the journal and one row in the database."""
+    """A trial that the host failed twice has three lines in the journal
+    and one row in the database.
+    """
 
     class Hard(Lanes):
         def run(self, backend, specs):

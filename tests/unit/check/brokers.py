@@ -24,10 +24,14 @@ FRUGAL = "+S 1 +sbwt none +sbwtdcpu none +sbwtdio none"
 
 
 @contextmanager
-def running(command: Sequence[str], port: int, env: Mapping[str, str] | None = None) -> Iterator[Address]:
+def running(
+    command: Sequence[str], port: int, env: Mapping[str, str] | None = None
+) -> Iterator[Address]:
     """Start a server, wait until it listens, and stop it at the end."""
     quiet = {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
-    server = subprocess.Popen(command, env={**os.environ, **(env or {})}, start_new_session=True, **quiet)
+    server = subprocess.Popen(
+        command, env={**os.environ, **(env or {})}, start_new_session=True, **quiet
+    )
     try:
         deadline = time.monotonic() + START_S
         while not is_open("127.0.0.1", port):
@@ -37,7 +41,9 @@ def running(command: Sequence[str], port: int, env: Mapping[str, str] | None = N
         yield ("127.0.0.1", port)
     finally:
         with suppress(ProcessLookupError):
-            os.killpg(server.pid, signal.SIGKILL)  # its data is temporary, and an orderly stop takes seconds
+            os.killpg(
+                server.pid, signal.SIGKILL
+            )  # its data is temporary, and an orderly stop takes seconds
         server.wait()
 
 
@@ -45,7 +51,9 @@ def running(command: Sequence[str], port: int, env: Mapping[str, str] | None = N
 def rabbitmq() -> Iterator[Address]:
     """A RabbitMQ server, which guest may use; its own processes also talk over loopback only."""
     script = Path(program("rabbitmq-server", "rabbitmq-server"))
-    inner = Path("/usr/lib/rabbitmq/bin/rabbitmq-server")  # Debian's script on the path changes the user
+    inner = Path(
+        "/usr/lib/rabbitmq/bin/rabbitmq-server"
+    )  # Debian's script on the path changes the user
     names, port, own = free_port(), free_port(), free_port()
     with TemporaryDirectory(prefix="straybit-") as folder:
         env = {
@@ -59,7 +67,9 @@ def rabbitmq() -> Iterator[Address]:
             "RABBITMQ_MNESIA_BASE": f"{folder}/data",
             "RABBITMQ_LOG_BASE": f"{folder}/log",
             "RABBITMQ_ENABLED_PLUGINS_FILE": f"{folder}/plugins",
-            "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": f"-kernel inet_dist_use_interface {{127,0,0,1}} {FRUGAL}",
+            "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": (
+                f"-kernel inet_dist_use_interface {{127,0,0,1}} {FRUGAL}"
+            ),
         }
         with running([program("epmd", "erlang-base")], names, env):
             with running([str(inner if inner.exists() else script)], port, env) as address:
@@ -68,13 +78,25 @@ def rabbitmq() -> Iterator[Address]:
 
 @contextmanager
 def mongodb(*options: str) -> Iterator[Address]:
-    """A MongoDB server. Debian has none, so `make commands` names the one that it has fetched in `STRAYBIT_MONGOD`."""
+    """A MongoDB server.
+
+    Debian has none, so `make commands` names the one that it has fetched in `STRAYBIT_MONGOD`.
+    """
     port = free_port()
     found = os.environ.get("STRAYBIT_MONGOD") or shutil.which("mongod")
     if found is None:
         pytest.fail("mongod is not installed: make commands fetches it from conda-forge")
     with TemporaryDirectory(prefix="straybit-") as folder:
-        command = [found, "--dbpath", folder, "--port", str(port), "--bind_ip", "127.0.0.1", "--nounixsocket"]
+        command = [
+            found,
+            "--dbpath",
+            folder,
+            "--port",
+            str(port),
+            "--bind_ip",
+            "127.0.0.1",
+            "--nounixsocket",
+        ]
         with running([*command, *options], port) as address:
             yield address
 
@@ -84,7 +106,9 @@ def memcached() -> Iterator[Address]:
     """A memcached server."""
     port = free_port()
     user = ["-u", "nobody"] if os.getuid() == 0 else []
-    with running([program("memcached", "memcached"), "-l", "127.0.0.1", "-p", str(port), *user], port) as address:
+    with running(
+        [program("memcached", "memcached"), "-l", "127.0.0.1", "-p", str(port), *user], port
+    ) as address:
         yield address
 
 
@@ -93,6 +117,15 @@ def nats() -> Iterator[Address]:
     """A NATS server with JetStream."""
     port = free_port()
     with TemporaryDirectory(prefix="straybit-") as folder:
-        command = [program("nats-server", "nats-server"), "-a", "127.0.0.1", "-p", str(port), "-js", "-sd", folder]
+        command = [
+            program("nats-server", "nats-server"),
+            "-a",
+            "127.0.0.1",
+            "-p",
+            str(port),
+            "-js",
+            "-sd",
+            folder,
+        ]
         with running(command, port) as address:
             yield address

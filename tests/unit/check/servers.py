@@ -23,11 +23,20 @@ Address = tuple[str, int]
 
 
 def program(name: str, package: str) -> str:
-    """The path of a program. For PostgreSQL's programs, Debian's path has only slow wrappers, or nothing."""
-    places = [*sorted(map(str, Path("/usr/lib/postgresql").glob("*/bin")), reverse=True), os.environ["PATH"]]
+    """The path of a program.
+
+    For PostgreSQL's programs, Debian's path has only slow wrappers, or nothing.
+    """
+    places = [
+        *sorted(map(str, Path("/usr/lib/postgresql").glob("*/bin")), reverse=True),
+        os.environ["PATH"],
+    ]
     found = shutil.which(name, path=os.pathsep.join(places))
     if found is None:
-        pytest.fail(f"{name} is not installed: make commands installs it, and so does apt-get install {package}")
+        pytest.fail(
+            f"{name} is not installed: make commands installs it, "
+            f"and so does apt-get install {package}"
+        )
     return found
 
 
@@ -38,7 +47,9 @@ def named(command: Sequence[str], server: Address, folder: Path | None = None) -
 
 @contextmanager
 def inetd(command: Sequence[str]) -> Iterator[Address]:
-    """Start `command` for each connection, with the socket as its input and output: no server has to find a port."""
+    """Start `command` for each connection, with the socket as its input and output:
+    no server has to find a port.
+    """
     listener = socket.create_server(("127.0.0.1", 0), backlog=16)
     children: list[subprocess.Popen[bytes]] = []
 
@@ -48,7 +59,9 @@ def inetd(command: Sequence[str]) -> Iterator[Address]:
                 connection, _ = listener.accept()
                 with connection:
                     children.append(
-                        subprocess.Popen(command, stdin=connection, stdout=connection, stderr=subprocess.DEVNULL)
+                        subprocess.Popen(
+                            command, stdin=connection, stdout=connection, stderr=subprocess.DEVNULL
+                        )
                     )
 
     thread = threading.Thread(target=serve)
@@ -77,7 +90,9 @@ def rsync(files: Path, tmp_path: Path) -> Iterator[Address]:
 @contextmanager
 def git(repositories: Path) -> Iterator[Address]:
     """`git daemon` for all repositories in a folder."""
-    with inetd([program("git", "git"), "daemon", "--inetd", "--export-all", f"--base-path={repositories}"]) as address:
+    with inetd(
+        [program("git", "git"), "daemon", "--inetd", "--export-all", f"--base-path={repositories}"]
+    ) as address:
         yield address
 
 
@@ -101,12 +116,24 @@ def http(files: Path) -> Iterator[Address]:
 
 @cache
 def _new_database(user: str | None) -> bytes:
-    """An archive of the folder `data` as initdb leaves it; unpacking that takes a fraction of initdb's time."""
+    """An archive of the folder `data` as initdb leaves it;
+    unpacking that takes a fraction of initdb's time.
+    """
     with TemporaryDirectory(prefix="straybit-") as folder:
         if user is not None:
             shutil.chown(folder, user)
-        initdb = [program("initdb", "postgresql"), "-A", "trust", "-U", "tester", "--no-sync", "--wal-segsize=1"]
-        subprocess.run([*initdb, "data"], check=True, cwd=folder, stdout=subprocess.DEVNULL, user=user)
+        initdb = [
+            program("initdb", "postgresql"),
+            "-A",
+            "trust",
+            "-U",
+            "tester",
+            "--no-sync",
+            "--wal-segsize=1",
+        ]
+        subprocess.run(
+            [*initdb, "data"], check=True, cwd=folder, stdout=subprocess.DEVNULL, user=user
+        )
         return subprocess.check_output(["tar", "-cf", "-", "data"], cwd=folder)
 
 
@@ -114,7 +141,9 @@ def _new_database(user: str | None) -> bytes:
 def postgres(*, tls: bool = False) -> Iterator[Address]:
     """A PostgreSQL server; it refuses to run as root, so root runs it as the package's own user."""
     user = "postgres" if os.getuid() == 0 else None
-    with TemporaryDirectory(prefix="straybit-") as folder:  # pytest's own folders are closed to other users
+    with TemporaryDirectory(
+        prefix="straybit-"
+    ) as folder:  # pytest's own folders are closed to other users
         if user is not None:
             shutil.chown(folder, user)
         run = partial(subprocess.run, check=True, cwd=folder, stdout=subprocess.DEVNULL, user=user)
@@ -129,10 +158,17 @@ def postgres(*, tls: bool = False) -> Iterator[Address]:
                 "-subj",
                 "/CN=localhost",
             ]
-            run([program("openssl", "openssl"), "req", "-new", "-x509", "-nodes", *names], stderr=subprocess.DEVNULL)
+            run(
+                [program("openssl", "openssl"), "req", "-new", "-x509", "-nodes", *names],
+                stderr=subprocess.DEVNULL,
+            )
         port = free_port()
-        settings = f"listen_addresses=127.0.0.1 fsync=off wal_level=logical ssl={'on' if tls else 'off'}"
-        options = f"-p {port} -k {folder}" + "".join(f" -c {setting}" for setting in settings.split())
+        settings = (
+            f"listen_addresses=127.0.0.1 fsync=off wal_level=logical ssl={'on' if tls else 'off'}"
+        )
+        options = f"-p {port} -k {folder}" + "".join(
+            f" -c {setting}" for setting in settings.split()
+        )
         run([*control, "-l", f"{folder}/log", "-o", options, "start"])
         try:
             yield ("127.0.0.1", port)
@@ -145,7 +181,10 @@ def free_port() -> int:
 
     It is left in the state TIME_WAIT, so for a minute the kernel offers it to no other socket.
     """
-    with socket.create_server(("127.0.0.1", 0)) as free, socket.create_connection(free.getsockname()):
+    with (
+        socket.create_server(("127.0.0.1", 0)) as free,
+        socket.create_connection(free.getsockname()),
+    ):
         free.accept()[0].close()  # the side that closes first gets TIME_WAIT
         port: int = free.getsockname()[1]
         return port
@@ -158,9 +197,20 @@ def mariadb() -> Iterator[Address]:
     with TemporaryDirectory(prefix="straybit-") as folder:
         if user is not None:
             shutil.chown(folder, user)
-        data = [f"--datadir={folder}/data", "--innodb-log-file-size=4M", "--innodb-buffer-pool-size=16M"]
-        install = [program("mariadb-install-db", "mariadb-server"), "--no-defaults", *data, "--skip-test-db"]
-        run = partial(subprocess.run, check=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        data = [
+            f"--datadir={folder}/data",
+            "--innodb-log-file-size=4M",
+            "--innodb-buffer-pool-size=16M",
+        ]
+        install = [
+            program("mariadb-install-db", "mariadb-server"),
+            "--no-defaults",
+            *data,
+            "--skip-test-db",
+        ]
+        run = partial(
+            subprocess.run, check=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL
+        )
         run([*install, "--auth-root-authentication-method=normal"], user=user)
         port = free_port()
         options = [
@@ -177,8 +227,12 @@ def mariadb() -> Iterator[Address]:
         )
         try:
             client = [program("mariadb", "mariadb-client"), "-h127.0.0.1", f"-P{port}", "-uroot"]
-            create = partial(subprocess.run, [*client, "-e", "CREATE DATABASE shop"], capture_output=True)
-            assert LIVE.wait_until(lambda: server.poll() is not None or create().returncode == 0, 60)
+            create = partial(
+                subprocess.run, [*client, "-e", "CREATE DATABASE shop"], capture_output=True
+            )
+            assert LIVE.wait_until(
+                lambda: server.poll() is not None or create().returncode == 0, 60
+            )
             assert server.poll() is None
             yield ("127.0.0.1", port)
         finally:
@@ -195,7 +249,8 @@ def ssh(folder: Path) -> Iterator[Address]:
     (folder / "key.pub").rename(folder / "authorized")
     settings = folder / "sshd_config"
     settings.write_text(
-        f"HostKey {folder}/host\nAuthorizedKeysFile {folder}/authorized\nStrictModes no\nUsePAM no\n"
+        f"HostKey {folder}/host\nAuthorizedKeysFile {folder}/authorized\nStrictModes no\n"
+        "UsePAM no\n"
         "PermitRootLogin yes\nSubsystem sftp internal-sftp\n"
     )
     if os.getuid() == 0:
@@ -215,7 +270,9 @@ def s3() -> Iterator[Address]:
     try:
         host, port = server.get_host_and_port()
         keys = {"aws_access_key_id": "a", "aws_secret_access_key": "b", "region_name": "us-east-1"}
-        boto3.client("s3", endpoint_url=f"http://{host}:{port}", **keys).create_bucket(Bucket="backup")
+        boto3.client("s3", endpoint_url=f"http://{host}:{port}", **keys).create_bucket(
+            Bucket="backup"
+        )
         yield (host, port)
     finally:
         server.stop()

@@ -1,4 +1,6 @@
-"""Backups, restores and copies against real servers: is the result right whenever the command says so?"""
+"""Backups, restores and copies against real servers:
+is the result right whenever the command says so?
+"""
 
 from __future__ import annotations
 
@@ -29,7 +31,10 @@ pytestmark = [pytest.mark.fetched, pytest.mark.timeout(1800)]
 
 FLIPS = int(os.environ.get("STRAYBIT_FLIPS", "10"))
 STOPS_EARLY = "STRAYBIT_FLIPS" not in os.environ
-"""Whether flipping ends as soon as a test has its answer. The table in docs/backups.md needs all flips."""
+"""Whether flipping ends as soon as a test has its answer.
+
+The table in docs/backups.md needs all flips.
+"""
 WRONG = (FlipResult.RETURNED, FlipResult.STORED)
 TEXT = "".join(f"{number} bottles of beer on the wall\n" for number in range(99, 0, -1))
 ROWS = [(number, f"owner {number}", f"{number * 19.99:.2f}") for number in range(1, 21)]
@@ -46,7 +51,9 @@ class Once(CheckSession):
     def __init__(self, links, runner, **options):
         super().__init__(links, runner, **options)
         self.judge = FlipJudge(self.driver, confirms=False)
-        if runner.stored_in is None:  # a download starts in an empty folder, so nothing needs restoring
+        if (
+            runner.stored_in is None
+        ):  # a download starts in an empty folder, so nothing needs restoring
             self.driver.restore = lambda _: setattr(self.driver._rerun, "is_clean", True)
 
 
@@ -55,10 +62,15 @@ Measure = Callable[..., Counter[FlipResult]]
 
 @pytest.fixture
 def measure(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Iterator[Measure]:
-    """Flips bits of the data that a command passes on, and counts how it ended. One wrong result is enough."""
+    """Flips bits of the data that a command passes on, and counts how it ended.
+
+    One wrong result is enough.
+    """
     with closing(ProxyProcess()) as proxy:
 
-        def _measure(server: servers.Address, *command: str, state: str | None = None) -> Counter[FlipResult]:
+        def _measure(
+            server: servers.Address, *command: str, state: str | None = None
+        ) -> Counter[FlipResult]:
             links = ProxyLinks(proxy.address, brief=True)
             folder = tmp_path / "out"
             runner = CommandRunner(
@@ -75,7 +87,9 @@ def measure(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Iterator[Meas
             assert not session.skipped
             recording = as_a_whole(session.recordings[name])
             found = passed_on(recording, (runner.printed, session.states[name]))
-            session.recordings[name] = found if any(target.values for target in found.targets) else recording
+            session.recordings[name] = (
+                found if any(target.values for target in found.targets) else recording
+            )
             counts = Counter[FlipResult]()
             for shot in islice(draw(session.targets(), 1), FLIPS):
                 if name not in session.recordings or (STOPS_EARLY and wrong(counts)):
@@ -85,7 +99,10 @@ def measure(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Iterator[Meas
             if not wrong(counts):  # a command that always fails would seem to notice every flip
                 assert not session._find_trouble(name)
             with capsys.disabled():
-                print(f"\n{' '.join(command)[:60]}: {', '.join(f'{count} {end}' for end, count in counts.items())}")
+                print(
+                    f"\n{' '.join(command)[:60]}: "
+                    f"{', '.join(f'{count} {end}' for end, count in counts.items())}"
+                )
                 print(*(f"  {sentence(one)}" for one in worst(session.repetitions)), sep="\n")
             return counts
 
@@ -103,34 +120,81 @@ def run(command: Sequence[str], server: servers.Address, **options: object) -> N
 
 
 def test_dumps_of_postgresql_are_wrong_without_any_error(measure):
-    """pg_dump can silently write a wrong dump, since neither the protocol nor the file has a checksum."""
+    """pg_dump can silently write a wrong dump,
+    since neither the protocol nor the file has a checksum.
+    """
     options = ["-h", "{host}", "-p", "{port}", "-U", "tester"]
-    psql = [servers.program("psql", "postgresql"), *options, "-v", "ON_ERROR_STOP=1", "-q", "postgres"]
+    psql = [
+        servers.program("psql", "postgresql"),
+        *options,
+        "-v",
+        "ON_ERROR_STOP=1",
+        "-q",
+        "postgres",
+    ]
     with servers.postgres() as server:
         run([*psql, "-c", TABLE], server)
-        dump = [servers.program("pg_dump", "postgresql"), *options, "--clean", "-f", "{dir}/shop.sql", "postgres"]
+        dump = [
+            servers.program("pg_dump", "postgresql"),
+            *options,
+            "--clean",
+            "-f",
+            "{dir}/shop.sql",
+            "postgres",
+        ]
         assert wrong(measure(server, *dump)) > 0
 
 
 def test_restores_of_postgresql_store_wrong_data(measure, tmp_path):
-    """A PostgreSQL restore can store wrong data, since the statement with the data has no checksum."""
+    """A PostgreSQL restore can store wrong data,
+    since the statement with the data has no checksum.
+    """
     options = ["-h", "{host}", "-p", "{port}", "-U", "tester"]
-    psql = [servers.program("psql", "postgresql"), *options, "-v", "ON_ERROR_STOP=1", "-q", "postgres"]
-    restore = [servers.program("pg_restore", "postgresql"), *options, "--clean", "--if-exists", "-d", "postgres"]
+    psql = [
+        servers.program("psql", "postgresql"),
+        *options,
+        "-v",
+        "ON_ERROR_STOP=1",
+        "-q",
+        "postgres",
+    ]
+    restore = [
+        servers.program("pg_restore", "postgresql"),
+        *options,
+        "--clean",
+        "--if-exists",
+        "-d",
+        "postgres",
+    ]
     with servers.postgres() as server:
         run([*psql, "-c", TABLE], server)
-        dump = [servers.program("pg_dump", "postgresql"), *options, "--clean", "--if-exists", "postgres", "-f"]
+        dump = [
+            servers.program("pg_dump", "postgresql"),
+            *options,
+            "--clean",
+            "--if-exists",
+            "postgres",
+            "-f",
+        ]
         run([*dump, str(tmp_path / "shop.sql")], server)
         run([*dump, str(tmp_path / "shop.dump"), "-Fc"], server)
         url = "postgresql://tester@{}:{}/postgres".format(*server)
-        for command in ([*psql, "-f", str(tmp_path / "shop.sql")], [*restore, str(tmp_path / "shop.dump")]):
+        for command in (
+            [*psql, "-f", str(tmp_path / "shop.sql")],
+            [*restore, str(tmp_path / "shop.dump")],
+        ):
             counts = measure(server, *command, state=url)
             assert wrong(counts) > 0
 
 
 def test_snapshots_of_redis_are_wrong_without_any_error(measure):
-    """A Redis snapshot can be silently wrong, since its checksum is only compared at the next start."""
-    with ValkeyServer(port=servers.free_port()) as server, redis.Redis.from_url(server.connection_url) as client:
+    """A Redis snapshot can be silently wrong,
+    since its checksum is only compared at the next start.
+    """
+    with (
+        ValkeyServer(port=servers.free_port()) as server,
+        redis.Redis.from_url(server.connection_url) as client,
+    ):
         client.mset({f"balance:{number}": balance for number, _, balance in ROWS})
         client.config_set("repl-diskless-sync-delay", 0)
         host, port = server.connection_url.split("/")[2].split(":")
@@ -147,10 +211,15 @@ def test_snapshots_of_redis_are_wrong_without_any_error(measure):
 
 
 def test_restores_of_redis_store_wrong_data(measure, tmp_path):
-    """Neither a command nor its answer has a checksum. The server is emptied first, as a flipped key would stay."""
+    """Neither a command nor its answer has a checksum.
+
+    The server is emptied first, as a flipped key would stay.
+    """
     commands = [("SET", f"balance:{number}", balance) for number, _, balance in ROWS]
     words = ("".join(f"${len(word)}\r\n{word}\r\n" for word in command) for command in commands)
-    (tmp_path / "shop.resp").write_text("".join(f"*3\r\n{command}" for command in words), newline="")
+    (tmp_path / "shop.resp").write_text(
+        "".join(f"*3\r\n{command}" for command in words), newline=""
+    )
     client = f"{servers.program('redis-cli', 'redis-tools')} -h {{host}} -p {{port}}"
     with ValkeyServer(port=servers.free_port()) as server:
         host, port = server.connection_url.split("/")[2].split(":")
@@ -174,7 +243,9 @@ def test_dumps_and_restores_of_mariadb_are_wrong_without_any_error(measure, tmp_
 
 
 def test_downloads_are_wrong_without_any_error(measure, tmp_path):
-    """wget and curl can silently save a wrong file, since neither they nor HTTP check the content."""
+    """wget and curl can silently save a wrong file,
+    since neither they nor HTTP check the content.
+    """
     files = tmp_path / "files"
     files.mkdir()
     (files / "song.txt").write_text(TEXT)
@@ -189,12 +260,20 @@ def test_downloads_are_wrong_without_any_error(measure, tmp_path):
 
 
 def test_downloads_from_s3_are_right(measure, tmp_path):
-    """S3 downloads are never wrong, because aws compares the checksum that is stored with the object."""
+    """S3 downloads are never wrong,
+    because aws compares the checksum that is stored with the object.
+    """
     (tmp_path / "song.txt").write_text(TEXT)
-    program = os.environ.get("STRAYBIT_AWS") or servers.program("aws", "awscli")  # older ones compare nothing
+    program = os.environ.get("STRAYBIT_AWS") or servers.program(
+        "aws", "awscli"
+    )  # older ones compare nothing
     aws = [program, "--endpoint-url", "http://{host}:{port}", "s3", "cp", "--no-progress"]
     with servers.s3() as server:
-        run([*aws, str(tmp_path / "song.txt"), "s3://backup/song.txt"], server, env={**os.environ, **KEYS})
+        run(
+            [*aws, str(tmp_path / "song.txt"), "s3://backup/song.txt"],
+            server,
+            env={**os.environ, **KEYS},
+        )
         counts = measure(server, *aws, "s3://backup/song.txt", "{dir}/song.txt")
         assert counts[FlipResult.NOTICED] > 0
         assert wrong(counts) == 0
@@ -203,7 +282,13 @@ def test_downloads_from_s3_are_right(measure, tmp_path):
 def test_restic_restores_what_was_saved(measure, tmp_path):
     """restic never restores wrong data, because its repository is encrypted and has MACs."""
     (tmp_path / "song.txt").write_text(TEXT)
-    restic = [servers.program("restic", "restic"), "-q", "--no-cache", "-r", "s3:http://{host}:{port}/backup/restic"]
+    restic = [
+        servers.program("restic", "restic"),
+        "-q",
+        "--no-cache",
+        "-r",
+        "s3:http://{host}:{port}/backup/restic",
+    ]
     password = {"RESTIC_PASSWORD": "x", **KEYS}
     with servers.s3() as server, pytest.MonkeyPatch.context() as patch:
         patch.setenv("RESTIC_PASSWORD", "x")
@@ -219,10 +304,19 @@ def test_scp_copies_what_is_there(measure, tmp_path):
     (tmp_path / "song.txt").write_text(TEXT)
     options = ("StrictHostKeyChecking=no", "UserKnownHostsFile=/dev/null", "LogLevel=ERROR")
     options += ("KexAlgorithms=curve25519-sha256",)  # the default takes longer than all the rest
-    scp = [servers.program("scp", "openssh-client"), "-q", "-F", "none", "-i", str(tmp_path / "key")]
+    scp = [
+        servers.program("scp", "openssh-client"),
+        "-q",
+        "-F",
+        "none",
+        "-i",
+        str(tmp_path / "key"),
+    ]
     scp += [word for option in options for word in ("-o", option)]
     user = pwd.getpwuid(os.getuid()).pw_name
     with servers.ssh(tmp_path) as server:
-        counts = measure(server, *scp, "-P", "{port}", f"{user}@{{host}}:{tmp_path}/song.txt", "{dir}/")
+        counts = measure(
+            server, *scp, "-P", "{port}", f"{user}@{{host}}:{tmp_path}/song.txt", "{dir}/"
+        )
         assert counts[FlipResult.NOTICED] > 0, counts
         assert wrong(counts) == 0

@@ -39,21 +39,35 @@ def test_a_value_is_found_again_after_refactorings(kept):
 
 
 def test_a_value_that_lets_damage_through_is_lost(kept):
-    """A value that lost its protection is reported, even if a protected one elsewhere has the same name."""
+    """A value that lost its protection is reported,
+    even if a protected one elsewhere has the same name.
+    """
     now = (*judged("price", check=""), *judged("item"), *judged("price", kind="GET cart:*"))
     assert [one.name for one in compare(kept, now).lost] == ["price"]
 
 
 def test_a_value_that_nobody_sends_is_missing(kept):
-    """A baseline value that is no longer sent is listed as missing, which is neither a failure nor a pass."""
+    """A baseline value that is no longer sent is listed as missing,
+    which is neither a failure nor a pass.
+    """
     assert [one.value for one in compare(kept, judged("item")).missing] == ["price"]
 
 
 def test_a_file_that_keeps_flips_is_read_as_the_values_that_hold_them(tmp_path):
-    """A baseline of flips is read as the values they hit, ignoring bits of names and of the checksum."""
+    """A baseline of flips is read as the values they hit,
+    ignoring bits of names and of the checksum.
+    """
     data = b'0badc0de {"price": 19.99, "item": "apples"}'
-    targets = record("t", [(Capture((reply("GET order:1", data),)), 0.1)] * 3, [bytes.fromhex("0badc0de")]).targets
-    place = {"kind": "GET order:*", "direction": "down", "field": "value", "link": "127.0.0.1:6379", "test": "t"}
+    targets = record(
+        "t", [(Capture((reply("GET order:1", data),)), 0.1)] * 3, [bytes.fromhex("0badc0de")]
+    ).targets
+    place = {
+        "kind": "GET order:*",
+        "direction": "down",
+        "field": "value",
+        "link": "127.0.0.1:6379",
+        "test": "t",
+    }
     flips = [
         {"shot": {**place, "bit": 8 * data.index(text) + 1}, "noticed_by": "Torn"}
         for text in (b"19.99", b"9.99", b"apples", b"badc", b"price")
@@ -65,29 +79,47 @@ def test_a_file_that_keeps_flips_is_read_as_the_values_that_hold_them(tmp_path):
 def test_any_other_file_is_one_clear_error(tmp_path):
     """An unreadable baseline raises an error that names the file and says what to do."""
     (tmp_path / "a.json").write_text("[]")
-    with pytest.raises(ValueError, match=r"a\.json cannot be read: .*; delete it to make a new one"):
+    with pytest.raises(
+        ValueError, match=r"a\.json cannot be read: .*; delete it to make a new one"
+    ):
         read_baseline(tmp_path / "a.json")
     assert read_baseline(tmp_path / "none.json") is None
 
 
 def test_a_value_that_was_not_flipped_in_time_is_named_and_gives_no_verdict(kept, tmp_path):
-    """A baseline value that was never flipped may have lost its checksum, so CI files report no verdict."""
+    """A baseline value that was never flipped may have lost its checksum,
+    so CI files report no verdict.
+    """
     sent = reply("GET order:1", b'{"price": 19.99, "item": "apples"}')
     targets = record("t", [(Capture((sent,)), 0.1)] * 3).targets
     result = Result(seed=0, targets=targets, repetitions=(judged("item")[0].example,))
     trouble = judge_gates(result, baseline=lambda _: kept).trouble
     assert "were not flipped" in trouble
-    write_files(result, tmp_path, describe_run("check", command="", id="", backend="", seed=0, target=""), (), trouble)
+    write_files(
+        result,
+        tmp_path,
+        describe_run("check", command="", id="", backend="", seed=0, target=""),
+        (),
+        trouble,
+    )
     assert "<error" in (tmp_path / "junit.xml").read_text()
     assert "Never flipped, and not counted: price in GET" in (tmp_path / "summary.md").read_text()
 
 
-@pytest.mark.parametrize("others", [judged("item"), judged("price", "item", kind="GET cart:*", check="")])
+@pytest.mark.parametrize(
+    "others", [judged("item"), judged("price", "item", kind="GET cart:*", check="")]
+)
 @pytest.mark.parametrize("is_recorded", [True, False])
 def test_a_value_for_which_there_was_no_time_neither_passes_nor_fails(kept, others, is_recorded):
-    """If time ran out before a kept value or its test, other values of the same name do not take its place."""
-    targets = record("t", [(Capture((reply("GET order:1", b'{"price": 19.99, "item": "apples"}'),)), 0.1)] * 3).targets
-    late = Skipped("1 slow tests", "there was no time to repeat them; allow more with --straybit-time")
+    """If time ran out before a kept value or its test,
+    other values of the same name do not take its place.
+    """
+    targets = record(
+        "t", [(Capture((reply("GET order:1", b'{"price": 19.99, "item": "apples"}'),)), 0.1)] * 3
+    ).targets
+    late = Skipped(
+        "1 slow tests", "there was no time to repeat them; allow more with --straybit-time"
+    )
     result = Result(
         seed=0,
         targets=targets if is_recorded else (),
@@ -98,7 +130,11 @@ def test_a_value_for_which_there_was_no_time_neither_passes_nor_fails(kept, othe
 
 
 def test_a_limit_is_met_if_no_flip_changed_the_result():
-    """A command that repairs all damage silently has no value to judge, and does not fail with 0 of 0."""
-    targets = record("t", [(Capture((reply("GET order:1", b'{"price": 19.99}'),)), 0.1)] * 3).targets
+    """A command that repairs all damage silently has no value to judge,
+    and does not fail with 0 of 0.
+    """
+    targets = record(
+        "t", [(Capture((reply("GET order:1", b'{"price": 19.99}'),)), 0.1)] * 3
+    ).targets
     result = Result(seed=0, targets=targets, repetitions=(repetition(is_harmless=True),))
     assert [gate.met for gate in judge_gates(result, fail_under=1).expectations] == [True]

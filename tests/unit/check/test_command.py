@@ -34,10 +34,22 @@ def runner(code, **options):
     ("output", "what", "notices"),
     [
         (Output(0, TABLE), None, None),
-        (Output(2, "", ("psql: error: no", "good")), "ended with exit code 2: psql: error: no", True),
-        (Output(0, TABLE.replace("1 | ann", "11 | ann")), "printed '  11 | ann' instead of '  1 | ann'", False),
+        (
+            Output(2, "", ("psql: error: no", "good")),
+            "ended with exit code 2: psql: error: no",
+            True,
+        ),
+        (
+            Output(0, TABLE.replace("1 | ann", "11 | ann")),
+            "printed '  11 | ann' instead of '  1 | ann'",
+            False,
+        ),
         (Output(0, " id | name\n----+-----\n"), "printed '' instead of '  1 | ann'", False),
-        (Output(0, TABLE, ("warning: checksum mismatch",)), "said 'warning: checksum mismatch'", True),
+        (
+            Output(0, TABLE, ("warning: checksum mismatch",)),
+            "said 'warning: checksum mismatch'",
+            True,
+        ),
         (Output(0, "", ("cannot read row 1", "")), "said 'cannot read row 1'", True),
     ],
 )
@@ -48,13 +60,17 @@ def test_a_run_is_compared_with_unharmed_runs(output, what, notices):
 
 
 def test_a_usual_warning_that_quotes_the_damage_is_no_error_message():
-    """A usual warning that quotes the damaged value is not an error, or every flip would count as noticed."""
+    """A usual warning that quotes the damaged value is not an error,
+    or every flip would count as noticed.
+    """
     usual = UsualOutput.of([Output(0, "apples", ("warning: apples are old", ""))])
     assert compare(usual, Output(0, "arples", ("warning: arples are old", ""))).silent
 
 
 def test_anything_that_a_quiet_command_says_is_an_error_message():
-    """If a command is usually quiet, any text on standard error is an error message, in any language."""
+    """If a command is usually quiet, any text on standard error is an error message,
+    in any language.
+    """
     usual = UsualOutput.of([runner("")._run(10, pytest.fail)])
     assert compare(usual, Output(0, "", ("Zeile 7 ist kaputt", ""))).notices
 
@@ -69,25 +85,43 @@ def test_progress_is_no_error_message():
     "errors",
     [
         ("ERROR: corrupted on transfer: sha256 differs", "ERROR: 1 file failed"),
-        ("get.js:4", "    throw new Error('checksum mismatch')", "", "Error: checksum mismatch", "Node.js v20.20.2"),
+        (
+            "get.js:4",
+            "    throw new Error('checksum mismatch')",
+            "",
+            "Error: checksum mismatch",
+            "Node.js v20.20.2",
+        ),
         ("javax.net.ssl.SSLException: bad_record_mac", "\tat a.B.c(B.java:7)", "\t... 7 more"),
     ],
 )
 def test_a_checksum_is_recognised_anywhere_on_standard_error(errors):
-    """A checksum error is recognised on any line, since the last is often a summary, version or traceback."""
+    """A checksum error is recognised on any line,
+    since the last is often a summary, version or traceback.
+    """
     assert compare(MODEL, Output(1, "", errors)).by_check
 
 
-@pytest.mark.parametrize(("line", "notices"), [("shop: bad seal", True), ("got 3, want 1", False), ("", False)])
+@pytest.mark.parametrize(
+    ("line", "notices"), [("shop: bad seal", True), ("got 3, want 1", False), ("", False)]
+)
 def test_an_error_is_no_wrong_data_although_the_runner_of_tests_is_unknown(line, notices):
-    """With an unknown test runner, an error counts as noticed, since the product's check may have raised it."""
+    """With an unknown test runner, an error counts as noticed,
+    since the product's check may have raised it.
+    """
     assert compare(MODEL, Output(1, "", (line,)), is_test=True).notices is notices
 
 
 def test_only_the_exit_code_of_tests_matters():
-    """Only the exit code of tests is compared, and a failed comparison in a test does not count as noticed."""
+    """Only the exit code of tests is compared,
+    and a failed comparison in a test does not count as noticed.
+    """
     assert compare(MODEL, Output(0, "ok  \tshop\t0.213s"), is_test=True) is None
-    failure = compare(MODEL, Output(1, "--- FAIL: TestPrice (0.00s)\n    shop_test.go:4: got 3, want 1"), is_test=True)
+    failure = compare(
+        MODEL,
+        Output(1, "--- FAIL: TestPrice (0.00s)\n    shop_test.go:4: got 3, want 1"),
+        is_test=True,
+    )
     assert (failure.what, failure.notices) == ("TestPrice failed: got 3, want 1", False)
 
 
@@ -104,7 +138,9 @@ def test_only_the_exit_code_of_tests_matters():
     ],
 )
 def test_the_suggested_pattern_removes_what_changes_and_little_else(was, now, pattern):
-    """The suggested pattern removes what varies but not the checked values, and has no tab, which looks like spaces."""
+    """The suggested pattern removes what varies but not the checked values,
+    and has no tab, which looks like spaces.
+    """
     (found,) = suggest_patterns(was, now)
     one, other = (re.sub(found, "", text, flags=re.MULTILINE) for text in (was, now))
     assert one == other
@@ -113,7 +149,9 @@ def test_the_suggested_pattern_removes_what_changes_and_little_else(was, now, pa
 
 def test_what_changes_is_ignored_and_the_rest_is_compared():
     """A number that varies between runs is ignored, while a value next to it is still compared."""
-    noisy = runner("import os, sys; print('done in', os.getpid(), 'ms:', sys.stdin.read() or 19.99)")
+    noisy = runner(
+        "import os, sys; print('done in', os.getpid(), 'ms:', sys.stdin.read() or 19.99)"
+    )
     for _ in range(4):
         noisy.prepare("it")
         assert noisy.call(10, pytest.fail) is None
@@ -125,14 +163,20 @@ def test_what_changes_is_ignored_and_the_rest_is_compared():
 def test_what_is_to_be_ignored_is_ignored_in_files_as_well(tmp_path):
     """The option names a part of the result, wherever the command writes it."""
     out = tmp_path / "out"
-    one = runner(f"open({str(out / 'a')!r}, 'x').write('19.99 at 12')", folder=out, ignore=[re.compile(r" at \d+")])
+    one = runner(
+        f"open({str(out / 'a')!r}, 'x').write('19.99 at 12')",
+        folder=out,
+        ignore=[re.compile(r" at \d+")],
+    )
     one.prepare("it")
     assert one.call(10, pytest.fail) is None
     assert one.state()["a"] == "19.99"
 
 
 def test_a_line_end_that_became_another_character_is_seen():
-    """One flipped bit turns a line feed into a vertical tab, at which Python splits lines as well."""
+    """One flipped bit turns a line feed into a vertical tab,
+    at which Python splits lines as well.
+    """
     outputs = [runner(f"print('a{end}b')")._run(10, pytest.fail) for end in (r"\n", r"\x0b")]
     assert compare(UsualOutput.of(outputs[:1]), outputs[1]) is not None
 
@@ -148,7 +192,10 @@ def test_output_beyond_what_is_kept_is_compared_as_well():
 def test_a_folder_that_a_flip_closed_is_emptied_as_well(tmp_path):
     """The output folder is emptied even if a flipped mode made a subfolder inaccessible."""
     out = tmp_path / "out"
-    one = runner(f"import os; os.makedirs({str(out / 'a' / 'b')!r}); os.chmod({str(out / 'a')!r}, 0)", folder=out)
+    one = runner(
+        f"import os; os.makedirs({str(out / 'a' / 'b')!r}); os.chmod({str(out / 'a')!r}, 0)",
+        folder=out,
+    )
     for _ in range(2):
         one.prepare("it")
         assert one.call(10, pytest.fail) is None
@@ -168,7 +215,9 @@ def test_what_a_link_in_the_folder_leads_to_is_left_alone(tmp_path):
 
 
 def test_a_command_that_goes_on_is_killed_with_all_it_started():
-    """A command that does not end has its connections closed, and is then killed with its children."""
+    """A command that does not end has its connections closed,
+    and is then killed with its children.
+    """
     cut = []
     code = "import signal, subprocess; subprocess.Popen(['sleep', '1000']); signal.pause()"
     slow = runner(code, patience_s=0.1, grace_s=0)
@@ -177,7 +226,10 @@ def test_a_command_that_goes_on_is_killed_with_all_it_started():
 
 
 def test_a_command_may_take_as_long_as_its_own_timeout(tmp_path):
-    """The first one that takes too long shows how long that is; if it does not end, the next ones get no time."""
+    """The first one that takes too long shows how long that is.
+
+    If it does not end, the next ones get no time.
+    """
     wait = tmp_path / "wait"
     code = f"import os, time; time.sleep(3600 if os.path.exists({str(wait)!r}) else 0)"
     one = runner(code, patience_s=0.1, spare_s=0, grace_s=0)
@@ -190,7 +242,10 @@ def test_a_command_may_take_as_long_as_its_own_timeout(tmp_path):
         assert one.call(60, lambda: None).what == "did not end"
     slow = runner("import signal; signal.pause()", patience_s=60, spare_s=0, grace_s=0)
     slow.usual_s, slow.runs = 0, 9
-    slow.model, slow.command = UsualOutput.of([Output(0)]), [sys.executable, "-c", "import sys; sys.exit('timed out')"]
+    slow.model, slow.command = (
+        UsualOutput.of([Output(0)]),
+        [sys.executable, "-c", "import sys; sys.exit('timed out')"],
+    )
     assert slow.call(60, pytest.fail).what == "ended with exit code 1: timed out"
     assert slow.limit_s > 0
 
@@ -215,9 +270,17 @@ def test_the_folder_is_empty_before_each_run(tmp_path):
         ),
         ("redis://[::1]:7000/0", ("::1", 7000), "redis://127.0.0.1:9/0"),
         ("http://example.org", ("example.org", 80), "http://127.0.0.1:9"),
-        ("jdbc:postgresql://db:25432/shop?user=me", ("db", 25432), "jdbc:postgresql://127.0.0.1:9/shop?user=me"),
+        (
+            "jdbc:postgresql://db:25432/shop?user=me",
+            ("db", 25432),
+            "jdbc:postgresql://127.0.0.1:9/shop?user=me",
+        ),
         ("r2dbc:mysql://db/shop", ("db", 3306), "r2dbc:mysql://127.0.0.1:9/shop"),
-        ("jdbc:sqlserver://db:1433;databaseName=x", ("db", 1433), "jdbc:sqlserver://127.0.0.1:9;databaseName=x"),
+        (
+            "jdbc:sqlserver://db:1433;databaseName=x",
+            ("db", 1433),
+            "jdbc:sqlserver://127.0.0.1:9;databaseName=x",
+        ),
         ("host=db port=25432 dbname=shop", ("db", 25432), "host=127.0.0.1 port=9 dbname=shop"),
         ("host='db' dbname=shop", ("db", 5432), "host='127.0.0.1' dbname=shop port=9"),
         ("me:s3@cret@tcp(db:23306)/shop", ("db", 23306), "me:s3@cret@tcp(127.0.0.1:9)/shop"),

@@ -1,4 +1,6 @@
-"""psql, curl, rsync and git clone against real servers, with one flipped bit in the server's answer."""
+"""psql, curl, rsync and git clone against real servers,
+with one flipped bit in the server's answer.
+"""
 
 from __future__ import annotations
 
@@ -28,10 +30,16 @@ pytestmark = [pytest.mark.fetched, pytest.mark.timeout(900)]
 
 FLIPS = int(os.environ.get("STRAYBIT_FLIPS", "10"))
 STOPS_EARLY = "STRAYBIT_FLIPS" not in os.environ
-"""Whether flipping ends as soon as a test has its answer. The table in docs/backups.md needs all flips."""
+"""Whether flipping ends as soon as a test has its answer.
+
+The table in docs/backups.md needs all flips.
+"""
 WRONG = (FlipResult.RETURNED, FlipResult.STORED)
 CLOSE_NOTIFY_BYTES = 24
-"""The size of a server's last record in TLS 1.3. It may arrive before psql closes, but psql never reads it."""
+"""The size of a server's last record in TLS 1.3.
+
+It may arrive before psql closes, but psql never reads it.
+"""
 TEXT = "".join(f"{number} bottles of beer on the wall\n" for number in range(99, 0, -1))
 
 
@@ -45,7 +53,9 @@ class Answers(CheckSession):
     """Flips only what the server sends, and accepts each effect without confirming it."""
 
     def targets(self) -> tuple[Candidate, ...]:
-        return tuple(target for target in super().targets() if target.sent.direction is Direction.DOWN)
+        return tuple(
+            target for target in super().targets() if target.sent.direction is Direction.DOWN
+        )
 
     def __init__(self, links, runner, **options):
         super().__init__(links, runner, **options)
@@ -57,13 +67,18 @@ def start(tmp_path: Path) -> Iterator[Callable[..., Answers]]:
     """Prepares the check of a command that talks to a server."""
     with closing(ProxyProcess()) as proxy:
 
-        def _start(server: servers.Address, command: Sequence[str], *, control: bool = False) -> Answers:
+        def _start(
+            server: servers.Address, command: Sequence[str], *, control: bool = False
+        ) -> Answers:
             links = ProxyLinks(proxy.address)
             folder = tmp_path / "out"
             filled = servers.named(command, links.through(*server), folder)
             patience_s = PATIENCE_S if control else 0  # after a flip, rsync may hang for ever
             runner = CommandRunner(
-                filled, folder=folder, patience_s=patience_s, grace_s=0.5 if STOPS_EARLY else GRACE_S
+                filled,
+                folder=folder,
+                patience_s=patience_s,
+                grace_s=0.5 if STOPS_EARLY else GRACE_S,
             )
             session = Answers(links, runner, seed=1, control=control)
             session.record([Path(command[0]).name])
@@ -75,7 +90,9 @@ def start(tmp_path: Path) -> Iterator[Callable[..., Answers]]:
 
 @pytest.fixture
 def wrong(capsys: pytest.CaptureFixture[str]) -> Callable[..., list[str]]:
-    """Flips bits, prints how often the command ended in which way, and returns what was wrong with exit code 0."""
+    """Flips bits, prints how often the command ended in which way,
+    and returns what was wrong with exit code 0.
+    """
 
     def _wrong(session: Answers, *, one_is_enough: bool = False) -> list[str]:
         for shot in islice(draw(session.targets(), 1), FLIPS):
@@ -87,9 +104,13 @@ def wrong(capsys: pytest.CaptureFixture[str]) -> Callable[..., list[str]]:
         assert counts.total() > counts[FlipResult.INVALID]
         (name,) = session.recordings
         silent = [one for one in session.repetitions if one.ending in WRONG]
-        found = [one.differences[0] if one.differences else one.evidence.failure.what for one in silent]
+        found = [
+            one.differences[0] if one.differences else one.evidence.failure.what for one in silent
+        ]
         with capsys.disabled():
-            print(f"\n{name}: {', '.join(f'{count} {ending}' for ending, count in counts.most_common())}")
+            print(
+                f"\n{name}: {', '.join(f'{count} {ending}' for ending, count in counts.most_common())}"
+            )
             for words, count in Counter(found).most_common(5):
                 print(f"  {count} x {words}")
         return found
@@ -105,36 +126,70 @@ def files(tmp_path: Path) -> Path:
     (folder / "song.txt").write_text(TEXT)
     identity = ("-c", "user.name=a", "-c", "user.email=a@b")
     for words in ("init -qb main", "add .", "commit -qm one", "branch other", "tag v1"):
-        subprocess.run([servers.program("git", "git"), "-C", folder, *identity, *words.split()], check=True)
+        subprocess.run(
+            [servers.program("git", "git"), "-C", folder, *identity, *words.split()], check=True
+        )
     return folder
 
 
 def test_psql_prints_a_wrong_table(start, wrong):
     """psql prints a wrong table, because PostgreSQL's protocol has no checksum."""
-    psql = [servers.program("psql", "postgresql"), "-h", "{host}", "-p", "{port}", "-U", "tester", "postgres", "-c"]
+    psql = [
+        servers.program("psql", "postgresql"),
+        "-h",
+        "{host}",
+        "-p",
+        "{port}",
+        "-U",
+        "tester",
+        "postgres",
+        "-c",
+    ]
     with servers.postgres() as server:
         subprocess.run([*servers.named(psql, server), TABLE], check=True, capture_output=True)
         session = start(server, [*psql, "TABLE account"])
-        assert "column.balance" in {field.name for target in session.targets() for field in target.sent.fields}
+        assert "column.balance" in {
+            field.name for target in session.targets() for field in target.sent.fields
+        }
         assert any("printed" in words for words in wrong(session, one_is_enough=True))
 
 
 def test_tls_notices_flips_also_when_psql_then_goes_on_without_it(start, wrong):
     """By default, psql prefers TLS; a flip in the handshake makes it connect again in the clear."""
-    psql = [servers.program("psql", "postgresql"), "-h", "{host}", "-p", "{port}", "-U", "tester", "postgres", "-c"]
+    psql = [
+        servers.program("psql", "postgresql"),
+        "-h",
+        "{host}",
+        "-p",
+        "{port}",
+        "-U",
+        "tester",
+        "postgres",
+        "-c",
+    ]
     with servers.postgres(tls=True) as server:
         session = start(server, [*psql, "SELECT 1"])
         assert wrong(session) == []
     assert any("TLS" in note for note in notes(session.result()))
-    unread = {target.key for target in session.targets() if len(target.sent.data) == CLOSE_NOTIFY_BYTES}
+    unread = {
+        target.key for target in session.targets() if len(target.sent.data) == CLOSE_NOTIFY_BYTES
+    }
     endings = {one.ending for one in session.repetitions if one.shot.message_key not in unread}
     assert endings <= {FlipResult.NOTICED, FlipResult.HUNG, FlipResult.INVALID}
-    assert any(one.evidence.by_check and one.evidence.failure is None for one in session.repetitions)
+    assert any(
+        one.evidence.by_check and one.evidence.failure is None for one in session.repetitions
+    )
 
 
 def test_a_control_has_no_effect(start, files, tmp_path):
     """Neither times in files nor the order of messages are mistaken for damage."""
-    git = [servers.program("git", "git"), "clone", "-q", "git://{host}:{port}/files/.git", "{dir}/clone"]
+    git = [
+        servers.program("git", "git"),
+        "clone",
+        "-q",
+        "git://{host}:{port}/files/.git",
+        "{dir}/clone",
+    ]
     rsync = [servers.program("rsync", "rsync"), "-a", "rsync://{host}:{port}/files/", "{dir}/"]
     with servers.git(files.parent) as one, servers.rsync(files, tmp_path) as other:
         for server, words in ((one, git), (other, rsync)):
@@ -148,7 +203,9 @@ def test_curl_saves_a_wrong_file(start, wrong, files):
     """curl saves a wrong file, since neither it nor HTTP checks the content."""
     url = "http://{host}:{port}/song.txt"
     with servers.http(files) as server:
-        session = start(server, [servers.program("curl", "curl"), "-sSf", "-o", "{dir}/song.txt", url])
+        session = start(
+            server, [servers.program("curl", "curl"), "-sSf", "-o", "{dir}/song.txt", url]
+        )
         found = wrong(session, one_is_enough=True)
     assert any("song.txt:" in words for words in found)
 
@@ -156,8 +213,16 @@ def test_curl_saves_a_wrong_file(start, wrong, files):
 def test_rsync_never_copies_wrong_content(start, wrong, files, tmp_path):
     """It compares a digest of each file; names, modes and times have none."""
     with servers.rsync(files, tmp_path) as server:
-        rsync = [servers.program("rsync", "rsync"), "-a", "--exclude=.git", "rsync://{host}:{port}/files/", "{dir}/"]
-        assert not [words for words in wrong(start(server, rsync)) if re.match(r"song\.txt:\d", words)]
+        rsync = [
+            servers.program("rsync", "rsync"),
+            "-a",
+            "--exclude=.git",
+            "rsync://{host}:{port}/files/",
+            "{dir}/",
+        ]
+        assert not [
+            words for words in wrong(start(server, rsync)) if re.match(r"song\.txt:\d", words)
+        ]
 
 
 def test_git_clone_never_delivers_wrong_content_but_wrong_branches(start, wrong, files):
@@ -165,7 +230,9 @@ def test_git_clone_never_delivers_wrong_content_but_wrong_branches(start, wrong,
     with servers.git(files.parent) as server:
         url = "git://{host}:{port}/files/.git"
         session = start(server, [servers.program("git", "git"), "clone", "-q", url, "{dir}/clone"])
-        target = next(target for target in session.targets() if b"refs/heads/other" in target.sent.data)
+        target = next(
+            target for target in session.targets() if b"refs/heads/other" in target.sent.data
+        )
         bit = 8 * target.sent.data.index(b"other")
         shot = next(draw([target], 0))
         renamed = session.repeat(msgspec.structs.replace(shot, bit=bit))

@@ -1,4 +1,6 @@
-"""Checksum functions that see damage: where they find it, what they compute if they believe it, and what that costs."""
+"""Checksum functions that see damage:
+where they find it, what they compute if they believe it, and what that costs.
+"""
 
 import hashlib
 import tracemalloc
@@ -63,10 +65,14 @@ def test_a_byte_is_found_by_its_surroundings(data, place):
 
 @pytest.mark.parametrize("at", [100, 1000])
 def test_data_that_repeats_itself_is_searched_quickly(at, monkeypatch):
-    """Repetitive data is searched with few comparisons, so hashing a large file does not seem to hang."""
+    """Repetitive data is searched with few comparisons,
+    so hashing a large file does not seem to hang.
+    """
     compared = []
     compare = digests._common
-    monkeypatch.setattr(digests, "_common", lambda *places: compared.append(places) or compare(*places))
+    monkeypatch.setattr(
+        digests, "_common", lambda *places: compared.append(places) or compare(*places)
+    )
     body = b"0123456789abcdef" * 100_000
     damage = damage_in(b"HTTP/1.1 200 OK\r\n" + b"a: b\r\n" * 13 + b"\r\n" + body, at, 0)
     find_damage(memoryview(body), damage.after, damage.at)
@@ -76,7 +82,9 @@ def test_data_that_repeats_itself_is_searched_quickly(at, monkeypatch):
 
 @pytest.mark.parametrize(("name", "real", "before"), NUMBERS)
 def test_a_function_that_believes_the_damage_returns_the_old_checksum(name, real, before):
-    """This is true even if the data is longer than what is searched at a time, and if it needs all data at once."""
+    """This is true even if the data is longer than what is searched at a time,
+    and if it needs all data at once.
+    """
     compute = digests._wrap_number(real, digests.NUMBERS[name])
     body = MESSAGE * (digests.PIECE // len(MESSAGE)) + b'{"price": 4.50}' + MESSAGE
     changed = damaged(body, at := body.index(b"4.50"))

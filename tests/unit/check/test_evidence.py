@@ -16,8 +16,15 @@ def evidence(flip, seen, unharmed):
 
 
 def test_nothing_new_is_no_evidence():
-    """An error, a closed connection or a repeated request is not evidence if unharmed runs have it too."""
-    run = exchange(*ASKED, *ASKED, reply("INCR name", b"-ERR value is not an integer\r\n"), closed=[(0, "client")])
+    """An error, a closed connection or a repeated request is not evidence
+    if unharmed runs have it too.
+    """
+    run = exchange(
+        *ASKED,
+        *ASKED,
+        reply("INCR name", b"-ERR value is not an integer\r\n"),
+        closed=[(0, "client")],
+    )
     assert evidence(shot(), run, [run]) == ()
 
 
@@ -35,20 +42,28 @@ def test_an_error_reply():
     [(200, False), (400, True), (404, False), (410, False), (415, True), (422, True), (503, True)],
 )
 def test_an_http_status_that_is_an_error(status, is_error):
-    """Only some HTTP statuses are evidence: "not found" may result from a changed name that went unnoticed."""
+    """Only some HTTP statuses are evidence:
+    "not found" may result from a changed name that went unnoticed.
+    """
     answer = reply("GET /orders/7", b"HTTP/1.1 %d Some reason\r\n\r\n" % status, wire="http1")
     assert bool(evidence(shot(), exchange(*ASKED, answer), [exchange(*ASKED)])) == is_error
 
 
 def test_the_connection_of_the_flipped_message_was_lost():
-    """Only the loss of the flipped message's connection is evidence, since others may end at any time."""
+    """Only the loss of the flipped message's connection is evidence,
+    since others may end at any time.
+    """
     unharmed = [exchange(*ASKED)]
-    assert evidence(shot(), exchange(*ASKED, closed=[(0, "client")]), unharmed) == ("the client closed the connection",)
+    assert evidence(shot(), exchange(*ASKED, closed=[(0, "client")]), unharmed) == (
+        "the client closed the connection",
+    )
     assert evidence(shot(), exchange(*ASKED, closed=[(1, "client")]), unharmed) == ()
 
 
 def test_who_closes_first_after_the_last_message_is_chance():
-    """Which side closes first is not evidence, unless the connection carried less than usual or was reset."""
+    """Which side closes first is not evidence,
+    unless the connection carried less than usual or was reset.
+    """
     unharmed = [exchange(*ASKED, closed=[(0, "server")])]
     assert evidence(shot(), exchange(*ASKED, closed=[(0, "client")]), unharmed) == ()
     assert evidence(shot(), exchange(*ASKED, closed=[(0, "reset")]), unharmed)
@@ -63,32 +78,47 @@ def test_a_client_need_not_wait_for_the_last_bytes_of_an_unknown_protocol():
     flip = msgspec.structs.replace(shot("data"), wire="turns")
     assert evidence(flip, exchange(data, closed=[(0, "client")]), unharmed) == ()
     cut = reply("data", bytes(800), wire="turns")
-    assert evidence(flip, exchange(cut, closed=[(0, "client")]), unharmed) == ("the client closed the connection",)
+    assert evidence(flip, exchange(cut, closed=[(0, "client")]), unharmed) == (
+        "the client closed the connection",
+    )
 
 
 def test_a_server_may_need_fewer_bytes_for_the_same_conversation():
-    """rsync's frames depend on timing. A server that closes instead of its last, short reply has still refused."""
-    data, tighter, cut, done = (reply("data", bytes(size), wire="turns") for size in (900, 892, 800, 2))
+    """rsync's frames depend on timing.
+
+    A server that closes instead of its last, short reply has still refused.
+    """
+    data, tighter, cut, done = (
+        reply("data", bytes(size), wire="turns") for size in (900, 892, 800, 2)
+    )
     thanks = sent("data", b"thanks", wire="turns")
     unharmed = [exchange(data, thanks, done, closed=[(0, "client")])]
     flip = msgspec.structs.replace(shot("data"), wire="turns")
     assert evidence(flip, exchange(tighter, thanks, done, closed=[(0, "server")]), unharmed) == ()
     for early in ((data, thanks), (cut, thanks, done)):
-        assert evidence(flip, exchange(*early, closed=[(0, "server")]), unharmed) == (f"{LINK} closed the connection",)
+        assert evidence(flip, exchange(*early, closed=[(0, "server")]), unharmed) == (
+            f"{LINK} closed the connection",
+        )
 
 
 def test_a_server_that_closes_after_its_last_reply_may_do_so_after_the_test():
-    """A close after the last reply is not evidence, since unharmed runs may miss it, but an early close is."""
+    """A close after the last reply is not evidence, since unharmed runs may miss it,
+    but an early close is.
+    """
     closed = exchange(*ASKED, closed=[(0, "server")])
     assert evidence(shot(), closed, [exchange(*ASKED)]) == ()
     nothing = exchange(ASKED[0], reply("GET order:7", b"$-1\r\n"), closed=[(0, "server")])
     assert evidence(shot(), nothing, [exchange(*ASKED)]) == ()
-    assert evidence(shot(), closed, [exchange(*ASKED, *ASKED)]) == (f"{LINK} closed the connection",)
+    assert evidence(shot(), closed, [exchange(*ASKED, *ASKED)]) == (
+        f"{LINK} closed the connection",
+    )
 
 
 def test_a_tls_server_that_answers_with_an_alert_lost_the_connection():
     """TLS 1.3 encrypts it, so it looks like a reply, but a short one."""
-    flip = msgspec.structs.replace(shot(), wire="tls", message="application_data", kind="application_data")
+    flip = msgspec.structs.replace(
+        shot(), wire="tls", message="application_data", kind="application_data"
+    )
     asked, answer, alert = (
         msgspec.structs.replace(reply("application_data", data), kind="application_data")
         for data in (b"request", b"a long reply", b"alert")
@@ -99,7 +129,9 @@ def test_a_tls_server_that_answers_with_an_alert_lost_the_connection():
 
 def test_the_request_was_sent_again():
     """A driver that retries has noticed, although the test passes."""
-    assert evidence(shot(), exchange(*ASKED, *ASKED), [exchange(*ASKED)]) == ("the client sent GET order:7 again",)
+    assert evidence(shot(), exchange(*ASKED, *ASKED), [exchange(*ASKED)]) == (
+        "the client sent GET order:7 again",
+    )
 
 
 def test_a_stream_in_more_pieces_than_before_was_not_sent_again():
@@ -111,7 +143,9 @@ def test_a_stream_in_more_pieces_than_before_was_not_sent_again():
 
 
 def test_a_request_that_is_another_one_in_each_run_was_not_sent_again():
-    """A request that differs in each run, such as one with a timestamp, is a retry only if it is sent twice."""
+    """A request that differs in each run,
+    such as one with a timestamp, is a retry only if it is sent twice.
+    """
     flip = shot("SET now", direction=Direction.UP)
     runs = [exchange(sent("SET now", b"1")), exchange(sent("SET now", b"2"))]
     assert evidence(flip, exchange(sent("SET now", b"3")), runs) == ()

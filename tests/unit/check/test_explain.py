@@ -55,7 +55,9 @@ def recoded(data):
     ],
 )
 def test_a_function_that_believes_the_damage_computes_the_original_checksum(functions, checksum):
-    """A function that believes the damage returns the original checksum, even for re-encoded data."""
+    """A function that believes the damage returns the original checksum,
+    even for re-encoded data.
+    """
     watch, damage = digests.WATCH, damage_in(DATA, PRICE, 1)
     watch.begin(None)
     original, damaged = checksum(DATA[9:]), checksum(DAMAGED[9:])
@@ -68,14 +70,18 @@ def test_a_function_that_believes_the_damage_computes_the_original_checksum(func
 
 
 def test_a_checksum_that_is_continued_is_still_one_of_the_damage(functions):
-    """If a CRC is computed piece by piece, the last one is noted, since that is the one which is compared."""
+    """If a CRC is computed piece by piece, the last one is noted,
+    since that is the one which is compared.
+    """
     digests.WATCH.begin(damage_in(DATA, PRICE, 1))
     last = zlib.crc32(b"the next piece", zlib.crc32(DAMAGED))
     assert last.to_bytes(4) in digests.WATCH.noted().of_damage
 
 
 def test_a_short_word_is_not_found_in_a_longer_one():
-    """A short word is not matched inside a longer one, where undoing it would change another checksum."""
+    """A short word is not matched inside a longer one,
+    where undoing it would change another checksum.
+    """
     damage = damage_in(b'{"n": 1}', 6, 1)
     assert damage.after == b'{"n": 3}'
     assert find_damage(b"the number 3 is here", damage.after, damage.at) == 11
@@ -83,7 +89,9 @@ def test_a_short_word_is_not_found_in_a_longer_one():
 
 
 def test_a_watch_that_is_off_notes_nothing():
-    """An inactive watch records nothing, although other tests also run with the wrapped functions."""
+    """An inactive watch records nothing,
+    although other tests also run with the wrapped functions.
+    """
     watch = ChecksumWatch()
     watch.note(b"1234", digests.DigestOf.OTHER)
     assert watch.noted() == Digests()
@@ -106,8 +114,12 @@ def observed(*, wire=(), failure=FAILED, answer=DATA, noted=None, **seen):
 def told(first, *others):
     """Return the conclusion from these runs, given in the order in which the flip is repeated."""
     rest = iter(others)
-    driver = SimpleNamespace(run=lambda _: next(rest) or SubjectRun(evidence=FlipEvidence(delivered=False)))
-    return run_attempts(driver, explain(Probe("test", TracedFlip(shot())), first, listed=0, usual=lambda: ()))
+    driver = SimpleNamespace(
+        run=lambda _: next(rest) or SubjectRun(evidence=FlipEvidence(delivered=False))
+    )
+    return run_attempts(
+        driver, explain(Probe("test", TracedFlip(shot())), first, listed=0, usual=lambda: ())
+    )
 
 
 REFUSED = observed(errors=("Torn shop.py:7",), is_own=False, raised=("Torn shop.py:7",))
@@ -120,7 +132,9 @@ def test_a_test_that_ends_differently_was_protected_by_a_checksum():
 
 
 def test_a_checksum_that_was_never_sent_is_no_check():
-    """A checksum that was never sent, such as one for choosing a server or for a log, is not a check."""
+    """A checksum that was never sent,
+    such as one for choosing a server or for a log, is not a check.
+    """
     elsewhere = observed(failure=None, noted=BELIEVED, answer=DATA[9:])
     found = told(REFUSED, elsewhere, REFUSED)
     assert (found.check, found.raised, found.is_wrong) == ("", ("Torn",), False)
@@ -128,7 +142,9 @@ def test_a_checksum_that_was_never_sent_is_no_check():
 
 def test_words_that_always_differ_prove_nothing():
     """Text that differs in every run, such as a time, is not evidence of a check."""
-    first, second, third = (observed(texts=(f"at {second}",), noted=BELIEVED, reached=True) for second in range(3))
+    first, second, third = (
+        observed(texts=(f"at {second}",), noted=BELIEVED, reached=True) for second in range(3)
+    )
     first = observed(texts=first.seen.texts, reached=True)
     found = told(first, second, third)
     assert (found.check, found.is_wrong) == ("", True)
@@ -136,7 +152,9 @@ def test_words_that_always_differ_prove_nothing():
 
 
 def test_a_check_that_asks_again_is_a_check_although_the_test_also_asks_again():
-    """Both ends look alike, but the damaged value reached the test only while the checksum believed it."""
+    """Both ends look alike, but the damaged value reached the test only
+    while the checksum believed it.
+    """
     asked = {"failure": None, "wire": ("the client sent GET a again",)}
     believing = observed(**asked, noted=BELIEVED, reached=True)
     assert told(observed(**asked), believing, observed(**asked)).check == CHECKSUM
@@ -144,16 +162,23 @@ def test_a_check_that_asks_again_is_a_check_although_the_test_also_asks_again():
 
 
 def test_a_test_that_compares_has_noticed_nothing():
-    """It received the wrong value, whether it fails or asks again; if somebody else refused it, that is unclear."""
+    """It received the wrong value, whether it fails or asks again.
+
+    If somebody else refused it, that is unclear.
+    """
     assert told(observed(noted=Digests()), observed(noted=Digests())).is_wrong
-    polls = observed(failure=None, wire=("the client sent GET a again",), noted=Digests(), reached=True)
+    polls = observed(
+        failure=None, wire=("the client sent GET a again",), noted=Digests(), reached=True
+    )
     assert told(polls, polls).is_wrong
     refused = observed(noted=Digests(), raised=("SoldOut shop.py:9",))
     assert told(refused, refused).raised == ("SoldOut",)
 
 
 def test_checks_that_are_not_in_checksum_functions_of_the_process():
-    """An exception that the project lists is a check, and so is a server that verifies the checksum."""
+    """An exception that the project lists is a check,
+    and so is a server that verifies the checksum.
+    """
     assert told(observed(listed=1)).check == LISTED
     noted = Digests(of_original=frozenset([bytes.fromhex("00112233445566778899aabbccddeeff")]))
     digest = b64encode(*noted.of_original)

@@ -19,7 +19,9 @@ from straybit_faults.wire import Direction, Field
 KNOWN = exchange(reply("GET order:7"))
 UNKNOWN = exchange(
     *(
-        msgspec.structs.replace(one, wire="turns", kind="data", fields=(Field("payload", 0, 5),), turn=turn)
+        msgspec.structs.replace(
+            one, wire="turns", kind="data", fields=(Field("payload", 0, 5),), turn=turn
+        )
         for turn, one in enumerate((sent("data", b"price"), reply("data")))
     )
 )
@@ -31,15 +33,23 @@ def nothing(*_, **__):
 
 @pytest.fixture
 def check(tmp_path, monkeypatch):
-    """Calls the hooks for one test that has this traffic; returns the plugin, the exit code and the summary."""
+    """Calls the hooks for one test that has this traffic;
+    returns the plugin, the exit code and the summary.
+    """
     usual = {dest(name): default for name, default, _ in CHECK_OPTIONS} | {"straybit_report": "out"}
 
     def _check(traffic, *, failure=None, forbidden=(), workers=(), is_worker=False, **options):
         receipt = Receipt(link=LINK, direction=Direction.DOWN, sent=0.0, delivered=0.0)
         links = SimpleNamespace(
-            exchange=lambda _: traffic, receipt=lambda: receipt, names=nothing, arm=nothing, cut=nothing
+            exchange=lambda _: traffic,
+            receipt=lambda: receipt,
+            names=nothing,
+            arm=nothing,
+            cut=nothing,
         )
-        network = SimpleNamespace(links=links, forbidden=dict.fromkeys(forbidden), forbid=nothing, seal=nothing)
+        network = SimpleNamespace(
+            links=links, forbidden=dict.fromkeys(forbidden), forbid=nothing, seal=nothing
+        )
         runner = SimpleNamespace(prepare=lambda _: failure, seen=CallTrace)
         runner.call = runner.state = runner.finish = runner.watch = runner.close = nothing
         monkeypatch.setattr(plugin, "TestRunner", lambda *_: runner)
@@ -48,16 +58,25 @@ def check(tmp_path, monkeypatch):
             stash={SEED: 0, NETWORK: network},
             rootpath=tmp_path,
             known_args_namespace=SimpleNamespace(**given),
-            invocation_params=SimpleNamespace(args=[f"--straybit-{name}={value}" for name, value in options.items()]),
+            invocation_params=SimpleNamespace(
+                args=[f"--straybit-{name}={value}" for name, value in options.items()]
+            ),
             getini=usual.get,
             getoption=lambda name: True,
             pluginmanager=SimpleNamespace(getplugin=nothing),
         )
         if is_worker:
             config.workerinput, config.workeroutput = {"workerid": "gw0", "workercount": 2}, {}
-        hooks, session, lines = plugin.CheckPlugin(config), SimpleNamespace(items=[], exitstatus=0), []
+        hooks, session, lines = (
+            plugin.CheckPlugin(config),
+            SimpleNamespace(items=[], exitstatus=0),
+            [],
+        )
         if traffic is not None:
-            for wrapper in (hooks.pytest_runtest_call(SimpleNamespace(nodeid="t")), hooks.pytest_runtestloop(session)):
+            for wrapper in (
+                hooks.pytest_runtest_call(SimpleNamespace(nodeid="t")),
+                hooks.pytest_runtestloop(session),
+            ):
                 next(wrapper)
                 with suppress(StopIteration):
                     next(wrapper)
@@ -73,11 +92,16 @@ def check(tmp_path, monkeypatch):
 def test_a_flip_in_an_unknown_protocol_can_be_repeated(check):
     """The command in the report runs a single test, which is too few to recognise logins."""
     assert "run more tests" in check(UNKNOWN).text
-    assert "returned 39.99 instead of 19.99" in check(UNKNOWN, repeat=f"2/{LINK}/down/data/0/payload/1").text
+    assert (
+        "returned 39.99 instead of 19.99"
+        in check(UNKNOWN, repeat=f"2/{LINK}/down/data/0/payload/1").text
+    )
 
 
 def test_a_server_that_needs_permission_is_named(check):
-    """If tests cannot be repeated because their server is on another machine, the summary names the option."""
+    """If tests cannot be repeated because their server is on another machine,
+    the summary names the option.
+    """
     done = check(KNOWN, failure=Failure(what="ConnectionError"), forbidden=["db:6379"])
     assert done.code == 2
     assert "allow it with --straybit-may-damage=db" in done.text

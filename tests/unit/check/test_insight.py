@@ -22,7 +22,9 @@ def look_up(found, wanted):
     ],
 )
 def test_assertions_of_registered_helpers_belong_to_the_test(function, module, is_own):
-    """Pytest rewrites those in conftest.py, in plugins, and in modules that the project registers."""
+    """Pytest rewrites those in conftest.py, in plugins,
+    and in modules that the project registers.
+    """
     exec(HELPER, module)
     insight = Insight()
     insight.begin(TestCode(__file__, "test"), (), None, believes=False, follows=True)

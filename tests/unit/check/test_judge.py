@@ -13,7 +13,13 @@ WRONG = Failure(what="AssertionError: assert 39.99 == 19.99")
     ("evidence", "ending"),
     [
         (
-            {"delivered": False, "check": "TLS", "hung": True, "wire": ("an error",), "failure": WRONG},
+            {
+                "delivered": False,
+                "check": "TLS",
+                "hung": True,
+                "wire": ("an error",),
+                "failure": WRONG,
+            },
             FlipResult.INVALID,
         ),
         ({"check": "a checksum", "hung": True, "failure": WRONG}, FlipResult.NOTICED),
@@ -33,12 +39,19 @@ def test_the_first_line_that_applies_decides(evidence, ending):
 
 
 def test_only_a_check_counts_as_noticed_by_a_check():
-    """An error that mentions a checksum does not count as a check, since data may contain that word too."""
+    """An error that mentions a checksum does not count as a check,
+    since data may contain that word too.
+    """
     assert FlipEvidence(delivered=True, check="TLS").by_check
-    assert not FlipEvidence(delivered=True, wire=("db answered with the error CRC",), failure=WRONG).by_check
+    assert not FlipEvidence(
+        delivered=True, wire=("db answered with the error CRC",), failure=WRONG
+    ).by_check
 
 
 def test_damage_that_was_noticed_and_stored_is_not_detected():
     """A report of a check calls both noticed, and result.json tells them apart."""
-    outcomes = [outcome_of(FlipEvidence(delivered=True, check="TLS", state_differs=one)) for one in (False, True)]
+    outcomes = [
+        outcome_of(FlipEvidence(delivered=True, check="TLS", state_differs=one))
+        for one in (False, True)
+    ]
     assert outcomes == [Outcome.DETECTED, Outcome.NOTICED]

@@ -55,7 +55,9 @@ def shop():
 @pytest.mark.parametrize("path", ["/large", "/chunked"])
 def test_only_the_beginning_of_a_large_body_is_recorded(links, shop, path):
     """The next answer on the same connection is found all the same."""
-    with closing(http.client.HTTPConnection(*links.through("127.0.0.1", shop), timeout=60)) as client:
+    with closing(
+        http.client.HTTPConnection(*links.through("127.0.0.1", shop), timeout=60)
+    ) as client:
         for wanted in (path, "/price"):
             client.request("GET", wanted)
             client.getresponse().read()

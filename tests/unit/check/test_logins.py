@@ -19,7 +19,11 @@ def conversation(*texts, first=0, connection=0):
 def values(*messages):
     """Names and contents of what would be flipped."""
     found = record("test", [(exchange(*messages), 0.1)] * 3).targets
-    return {(one.name, target.sent.data[one.at :][: one.length]) for target in found for one in target.values}
+    return {
+        (one.name, target.sent.data[one.at :][: one.length])
+        for target in found
+        for one in target.values
+    }
 
 
 def test_nothing_is_flipped_before_the_login_ends():
@@ -50,12 +54,18 @@ def test_a_login_with_several_steps_is_not_flipped():
 
 
 def test_the_answer_to_the_only_request_is_flipped():
-    """If a connection has one request, which might be a login, only its answer is flipped, named by the request."""
+    """If a connection has one request,
+    which might be a login, only its answer is flipped, named by the request.
+    """
     price = conversation(b">price apples", b"<19.99")
     stock = conversation(b">stock apples", b"<250", connection=1)
     assert values(*price, *stock) == {("numbers of price", b"19.99"), ("numbers of stock", b"250")}
 
 
 def test_a_connection_from_a_fixture_is_already_logged_in():
-    """A connection opened by a fixture is already logged in, so its first request can be flipped."""
-    assert ("text of price", b"apples") in values(*conversation(b">price apples", b"<19.99", first=4))
+    """A connection opened by a fixture is already logged in,
+    so its first request can be flipped.
+    """
+    assert ("text of price", b"apples") in values(
+        *conversation(b">price apples", b"<19.99", first=4)
+    )

@@ -100,8 +100,14 @@ POM = f"""
 PROJECTS = {
     "go test -count=1 ./...": {"go.mod": "module shop\n\ngo 1.21\n", "shop_test.go": GO},
     "node --test": {"shop.test.js": NODE},
-    "npm test": {"shop.test.js": NODE_WITHOUT_FETCH, "package.json": '{"scripts": {"test": "node --test"}}'},
-    "cargo test": {"Cargo.toml": '[package]\nname = "shop"\nversion = "1.0.0"\nedition = "2021"\n', "src/lib.rs": RUST},
+    "npm test": {
+        "shop.test.js": NODE_WITHOUT_FETCH,
+        "package.json": '{"scripts": {"test": "node --test"}}',
+    },
+    "cargo test": {
+        "Cargo.toml": '[package]\nname = "shop"\nversion = "1.0.0"\nedition = "2021"\n',
+        "src/lib.rs": RUST,
+    },
     "mvn test": {"pom.xml": POM, "src/test/java/ShopTest.java": JAVA},
 }
 QUICK_START = {
@@ -130,15 +136,21 @@ def shop(command, tmp_path, monkeypatch):
 
 def run(words, url):
     """Run a command that finds `url` in the variable SHOP_URL."""
-    ended = subprocess.run(words, env={**os.environ, "SHOP_URL": url}, capture_output=True, text=True, check=False)
+    ended = subprocess.run(
+        words, env={**os.environ, "SHOP_URL": url}, capture_output=True, text=True, check=False
+    )
     return Output(ended.returncode, ended.stdout, tuple(ended.stderr.split("\n")))
 
 
 @pytest.mark.parametrize("command", ["cargo test"])
 def test_a_failed_comparison_counts_as_damage(command, shop):
-    """The report names the failed test, and counts its comparison as damage that the program let through."""
+    """The report names the failed test,
+    and counts its comparison as damage that the program let through.
+    """
     straybit = [sys.executable, "-c", "from straybit.cli import main; main()", "check"]
-    checked = run([*straybit, "--through=SHOP_URL", "--tests", "--flips=1", "--", *command.split()], shop)
+    checked = run(
+        [*straybit, "--through=SHOP_URL", "--tests", "--flips=1", "--", *command.split()], shop
+    )
     said = " ".join(checked.text.split())
     assert "instead of 19.99, and only cargo noticed: " in said, checked.errors
     assert "TestPrice failed: " in said
@@ -147,7 +159,9 @@ def test_a_failed_comparison_counts_as_damage(command, shop):
 
 @pytest.mark.parametrize("command", [command for command in PROJECTS if command != "cargo test"])
 def test_a_failed_test_is_named(command, shop):
-    """After a flip, each other runner's output names the failed test and shows that it compared a result."""
+    """After a flip, each other runner's output names the failed test
+    and shows that it compared a result.
+    """
     with closing(ProxyProcess()) as proxy:
         link = OwnLink(ProxyLinks(proxy.address), shop, [], wire=None, seed=1)
         unharmed = run(command.split(), link.url)

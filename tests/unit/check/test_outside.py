@@ -19,31 +19,55 @@ ERROR_PAGE = ("127.0.0.1:80 answered with the error 501",)
 
 def ending(*, is_test=False, **evidence):
     """How a command ended."""
-    return ending_of(explain_from_outside(FlipEvidence(delivered=True, **evidence), WRONG, is_impartial=not is_test))
+    return ending_of(
+        explain_from_outside(
+            FlipEvidence(delivered=True, **evidence), WRONG, is_impartial=not is_test
+        )
+    )
 
 
 @pytest.mark.parametrize(
     ("evidence", "expected"),
     [
-        ({"wire": ERROR_PAGE, "state_differs": True}, FlipResult.STORED),  # curl without --fail saves the error page
         (
-            {"wire": ERROR_PAGE, "failure": Failure(what="printed 'Error' instead of '1'", silent=True)},
+            {"wire": ERROR_PAGE, "state_differs": True},
+            FlipResult.STORED,
+        ),  # curl without --fail saves the error page
+        (
+            {
+                "wire": ERROR_PAGE,
+                "failure": Failure(what="printed 'Error' instead of '1'", silent=True),
+            },
             FlipResult.RETURNED,
         ),
         ({"wire": ERROR_PAGE}, FlipResult.NOTICED),  # it asked again, and has the right result
-        ({"wire": ERROR_PAGE, "failure": Failure(what="ended with exit code 22", notices=True)}, FlipResult.NOTICED),
-        ({"failure": Failure(what="ended with exit code 1", notices=True), "state_differs": True}, FlipResult.NOTICED),
+        (
+            {"wire": ERROR_PAGE, "failure": Failure(what="ended with exit code 22", notices=True)},
+            FlipResult.NOTICED,
+        ),
+        (
+            {
+                "failure": Failure(what="ended with exit code 1", notices=True),
+                "state_differs": True,
+            },
+            FlipResult.NOTICED,
+        ),
     ],
 )
 def test_a_command_that_reports_success_has_not_noticed_a_wrong_result(evidence, expected):
-    """A command that reports success with a wrong result has not noticed it, whatever the server replied."""
+    """A command that reports success with a wrong result has not noticed it,
+    whatever the server replied.
+    """
     assert ending(**evidence) is expected
 
 
 @pytest.mark.parametrize(
     ("failure", "expected"),
     [
-        (Failure(what="TestPrice failed: price is 39.99, not 19.99", notices=True), FlipResult.RETURNED),
+        (
+            Failure(what="TestPrice failed: price is 39.99, not 19.99", notices=True),
+            FlipResult.RETURNED,
+        ),
         (Failure(what="TestPrice failed: assertion failed"), FlipResult.RETURNED),
         (Failure(what="TestPrice failed: invalid reply: 39.99", notices=True), FlipResult.NOTICED),
     ],
@@ -54,7 +78,9 @@ def test_a_test_that_knows_the_right_value_notices_nothing_for_the_product(failu
 
 
 def test_a_flip_that_changes_no_result_of_a_command_lets_nothing_through():
-    """A flip without effect is harmless only if a command's whole result is compared; tests compare only a part."""
+    """A flip without effect is harmless only if a command's whole result is compared;
+    tests compare only a part.
+    """
 
     def found(**known):
         evidence = explain_from_outside(FlipEvidence(delivered=True), WRONG, **known)

@@ -1,4 +1,6 @@
-"""A protocol from another package: one file gives the check everything that it knows about the others."""
+"""A protocol from another package:
+one file gives the check everything that it knows about the others.
+"""
 
 from __future__ import annotations
 
@@ -72,7 +74,13 @@ def till(tmp_path, monkeypatch):
 def passage(number, direction, data):
     """What a proxy saw."""
     return TrafficEvent(
-        seq=number, t=float(number), proxy="a:b", connection=0, event="data", direction=direction, data=data
+        seq=number,
+        t=float(number),
+        proxy="a:b",
+        connection=0,
+        event="data",
+        direction=direction,
+        data=data,
     )
 
 
@@ -127,7 +135,13 @@ class Sealed:
 
     def exchange(self, _: float) -> Capture:
         one = CapturedMessage(
-            link="a", wire="mysql", direction="up", connection=0, kind="application_data", identity="x", data=b""
+            link="a",
+            wire="mysql",
+            direction="up",
+            connection=0,
+            kind="application_data",
+            identity="x",
+            data=b"",
         )
         return Capture((one,))
 

@@ -60,7 +60,7 @@ def values(messages: list[CapturedMessage]) -> set[str]:
     return {value.name for one in messages if not is_setup(one) for value in data_in(one)}
 
 
-# -- PostgreSQL --------------------------------------------------------------------------------------------------------
+# -- PostgreSQL ------------------------------------------------------------------------------------
 
 
 def test_a_subscriber_stores_another_balance(links):
@@ -74,7 +74,9 @@ def test_a_subscriber_stores_another_balance(links):
             shop.execute("CREATE DATABASE copy")
             with psycopg.connect(dbname="copy", **options) as copy:
                 for side in (shop, copy):
-                    side.execute("CREATE TABLE account (id int PRIMARY KEY, owner text, balance numeric)")
+                    side.execute(
+                        "CREATE TABLE account (id int PRIMARY KEY, owner text, balance numeric)"
+                    )
                 shop.execute("CREATE PUBLICATION shop FOR TABLE account")
                 shop.execute("SELECT pg_create_logical_replication_slot('copy', 'pgoutput')")
                 where = f"host={link.host} port={link.port} user=tester dbname=postgres"
@@ -104,7 +106,7 @@ def test_a_subscriber_stores_another_balance(links):
     assert link.flipped[0].endswith("19.99 -> 39.99")
 
 
-# -- MySQL -------------------------------------------------------------------------------------------------------------
+# -- MySQL -----------------------------------------------------------------------------------------
 
 
 @pytest.fixture(scope="module")
@@ -113,7 +115,9 @@ def mariadb() -> Iterator[str]:
     with servers.mariadb() as (host, port):
         url = f"mysql://{host}:{port}"
         with sql(host, port) as run:
-            run("CREATE TABLE account (id INT PRIMARY KEY, owner VARCHAR(20), balance DECIMAL(9,2))")
+            run(
+                "CREATE TABLE account (id INT PRIMARY KEY, owner VARCHAR(20), balance DECIMAL(9,2))"
+            )
             run("INSERT INTO account VALUES (8, 'ann', 19.99), (9, 'bob', 19.99)")
         yield url
 
@@ -124,7 +128,10 @@ def sql(host: str, port: int) -> Iterator[Callable[..., tuple]]:
     import pymysql
 
     options = {"user": "root", "database": "shop", "autocommit": True, "ssl_disabled": True}
-    with closing(pymysql.connect(host=host, port=port, **options)) as connection, connection.cursor() as cursor:
+    with (
+        closing(pymysql.connect(host=host, port=port, **options)) as connection,
+        connection.cursor() as cursor,
+    ):
 
         def run(statement: str, *params: object) -> tuple:
             cursor.execute(statement, params or None)
@@ -170,14 +177,20 @@ def test_a_flip_changes_another_account(links, mariadb):
 def test_mysql_with_the_client_in_c(links, mariadb):
     """MariaDB's C client is understood, including extra column details and multiple results."""
     link = Watched(links, mariadb)
-    command = [servers.program("mariadb", "mariadb-client"), f"-h{link.host}", f"-P{link.port}", "-uroot", "-Dshop"]
+    command = [
+        servers.program("mariadb", "mariadb-client"),
+        f"-h{link.host}",
+        f"-P{link.port}",
+        "-uroot",
+        "-Dshop",
+    ]
     both = "SELECT owner FROM account; SELECT balance FROM account WHERE id = 8"
     done = subprocess.run([*command, "-e", both], capture_output=True, text=True, check=True)
     assert "19.99" in done.stdout
     assert {"owner", "balance"} <= values(link.messages())
 
 
-# -- AMQP --------------------------------------------------------------------------------------------------------------
+# -- AMQP ------------------------------------------------------------------------------------------
 
 
 @pytest.fixture(scope="module")
@@ -192,7 +205,9 @@ ORDER = json.dumps({"price": 19.99}).encode()
 
 @pytest.mark.filterwarnings("ignore:BlockingConnection:DeprecationWarning")
 def test_amqp_with_pika(links, rabbitmq):
-    """A message has the same name when it is sent and when it arrives; what the server closes is an error."""
+    """A message has the same name when it is sent and when it arrives;
+    what the server closes is an error.
+    """
     import pika
 
     link = Watched(links, rabbitmq)
@@ -216,7 +231,9 @@ def test_a_price_in_a_queue(links, rabbitmq):
 
     link = Watched(links, rabbitmq)
     with kombu.Connection(link.url) as connection, connection.SimpleQueue("prices") as queue:
-        with link.flip("publish prices prices", message="body", field="body", bit=8 * ORDER.index(b"1") + 1):
+        with link.flip(
+            "publish prices prices", message="body", field="body", bit=8 * ORDER.index(b"1") + 1
+        ):
             queue.put({"price": 19.99})
         message = queue.get(timeout=5)
         message.ack()
@@ -224,7 +241,7 @@ def test_a_price_in_a_queue(links, rabbitmq):
     assert link.flipped[0].endswith("19.99 -> 39.99")
 
 
-# -- MongoDB -----------------------------------------------------------------------------------------------------------
+# -- MongoDB ---------------------------------------------------------------------------------------
 
 
 @pytest.fixture(scope="module")
@@ -235,7 +252,9 @@ def mongodb() -> Iterator[str]:
 
 
 def test_mongodb_with_pymongo(links, mongodb):
-    """Documents are read by the names of their members, and an error may hide in a reply that is `ok`."""
+    """Documents are read by the names of their members,
+    and an error may hide in a reply that is `ok`.
+    """
     import pymongo
 
     link = Watched(links, mongodb)
@@ -263,7 +282,7 @@ def test_a_double_is_reported_as_a_number(links, mongodb):
     assert link.flipped[0].endswith("19.99 -> 23.99")
 
 
-# -- gRPC --------------------------------------------------------------------------------------------------------------
+# -- gRPC ------------------------------------------------------------------------------------------
 
 
 @pytest.fixture(scope="module")
@@ -340,7 +359,7 @@ def test_the_client_in_python(links, shop):
         assert struct.unpack("<d", asyncio.run(ask(link.host, link.port))[1:]) == (23.99,)
 
 
-# -- memcached and NATS ------------------------------------------------------------------------------------------------
+# -- memcached and NATS ----------------------------------------------------------------------------
 
 
 def test_memcached_with_pymemcache(links):
@@ -382,6 +401,8 @@ def test_nats_with_its_client(links):
     with brokers.nats() as (host, port):
         link = Watched(links, f"nats://{host}:{port}")
         seen, wrong = asyncio.run(talk(link))
-    assert seen == {f"{what} {name}" for what in ("publish", "delivery") for name in ("price", "reply to price")}
+    assert seen == {
+        f"{what} {name}" for what in ("publish", "delivery") for name in ("price", "reply to price")
+    }
     assert wrong == b"39.99"
     assert link.flipped[0].endswith("19.99 -> 39.99")

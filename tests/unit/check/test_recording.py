@@ -15,7 +15,8 @@ def test_numbers_and_ids_are_written_as_a_star():
     """Numbers and ids become a star, so that messages are grouped as a person would group them."""
     assert generalise("GET order:7") == "GET order:*"
     assert (
-        generalise("PUT /v1/bucket/3f0e9a52-1b7c-4c1e-9d62-0a1b2c3d4e5f.json?part=2") == "PUT /v1/bucket/*.json?part=*"
+        generalise("PUT /v1/bucket/3f0e9a52-1b7c-4c1e-9d62-0a1b2c3d4e5f.json?part=2")
+        == "PUT /v1/bucket/*.json?part=*"
     )
     assert generalise("SELECT ... FROM account") == "SELECT ... FROM account"
     assert merge("SET session:abc", "SET session:xyz") == "SET session:*"
@@ -23,7 +24,9 @@ def test_numbers_and_ids_are_written_as_a_star():
 
 
 def test_only_what_the_second_and_third_run_send_is_reached():
-    """A message is not a target if only the first run sends it, like a cached read, or if it is intermittent."""
+    """A message is not a target if only the first run sends it, like a cached read,
+    or if it is intermittent.
+    """
     found, missed = kinds(["GET config", "GET order:1"], ["GET order:2", "PING"], ["GET order:3"])
     assert found == [("GET order:*", 0)]
     assert missed == ("GET config (127.0.0.1:6379)", "PING (127.0.0.1:6379)")
@@ -42,15 +45,22 @@ def test_ordinals_count_among_equals_as_the_proxy_counts():
 
 
 def test_connection_setup_is_never_flipped():
-    """Setup commands and their replies are not flipped, since one bit of `SELECT 1` selects another database."""
-    run = exchange(sent("SELECT 1"), reply("SELECT 1"), sent("AUTH ann"), sent("GET a"), reply("GET a"))
+    """Setup commands and their replies are not flipped,
+    since one bit of `SELECT 1` selects another database.
+    """
+    run = exchange(
+        sent("SELECT 1"), reply("SELECT 1"), sent("AUTH ann"), sent("GET a"), reply("GET a")
+    )
     found = record("test", [(run, 0.1)] * 3)
     assert [target.sent.identity for target in found.targets] == ["GET a", "GET a"]
 
 
 def test_a_value_that_differs_between_runs_is_named():
     """A value that differs between runs, such as a random price, is named but not counted."""
-    runs = [(exchange(reply("GET order:7", b'{"id": 7, "price": %d}' % price)), 0.1) for price in (11, 12, 13)]
+    runs = [
+        (exchange(reply("GET order:7", b'{"id": 7, "price": %d}' % price)), 0.1)
+        for price in (11, 12, 13)
+    ]
     found = record("t", runs)
     assert [value.name for value in found.targets[0].values] == ["id"]
     assert found.not_reached == ("price in GET order:*",)

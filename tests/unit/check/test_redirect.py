@@ -35,7 +35,9 @@ def peer():
 
 
 def test_methods_that_a_plugin_restored_are_replaced_again(redirect, listening):
-    """The redirect can be installed again after a plugin such as pytest-socket has restored the socket methods."""
+    """The redirect can be installed again after a plugin such
+    as pytest-socket has restored the socket methods.
+    """
     socket.socket.connect = USUAL
     assert not redirect.is_installed
     with pytest.raises(ConnectionRefusedError):
@@ -45,7 +47,9 @@ def test_methods_that_a_plugin_restored_are_replaced_again(redirect, listening):
 
 
 def test_another_class_of_sockets_keeps_its_own_methods(redirect, listening, monkeypatch):
-    """A replacement socket class, like gevent's, is redirected through its own methods and then restored."""
+    """A replacement socket class, like gevent's,
+    is redirected through its own methods and then restored.
+    """
     asked = []
 
     class Green(socket.socket):

@@ -38,8 +38,14 @@ def lucky(value="price", **which):
 
 
 def test_coverage_is_the_share_of_protected_values():
-    """One flip proves that a value lets damage through; what luck refuses is unclear; invalid flips never count."""
-    flips = [noticed("id")] * 9 + [noticed("price"), repetition(of=shot(value="price")), lucky("item")]
+    """One flip proves that a value lets damage through; what luck refuses is unclear;
+    invalid flips never count.
+    """
+    flips = [noticed("id")] * 9 + [
+        noticed("price"),
+        repetition(of=shot(value="price")),
+        lucky("item"),
+    ]
     found = coverage_of([*flips, repetition(FlipResult.INVALID, of=shot(value="note"))])
     assert {one.name: one.verdict.value for one in found.values} == {
         "id": "protected",
@@ -49,20 +55,33 @@ def test_coverage_is_the_share_of_protected_values():
     assert (*found.total.counts[:3], found.total.percent) == (12, 10, 1, 33)
     assert [row.name for row in found.rows] == ["GET order:* (reply)"]
     result = Result(seed=0, targets=(), repetitions=tuple(flips))
-    assert headline(result, found) == "1 of 3 values are protected. 1 lets damage through, 1 is unclear."
-    assert list(names_of(found, Protection.UNCLEAR)) == ["item in GET order:* (reply) (refused by SoldOut)"]
+    assert (
+        headline(result, found)
+        == "1 of 3 values are protected. 1 lets damage through, 1 is unclear."
+    )
+    assert list(names_of(found, Protection.UNCLEAR)) == [
+        "item in GET order:* (reply) (refused by SoldOut)"
+    ]
 
 
 def test_a_value_is_the_same_whichever_test_sends_it():
     """A value counts once however many tests send it, so new tests do not change the figure."""
     tests = [noticed("id", test="test_a"), repetition(of=shot(value="id", test="test_b"))]
-    assert [(one.verdict, one.flips) for one in coverage_of(tests).values] == [(Protection.THROUGH, 2)]
+    assert [(one.verdict, one.flips) for one in coverage_of(tests).values] == [
+        (Protection.THROUGH, 2)
+    ]
 
 
 def test_a_value_is_protected_if_a_command_refuses_every_flip():
-    """A value is protected if a command, which knows no right values, refuses five flips; four may be chance."""
-    refused = repetition(FlipResult.NOTICED, failure=Failure(what="exit code 1", notices=True), is_impartial=True)
-    assert [coverage_of([refused] * count).total.count(Protection.PROTECTED) for count in (4, 5)] == [0, 1]
+    """A value is protected if a command, which knows no right values, refuses five flips;
+    four may be chance.
+    """
+    refused = repetition(
+        FlipResult.NOTICED, failure=Failure(what="exit code 1", notices=True), is_impartial=True
+    )
+    assert [
+        coverage_of([refused] * count).total.count(Protection.PROTECTED) for count in (4, 5)
+    ] == [0, 1]
 
 
 def test_one_value_that_lets_damage_through_is_not_rounded_away():
@@ -75,11 +94,16 @@ def test_one_value_that_lets_damage_through_is_not_rounded_away():
 def test_a_control_reports_no_findings():
     """A control changes no bit, so it reports no findings."""
     control = msgspec.structs.replace(shot(), control=True)
-    found = [repetition(of=control), repetition(FlipResult.RETURNED, of=control, failure=Failure(what="flaky"))]
+    found = [
+        repetition(of=control),
+        repetition(FlipResult.RETURNED, of=control, failure=Failure(what="flaky")),
+    ]
     assert worst(found) == ()
     assert coverage_of(found).values == ()
     result = Result(seed=0, targets=(), repetitions=tuple(found))
-    assert headline(result, coverage_of(found)).endswith("2 repetitions, and 1 of them ended differently.")
+    assert headline(result, coverage_of(found)).endswith(
+        "2 repetitions, and 1 of them ended differently."
+    )
 
 
 def test_with_several_servers_each_row_names_its_own():
@@ -110,7 +134,9 @@ def test_a_change_in_json_is_reported_as_the_number(text):
     """A change in a JSON number is reported as that number, without the characters next to it."""
     sent = reply("GET order:7", text.encode())
     bit = 8 * sent.data.index(b"1") + 1
-    assert changed_value(sent, "value", bit) == ChangedValue(about="GET order:7", before="19.99", after="39.99")
+    assert changed_value(sent, "value", bit) == ChangedValue(
+        about="GET order:7", before="19.99", after="39.99"
+    )
 
 
 def test_a_change_is_reported_as_the_value_around_the_bit():
@@ -134,17 +160,31 @@ def test_a_change_in_binary_data_is_reported_as_the_value():
 
 def test_findings_read_as_one_would_tell_a_colleague():
     """A finding is one sentence with the value, the test, and who noticed."""
-    assert sentence(repetition()) == "GET order:7 returned 39.99 instead of 19.99, and test_invoice passed"
+    assert (
+        sentence(repetition())
+        == "GET order:7 returned 39.99 instead of 19.99, and test_invoice passed"
+    )
     kind = ChangedValue(about="GET order:7", before="$", after=",", cls=FieldClass.TYPE)
-    assert sentence(repetition(change=kind)).startswith("GET order:7 returned value ',' instead of '$', and")
-    failed = repetition(FlipResult.RETURNED, failure=Failure(what="AssertionError: assert 39.99 == 19.99"))
-    assert sentence(failed).endswith("and only test_invoice noticed: AssertionError: assert 39.99 == 19.99")
+    assert sentence(repetition(change=kind)).startswith(
+        "GET order:7 returned value ',' instead of '$', and"
+    )
+    failed = repetition(
+        FlipResult.RETURNED, failure=Failure(what="AssertionError: assert 39.99 == 19.99")
+    )
+    assert sentence(failed).endswith(
+        "and only test_invoice noticed: AssertionError: assert 39.99 == 19.99"
+    )
 
 
 @pytest.mark.parametrize(("wires", "is_hinted"), [(["http1"], True), (["http1", "resp"], False)])
 def test_traffic_behind_an_http_server_is_not_forgotten(wires, is_hinted):
-    """For HTTP traffic, a note explains that the traffic behind the server needs `--straybit-through`."""
-    targets = tuple(Candidate(test="t", kind="GET /", ordinal=0, sent=reply("GET /", wire=wire)) for wire in wires)
+    """For HTTP traffic, a note explains
+    that the traffic behind the server needs `--straybit-through`.
+    """
+    targets = tuple(
+        Candidate(test="t", kind="GET /", ordinal=0, sent=reply("GET /", wire=wire))
+        for wire in wires
+    )
     text = " ".join(notes(Result(seed=0, targets=targets, repetitions=())))
     assert ("--straybit-through=VARIABLE" in text) == is_hinted
 
@@ -176,16 +216,28 @@ def test_the_times_of_a_result_count_from_the_start_of_the_check():
     """A receipt has monotonic times; with several processes, the first one's start counts."""
     receipt = Receipt(link="p", direction=Direction.DOWN, sent=102.5, delivered=103.0)
     one = msgspec.structs.replace(repetition(), receipt=receipt)
-    results = [Result(seed=0, began=began, targets=(), repetitions=(one,)) for began in (101.0, 100.0)]
+    results = [
+        Result(seed=0, began=began, targets=(), repetitions=(one,)) for began in (101.0, 100.0)
+    ]
     head = describe_run("check", command="", id="", backend="", seed=0)
     trials = run_result(merge(results), head).trials
-    assert [(t.at_s, t.receipts[0].sent, t.receipts[0].delivered) for t in trials] == [(2.5, 2.5, 3.0)] * 2
+    assert [(t.at_s, t.receipts[0].sent, t.receipts[0].delivered) for t in trials] == [
+        (2.5, 2.5, 3.0)
+    ] * 2
 
 
 def test_a_finding_is_no_failure_in_the_files():
-    """A check fails only because of a limit or a baseline, and the files agree with its exit code."""
-    result = Result(seed=0, targets=(), repetitions=(repetition(FlipResult.RETURNED, failure=Failure(what="wrong")),))
-    run = run_result(result, describe_run("check", command="", id="", backend="", seed=0, target="pytest"))
+    """A check fails only because of a limit or a baseline,
+    and the files agree with its exit code.
+    """
+    result = Result(
+        seed=0,
+        targets=(),
+        repetitions=(repetition(FlipResult.RETURNED, failure=Failure(what="wrong")),),
+    )
+    run = run_result(
+        result, describe_run("check", command="", id="", backend="", seed=0, target="pytest")
+    )
     assert run.verdict == "met"
     assert b'failures="0"' in junit_xml(run)
 
@@ -200,12 +252,23 @@ def test_flips_that_did_not_arrive_do_not_settle_a_value():
 
 def test_the_page_shows_no_credentials_of_a_message():
     """The report is uploaded in CI, so the headers with credentials are hidden."""
-    data = b"PUT /a HTTP/1.1\r\nAuthorization: Basic s3cret\r\nCookie: s3cret\r\nContent-Length: 5\r\n\r\n19.99"
+    data = (
+        b"PUT /a HTTP/1.1\r\nAuthorization: Basic s3cret\r\nCookie: s3cret\r\n"
+        b"Content-Length: 5\r\n\r\n19.99"
+    )
     passage = TrafficEvent(
-        seq=0, t=0.0, proxy=shot().link, connection=0, direction=Direction.UP, event="data", data=data
+        seq=0,
+        t=0.0,
+        proxy=shot().link,
+        connection=0,
+        direction=Direction.UP,
+        event="data",
+        data=data,
     )
     (sent,) = TrafficReader().read([passage]).messages
-    flip = msgspec.structs.replace(shot("PUT /a", direction=Direction.UP, field="body"), message=sent.kind)
+    flip = msgspec.structs.replace(
+        shot("PUT /a", direction=Direction.UP, field="body"), message=sent.kind
+    )
     target = Candidate(test=flip.test, kind=flip.kind, ordinal=0, sent=sent)
     page = check_html(Result(seed=0, targets=(target,), repetitions=(repetition(of=flip),)))
     assert "Content-Length: 5" in page

@@ -14,7 +14,14 @@ import pytest
 from straybit.capture import allowlist as safety
 from straybit.capture import link_names as names
 from straybit.capture.allowlist import HostAllowlist
-from straybit.capture.link_names import EPHEMERAL, display_name, is_down, is_gone, is_open, link_names
+from straybit.capture.link_names import (
+    EPHEMERAL,
+    display_name,
+    is_down,
+    is_gone,
+    is_open,
+    link_names,
+)
 from straybit.capture.proxy_links import ProxyProcess
 from straybit.check.pytest.network import RedirectedNetwork
 
@@ -40,7 +47,9 @@ def listening():
 def refusing():
     """A socket that is bound and does not listen."""
     with socket.socket() as refusing:
-        refusing.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)  # or it would count as a server
+        refusing.setsockopt(
+            socket.SOL_SOCKET, socket.SO_REUSEADDR, 1
+        )  # or it would count as a server
         refusing.bind(("127.0.0.1", 0))
         yield refusing
 
@@ -72,13 +81,17 @@ def test_only_this_machine_its_own_containers_and_named_hosts_are_allowed(monkey
     """An address of the same network is somebody else's database."""
     monkeypatch.setattr(safety, "_containers", lambda since: {"172.17.0.2"})
     permit = HostAllowlist(["10.0.0.7"])
-    assert all(map(permit.allows, ["127.0.0.1", "127.0.0.2", "::1", "localhost", "172.17.0.2", "10.0.0.7"]))
+    assert all(
+        map(permit.allows, ["127.0.0.1", "127.0.0.2", "::1", "localhost", "172.17.0.2", "10.0.0.7"])
+    )
     assert not any(map(permit.allows, ["10.0.0.8", "172.17.0.3", "192.168.1.1"]))
 
 
 @pytest.fixture
 def engine(monkeypatch):
-    """A container engine's API, with two containers: one that runs since yesterday, and one that starts now."""
+    """A container engine's API, with two containers:
+    one that runs since yesterday, and one that starts now.
+    """
     now = datetime.now(UTC)
     started = {"172.17.0.2": now - timedelta(days=1), "172.17.0.3": now + timedelta(seconds=1)}
 
@@ -89,11 +102,15 @@ def engine(monkeypatch):
                 "version": {"ApiVersion": "1.45"},
                 "json": {
                     "Id": name,
-                    "State": {"StartedAt": f"{started.get(name, now):%Y-%m-%dT%H:%M:%S.123456789Z}"},
+                    "State": {
+                        "StartedAt": f"{started.get(name, now):%Y-%m-%dT%H:%M:%S.123456789Z}"
+                    },
                     "NetworkSettings": {"Networks": {"bridge": {"IPAddress": name}}},
                 },
             }
-            body = json.dumps([{"Id": address} for address in started] if name == "containers" else answers[last])
+            body = json.dumps(
+                [{"Id": address} for address in started] if name == "containers" else answers[last]
+            )
             self.send_response(200)
             self.send_header("Content-Length", str(len(body)))
             self.end_headers()
@@ -117,7 +134,9 @@ def test_containers_that_the_test_run_started_are_its_own(engine):
 
 
 def test_tests_are_not_repeated_on_somebody_elses_server(network, listening):
-    """Its connections are closed before the first repetition, and the report says how to allow it."""
+    """Its connections are closed before the first repetition,
+    and the report says how to allow it.
+    """
     network.permit.allows = lambda _: False
     server = listening()
     with socket.create_connection(server.getsockname()) as client:
@@ -127,7 +146,9 @@ def test_tests_are_not_repeated_on_somebody_elses_server(network, listening):
 
 
 def test_connections_lead_through_the_proxy(network, listening, refusing):
-    """Connections use the proxy without client configuration, and a port without a server still refuses them."""
+    """Connections use the proxy without client configuration,
+    and a port without a server still refuses them.
+    """
     server = listening()
     assert connect(server) != server.getsockname()[1]
     with pytest.raises(ConnectionRefusedError):
@@ -135,19 +156,25 @@ def test_connections_lead_through_the_proxy(network, listening, refusing):
 
 
 def test_a_repeated_test_reaches_only_servers_that_unharmed_runs_used(network, listening):
-    """A repeated test can only reach known servers, so that a flipped address cannot lead to another."""
+    """A repeated test can only reach known servers,
+    so that a flipped address cannot lead to another.
+    """
     ports = range(EPHEMERAL - 1, 1023, -1)  # each of these has a link name of its own
     known, other = listening(ports), listening(ports)
     connect(known)
     network._in_child = True
     network.seal()
     connect(known)
-    with pytest.raises(ConnectionRefusedError, match="straybit does not let a repeated test connect"):
+    with pytest.raises(
+        ConnectionRefusedError, match="straybit does not let a repeated test connect"
+    ):
         connect(other)
 
 
 def test_links_to_random_ports_have_the_same_name_in_every_run(network, listening):
-    """When one server on a random port is gone, the next takes its link; two at a time have one each."""
+    """When one server on a random port is gone, the next takes its link;
+    two at a time have one each.
+    """
     first, second = listening(), listening()
     connect(first)
     connect(second)
@@ -162,7 +189,9 @@ def test_links_to_random_ports_have_the_same_name_in_every_run(network, listenin
 
 
 def test_a_server_on_another_machine_keeps_its_link_while_it_runs(refusing, monkeypatch):
-    """Two containers on random ports of a remote engine do not share a link, which would lead to the wrong one."""
+    """Two containers on random ports of a remote engine do not share a link,
+    which would lead to the wrong one.
+    """
     monkeypatch.setattr(names, "is_loopback", lambda _: False)
     monkeypatch.setattr(names, "is_open", lambda *_: False)  # it only sees ports of this machine
     assert is_gone(*refusing.getsockname())

@@ -75,7 +75,9 @@ class Damaged(Runner):
 
 
 class Unreadable(Damaged):
-    """A test that always passes; after the flip of `bad`, nobody can read the data that it leaves."""
+    """A test that always passes;
+    after the flip of `bad`, nobody can read the data that it leaves.
+    """
 
     def call(self, limit_s, cut):
         self.is_spoilt = self.is_spoilt or self.links.armed == self.bad
@@ -148,7 +150,10 @@ def test_data_that_stays_unreadable_after_a_flip_ends_only_that_test():
 
 @pytest.mark.parametrize(("takes_s", "ends"), [(0, 101), (1, 104.25)])
 def test_a_time_among_the_data_is_not_taken_for_damage(monkeypatch, takes_s, ends):
-    """A stored time is recognised as varying. The check waits only if unharmed runs fall within one second."""
+    """A stored time is recognised as varying.
+
+    The check waits only if unharmed runs fall within one second.
+    """
     links, clock = Links(), Clock()
     monkeypatch.setattr("straybit.check.driver.time", clock)
     session = CheckSession(links, Dated(links, shot()))
@@ -168,7 +173,9 @@ class Late(Runner):
 
 
 def test_a_test_that_hangs_while_it_is_recorded_costs_only_itself():
-    """A test that hangs during recording, perhaps on a busy server, is skipped and the others are kept."""
+    """A test that hangs during recording, perhaps on a busy server,
+    is skipped and the others are kept.
+    """
     links = Links()
     session = CheckSession(links, Late(links, shot("GET a")))
     session.record(["one", "late", "two"])
@@ -187,7 +194,9 @@ def test_controls_end_if_no_value_has_a_plausible_bit():
 
 
 class Scripted(Runner):
-    """A test that fails with a flip whenever `fails` says so next, and in whose process nothing else is seen."""
+    """A test that fails with a flip whenever `fails` says so next,
+    and in whose process nothing else is seen.
+    """
 
     fails = iter(())
 
@@ -227,7 +236,9 @@ def test_the_same_flip_does_not_count_twice():
 
 
 def test_a_flip_that_misses_its_value_does_not_settle_it():
-    """If a value has moved in the message, a flip that passes next to it says nothing about the value."""
+    """If a value has moved in the message,
+    a flip that passes next to it says nothing about the value.
+    """
     session = sending(reply("GET a", b'{"price": 19.99}'))
     moved = iter([exchange(reply("GET a", b'{         "price": 19.99}'))])
     session.links.exchange = lambda _: next(moved, session.recordings[TEST].exchanges[-1])
@@ -241,7 +252,9 @@ def test_an_encrypted_record_that_nobody_reads_lets_no_damage_through():
     session = sending()
     unread = session.repeat(flip)
     session.runner.fails = iter([True, True])
-    assert [one.verdict for one in coverage_of([unread, session.repeat(flip)]).values] == [Protection.PROTECTED]
+    assert [one.verdict for one in coverage_of([unread, session.repeat(flip)]).values] == [
+        Protection.PROTECTED
+    ]
 
 
 def test_an_empty_state_does_not_make_a_flip_harmless():

@@ -17,7 +17,9 @@ def read(tmp_path):
         config = SimpleNamespace(
             stash={SEED: 0},
             rootpath=tmp_path,
-            known_args_namespace=SimpleNamespace(**{f"straybit_{name}": value for name, value in options.items()}),
+            known_args_namespace=SimpleNamespace(
+                **{f"straybit_{name}": value for name, value in options.items()}
+            ),
             getini=usual.get,
             getoption=lambda name: True,
         )
@@ -29,7 +31,8 @@ def read(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("text", "share"), [("60", 0.6), ("60%", 0.6), ("0.6", 0.6), ("0.6%", 0.006), ("1", 0.01), ("1.0", 1)]
+    ("text", "share"),
+    [("60", 0.6), ("60%", 0.6), ("0.6", 0.6), ("0.6%", 0.006), ("1", 0.01), ("1.0", 1)],
 )
 def test_a_limit_is_a_percentage_or_a_share(read, text, share):
     """A limit is a percentage or a share, so 0.6 means 60 percent."""

@@ -70,7 +70,9 @@ failures:
 
 @pytest.mark.parametrize("output", [GO, GO_VERBOSE, TAP, MAVEN, CARGO])
 def test_failed_tests_are_named_with_their_reason(output):
-    """Failed tests are listed with their reasons, and failed assertions are distinguished from driver errors."""
+    """Failed tests are listed with their reasons,
+    and failed assertions are distinguished from driver errors.
+    """
     assert list(failed_tests(output.split("\n"))) == [
         FailedTest("TestPrice", "got 39.99, want 19.99", compared=True),
         FailedTest("TestDriver", 'redis: invalid reply: "x"', compared=False),
@@ -96,23 +98,43 @@ def test_colours_do_not_hide_a_failed_test():
     ],
 )
 def test_without_names_the_first_error_tells_the_reason(why, compared):
-    """If no test is named, as with a program that ends in an exception, the first error is the reason."""
-    output = ["prices ok", f"  {why}", "    at Query.<anonymous> (prices.js:44:24)", "npm error code 1"]
+    """If no test is named, as with a program that ends in an exception,
+    the first error is the reason.
+    """
+    output = [
+        "prices ok",
+        f"  {why}",
+        "    at Query.<anonymous> (prices.js:44:24)",
+        "npm error code 1",
+    ]
     assert first_failure(output) == FailedTest("", why, compared=compared)
 
 
 @pytest.mark.parametrize(
-    ("why", "compared"), [("expected [98], got [99]", True), ("sql: expected 1 arguments, got 0", False)]
+    ("why", "compared"),
+    [("expected [98], got [99]", True), ("sql: expected 1 arguments, got 0", False)],
 )
 def test_assertions_are_distinguished_from_driver_errors(why, compared):
-    """A driver error is recognised by the package name with which Go errors conventionally begin."""
+    """A driver error is recognised by the package name with
+    which Go errors conventionally begin.
+    """
     (found,) = failed_tests(["--- FAIL: TestPrice (0.00s)", f"    shop_test.go:4: {why}", "FAIL"])
     assert found == FailedTest("TestPrice", why, compared=compared)
 
 
 def test_a_file_that_node_runs_as_one_test_failed_with_its_first_error():
-    """If Node runs a file as one test, the reason is its first error, not the exit code, which hides assertions."""
+    """If Node runs a file as one test, the reason is its first error,
+    not the exit code, which hides assertions.
+    """
     why = "AssertionError [ERR_ASSERTION]: 39.99 == 19.99"
-    details = ["  ---", "  exitCode: 1", "  signal: ~", "  error: 'test failed'", "  ...", "1..1", "# tests 1"]
+    details = [
+        "  ---",
+        "  exitCode: 1",
+        "  signal: ~",
+        "  error: 'test failed'",
+        "  ...",
+        "1..1",
+        "# tests 1",
+    ]
     lines = [f"# {why}", "# Subtest: shop.js", "not ok 1 - shop.js", *details]
     assert first_failure(lines) == FailedTest("shop.js", why, compared=True)

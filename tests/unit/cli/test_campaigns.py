@@ -17,7 +17,10 @@ FLIP = "1/gossip-1:gossip-2/up/state/0/gossip-3.version/62"
 
 @pytest.fixture
 def straybit(tmp_path, monkeypatch, capsys):
-    """Run the command line in an empty folder; return the exit code, standard output and standard error."""
+    """Run the command line in an empty folder.
+
+    Return the exit code, standard output and standard error.
+    """
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("COLUMNS", "200")
 
@@ -42,17 +45,35 @@ def test_every_command_has_a_help_text(straybit, command):
 @pytest.mark.parametrize(
     ("args", "says"),
     [
-        (["campaign"], "use --census LINK/KIND for every bit of a message, or --sample LINK/KIND for some"),
+        (
+            ["campaign"],
+            "use --census LINK/KIND for every bit of a message, or --sample LINK/KIND for some",
+        ),
         (["campaign", "--census", STATE, "--sample", STATE], "use --census LINK/KIND"),
         (["campaign", "--census", "state"], "is not CALLER:CALLEE"),
         (["campaign", "--census", "gossip-1:gossip-2"], "is not a message: use LINK/KIND"),
         (["campaign", "--census", "gossip-1:gossip-9/state"], "there is no link gossip-1:gossip-9"),
-        (["campaign", "--census", "gossip-1:gossip-2/place"], "never came; what came on that link, in that direction"),
-        (["campaign", "--census", STATE, "--field", "colour"], "has no field 'colour'; it has magic"),
-        (["campaign", "--sample", STATE, "--margin", "0%"], "'0%' is not a share between 0 and 1, such as 5% or 0.05"),
+        (
+            ["campaign", "--census", "gossip-1:gossip-2/place"],
+            "never came; what came on that link, in that direction",
+        ),
+        (
+            ["campaign", "--census", STATE, "--field", "colour"],
+            "has no field 'colour'; it has magic",
+        ),
+        (
+            ["campaign", "--sample", STATE, "--margin", "0%"],
+            "'0%' is not a share between 0 and 1, such as 5% or 0.05",
+        ),
         (["campaign", "--sample", STATE, "--confidence", "sure"], "'sure' is not a share"),
-        (["campaign", "--census", STATE, "--stop-at", "DOOM"], "'DOOM' is not an outcome; choose from INVALID, SPREAD"),
-        (["campaign", "--census", STATE, "--time", "soon"], "'soon' is not a duration, such as 90s, 5m or 1h"),
+        (
+            ["campaign", "--census", STATE, "--stop-at", "DOOM"],
+            "'DOOM' is not an outcome; choose from INVALID, SPREAD",
+        ),
+        (
+            ["campaign", "--census", STATE, "--time", "soon"],
+            "'soon' is not a duration, such as 90s, 5m or 1h",
+        ),
         (["campaign", "--census", STATE, "--nodes", "1"], "1 is not in the range"),
         (["campaign", "--census", STATE, "--lanes", "0"], "0 is not in the range"),
         (["campaign", "--census", STATE, "--backend", "moon"], "'moon' is not one of"),
@@ -64,11 +85,17 @@ def test_every_command_has_a_help_text(straybit, command):
         (["agree", "--backends", "sim,moon"], "there are"),
         (["agree", "--backends", "sim,sim", "--sample", "2"], "a sample of 2 cannot cover"),
         (["shrink", "1/gossip-1:gossip-2"], "is too short"),
-        (["shrink", FLIP.replace("up/state/0", "up/state/7")], "shrinking it proves nothing: no message came"),
+        (
+            ["shrink", FLIP.replace("up/state/0", "up/state/7")],
+            "shrinking it proves nothing: no message came",
+        ),
         (["shrink", "abcdef-12"], "no campaign in straybit-out has a trial 'abcdef-12'"),
         (["replay", "abcdef-12"], "no campaign in straybit-out has a trial 'abcdef-12'"),
         (["replay", "abcdef-12", "--run", "nowhere"], "nowhere has no journal of a campaign"),
-        (["replay", "--stepped", "1/gossip-1:gossip-9/up/state/0/load/1"], "there is no link gossip-1:gossip-9"),
+        (
+            ["replay", "--stepped", "1/gossip-1:gossip-9/up/state/0/load/1"],
+            "there is no link gossip-1:gossip-9",
+        ),
     ],
 )
 def test_a_wrong_word_is_one_clear_line_and_exit_2(straybit, args, says):
@@ -81,18 +108,24 @@ def test_a_wrong_word_is_one_clear_line_and_exit_2(straybit, args, says):
 
 
 def census(straybit, out, *more, field="status"):
-    return straybit("campaign", "--census", STATE, "--field", field, "--defences", "none", "--out", out, *more)
+    return straybit(
+        "campaign", "--census", STATE, "--field", field, "--defences", "none", "--out", out, *more
+    )
 
 
 def test_a_census_ends_in_a_map_that_can_be_compared(straybit, tmp_path):
-    """A census exits with 1 if bits are dangerous, and so does `diff` if more are dangerous than before."""
+    """A census exits with 1 if bits are dangerous,
+    and so does `diff` if more are dangerous than before.
+    """
     done = census(straybit, "none")
     assert done.returncode == 1
     assert "16 of 16 bits are dangerous, no defences" in done.stdout
     files = {path.name for path in (tmp_path / "none").iterdir()}
     assert files >= {"map.html", "map.json", "map.txt", "campaign.sqlite"}
 
-    done = straybit("campaign", "--census", STATE, "--field", "status", "--defences", "2008", "--out", "crc")
+    done = straybit(
+        "campaign", "--census", STATE, "--field", "status", "--defences", "2008", "--out", "crc"
+    )
     assert (done.returncode, "0 of 16 bits are dangerous" in done.stdout) == (0, True)
 
     worse, better = straybit("diff", "crc", "none"), straybit("diff", "none", "crc")
@@ -109,11 +142,16 @@ def test_a_baseline_forgives_what_it_has(straybit):
 
 
 def test_a_baseline_that_ended_early_gives_no_verdict(straybit):
-    """`diff` says the same of the two maps. A baseline of another message is refused before anything is played."""
+    """`diff` says the same of the two maps.
+
+    A baseline of another message is refused before anything is played.
+    """
     census(straybit, "old", "--stop-at", "SPREAD")
     assert census(straybit, "new", "--baseline", "old").returncode == 2
     assert straybit("diff", "old", "new").returncode == 2
-    refused = straybit("campaign", "--census", "gossip-1:gossip-2/digest", "--baseline", "old", "--out", "other")
+    refused = straybit(
+        "campaign", "--census", "gossip-1:gossip-2/digest", "--baseline", "old", "--out", "other"
+    )
     assert (refused.returncode, "different kinds of message" in refused.stderr) == (2, True)
 
 
@@ -125,7 +163,9 @@ def test_json_is_the_map_and_nothing_else(straybit):
 
 
 def test_a_campaign_stops_at_the_first_of_a_kind_and_goes_on(straybit):
-    """Finished trials are kept, and a resumed campaign has the same result as an uninterrupted one."""
+    """Finished trials are kept,
+    and a resumed campaign has the same result as an uninterrupted one.
+    """
     done = census(straybit, "c", "--stop-at", "SPREAD")
     assert "stopped: 1 SPREAD, as asked for; " in done.stdout
     again = straybit("campaign", "--resume", "c")
@@ -134,7 +174,9 @@ def test_a_campaign_stops_at_the_first_of_a_kind_and_goes_on(straybit):
 
 
 def test_a_campaign_that_ended_early_cannot_tell(straybit):
-    """A partial campaign without dangerous bits has no verdict, and a comparison says that it is partial."""
+    """A partial campaign without dangerous bits has no verdict,
+    and a comparison says that it is partial.
+    """
     done = census(straybit, "part", "--stop-at", "MASKED", field="load")
     assert done.returncode == 2
     assert done.stdout.splitlines()[-1].startswith("no verdict: ")
@@ -155,7 +197,9 @@ def test_a_folder_with_a_campaign_is_not_written_over(straybit):
 
 def test_a_sample_larger_than_the_space_is_a_census(straybit):
     """16 bits at 1%: all of them."""
-    done = straybit("campaign", "--sample", STATE, "--field", "status", "--margin", "1%", "--out", "c")
+    done = straybit(
+        "campaign", "--sample", STATE, "--field", "status", "--margin", "1%", "--out", "c"
+    )
     assert "census: 16 of 16 bits tried" in done.stdout
 
 
@@ -172,11 +216,18 @@ def test_a_damaged_database_is_written_again(straybit, tmp_path):
 def test_a_trial_is_played_again_by_its_id(straybit, tmp_path):
     """A trial id is replayed with its own setup, and has the same outcome."""
     census(straybit, "straybit-out/c", field="gossip-3.status")
-    cell = json.loads((tmp_path / "straybit-out" / "c" / "map.json").read_bytes())["fields"][0]["cells"][3]
+    cell = json.loads((tmp_path / "straybit-out" / "c" / "map.json").read_bytes())["fields"][0][
+        "cells"
+    ][3]
     done = straybit("replay", cell["trial"])
     assert done.returncode == 0
-    assert f"trial {cell['trial']}: the same: {cell['outcome']} then, {cell['outcome']} now" in done.stdout
-    assert straybit("shrink", cell["trial"]).stdout.startswith("from straybit import DANGEROUS, stepped\n")
+    assert (
+        f"trial {cell['trial']}: the same: {cell['outcome']} then, {cell['outcome']} now"
+        in done.stdout
+    )
+    assert straybit("shrink", cell["trial"]).stdout.startswith(
+        "from straybit import DANGEROUS, stepped\n"
+    )
 
 
 def test_a_replay_line_of_a_trial_plays_it(straybit, tmp_path):
@@ -203,8 +254,12 @@ def test_a_backend_agrees_with_itself(straybit, tmp_path):
 def test_a_replay_restarts_the_cluster_only_if_asked_to(straybit, monkeypatch, flags):
     """`--aftershock` restarts every node, and the replay line keeps the option."""
     restarted, restart = [], Cluster.restart
-    monkeypatch.setattr(Cluster, "restart", lambda cluster, name: restarted.append(name) or restart(cluster, name))
-    done = straybit("replay", f"{FLIP}/control", "--backend", "sim", "--gossip-only", "3", "--json", *flags)
+    monkeypatch.setattr(
+        Cluster, "restart", lambda cluster, name: restarted.append(name) or restart(cluster, name)
+    )
+    done = straybit(
+        "replay", f"{FLIP}/control", "--backend", "sim", "--gossip-only", "3", "--json", *flags
+    )
     (trial,) = json.loads(done.stdout)["trials"]
     is_asked = "--aftershock" in flags
     assert (done.returncode, trial["outcome"]) == (0, "MASKED")
@@ -212,7 +267,9 @@ def test_a_replay_restarts_the_cluster_only_if_asked_to(straybit, monkeypatch, f
     assert trial["replay"].endswith(" --aftershock") is is_asked
 
 
-@pytest.mark.parametrize(("flags", "is_on"), [((), True), (("--aftershock",), True), (("--no-aftershock",), False)])
+@pytest.mark.parametrize(
+    ("flags", "is_on"), [((), True), (("--aftershock",), True), (("--no-aftershock",), False)]
+)
 def test_a_stepped_replay_has_an_aftershock_by_default(straybit, flags, is_on):
     """A stepped replay has the same default as a campaign."""
     trial = json.loads(straybit("replay", FLIP, "--stepped", "--json", *flags).stdout)

@@ -40,7 +40,10 @@ SEPARATE_STREAMS = {"mix_stderr": False} if hasattr(CliRunner(), "mix_stderr") e
 @pytest.fixture(scope="module")
 def server():
     """A server that knows a price."""
-    with ValkeyServer(port=free_port()) as server, redis.Redis.from_url(server.connection_url) as client:
+    with (
+        ValkeyServer(port=free_port()) as server,
+        redis.Redis.from_url(server.connection_url) as client,
+    ):
         client.set("price", "19.99 " * 20)
         yield server
 
@@ -52,7 +55,18 @@ def command(server, tmp_path, monkeypatch):
     address = server.connection_url.split("/")[2]
 
     def _command(*options, also="()"):
-        return [f"--to={address}", "--flips=8", *options, "--", sys.executable, "-SIc", GET, "{host}", "{port}", also]
+        return [
+            f"--to={address}",
+            "--flips=8",
+            *options,
+            "--",
+            sys.executable,
+            "-SIc",
+            GET,
+            "{host}",
+            "{port}",
+            also,
+        ]
 
     return _command
 
@@ -61,25 +75,34 @@ def command(server, tmp_path, monkeypatch):
 def closed():
     """An address that refuses connections."""
     with socket.socket() as refusing:
-        refusing.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)  # or it would count as a server
+        refusing.setsockopt(
+            socket.SOL_SOCKET, socket.SO_REUSEADDR, 1
+        )  # or it would count as a server
         refusing.bind(("127.0.0.1", 0))
         yield "{}:{}".format(*refusing.getsockname())
 
 
 def run(words):
     """What the command said and returned."""
-    return subprocess.run([*CHECK, *words], check=False, capture_output=True, text=True, timeout=100)
+    return subprocess.run(
+        [*CHECK, *words], check=False, capture_output=True, text=True, timeout=100
+    )
 
 
 def run_here(words, *, prints_the_time=False):
-    """The same in this process, and so is the proxy. Wait for the next second only if the command prints the time."""
+    """The same in this process, and so is the proxy.
+
+    Wait for the next second only if the command prints the time.
+    """
     clock = SimpleNamespace(time=time.time, monotonic=time.monotonic, sleep=lambda _: None)
     with (
         patch("sys.argv", ["straybit", "check", *words]),
         patch("straybit.cli.check.ProxyProcess", LocalProxy),
         nullcontext() if prints_the_time else patch("straybit.experiment.command.time", clock),
     ):
-        done = CliRunner(**SEPARATE_STREAMS).invoke(cli_check.command, words, catch_exceptions=False)
+        done = CliRunner(**SEPARATE_STREAMS).invoke(
+            cli_check.command, words, catch_exceptions=False
+        )
     return subprocess.CompletedProcess(words, done.exit_code, done.stdout, done.stderr)
 
 
@@ -88,7 +111,9 @@ def test_a_command_that_prints_wrong_data_is_found_out(command):
     done = run(command())
     assert done.returncode == 0, done.stderr
     assert re.search(r"^GET price \(reply\) ", done.stdout, re.MULTILINE)
-    assert re.search(r"GET price returned \S+ instead of 19.99, and \S+ printed ", " ".join(done.stdout.split()))
+    assert re.search(
+        r"GET price returned \S+ instead of 19.99, and \S+ printed ", " ".join(done.stdout.split())
+    )
 
 
 @pytest.mark.slow
@@ -97,7 +122,9 @@ def test_a_finding_fails_a_limit_and_can_be_repeated(command):
     assert run_here(command("--fail-under=100")).returncode == 1
     summary = Path("straybit-out/check/summary.md").read_text()
     flip = re.search(r"straybit check '?(--repeat=[^\s']+)", summary)[1]
-    assert run_here(command(flip)).stdout.endswith("Report: straybit-out/check/repeat/report.html\n")
+    assert run_here(command(flip)).stdout.endswith(
+        "Report: straybit-out/check/repeat/report.html\n"
+    )
 
 
 @pytest.mark.slow
@@ -111,7 +138,9 @@ with socket.create_connection((sys.argv[1], int(sys.argv[2])), 1) as client:
 """
     url = server.connection_url
     with redis.Redis.from_url(url) as client:
-        for key in set(client.keys()) - {b"price"}:  # an earlier attempt may have left the flipped key
+        for key in set(client.keys()) - {
+            b"price"
+        }:  # an earlier attempt may have left the flipped key
             client.delete(key)
     options = ["--to", url.split("/")[2], "--state", url, "--out", str(tmp_path)]
     words = [sys.executable, "-SIc", restore, "{host}", "{port}"]
@@ -129,14 +158,26 @@ def test_a_single_flip_is_too_few_for_a_limit(command):
 
 def test_the_command_that_repeats_a_flip_keeps_what_belongs_to_the_command(monkeypatch):
     """The repeat command keeps the checked command's own options, even one with the same name."""
-    monkeypatch.setattr(sys, "argv", ["straybit", "check", "--repeat=x", "--to=a:1", "--", "test", "--repeat=3"])
+    monkeypatch.setattr(
+        sys, "argv", ["straybit", "check", "--repeat=x", "--to=a:1", "--", "test", "--repeat=3"]
+    )
     assert cli_check._arguments() == ("--to=a:1", "--", "test", "--repeat=3")
 
 
 def test_the_command_in_reports_has_no_passwords(monkeypatch):
     """Passwords are left out of the command that reports show, since CI publishes them."""
-    words = ["--state=redis://:{}@db/0", "--", "dump", "--password", "{}", "host=db password={} user=me", "{{port}}"]
-    monkeypatch.setattr(sys, "argv", ["straybit", "check", *(word.format("s3cret") for word in words)])
+    words = [
+        "--state=redis://:{}@db/0",
+        "--",
+        "dump",
+        "--password",
+        "{}",
+        "host=db password={} user=me",
+        "{{port}}",
+    ]
+    monkeypatch.setattr(
+        sys, "argv", ["straybit", "check", *(word.format("s3cret") for word in words)]
+    )
     assert cli_check._arguments() == tuple(word.format("***") for word in words)
 
 
@@ -149,13 +190,19 @@ def test_lines_that_come_and_go_can_be_ignored_as_suggested(command, tmp_path):
     assert done.returncode == 0, done.stderr
     (line,) = [line for line in done.stderr.splitlines() if "--ignore" in line]
     pattern = shlex.split(line.partition("--ignore ")[2])[0]
-    assert "--ignore" not in run_here(command("--flips=1", f"--ignore={pattern}", also=noise)).stderr
+    assert (
+        "--ignore" not in run_here(command("--flips=1", f"--ignore={pattern}", also=noise)).stderr
+    )
 
 
 @pytest.mark.slow
 def test_the_time_of_day_is_not_compared(command):
-    """Unharmed runs print different seconds however fast they are, so the report names the time as ignored."""
-    done = run_here(command("--flips=1", also="['at', int(__import__('time').time())]"), prints_the_time=True)
+    """Unharmed runs print different seconds however fast they are,
+    so the report names the time as ignored.
+    """
+    done = run_here(
+        command("--flips=1", also="['at', int(__import__('time').time())]"), prints_the_time=True
+    )
     assert done.returncode == 0, done.stderr
     assert "at ...)" in " ".join(done.stdout.split())
 
@@ -173,7 +220,10 @@ def test_a_server_is_named_by_an_environment_variable(server, tmp_path, monkeypa
     """The command connects to what it reads there, and never learns of the proxy."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("SERVER_URL", f"{server.connection_url}/0")
-    read = "import os, sys; sys.argv[1:] = [*os.environ['SERVER_URL'].split('/')[2].split(':'), '()']\n"
+    read = (
+        "import os, sys; sys.argv[1:] = "
+        "[*os.environ['SERVER_URL'].split('/')[2].split(':'), '()']\n"
+    )
     words = ["--through=SERVER_URL", "--flips=2", "--", sys.executable, "-SIc", read + GET]
     done = run_here(words)
     assert done.returncode == 0, done.stderr
@@ -186,8 +236,12 @@ def test_ctrl_c_keeps_what_is_known(command, tmp_path):
     fifo = tmp_path / "runs"
     os.mkfifo(fifo)
     words = command("--flips=100000", also=f"(open({str(fifo)!r}, 'w').write('x') and '',)")
-    with fifo.open("r+b", buffering=0) as runs:  # it stays open, so that no run finds it without a reader
-        process = subprocess.Popen([*CHECK, *words], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+    with fifo.open(
+        "r+b", buffering=0
+    ) as runs:  # it stays open, so that no run finds it without a reader
+        process = subprocess.Popen(
+            [*CHECK, *words], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
+        )
         for _ in range(8):
             assert runs.read(1) == b"x"
         process.send_signal(signal.SIGINT)
@@ -198,9 +252,13 @@ def test_ctrl_c_keeps_what_is_known(command, tmp_path):
 
 
 def test_servers_beyond_this_machine_need_permission(command, closed, monkeypatch, tmp_path):
-    """A server on another machine needs `--may-damage`, since a flipped write can damage anything on it."""
+    """A server on another machine needs `--may-damage`,
+    since a flipped write can damage anything on it.
+    """
     monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/none")
-    done = run(command(f"--to={closed.replace('127.0.0.1', '0.0.0.0')}"))  # it does not count as loopback
+    done = run(
+        command(f"--to={closed.replace('127.0.0.1', '0.0.0.0')}")
+    )  # it does not count as loopback
     assert (done.returncode, done.stdout, done.stderr.count("\n")) == (2, "", 1)
     assert "allow it with --may-damage 0.0.0.0" in done.stderr
 
@@ -213,9 +271,15 @@ def test_servers_beyond_this_machine_need_permission(command, closed, monkeypatc
         (["--to", "{closed}", "--", "true", "{port}"], "sent nothing to the server"),
         (["--to", "{closed}", "--", "false", "{port}"], "Error: nothing listens on {closed}"),
         (["--to", "{open}", "--", "false", "{port}"], "ended with exit code 1"),
-        (["--to", "{closed}", "--", "no-such-program", "{port}"], "there is no command 'no-such-program'"),
+        (
+            ["--to", "{closed}", "--", "no-such-program", "{port}"],
+            "there is no command 'no-such-program'",
+        ),
         (["--through", "NO_SUCH_URL", "--", "true"], "NO_SUCH_URL is not set"),
-        (["--to", "{closed}", "--state", "exit 3", "--", "true", "{port}"], "cannot read the state from exit 3"),
+        (
+            ["--to", "{closed}", "--state", "exit 3", "--", "true", "{port}"],
+            "cannot read the state from exit 3",
+        ),
     ],
 )
 def test_what_cannot_be_checked_is_one_line(words, says, closed, monkeypatch):

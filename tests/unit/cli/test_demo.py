@@ -38,7 +38,9 @@ def told(folder, settings, *records, name="run"):
 
 
 def as_published(settings):
-    """Return the records of a successful run: the story without defences, a met expectation with them."""
+    """Return the records of a successful run:
+    the story without defences, a met expectation with them.
+    """
     if settings.defences:
         return (Expectation(text="it holds", met=True),)
     return (
@@ -49,7 +51,9 @@ def as_published(settings):
 
 @pytest.fixture
 def play(tmp_path, monkeypatch, capsys):
-    """Play the demo with stubbed runs: `also` gives more records for a folder's name, or an exception to raise."""
+    """Play the demo with stubbed runs:
+    `also` gives more records for a folder's name, or an exception to raise.
+    """
 
     def run(also):
         def perform(scenario, settings, _backend, folder, **_):
@@ -60,7 +64,9 @@ def play(tmp_path, monkeypatch, capsys):
             return told(folder, settings, *as_published(settings), *more, name=scenario.name)
 
         monkeypatch.setattr("straybit.scenarios.perform.perform", perform)
-        monkeypatch.setattr(demo, "open_backend", lambda _: nullcontext(SimpleNamespace(is_cramped=False)))
+        monkeypatch.setattr(
+            demo, "open_backend", lambda _: nullcontext(SimpleNamespace(is_cramped=False))
+        )
         monkeypatch.setattr(sys, "argv", ["straybit", "demo", "--out", str(tmp_path / "out")])
         with pytest.raises(SystemExit) as ended:
             main()
@@ -71,7 +77,9 @@ def play(tmp_path, monkeypatch, capsys):
 
 
 def test_four_good_runs_are_green(play, tmp_path):
-    """If two runs fail as published and two pass, the demo exits with 0 and has its own replay line."""
+    """If two runs fail as published and two pass,
+    the demo exits with 0 and has its own replay line.
+    """
     code, result, _ = play({})
     assert (code, result["verdict"]) == (0, "met"), result
     assert len(result["runs"]) == 4
@@ -80,15 +88,18 @@ def test_four_good_runs_are_green(play, tmp_path):
 
 
 def test_a_run_in_which_the_host_stood_still_is_played_again(play, tmp_path):
-    """The repeated attempt is kept in its own folder and reported in one line; the last attempt decides."""
+    """The repeated attempt is kept in its own folder and reported in one line.
+
+    The last attempt decides.
+    """
     tries = iter([(Trial(id="t9", outcome=Outcome.INVALID, why=describe_stall(0.41), host=True),)])
     code, result, said = play({"july-2008-none": lambda: next(tries, ())})
     assert (code, result["verdict"]) == (0, "met"), result
     kept = tmp_path / "out" / "july-2008-none" / "try-1"
     assert (
-        f"july-2008: no verdict, {describe_stall(0.41)}; repeated at half speed; that attempt is kept in {kept}"
-        in said.out
-    )
+        f"july-2008: no verdict, {describe_stall(0.41)}; repeated at half speed; "
+        f"that attempt is kept in {kept}"
+    ) in said.out
     assert [trial.id for trial in load_result(kept).trials] == ["t9"]
 
 

@@ -20,10 +20,14 @@ def play(monkeypatch, capsys):
 
     Signals have their usual effect, also under nohup.
     """
-    before = {number: signal.signal(number, signal.SIG_DFL) for number in (signal.SIGTERM, signal.SIGHUP)}
+    before = {
+        number: signal.signal(number, signal.SIG_DFL) for number in (signal.SIGTERM, signal.SIGHUP)
+    }
 
     def play(work):
-        monkeypatch.setitem(sys.modules, "straybit.cli.doctor", SimpleNamespace(command=click.command()(work)))
+        monkeypatch.setitem(
+            sys.modules, "straybit.cli.doctor", SimpleNamespace(command=click.command()(work))
+        )
         monkeypatch.setattr(sys, "argv", ["straybit", "doctor"])
         with pytest.raises(SystemExit) as ended:
             main()
@@ -57,7 +61,10 @@ def test_whoever_is_told_to_end_cleans_up_and_says_so(play, number, code, how):
 
 
 def test_being_told_twice_at_once_is_one_wish(play):
-    """`timeout` signals its command and then the whole group; the second signal does not interrupt the cleanup."""
+    """`timeout` signals its command and then the whole group.
+
+    The second signal does not interrupt the cleanup.
+    """
     cleaned = []
 
     def work():
@@ -82,7 +89,9 @@ def test_the_usual_handlers_are_back_and_an_ignored_signal_stays_so(play):
 
 
 def fails_to_clean_up(text, left="", *, number=signal.SIGINT, again=False):
-    """Return a command that gets a signal, fails to clean up, and with `again` gets another signal."""
+    """Return a command that gets a signal, fails to clean up,
+    and with `again` gets another signal.
+    """
 
     def work():
         try:
@@ -102,10 +111,13 @@ def fails_to_clean_up(text, left="", *, number=signal.SIGINT, again=False):
 @pytest.mark.parametrize("again", [False, True])
 def test_what_could_not_be_taken_down_is_told_with_what_removes_it(play, again):
     """It does not matter whether the error or the interrupt came last."""
-    code, said = play(fails_to_clean_up("the engine is gone", "containers of the run straybit-1", again=again))
+    code, said = play(
+        fails_to_clean_up("the engine is gone", "containers of the run straybit-1", again=again)
+    )
     assert code == 2
     assert said == (
-        "straybit: interrupted, and cleaning up failed: the engine is gone; containers of the run straybit-1 "
+        "straybit: interrupted, and cleaning up failed: the engine is gone; "
+        "containers of the run straybit-1 "
         "may be left: `straybit sweep` removes containers, and processes end by themselves"
     )
 
@@ -156,7 +168,10 @@ def test_a_signal_is_not_forgotten_where_an_error_has_nothing_behind_it(play):
 
     assert play(work) == (
         143,
-        "straybit: ended by SIGTERM, and cleaning up failed: down failed: `straybit sweep` removes it",
+        (
+            "straybit: ended by SIGTERM, and cleaning up failed: down failed: "
+            "`straybit sweep` removes it"
+        ),
     )
 
 
@@ -186,7 +201,11 @@ def test_a_process_that_is_told_to_end_ends_so():
         assert process.stdout.readline() == "waits\n"
         process.terminate()
         out, errors = process.communicate(timeout=30)
-    assert (process.returncode, out, errors.strip()) == (143, "cleaned up\n", f"straybit: ended by SIGTERM; {GONE}")
+    assert (process.returncode, out, errors.strip()) == (
+        143,
+        "cleaned up\n",
+        f"straybit: ended by SIGTERM; {GONE}",
+    )
 
 
 FALLS = """
@@ -200,7 +219,9 @@ cli.main()
 
 def test_a_library_that_takes_the_process_down_is_named_by_where_it_did():
     """A segmentation fault prints a traceback and keeps its own exit code."""
-    done = subprocess.run([sys.executable, "-c", FALLS], capture_output=True, text=True, timeout=60, check=False)
+    done = subprocess.run(
+        [sys.executable, "-c", FALLS], capture_output=True, text=True, timeout=60, check=False
+    )
     assert done.returncode == -signal.SIGSEGV
     assert "Segmentation fault" in done.stderr
     assert 'File "<string>", line 5' in done.stderr

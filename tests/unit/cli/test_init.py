@@ -37,7 +37,9 @@ def test_other_files_may_be_there(tmp_path):
 
 @pytest.mark.parametrize("is_link", [False, True])
 def test_nothing_is_overwritten(tmp_path, is_link):
-    """If one file of the suite exists, even as a dangling link, it is named and nothing is written."""
+    """If one file of the suite exists, even as a dangling link,
+    it is named and nothing is written.
+    """
     taken = tmp_path / max(path.name for path in SUITE.glob("test_*.py"))
     if is_link:
         taken.symlink_to("elsewhere")

@@ -8,11 +8,17 @@ from straybit.cli._screen import Screen, busy
 
 
 def test_a_phase_is_shown_with_its_budget_where_it_has_one(capsys):
-    """Without a terminal, each phase is one plain line, with the budget that matches its name or first word."""
+    """Without a terminal, each phase is one plain line,
+    with the budget that matches its name or first word.
+    """
     with Screen(as_json=False).live("july-2008", {"staged": 15.0, "recovered": 5.0}) as line:
         for phase in ("flips", "staged restore", "recovered"):
             line(phase)
-    said = ["july-2008: flips", "july-2008: staged restore, budget 15 s", "july-2008: recovered, budget 5 s"]
+    said = [
+        "july-2008: flips",
+        "july-2008: staged restore, budget 15 s",
+        "july-2008: recovered, budget 5 s",
+    ]
     assert capsys.readouterr().out.splitlines() == said
 
 
@@ -49,6 +55,10 @@ def test_a_terminal_wraps_long_texts_in_their_column():
     """A pipe gets whole lines, for programs that read them."""
     command = import_module("straybit.cli.list").command
     wide = CliRunner().invoke(command, ["faults"]).output.splitlines()
-    shown = CliRunner().invoke(command, ["faults"], env={"FORCE_COLOR": "1", "COLUMNS": "80"}).output.splitlines()
+    shown = (
+        CliRunner()
+        .invoke(command, ["faults"], env={"FORCE_COLOR": "1", "COLUMNS": "80"})
+        .output.splitlines()
+    )
     assert max(map(len, wide)) > 80 >= max(map(len, shown))
     assert len(shown) > len(wide)

@@ -1,4 +1,6 @@
-"""The command line for a new user: help, lists, dry runs, and a one-line error for each kind of wrong input."""
+"""The command line for a new user:
+help, lists, dry runs, and a one-line error for each kind of wrong input.
+"""
 
 import json
 import socket
@@ -19,7 +21,10 @@ from straybit_faults.proxy.serve import ProxyStartError
 
 @pytest.fixture
 def straybit(tmp_path, monkeypatch, capsys):
-    """Run the command line in an empty folder; return the exit code, standard output and standard error."""
+    """Run the command line in an empty folder.
+
+    Return the exit code, standard output and standard error.
+    """
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("COLUMNS", "200")
 
@@ -61,29 +66,56 @@ def test_every_command_has_a_help_text(straybit, command):
     [
         (
             ["run", "jully-2008"],
-            "there is no scenario 'jully-2008'; did you mean 'july-2008'? Choose from june-2008, june-2008-bits",
+            (
+                "there is no scenario 'jully-2008'; "
+                "did you mean 'july-2008'? Choose from june-2008, june-2008-bits"
+            ),
         ),
         (
             ["run", "july-2008", "--defences", "gosip-crc"],
             "unknown defence gosip-crc; did you mean 'gossip-crc'? choose from none, 2008, all",
         ),
-        (["run", "july-2008", "--budget", "recovered=soon"], "budget 'recovered=soon' is not NAME=SECONDS"),
-        (["run", "july-2008", "--budget", "recovered=0"], "budget 'recovered=0' must be more than 0"),
-        (["run", "july-2008", "--budget", "lunch=5s"], "with NAME one of detected, recovered, staged"),
+        (
+            ["run", "july-2008", "--budget", "recovered=soon"],
+            "budget 'recovered=soon' is not NAME=SECONDS",
+        ),
+        (
+            ["run", "july-2008", "--budget", "recovered=0"],
+            "budget 'recovered=0' must be more than 0",
+        ),
+        (
+            ["run", "july-2008", "--budget", "lunch=5s"],
+            "with NAME one of detected, recovered, staged",
+        ),
         (["run", "july-2008", "--seed", "-1"], "-1 is not in the range"),
-        (["run", "july-2008", "--recovery", "prayer"], "'prayer' is not one of 'none', 'rolling', 'staged'"),
+        (
+            ["run", "july-2008", "--recovery", "prayer"],
+            "'prayer' is not one of 'none', 'rolling', 'staged'",
+        ),
         (["run", "july-2008", "--servers", "1", "5"], "region eu needs 3..1000 servers"),
         (["run", "missing.py"], "cannot read missing.py: No such file or directory"),
         (["replay", "9/a:b/up/state/0/version/1"], "has schema '9'; this version reads"),
         (["replay", "1/gossip-1:gossip-2/up/state/0/version"], "needs KIND/ORDINAL/FIELD/BIT"),
-        (["replay", "1/gossip-1:gossip-2/up/state/0/version/99"], "field version has bits 0..63, not 99"),
-        (["replay", "1/gossip-1:gossip-9/up/state/0/version/1"], "there is no link gossip-1:gossip-9"),
+        (
+            ["replay", "1/gossip-1:gossip-2/up/state/0/version/99"],
+            "field version has bits 0..63, not 99",
+        ),
+        (
+            ["replay", "1/gossip-1:gossip-9/up/state/0/version/1"],
+            "there is no link gossip-1:gossip-9",
+        ),
         (["replay", "1/gossip-1:gossip-2/up/state/0/colour/1"], "has no field 'colour'"),
         (["replay", "no-such-trial"], "has a trial 'no-such-trial'"),
-        (["replay", "1/gossip-1:gossip-2"], "is too short; expected 1/LINK/up|down/KIND/ORDINAL/FIELD/BIT"),
+        (
+            ["replay", "1/gossip-1:gossip-2"],
+            "is too short; expected 1/LINK/up|down/KIND/ORDINAL/FIELD/BIT",
+        ),
         (["replay", "1/"], "is too short; expected 1/LINK/up|down/KIND/ORDINAL/FIELD/BIT"),
         (["replay", "1/gossip-1:gossip-2/sideways/state/0/version/1"], "is neither up nor down"),
-        (["replay", "t1", "--seed", "3"], "--seed needs a flip id: a trial is repeated with the options of its run"),
+        (
+            ["replay", "t1", "--seed", "3"],
+            "--seed needs a flip id: a trial is repeated with the options of its run",
+        ),
         (["replay", "t1", "--defences", "none"], "--defences needs a flip id"),
         (["replay", "t1", "--backend", "process"], "--backend needs a flip id"),
         (["replay", "t1", "--budget", "detected=1s"], "--budget needs a flip id"),
@@ -100,8 +132,14 @@ def test_every_command_has_a_help_text(straybit, command):
             "a --target decides itself where it runs",
         ),
         (["replay", "t1", "--run", "."], ". has no journal.ndjson"),
-        (["replay", "--gossip-only", "1", "1/gossip-1:gossip-2/up/state/0/load/1"], "has 2..1000 nodes, not 1"),
-        (["run", "july-2008", "--balancers", "0", "2"], "region eu needs 3..1000 servers and 1..100 balancers"),
+        (
+            ["replay", "--gossip-only", "1", "1/gossip-1:gossip-2/up/state/0/load/1"],
+            "has 2..1000 nodes, not 1",
+        ),
+        (
+            ["run", "july-2008", "--balancers", "0", "2"],
+            "region eu needs 3..1000 servers and 1..100 balancers",
+        ),
         (["run", "july-2008", "--out", "/proc/nope/run"], "/proc/nope"),
         (["demo", "--out", "/proc/nope/run"], "/proc/nope"),
         (["report", "."], ". has no journal.ndjson: name a run's folder"),
@@ -139,7 +177,9 @@ def test_a_dry_run_prints_the_plan_and_starts_nothing(straybit, tmp_path):
 
 
 def test_a_dry_run_for_programs_is_an_array_and_nothing_else(straybit):
-    """`--dry-run --json` prints the lines of the plan as JSON, also for a user's scenario with an empty plan."""
+    """`--dry-run --json` prints the lines of the plan as JSON,
+    also for a user's scenario with an empty plan.
+    """
     done = straybit("run", "july-2008", "--seed", "3", "--dry-run", "--json")
     lines = straybit("run", "july-2008", "--seed", "3", "--dry-run").stdout.splitlines()
     assert (done.returncode, json.loads(done.stdout), done.stderr) == (0, lines, "")
@@ -179,12 +219,18 @@ def test_a_file_in_the_folders_place_is_one_clear_line(straybit, tmp_path, comma
     (tmp_path / "afile").write_text("mine")
     done = straybit(*command, "--out", "afile")
     assert done.returncode == 2
-    assert done.stderr.splitlines()[-1] == "Error: Invalid value for --out: afile is not a folder; choose another one"
+    assert (
+        done.stderr.splitlines()[-1]
+        == "Error: Invalid value for --out: afile is not a folder; choose another one"
+    )
     assert (tmp_path / "afile").read_text() == "mine"
 
 
 def test_a_defect_of_ours_is_one_line_and_no_verdict(straybit, monkeypatch):
-    """Exit 1 means that an expectation was not met, so a bug must not end in it; STRAYBIT_DEBUG shows where."""
+    """Exit 1 means that an expectation was not met, so a bug must not end in it.
+
+    STRAYBIT_DEBUG shows where.
+    """
 
     def broken(*_):
         raise KeyError("lost\nword")
@@ -215,10 +261,17 @@ def test_what_a_backend_says_is_no_defect(straybit, monkeypatch):
 
 def test_a_trial_of_a_run_inside_a_run_is_found(tmp_path):
     """`--run` may name a demo's folder: its runs are searched as well."""
-    for folder, record in ((tmp_path, SubRun(folder="part")), (tmp_path / "part", Trial(id="t7", outcome="MASKED"))):
+    for folder, record in (
+        (tmp_path, SubRun(folder="part")),
+        (tmp_path / "part", Trial(id="t7", outcome="MASKED")),
+    ):
         folder.mkdir(exist_ok=True)
         with Journal(folder / "journal.ndjson") as journal:
-            for line in (describe_run(folder.name, command="", id="x", backend="process", seed=3), record, RunEnded()):
+            for line in (
+                describe_run(folder.name, command="", id="x", backend="process", seed=3),
+                record,
+                RunEnded(),
+            ):
                 journal.write(line)
     assert _find("t7", tmp_path)[0].scenario == "part"
 
@@ -298,8 +351,12 @@ def test_a_port_in_use_is_one_clear_line(straybit):
 def test_the_proxy_takes_what_its_page_promises(straybit, monkeypatch, tmp_path):
     """`--config` and `--seed` of docs/proxy.md reach the proxy."""
     given = []
-    monkeypatch.setattr("straybit_faults.proxy.serve.run_proxy", lambda **options: given.append(options))
-    done = straybit("proxy", "--host", "127.0.0.1", "--port", "0", "--config", "proxies.json", "--seed", "7")
+    monkeypatch.setattr(
+        "straybit_faults.proxy.serve.run_proxy", lambda **options: given.append(options)
+    )
+    done = straybit(
+        "proxy", "--host", "127.0.0.1", "--port", "0", "--config", "proxies.json", "--seed", "7"
+    )
     assert done.returncode == 0, done.stderr
     (options,) = given
     wanted = {"host": "127.0.0.1", "port": 0, "seed": 7, "config": Path("proxies.json")}
@@ -315,12 +372,19 @@ def test_the_proxy_refuses_a_wire_that_is_not_there(straybit, monkeypatch):
 
 
 def test_a_proxy_that_cannot_start_is_one_clear_line(straybit, monkeypatch):
-    """The proxy's error about an unreadable configuration is printed unchanged, with exit code 2."""
+    """The proxy's error about an unreadable configuration is printed unchanged,
+    with exit code 2.
+    """
 
     def run_proxy(*_, config, **__):
-        raise ProxyStartError(f"the configuration {config} cannot be read: No such file or directory")
+        raise ProxyStartError(
+            f"the configuration {config} cannot be read: No such file or directory"
+        )
 
     monkeypatch.setattr("straybit_faults.proxy.serve.run_proxy", run_proxy)
     done = straybit("proxy", "--config", "missing.json")
     assert done.returncode == 2
-    assert done.stderr == "Error: the configuration missing.json cannot be read: No such file or directory\n"
+    assert (
+        done.stderr
+        == "Error: the configuration missing.json cannot be read: No such file or directory\n"
+    )

@@ -70,14 +70,18 @@ def test_an_invalid_run_is_repeated_up_to_a_limit(observations, result):
     ("began_clean", "effect", "is_repeated"),
     [(True, True, False), (False, False, False), (False, True, True)],
 )
-def test_an_effect_that_an_earlier_flip_may_have_caused_is_repeated(began_clean, effect, is_repeated):
+def test_an_effect_that_an_earlier_flip_may_have_caused_is_repeated(
+    began_clean, effect, is_repeated
+):
     """Only an effect on a subject that was not clean needs another run."""
     first = SimpleNamespace(began_clean=began_clean, effect=effect)
     result = run_attempts(Scripted("second"), untainted(PROBE, first, lambda run: run.effect))
     assert result == ("second" if is_repeated else first)
 
 
-@pytest.mark.parametrize(("second", "is_certain"), [("Hang", True), ("pass", False), ("HANG", False)])
+@pytest.mark.parametrize(
+    ("second", "is_certain"), [("Hang", True), ("pass", False), ("HANG", False)]
+)
 def test_a_finding_is_certain_if_a_valid_run_has_the_same_effect(second, is_certain):
     """Another effect does not confirm it, and neither does an invalid run."""
     attempts = happens_again(PROBE, "hang", str.lower, is_valid=lambda run: not run.isupper())

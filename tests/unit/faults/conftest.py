@@ -1,6 +1,8 @@
-"""A proxy in a process of its own, as users run it, upstreams to stand behind it, and real Toxiproxy beside it.
+"""A proxy in a process of its own, as users run it, upstreams to stand behind it,
+and real Toxiproxy beside it.
 
-`STRAYBIT_TOXIPROXY` names Toxiproxy's binary; without it, `toxiproxy-server` is looked for on the path.
+`STRAYBIT_TOXIPROXY` names Toxiproxy's binary;
+without it, `toxiproxy-server` is looked for on the path.
 """
 
 from __future__ import annotations
@@ -38,7 +40,9 @@ class RunningProxy(ProxyServer):
     def __init__(self, *options: str) -> None:
         command = [sys.executable, "-m", "straybit_faults.proxy", "--port", "0", *options]
         env = {**os.environ, "SSL_CERT_FILE": os.devnull}  # or aiohttp would load every certificate
-        self.process = subprocess.Popen(command, env=env, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+        self.process = subprocess.Popen(
+            command, env=env, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
+        )
         assert self.process.stdout is not None
         self.lines = self.process.stdout
         host, _, port = self.lines.readline().strip().rpartition("/")[2].rpartition(":")
@@ -53,7 +57,10 @@ class RunningProxy(ProxyServer):
 
 
 class LocalProxy(ProxyServer):
-    """A proxy within this process; `options` are passed to its API. It can stand in for a `ProxyProcess`."""
+    """A proxy within this process; `options` are passed to its API.
+
+    It can stand in for a `ProxyProcess`.
+    """
 
     def __init__(self, *, seed: int = 0, **options: float) -> None:
         listener = socket.create_server(("127.0.0.1", 0), backlog=128)
@@ -91,7 +98,9 @@ def local_proxy() -> Iterator[Callable[..., LocalProxy]]:
 
 @pytest.fixture
 def dead_port() -> Iterator[int]:
-    """A port that refuses connections: it is bound, so no other program gets it, but nothing listens on it."""
+    """A port that refuses connections:
+    it is bound, so no other program gets it, but nothing listens on it.
+    """
     with socket.socket() as taken:
         taken.bind(("127.0.0.1", 0))
         yield taken.getsockname()[1]
@@ -105,7 +114,9 @@ class Upstream:
         self.listener.settimeout(10)
         self.name = name
         self.proxy = proxy
-        self.address = proxy.populate([(name, "127.0.0.1:0", f"127.0.0.1:{self.listener.getsockname()[1]}")])[name]
+        self.address = proxy.populate(
+            [(name, "127.0.0.1:0", f"127.0.0.1:{self.listener.getsockname()[1]}")]
+        )[name]
         self.stack = ExitStack()
 
     def connect(self) -> tuple[socket.socket, socket.socket]:
@@ -127,7 +138,10 @@ class Upstream:
 
 @pytest.fixture(scope="session")
 def proxy() -> Iterator[RunningProxy]:
-    """One proxy process for all tests; each brings its own links. test_server.py checks the two options."""
+    """One proxy process for all tests.
+
+    Each brings its own links. test_server.py checks the two options.
+    """
     running = RunningProxy("--seed", "5", "--allow-host", "Proxy.example")
     yield running
     log = requests.get(f"http://{running.host}:{running.port}/events", timeout=5).text
@@ -194,7 +208,9 @@ class ApiCalls:
         """One call; a body that is no text is sent as JSON."""
         connection = http.client.HTTPConnection(self.host, self.port, timeout=10)
         text = body if isinstance(body, (str, type(None))) else json.dumps(body)
-        connection.request(method, path, text, {key.replace("_", "-"): value for key, value in headers.items()})
+        connection.request(
+            method, path, text, {key.replace("_", "-"): value for key, value in headers.items()}
+        )
         response = connection.getresponse()
         reply = Reply(response.status, response.headers, response.read().decode())
         connection.close()

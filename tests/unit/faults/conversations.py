@@ -1,7 +1,9 @@
-"""Random conversations in HTTP, RESP and PostgreSQL's protocol, written down with the owner of every byte.
+"""Random conversations in HTTP, RESP and PostgreSQL's protocol,
+written down with the owner of every byte.
 
 Both sides are played here, so it is known what each of them means:
-whether bytes after a refused upload are its body or the next request, and which statement a reply belongs to.
+whether bytes after a refused upload are its body or the next request,
+and which statement a reply belongs to.
 """
 
 from __future__ import annotations
@@ -57,7 +59,13 @@ class Script:
         self.sends.append((said.direction, sent))
         return said
 
-    def say(self, direction: Direction, kind: str, identity: str | None, *pieces: bytes | tuple[str, bytes]) -> Said:
+    def say(
+        self,
+        direction: Direction,
+        kind: str,
+        identity: str | None,
+        *pieces: bytes | tuple[str, bytes],
+    ) -> Said:
         """Send a whole message."""
         return self.put(self.begin(direction, kind, identity), *pieces)
 
@@ -67,7 +75,7 @@ class Script:
         self.sizes[direction] += len(text)
 
 
-# -- HTTP ------------------------------------------------------------------------------------------------------------
+# -- HTTP ------------------------------------------------------------------------------------------
 
 REFUSALS = (b"404 Not Found", b"401 Unauthorized", b"307 Temporary Redirect")
 
@@ -101,7 +109,9 @@ def http_request(script: Script, choices: Choices, method: bytes, number: int) -
     if text and choices.below(3) == 1:
         script.put(said, b"Transfer-Encoding: chunked\r\n\r\n", *chunked(choices, text))
     else:
-        script.put(said, b"Content-Length: %d\r\n\r\n" % len(text) if text else b"\r\n", ("body", text))
+        script.put(
+            said, b"Content-Length: %d\r\n\r\n" % len(text) if text else b"\r\n", ("body", text)
+        )
     return method, name
 
 
@@ -111,18 +121,35 @@ def http_head(script: Script, choices: Choices, method: bytes, number: int) -> t
     name = f"{method.decode()} {target.decode()}"
     said = script.begin(UP, "request", name)
     script.put(
-        said, ("method", method), b" ", ("target", target), b" ", ("version", b"HTTP/1.1"), b"\r\nHost: shop:80\r\n"
+        said,
+        ("method", method),
+        b" ",
+        ("target", target),
+        b" ",
+        ("version", b"HTTP/1.1"),
+        b"\r\nHost: shop:80\r\n",
     )
     if choices.below(2):
         script.put(
-            said, b"X_Time : ", ("header.x_time", b"noon"), b"\r\nX-Fold: ", ("header.x-fold", b"a,\r\n b"), b"\r\n"
+            said,
+            b"X_Time : ",
+            ("header.x_time", b"noon"),
+            b"\r\nX-Fold: ",
+            ("header.x-fold", b"a,\r\n b"),
+            b"\r\n",
         )
     return said, name
 
 
 def body_of(choices: Choices) -> bytes:
     """A text, or one that looks like part of the protocol."""
-    looks = (b"GET / HTTP/1.1\r\n\r\n", b"PUT", b"5\r\nabcde\r\n", b"\r\n", b"HTTP/1.1 200 OK\r\n\r\n")
+    looks = (
+        b"GET / HTTP/1.1\r\n\r\n",
+        b"PUT",
+        b"5\r\nabcde\r\n",
+        b"\r\n",
+        b"HTTP/1.1 200 OK\r\n\r\n",
+    )
     text = bytes(97 + at % 26 for at in range(1 + choices.below(60)))
     return choices.of(looks) if choices.below(3) == 1 else text
 
@@ -139,15 +166,34 @@ def chunked(choices: Choices, text: bytes) -> Iterator[bytes | tuple[str, bytes]
 
 
 def expecting(script: Script, choices: Choices, method: bytes, number: int) -> bool:
-    """An upload whose client waits for `100 Continue`; return whether the connection is still of use."""
+    """An upload whose client waits for `100 Continue`.
+
+    Return whether the connection is still of use.
+    """
     said, name = http_head(script, choices, method, number)
     text = body_of(choices)
     pieces = [*chunked(choices, text)] if choices.below(3) == 1 else [("body", text)]
-    length = b"Content-Length: %d" % len(text) if len(pieces) == 1 else b"Transfer-Encoding: chunked"
-    script.put(said, length + b"\r\n" + choices.of((b"Expect: 100-continue", b"expect:100-Continue")) + b"\r\n\r\n")
+    length = (
+        b"Content-Length: %d" % len(text) if len(pieces) == 1 else b"Transfer-Encoding: chunked"
+    )
+    script.put(
+        said,
+        length
+        + b"\r\n"
+        + choices.of((b"Expect: 100-continue", b"expect:100-Continue"))
+        + b"\r\n\r\n",
+    )
     match choices.below(6):
         case 0 | 1:
-            script.say(DOWN, "continue", name, ("version", b"HTTP/1.1"), b" ", ("status", b"100"), b" Go on\r\n\r\n")
+            script.say(
+                DOWN,
+                "continue",
+                name,
+                ("version", b"HTTP/1.1"),
+                b" ",
+                ("status", b"100"),
+                b" Go on\r\n\r\n",
+            )
             script.put(said, *pieces)
             http_reply(script, choices, method, name)
         case 2:  # the client lost patience
@@ -159,7 +205,9 @@ def expecting(script: Script, choices: Choices, method: bytes, number: int) -> b
             http_refusal(script, choices, name)
             script.put(said, *pieces)
             script.doubts = (
-                "a body that looks like a request, after a refusal" if text[:3] in (b"GET", b"PUT", b"\r\n") else ""
+                "a body that looks like a request, after a refusal"
+                if text[:3] in (b"GET", b"PUT", b"\r\n")
+                else ""
             )
         case _:
             http_refusal(script, choices, name)
@@ -172,16 +220,28 @@ def http_refusal(script: Script, choices: Choices, name: str) -> None:
     status, _, reason = choices.of(REFUSALS).partition(b" ")
     text = choices.of((b"", b"no"))
     head = ("version", b"HTTP/1.1"), b" ", ("status", status), b" ", ("reason", reason)
-    script.say(DOWN, "reply", name, *head, b"\r\nContent-Length: %d\r\n\r\n" % len(text), ("body", text))
+    script.say(
+        DOWN, "reply", name, *head, b"\r\nContent-Length: %d\r\n\r\n" % len(text), ("body", text)
+    )
 
 
 def http_reply(script: Script, choices: Choices, method: bytes, name: str) -> None:
     """A final reply, perhaps after a hint."""
     if choices.below(6) == 1:
-        script.say(DOWN, "continue", name, ("version", b"HTTP/1.1"), b" ", ("status", b"103"), b" Hint\r\n\r\n")
+        script.say(
+            DOWN,
+            "continue",
+            name,
+            ("version", b"HTTP/1.1"),
+            b" ",
+            ("status", b"103"),
+            b" Hint\r\n\r\n",
+        )
     status = choices.of((b"200", b"200", b"404", b"204", b"304"))
     said = script.begin(DOWN, "reply", name)
-    script.put(said, ("version", b"HTTP/1.1"), b" ", ("status", status), b" ", ("reason", b"Well"), b"\r\n")
+    script.put(
+        said, ("version", b"HTTP/1.1"), b" ", ("status", status), b" ", ("reason", b"Well"), b"\r\n"
+    )
     text = body_of(choices)
     if method == b"HEAD" or status in (b"204", b"304"):
         script.put(said, b"Content-Length: 500\r\n\r\n")
@@ -191,7 +251,7 @@ def http_reply(script: Script, choices: Choices, method: bytes, name: str) -> No
         script.put(said, b"Content-Length: %d\r\n\r\n" % len(text), ("body", text))
 
 
-# -- RESP ------------------------------------------------------------------------------------------------------------
+# -- RESP ------------------------------------------------------------------------------------------
 
 
 def resp(choices: Choices) -> Script:
@@ -209,7 +269,10 @@ def resp(choices: Choices) -> Script:
             command(script, (b"client", b"reply", mode))
             script.doubts = "commands without a reply"
         name = choices.of((b"GET", b"get", b"MGET", b"SET", b"EXEC", b"PING"))
-        keys = [choices.of((b"a", b"order:7", b"k" * 5000)) for _ in range({b"MGET": 3, b"SET": 2}.get(name, 1))]
+        keys = [
+            choices.of((b"a", b"order:7", b"k" * 5000))
+            for _ in range({b"MGET": 3, b"SET": 2}.get(name, 1))
+        ]
         words = (name,) if name in (b"EXEC", b"PING") else (name, *keys)
         one = command(script, words, by_hand=choices.below(6) == 1)
         if not mode:
@@ -228,14 +291,27 @@ def command(script: Script, words: tuple[bytes, ...], *, by_hand: bool = False) 
     pieces: list[bytes | tuple[str, bytes]] = []
     for one, word in zip(names, words, strict=True):
         pieces += [(one, word), b" "] if by_hand else [b"$%d\r\n" % len(word), (one, word), b"\r\n"]
-    script.say(UP, "command", name, b"" if by_hand else b"*%d\r\n" % len(words), *pieces, b"\r\n" if by_hand else b"")
+    script.say(
+        UP,
+        "command",
+        name,
+        b"" if by_hand else b"*%d\r\n" % len(words),
+        *pieces,
+        b"\r\n" if by_hand else b"",
+    )
     return name
 
 
 def resp_reply(script: Script, choices: Choices, name: str, count: int) -> None:
     """Reply to a command; in RESP3, a push may come before."""
     if choices.below(6) == 1:
-        pieces = (b"$10\r\n", ("item0", b"invalidate"), b"\r\n*1\r\n$1\r\n", ("item1", b"a"), b"\r\n")
+        pieces = (
+            b"$10\r\n",
+            ("item0", b"invalidate"),
+            b"\r\n*1\r\n$1\r\n",
+            ("item1", b"a"),
+            b"\r\n",
+        )
         script.say(DOWN, "push", "INVALIDATE a", (("type", b">")), b"2\r\n", *pieces)
     said = script.begin(DOWN, "reply", name)
     if name.startswith(("MGET", "EXEC")):
@@ -263,10 +339,12 @@ def value(choices: Choices, name: str, *, nested: bool = True) -> list[bytes | t
     return choices.of(options if nested else options[:-1])
 
 
-# -- PostgreSQL ------------------------------------------------------------------------------------------------------
+# -- PostgreSQL ------------------------------------------------------------------------------------
 
 
-def packet(type_: bytes, *pieces: bytes | tuple[str, bytes]) -> tuple[bytes | tuple[str, bytes], ...]:
+def packet(
+    type_: bytes, *pieces: bytes | tuple[str, bytes]
+) -> tuple[bytes | tuple[str, bytes], ...]:
     """A message's pieces after its type and length."""
     size = sum(len(piece if isinstance(piece, bytes) else piece[1]) for piece in pieces)
     return ("type", type_), (4 + size).to_bytes(4, "big"), *pieces
@@ -304,12 +382,20 @@ class Server:
         """Two columns, and up to two rows in which values may be NULL."""
         if described:
             titles = (b"id", b"price")
-            self.owe("row_description", name, *packet(b"T", b"\0\2", *(title + b"\0" + bytes(18) for title in titles)))
+            self.owe(
+                "row_description",
+                name,
+                *packet(b"T", b"\0\2", *(title + b"\0" + bytes(18) for title in titles)),
+            )
         for _ in range(self.choices.below(3)):
             texts = [self.choices.of((b"19.99", b"", None)) for _ in "12"]
             pieces: list[bytes | tuple[str, bytes]] = []
             for column, text in zip(("column.id", "column.price"), texts, strict=True):
-                pieces += [b"\xff" * 4] if text is None else [len(text).to_bytes(4, "big"), (column, text)]
+                pieces += (
+                    [b"\xff" * 4]
+                    if text is None
+                    else [len(text).to_bytes(4, "big"), (column, text)]
+                )
             self.owe("data_row", name, *packet(b"D", b"\0\2", *pieces))
         self.done(name, b"SELECT 1")
 
@@ -356,7 +442,12 @@ def extended(script: Script, server: Server, choices: Choices, number: int) -> N
     for part in range(1 + choices.below(3)):
         table = b"e%d%d" % (number, part)
         name = f"SELECT ... FROM {table.decode()}"
-        script.say(UP, "parse", name, *packet(b"P", table + b"\0", ("sql", b"select * from " + table), b"\0\0\0"))
+        script.say(
+            UP,
+            "parse",
+            name,
+            *packet(b"P", table + b"\0", ("sql", b"select * from " + table), b"\0\0\0"),
+        )
         is_described = choices.below(3) > 0
         if is_described:
             script.say(UP, "describe", name, *packet(b"D", b"S", ("name", table), b"\0"))
@@ -388,9 +479,16 @@ def extended(script: Script, server: Server, choices: Choices, number: int) -> N
 
 
 def taken(script: Script, server: Server, choices: Choices, number: int) -> None:
-    """Prepare a statement under a name that may be taken: then it is refused, and the old one is still there."""
+    """Prepare a statement under a name that may be taken:
+    then it is refused, and the old one is still there.
+    """
     name = f"SELECT ... FROM t{number}"
-    script.say(UP, "parse", name, *packet(b"P", b"same\0", ("sql", b"select * from t%d" % number), b"\0\0\0"))
+    script.say(
+        UP,
+        "parse",
+        name,
+        *packet(b"P", b"same\0", ("sql", b"select * from t%d" % number), b"\0\0\0"),
+    )
     script.say(UP, "sync", name, *packet(b"S"))
     if server.taken:
         server.failed(name)
@@ -399,7 +497,9 @@ def taken(script: Script, server: Server, choices: Choices, number: int) -> None
         server.owe("parse_complete", name, *packet(b"1"))
     server.ready(name)
     server.go_on(to_the_end=True)
-    script.say(UP, "bind", server.taken, *packet(b"B", b"\0", ("statement", b"same"), b"\0", bytes(6)))
+    script.say(
+        UP, "bind", server.taken, *packet(b"B", b"\0", ("statement", b"same"), b"\0", bytes(6))
+    )
     script.say(UP, "execute", server.taken, *packet(b"E", bytes(5)))
     script.say(UP, "sync", server.taken, *packet(b"S"))
     server.owe("bind_complete", server.taken, *packet(b"2"))
@@ -408,7 +508,9 @@ def taken(script: Script, server: Server, choices: Choices, number: int) -> None
 
 
 def copy_in(script: Script, server: Server, choices: Choices, number: int) -> None:
-    """COPY FROM STDIN. libpq sends a Sync with the statement, which the server ignores, and one after the data."""
+    """COPY FROM STDIN. libpq sends a Sync with the statement, which the server ignores,
+    and one after the data.
+    """
     name, sql = f"COPY c{number}", b"copy c%d from stdin" % number
     is_simple = choices.below(2) > 0
     if is_simple:

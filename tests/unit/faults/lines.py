@@ -1,4 +1,6 @@
-"""What tests of an editor share: a line without sockets, whose clock a test moves, and choices read from bytes."""
+"""What tests of an editor share:
+a line without sockets, whose clock a test moves, and choices read from bytes.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +23,9 @@ class Timer:
 
 
 class Line:
-    """What an editor works on, and what it hands its bytes to: no sockets, and a clock that a test moves."""
+    """What an editor works on, and what it hands its bytes to:
+    no sockets, and a clock that a test moves.
+    """
 
     number = 0
     accepted = 0

@@ -24,7 +24,9 @@ class Heard(msgspec.Struct, frozen=True):
     @property
     def values(self) -> dict[str, bytes]:
         """The data in it that is worth a flip, by name."""
-        return {one.name: self.data[one.at : one.at + one.length] for one in values_in(self.wire, self)}
+        return {
+            one.name: self.data[one.at : one.at + one.length] for one in values_in(self.wire, self)
+        }
 
     @property
     def texts(self) -> dict[str, bytes]:
@@ -46,10 +48,16 @@ class Heard(msgspec.Struct, frozen=True):
 
 
 def heard(wire: str | Wire, *talk: bytes) -> list[Heard]:
-    """The messages of a conversation; each piece begins with `>` if the client sent it, and with `<` otherwise."""
+    """The messages of a conversation.
+
+    Each piece begins with `>` if the client sent it, and with `<` otherwise.
+    """
     wire = find_wire(wire) if isinstance(wire, str) else wire
     connection = Connection(wire)
-    streams = {b">": (Direction.UP, connection.up, bytearray()), b"<": (Direction.DOWN, connection.down, bytearray())}
+    streams = {
+        b">": (Direction.UP, connection.up, bytearray()),
+        b"<": (Direction.DOWN, connection.down, bytearray()),
+    }
     found = []
     for piece in talk:
         direction, stream, sent = streams[piece[:1]]
@@ -58,10 +66,14 @@ def heard(wire: str | Wire, *talk: bytes) -> list[Heard]:
             if isinstance(one, Message):
                 data = bytes(sent[at:] if one.size is None else sent[at : at + one.size])
                 identity = one.identity or one.kind
-                found.append(Heard(wire.name, one.kind, identity, direction, data, one.fields, one.error))
+                found.append(
+                    Heard(wire.name, one.kind, identity, direction, data, one.fields, one.error)
+                )
     return found
 
 
 def sides(*talk: bytes) -> tuple[bytes, bytes]:
     """Everything that the client sent, and everything that the server sent."""
-    return tuple(b"".join(piece[1:] for piece in talk if piece[:1] == side) for side in (b">", b"<"))
+    return tuple(
+        b"".join(piece[1:] for piece in talk if piece[:1] == side) for side in (b">", b"<")
+    )

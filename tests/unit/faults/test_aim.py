@@ -183,9 +183,16 @@ class Sink:
 
 
 def edit(
-    pieces: dict[Direction, list[bytes]], kind: str, direction: Direction, *, using: Any = None, **attributes: Any
+    pieces: dict[Direction, list[bytes]],
+    kind: str,
+    direction: Direction,
+    *,
+    using: Any = None,
+    **attributes: Any,
 ) -> Any:
-    """Both directions through editors, with one content toxic; answers the bytes that came out, and the receipts."""
+    """Both directions through editors, with one content toxic;
+    answers the bytes that came out, and the receipts.
+    """
     toxic: Any = TOXICS[kind](**attributes)
     if using is None:
         toxic.check(direction)
@@ -211,7 +218,10 @@ def differing_bits(before: bytes, after: bytes) -> list[tuple[int, int]]:
     """(offset, bit) of every bit that is not the same."""
     assert len(before) == len(after)
     return [
-        (at, bit) for at, (a, b) in enumerate(zip(before, after, strict=True)) for bit in range(8) if (a ^ b) >> bit & 1
+        (at, bit)
+        for at, (a, b) in enumerate(zip(before, after, strict=True))
+        for bit in range(8)
+        if (a ^ b) >> bit & 1
     ]
 
 
@@ -223,7 +233,10 @@ def aimed(draw: st.DrawFn) -> tuple[Script, dict[Direction, list[bytes]], Spot, 
     assume(spot.fields)
     name = draw(st.sampled_from(sorted(spot.fields)))
     bit = draw(st.integers(0, 8 * len(spot.fields[name]) - 1))
-    pieces = {Direction.UP: cut(draw, bytes(script.up)), Direction.DOWN: cut(draw, bytes(script.down))}
+    pieces = {
+        Direction.UP: cut(draw, bytes(script.up)),
+        Direction.DOWN: cut(draw, bytes(script.down)),
+    }
     return script, pieces, spot, name, bit
 
 
@@ -234,8 +247,13 @@ QUICK = settings(max_examples=EXAMPLES, deadline=None, suppress_health_check=lis
 
 @QUICK
 @given(aimed(), st.integers(1, 255), st.integers(0, 2**32), st.data())
-def test_a_fault_changes_its_bits_and_no_other(case: Any, mask: int, seed: int, data: st.DataObject) -> None:
-    """Every way to aim is exact; they share each conversation, since drawing it takes most of the time."""
+def test_a_fault_changes_its_bits_and_no_other(
+    case: Any, mask: int, seed: int, data: st.DataObject
+) -> None:
+    """Every way to aim is exact.
+
+    They share each conversation, since drawing it takes most of the time.
+    """
     check_a_flip_by_field(case)
     check_a_control(case)
     check_a_byte_by_field(case, mask)
@@ -244,11 +262,20 @@ def test_a_fault_changes_its_bits_and_no_other(case: Any, mask: int, seed: int, 
 
 
 def check_a_flip_by_field(case: Any) -> None:
-    """Whatever the cuts, the receiver's bytes differ in the bit that was aimed at, and the receipt names it."""
+    """Whatever the cuts, the receiver's bytes differ in the bit that was aimed at,
+    and the receipt names it.
+    """
     script, pieces, spot, name, bit = case
     way = Direction(spot.direction)
     out, receipts = edit(
-        pieces, "bitflip", way, wire="http1", message=spot.kind, ordinal=spot.ordinal, field=name, bit=bit
+        pieces,
+        "bitflip",
+        way,
+        wire="http1",
+        message=spot.kind,
+        ordinal=spot.ordinal,
+        field=name,
+        bit=bit,
     )
     sent = {Direction.UP: bytes(script.up), Direction.DOWN: bytes(script.down)}
     offset = spot.fields[name][bit // 8]
@@ -257,7 +284,11 @@ def check_a_flip_by_field(case: Any) -> None:
     assert out[other] == sent[other]
     (receipt,) = receipts
     assert (receipt.offset, receipt.byte_bit, receipt.field_bits) == (offset, bit % 8, (bit,))
-    assert (receipt.message, receipt.ordinal, receipt.identity) == (spot.kind, spot.ordinal, spot.identity)
+    assert (receipt.message, receipt.ordinal, receipt.identity) == (
+        spot.kind,
+        spot.ordinal,
+        spot.identity,
+    )
     assert (receipt.before, receipt.after) == (sent[way][offset], out[way][offset])
     assert bytes.fromhex(receipt.context)[offset - receipt.context_at] == receipt.after
     assert receipt.flip is not None
@@ -301,11 +332,19 @@ def check_a_flip_by_offset(case: Any, data: st.DataObject) -> None:
 
 
 def check_a_drawn_fault(case: Any, seed: int) -> None:
-    """The same seed hits the same bytes whether the stream comes in pieces, whole, or byte by byte."""
+    """The same seed hits the same bytes whether the stream comes in pieces, whole,
+    or byte by byte.
+    """
     script, pieces, spot, _, _ = case
     way = Direction(spot.direction)
     field = "reason" if spot.kind == "continue" else "body"
-    attributes = {"wire": "http1", "message": spot.kind, "field": field, "rate": 0.5, "control_rate": 0.2}
+    attributes = {
+        "wire": "http1",
+        "message": spot.kind,
+        "field": field,
+        "rate": 0.5,
+        "control_rate": 0.2,
+    }
     whole = {Direction.UP: [bytes(script.up)], Direction.DOWN: [bytes(script.down)]}
     single = {key: [bytes([byte]) for byte in data[0]] for key, data in whole.items()}
     results = [edit(p, "setbyte", way, **attributes, seed=seed) for p in (pieces, whole, single)]
@@ -390,24 +429,44 @@ def test_a_wire_that_fails_harms_no_byte() -> None:
 
 
 def test_a_receipt_carries_the_checksum_of_a_message_that_was_held() -> None:
-    """The receipt of a message that arrived whole has the CRC32C of the bytes that were forwarded."""
+    """The receipt of a message that arrived whole has the CRC32C of the bytes
+    that were forwarded.
+    """
     request = b"PUT /b/k HTTP/1.1\r\nContent-Length: 5\r\n\r\nhello"
     pieces = {Direction.UP: [request], Direction.DOWN: []}
     out, (receipt,) = edit(
-        pieces, "bitflip", Direction.UP, wire="http1", message="request", ordinal=0, field="body", bits=[0, 9, 10]
+        pieces,
+        "bitflip",
+        Direction.UP,
+        wire="http1",
+        message="request",
+        ordinal=0,
+        field="body",
+        bits=[0, 9, 10],
     )
     assert out[Direction.UP].endswith(b"icllo")
     assert int(receipt.crc, 16) == google_crc32c.value(out[Direction.UP])
-    assert receipt.bytes == ((len(request) - 5, ord("h"), ord("i")), (len(request) - 4, ord("e"), ord("c")))
+    assert receipt.bytes == (
+        (len(request) - 5, ord("h"), ord("i")),
+        (len(request) - 4, ord("e"), ord("c")),
+    )
 
 
 @settings(max_examples=EXAMPLES // 2, deadline=None, suppress_health_check=list(HealthCheck))
 @given(case=aimed())
 def test_over_sockets_the_same_bit_is_hit(case: Any, proxy: Any, socket_link: Any) -> None:
-    """Through a proxy process, in both directions at once, only the bit that was aimed at differs."""
+    """Through a proxy process,
+    in both directions at once, only the bit that was aimed at differs.
+    """
     script, pieces, spot, name, bit = case
     stream = "upstream" if spot.direction == "up" else "downstream"
-    aim = {"wire": "http1", "message": spot.kind, "ordinal": spot.ordinal, "field": name, "bit": bit}
+    aim = {
+        "wire": "http1",
+        "message": spot.kind,
+        "ordinal": spot.ordinal,
+        "field": name,
+        "bit": bit,
+    }
     toxic = f"aim-{next(NUMBERS)}"  # so that only its own receipts are asked for
     proxy.add_toxic(socket_link.name, "bitflip", aim, stream=stream, name=toxic)
     client, server = socket_link.connect()

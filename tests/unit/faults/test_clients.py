@@ -70,10 +70,19 @@ def test_the_node_client(proxy: Any) -> None:
     folder = Path(str(CLIENTS)) / "node"
     folder.mkdir(parents=True, exist_ok=True)
     if not (folder / "node_modules/toxiproxy-node-client").exists():
-        install = ["npm", "install", "--no-fund", "--no-audit", "--silent", "toxiproxy-node-client@4.1.0"]
+        install = [
+            "npm",
+            "install",
+            "--no-fund",
+            "--no-audit",
+            "--silent",
+            "toxiproxy-node-client@4.1.0",
+        ]
         subprocess.run(install, cwd=folder, check=True, timeout=100)
     command = ["node", str(HERE / "client.mjs"), f"http://{proxy.host}:{proxy.port}"]
-    result = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=60, check=False)
+    result = subprocess.run(
+        command, cwd=folder, capture_output=True, text=True, timeout=60, check=False
+    )
     assert result.stdout == "ok\n", result.stderr[-2000:]
 
 
@@ -86,7 +95,10 @@ def test_the_go_client(proxy: Any) -> None:
     if not (folder / "client").exists():
         shutil.copy(HERE / "main.go", folder)
         (folder / "go.mod").write_text("module client\n\ngo 1.23\n")
-        for command in (["get", "github.com/Shopify/toxiproxy/v2@v2.12.0"], ["build", "-o", "client", "."]):
+        for command in (
+            ["get", "github.com/Shopify/toxiproxy/v2@v2.12.0"],
+            ["build", "-o", "client", "."],
+        ):
             subprocess.run(["go", *command], cwd=folder, check=True, timeout=100)
     command = [str(folder / "client"), f"{proxy.host}:{proxy.port}"]
     result = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)

@@ -1,4 +1,5 @@
-"""Toxiproxy's API, call by call, against our server and, where it is installed, against Toxiproxy 2.12.0.
+"""Toxiproxy's API, call by call, against our server and, where it is installed,
+against Toxiproxy 2.12.0.
 
 What differs is in DIFFERENCES, with the reason; nothing is skipped.
 """
@@ -15,7 +16,11 @@ import pytest
 DIFFERENCES: dict[str, tuple[Any, Any, str]] = {
     "listen left out": ("127.0.0.1", "[::]", "a proxy listens on loopback unless told otherwise"),
     "Logger": ({}, {"Logger": {}}, "a field that Toxiproxy lets slip"),
-    "toxics in create": (["latency_downstream"], [], "no connection slips through between two calls (#447, #148)"),
+    "toxics in create": (
+        ["latency_downstream"],
+        [],
+        "no connection slips through between two calls (#447, #148)",
+    ),
     "toxics in populate": (["latency_downstream"], [], "the same (#447)"),
     "counters of a live connection": (True, False, "counters move while a connection lives"),
     "listen without a port": (400, 500, "a mistake of the caller's, not of the server"),
@@ -63,7 +68,13 @@ def test_a_proxy_comes_and_goes(api: Any) -> None:
     listen = reply.json["listen"]
     assert listen.startswith("127.0.0.1:")
     assert not listen.endswith(":0")
-    whole = {"name": "t-one", "listen": listen, "upstream": "127.0.0.1:9", "enabled": True, "toxics": []}
+    whole = {
+        "name": "t-one",
+        "listen": listen,
+        "upstream": "127.0.0.1:9",
+        "enabled": True,
+        "toxics": [],
+    }
     whole |= expected_of(api, "Logger")
     assert reply.json == whole
     assert api.call("GET", "/proxies/t-one").json == whole
@@ -88,7 +99,9 @@ def test_localhost_is_answered_as_an_address(api: Any) -> None:
 
 
 def test_addresses_are_answered_as_they_were_written(api: Any) -> None:
-    """`upstream` is returned as written, and so is `listen` until the proxy listens; equal text is no change."""
+    """`upstream` is returned as written, and so is `listen` until the proxy listens;
+    equal text is no change.
+    """
     written = {"listen": "localhost:43999", "upstream": "localhost:3306"}
     made = api.call("POST", "/proxies", proxy_of(enabled=False, **written)).json
     assert {key: made[key] for key in written} == written
@@ -104,11 +117,17 @@ def test_addresses_are_answered_as_they_were_written(api: Any) -> None:
 
 
 def test_keys_and_streams_in_any_case(api: Any) -> None:
-    """Keys and streams are case-insensitive, as in Go, and the stream is returned as it was spelled."""
+    """Keys and streams are case-insensitive, as in Go,
+    and the stream is returned as it was spelled.
+    """
     body = {"Name": "t-one", "LISTEN": "127.0.0.1:0", "UpStream": "127.0.0.1:9"}
     assert api.call("POST", "/proxies", body).status == 201
     made = api.call("POST", "/proxies/t-one/toxics", {"Type": "latency", "stream": "UpStream"})
-    assert (made.status, made.json["name"], made.json["stream"]) == (200, "latency_UpStream", "UpStream")
+    assert (made.status, made.json["name"], made.json["stream"]) == (
+        200,
+        "latency_UpStream",
+        "UpStream",
+    )
     path = "/proxies/t-one/toxics/latency_UpStream"
     changed = api.call("PATCH", path, {"Toxicity": 0.5, "attributes": {"LATENCY": 7}}).json
     assert (changed["toxicity"], changed["attributes"]["latency"]) == (0.5, 7)
@@ -129,7 +148,9 @@ def test_invalid_bodies_that_our_server_rejects(api: Any, what: str, body: Any) 
     assert api.call("POST", "/proxies", body).status == expected_of(api, what)
 
 
-@pytest.mark.parametrize(("listen", "text"), [("nonsense", "missing port"), ("127.0.0.1:99999", "invalid port")])
+@pytest.mark.parametrize(
+    ("listen", "text"), [("nonsense", "missing port"), ("127.0.0.1:99999", "invalid port")]
+)
 def test_a_bad_address_is_named(api: Any, listen: str, text: str) -> None:
     """The error for a bad address says what is wrong with it."""
     reply = api.call("POST", "/proxies", proxy_of(listen=listen)).json["error"]
@@ -208,7 +229,9 @@ def test_a_taken_port_is_a_500(api: Any) -> None:
 
 @pytest.mark.parametrize("method", ["POST", "PATCH"])
 def test_a_proxy_is_updated(api: Any, method: str, dead_port: int) -> None:
-    """Absent fields keep their value; disabling closes the listener, enabling opens the same port."""
+    """Absent fields keep their value;
+    disabling closes the listener, enabling opens the same port.
+    """
     listen = api.call("POST", "/proxies", proxy_of()).json["listen"]
     off = api.call(method, "/proxies/t-one", {"enabled": False})
     assert (off.status, off.json["enabled"], off.json["listen"]) == (200, False, listen)
@@ -226,7 +249,11 @@ def test_a_proxy_is_updated(api: Any, method: str, dead_port: int) -> None:
 def test_a_toxic_comes_changes_and_goes(api: Any) -> None:
     """A toxic is created with defaults (200, not 201), updated key by key, and deleted with 204."""
     api.call("POST", "/proxies", proxy_of())
-    made = api.call("POST", "/proxies/t-one/toxics", {"type": "latency", "attributes": {"latency": 10, "odd": 1}})
+    made = api.call(
+        "POST",
+        "/proxies/t-one/toxics",
+        {"type": "latency", "attributes": {"latency": 10, "odd": 1}},
+    )
     expected = {
         "attributes": {"latency": 10, "jitter": 0},
         "name": "latency_downstream",
@@ -238,9 +265,15 @@ def test_a_toxic_comes_changes_and_goes(api: Any) -> None:
     path = "/proxies/t-one/toxics/latency_downstream"
     assert api.call("GET", path).json == expected
     for method, jitter in (("POST", 5), ("PATCH", 6)):
-        changed = api.call(method, path, {"attributes": {"jitter": jitter}, "toxicity": 0.5, "stream": "upstream"})
+        changed = api.call(
+            method, path, {"attributes": {"jitter": jitter}, "toxicity": 0.5, "stream": "upstream"}
+        )
         assert changed.status == 200
-        assert changed.json == {**expected, "attributes": {"latency": 10, "jitter": jitter}, "toxicity": 0.5}
+        assert changed.json == {
+            **expected,
+            "attributes": {"latency": 10, "jitter": jitter},
+            "toxicity": 0.5,
+        }
     assert api.call("DELETE", path).status == 204
     assert api.call("GET", "/proxies/t-one/toxics").json == []
     assert error(api.call("DELETE", path)) == (404, "toxic not found")
@@ -260,19 +293,42 @@ def test_a_toxic_comes_changes_and_goes(api: Any) -> None:
     ],
 )
 def test_every_toxic_has_its_attributes(api: Any, kind: str, attributes: Any) -> None:
-    """All seven toxics and the hidden one return their attributes, with zeros for those left out."""
+    """All seven toxics and the hidden one return their attributes,
+    with zeros for those left out.
+    """
     api.call("POST", "/proxies", proxy_of())
     reply = api.call("POST", "/proxies/t-one/toxics", {"type": kind, "stream": "upstream"})
-    assert (reply.status, reply.json["attributes"], reply.json["name"]) == (200, attributes, f"{kind}_upstream")
+    assert (reply.status, reply.json["attributes"], reply.json["name"]) == (
+        200,
+        attributes,
+        f"{kind}_upstream",
+    )
 
 
 def test_toxics_are_listed_upstream_first(api: Any) -> None:
     """Upstream toxics are listed before downstream ones, each in insertion order."""
     api.call("POST", "/proxies", proxy_of())
-    for name, stream in (("a", "downstream"), ("b", "upstream"), ("c", "downstream"), ("d", "upstream")):
-        api.call("POST", "/proxies/t-one/toxics", {"type": "latency", "name": name, "stream": stream})
-    assert [toxic["name"] for toxic in api.call("GET", "/proxies/t-one/toxics").json] == ["b", "d", "a", "c"]
-    assert [toxic["name"] for toxic in api.call("GET", "/proxies/t-one").json["toxics"]] == ["b", "d", "a", "c"]
+    for name, stream in (
+        ("a", "downstream"),
+        ("b", "upstream"),
+        ("c", "downstream"),
+        ("d", "upstream"),
+    ):
+        api.call(
+            "POST", "/proxies/t-one/toxics", {"type": "latency", "name": name, "stream": stream}
+        )
+    assert [toxic["name"] for toxic in api.call("GET", "/proxies/t-one/toxics").json] == [
+        "b",
+        "d",
+        "a",
+        "c",
+    ]
+    assert [toxic["name"] for toxic in api.call("GET", "/proxies/t-one").json["toxics"]] == [
+        "b",
+        "d",
+        "a",
+        "c",
+    ]
 
 
 @pytest.mark.parametrize(
@@ -296,13 +352,17 @@ def test_an_invalid_toxic_is_refused(api: Any, body: Any, expected: Any) -> None
 def test_an_integer_attribute_must_be_a_json_integer(api: Any, latency: Any) -> None:
     """An integer attribute must be a JSON integer."""
     api.call("POST", "/proxies", proxy_of())
-    reply = api.call("POST", "/proxies/t-one/toxics", {"type": "latency", "attributes": {"latency": latency}})
+    reply = api.call(
+        "POST", "/proxies/t-one/toxics", {"type": "latency", "attributes": {"latency": latency}}
+    )
     status, text = error(reply)
     assert status == 400
     assert text.startswith("bad request body: ")
 
 
-@pytest.mark.parametrize(("latency", "status"), [(2**63 - 1, 200), (2**63, 400), (-(2**63) - 1, 400), (10**330, 400)])
+@pytest.mark.parametrize(
+    ("latency", "status"), [(2**63 - 1, 200), (2**63, 400), (-(2**63) - 1, 400), (10**330, 400)]
+)
 def test_an_integer_has_64_bits(api: Any, latency: int, status: int) -> None:
     """An integer attribute must fit in 64 bits."""
     api.call("POST", "/proxies", proxy_of())
@@ -337,12 +397,17 @@ def test_populate_creates_keeps_and_replaces(api: Any) -> None:
     """Equal proxies stay untouched, toxics included; others are made anew."""
     first = api.call("POST", "/populate", [proxy_of("t-a"), proxy_of("t-b", enabled=False)])
     assert first.status == 201
-    assert [(p["name"], p["enabled"]) for p in first.json["proxies"]] == [("t-a", True), ("t-b", False)]
+    assert [(p["name"], p["enabled"]) for p in first.json["proxies"]] == [
+        ("t-a", True),
+        ("t-b", False),
+    ]
     listen = first.json["proxies"][0]["listen"]
     api.call("POST", "/proxies/t-a/toxics", {"type": "latency"})
     again = api.call("POST", "/populate", [proxy_of("t-a", listen=listen)]).json["proxies"]
     assert [toxic["type"] for toxic in again[0]["toxics"]] == ["latency"]
-    other = api.call("POST", "/populate", [proxy_of("t-a", listen=listen, upstream="127.0.0.1:10")]).json["proxies"]
+    other = api.call(
+        "POST", "/populate", [proxy_of("t-a", listen=listen, upstream="127.0.0.1:10")]
+    ).json["proxies"]
     assert (other[0]["upstream"], other[0]["toxics"]) == ("127.0.0.1:10", [])
 
 
@@ -378,7 +443,9 @@ def test_toxics_in_create_and_populate(api: Any) -> None:
     made = api.call("POST", "/proxies", proxy_of("t-a", toxics=toxics)).json
     assert [toxic["name"] for toxic in made["toxics"]] == expected_of(api, "toxics in create")
     populated = api.call("POST", "/populate", [proxy_of("t-b", toxics=toxics)]).json["proxies"][0]
-    assert [toxic["name"] for toxic in populated["toxics"]] == expected_of(api, "toxics in populate")
+    assert [toxic["name"] for toxic in populated["toxics"]] == expected_of(
+        api, "toxics in populate"
+    )
 
 
 def test_reset_enables_all_and_removes_toxics(api: Any) -> None:
@@ -397,7 +464,9 @@ def test_unknown_paths(api: Any, path: str) -> None:
     assert (reply.status, reply.text) == (404, "404 page not found\n")
 
 
-@pytest.mark.parametrize(("method", "path"), [("DELETE", "/version"), ("PUT", "/proxies"), ("GET", "/reset")])
+@pytest.mark.parametrize(
+    ("method", "path"), [("DELETE", "/version"), ("PUT", "/proxies"), ("GET", "/reset")]
+)
 def test_wrong_methods(api: Any, method: str, path: str) -> None:
     """An unsupported method gives status 405 without a body."""
     reply = api.call(method, path)
@@ -425,9 +494,13 @@ def test_metrics_count_bytes(api: Any) -> None:
                 reply = api.call("GET", "/metrics")
     assert reply.status == 200
     assert reply.headers["Content-Type"].startswith("text/plain; version=0.0.4")
-    labels = f'direction="upstream",listener="{made["listen"]}",proxy="t-metrics",upstream="{upstream}"'
+    labels = (
+        f'direction="upstream",listener="{made["listen"]}",proxy="t-metrics",upstream="{upstream}"'
+    )
     lines = {normal(line) for line in reply.text.splitlines()}
-    moved = {f"toxiproxy_proxy_{kind}_bytes_total{{{labels}}} 5" for kind in ("received", "sent")} <= lines
+    moved = {
+        f"toxiproxy_proxy_{kind}_bytes_total{{{labels}}} 5" for kind in ("received", "sent")
+    } <= lines
     assert moved is expected_of(api, "counters of a live connection")
 
 
@@ -458,7 +531,9 @@ def test_a_reply_after_a_half_close(api: Any) -> None:
             server, _ = listener.accept()
             client.shutdown(socket.SHUT_WR)
             threading.Thread(target=answer, args=(server,)).start()
-            assert b"".join(iter(lambda: client.recv(100), b"")) == expected_of(api, "reply after a half-close")
+            assert b"".join(iter(lambda: client.recv(100), b"")) == expected_of(
+                api, "reply after a half-close"
+            )
 
 
 def answer(server: socket.socket) -> None:

@@ -25,8 +25,12 @@ class UdpLink:
         self.far = self.socket()
         self.far.bind(("127.0.0.1", 0))
         upstream = f"127.0.0.1:{self.far.getsockname()[1]}"
-        body = [{"name": self.name, "listen": "127.0.0.1:0", "upstream": upstream, "protocol": "udp"}]
-        made = requests.post(f"http://{proxy.host}:{proxy.port}/populate", json=body, timeout=5).json()["proxies"][0]
+        body = [
+            {"name": self.name, "listen": "127.0.0.1:0", "upstream": upstream, "protocol": "udp"}
+        ]
+        made = requests.post(
+            f"http://{proxy.host}:{proxy.port}/populate", json=body, timeout=5
+        ).json()["proxies"][0]
         assert made["protocol"] == "udp"
         host, _, port = made["listen"].rpartition(":")
         self.address = (host, int(port))
@@ -81,7 +85,9 @@ def test_datagrams_pass_both_ways_with_their_borders(udp: UdpLink) -> None:
 
 def test_a_flip_hits_the_datagram_it_is_aimed_at(udp: UdpLink) -> None:
     """A datagram is flipped by ordinal and bit, and its receipt becomes delivered."""
-    udp.proxy.add_toxic(udp.name, "bitflip", {**ALL, "field": "payload", "ordinal": 1, "bit": 8}, name="aimed")
+    udp.proxy.add_toxic(
+        udp.name, "bitflip", {**ALL, "field": "payload", "ordinal": 1, "bit": 8}, name="aimed"
+    )
     client = udp.client()
     for text in (b"aaa", b"bbb", b"ccc"):
         client.send(text)
@@ -160,13 +166,17 @@ def test_one_datagram_is_delayed(udp: UdpLink) -> None:
         client.send(text)
     assert received(udp.far, 3) == [b"a", b"b", b"late"]
     assert time.monotonic() - start >= 0.2
-    receipts = [receipt for receipt in udp.proxy.receipts(udp.name) if receipt.toxic == "delay_upstream"]
+    receipts = [
+        receipt for receipt in udp.proxy.receipts(udp.name) if receipt.toxic == "delay_upstream"
+    ]
     assert [receipt.ordinal for receipt in receipts] == [1]
 
 
 def test_fields_of_other_wires_are_found_in_datagrams(udp: UdpLink) -> None:
     """A field of a framed wire can be flipped inside a datagram."""
-    udp.proxy.add_toxic(udp.name, "bitflip", {"wire": "framed", "message": "frame", "field": "payload", "bit": 0})
+    udp.proxy.add_toxic(
+        udp.name, "bitflip", {"wire": "framed", "message": "frame", "field": "payload", "bit": 0}
+    )
     client = udp.client()
     client.send(b"\0\0\0\3@bc")
     assert udp.far.recv(100) == b"\0\0\0\3Abc"
@@ -177,11 +187,17 @@ def test_fields_of_other_wires_are_found_in_datagrams(udp: UdpLink) -> None:
     [
         ("bitflip", {"offset": 1, "bit": 1}, "not a stream"),
         ("bandwidth", {"rate": 1}, "no meaning on a udp link"),
-        ("delay", {"wire": "framed", "message": "frame", "delay": 5}, "aim it by the wire datagram"),
+        (
+            "delay",
+            {"wire": "framed", "message": "frame", "delay": 5},
+            "aim it by the wire datagram",
+        ),
         ("delay", {**ALL, "delay": -5}, ">= 0.*delay"),
     ],
 )
-def test_what_makes_no_sense_for_datagrams_is_refused(udp: UdpLink, kind: str, attributes: Any, why: str) -> None:
+def test_what_makes_no_sense_for_datagrams_is_refused(
+    udp: UdpLink, kind: str, attributes: Any, why: str
+) -> None:
     """A toxic that does not apply to datagrams is refused with a reason."""
     with pytest.raises(ProxyError, match=why):
         udp.proxy.add_toxic(udp.name, kind, attributes)
@@ -196,7 +212,9 @@ def test_datagrams_are_refused_on_a_stream(upstream: Any, proxy: Any) -> None:
 @pytest.mark.parametrize("stream", ["upstream", "downstream"])
 def test_a_datagram_to_a_closed_port_is_not_delivered(udp: UdpLink, stream: Any) -> None:
     """A datagram to a closed port counts as sent but not as delivered."""
-    udp.proxy.add_toxic(udp.name, "bitflip", {**ALL, "field": "payload", "bit": 0}, stream=stream, name="lost")
+    udp.proxy.add_toxic(
+        udp.name, "bitflip", {**ALL, "field": "payload", "bit": 0}, stream=stream, name="lost"
+    )
     client = udp.client()
     if stream == "downstream":
         client.send(b"hello")

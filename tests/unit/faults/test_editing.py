@@ -1,4 +1,6 @@
-"""Toxics that come and go at random moments of random streams: only what a receipt says is changed."""
+"""Toxics that come and go at random moments of random streams:
+only what a receipt says is changed.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +23,9 @@ from straybit_faults.wires.framed import Checksum, Framed, Frames, number
 from straybit_faults.wires.framed import Part as Declared
 
 SUMMED = Framed(
-    "summed", Frames(parts=(number("length", 4), number("sum", 4), Declared("payload"))), checksum=Checksum(4)
+    "summed",
+    Frames(parts=(number("length", 4), number("sum", 4), Declared("payload"))),
+    checksum=Checksum(4),
 )
 EXAMPLES = int(os.environ.get("STRAYBIT_EXAMPLES", "300"))
 
@@ -51,10 +55,15 @@ FRAME = {"message": "frame"}
 def http_toxic(choices: Choices) -> tuple[str, dict[str, Any]]:
     """One that is aimed at a request."""
     aim = {**HTTP, "ordinal": choices.of((0, 0, 0, 1, 2)), "control": choices.below(5) == 1}
-    kind = choices.of(("bitflip", "bitflip", "setbyte", "drop_header", "duplicate", "loss", "truncate"))
+    kind = choices.of(
+        ("bitflip", "bitflip", "setbyte", "drop_header", "duplicate", "loss", "truncate")
+    )
     field = choices.of(("body", "target", "header.x-a"))
     own = {
-        "bitflip": {"field": field, "bits": [choices.below(20), 30 + choices.below(200)][: 1 + choices.below(2)]},
+        "bitflip": {
+            "field": field,
+            "bits": [choices.below(20), 30 + choices.below(200)][: 1 + choices.below(2)],
+        },
         "setbyte": {"field": field, "byte": choices.below(8), "value": choices.below(256)},
         "drop_header": {"name": choices.of(("X-A", "X-B"))},
         "truncate": {"bytes": choices.below(20)},
@@ -65,12 +74,22 @@ def http_toxic(choices: Choices) -> tuple[str, dict[str, Any]]:
 def frame_toxic(choices: Choices) -> tuple[str, dict[str, Any]]:
     """One that is aimed at a frame, by either of its two wires."""
     wire = choices.of(("summed", "summed", "framed"))
-    aim = {**FRAME, "wire": wire, "ordinal": choices.of((0, 0, 0, 1, 2)), "control": choices.below(5) == 1}
+    aim = {
+        **FRAME,
+        "wire": wire,
+        "ordinal": choices.of((0, 0, 0, 1, 2)),
+        "control": choices.below(5) == 1,
+    }
     kind = choices.of(("bitflip", "bitflip", "bitflip", "duplicate", "loss"))
     if kind != "bitflip":
         return kind, aim
     field = "payload" if wire == "framed" else choices.of(("payload", "payload", "sum"))
-    return kind, {**aim, "field": field, "bit": choices.below(100), "repair": wire == "summed" and choices.below(2) > 0}
+    return kind, {
+        **aim,
+        "field": field,
+        "bit": choices.below(100),
+        "repair": wire == "summed" and choices.below(2) > 0,
+    }
 
 
 def raw_toxic(choices: Choices) -> tuple[str, dict[str, Any]]:
@@ -78,7 +97,12 @@ def raw_toxic(choices: Choices) -> tuple[str, dict[str, Any]]:
     offset, bit = choices.below(250), choices.below(8)
     if choices.below(2):
         return "bitflip", {"offset": offset, "bit": bit}
-    return "bitflip", {"wire": "raw", "message": "stream", "field": "payload", "bit": 8 * offset + bit}
+    return "bitflip", {
+        "wire": "raw",
+        "message": "stream",
+        "field": "payload",
+        "bit": 8 * offset + bit,
+    }
 
 
 class Link:
@@ -115,7 +139,9 @@ class Link:
 
 
 def final_bytes(original: int, changes: list[tuple[int, int]]) -> set[int]:
-    """What a byte can have become by changes (before, after), each made to what another one left."""
+    """What a byte can have become by changes (before, after),
+    each made to what another one left.
+    """
     if not changes:
         return {original}
     return {
@@ -127,9 +153,11 @@ def final_bytes(original: int, changes: list[tuple[int, int]]) -> set[int]:
 
 
 def replayed(message: bytes, start: int, receipts: list[Receipt]) -> tuple[bytes, bool]:
-    """What went on, by the receipts, instead of a message that a toxic had whole; and whether the stream ends there.
+    """What went on, by the receipts, instead of a message that a toxic had whole;
+    and whether the stream ends there.
 
-    Each byte is kept with its place in the original, so that it is found again after others were removed.
+    Each byte is kept with its place in the original,
+    so that it is found again after others were removed.
     """
     copy, times, ends, is_repaired = list(enumerate(message)), 1, False, False
     for receipt in receipts:
@@ -174,13 +202,19 @@ WHOLE = ("drop_header", "duplicate", "loss", "truncate")
 
 
 def check(messages: list[bytes], link: Link, passed: list[tuple[int, int]]) -> None:
-    """All bytes that went on are the original, or what a receipt says; none waited longer than for its message."""
+    """All bytes that went on are the original, or what a receipt says.
+
+    None waited longer than for its message.
+    """
     out, at, start, ended = bytes(link.line.out), 0, 0, False
     sent_on: list[int] = []
     for message in messages:
         stop = start + len(message)
         receipts = [receipt for receipt in link.book.records if start <= receipt.offset < stop]
-        if any(receipt.toxic.startswith(WHOLE) or (receipt.flip or "").endswith("/repair") for receipt in receipts):
+        if any(
+            receipt.toxic.startswith(WHOLE) or (receipt.flip or "").endswith("/repair")
+            for receipt in receipts
+        ):
             sent, ended = replayed(message, start, receipts)
             assert out[at : at + len(sent)] == sent
             receipts = receipts if sent else []  # a message that was not sent cannot be delivered
@@ -208,11 +242,15 @@ def check(messages: list[bytes], link: Link, passed: list[tuple[int, int]]) -> N
 @settings(max_examples=EXAMPLES, deadline=None, suppress_health_check=list(HealthCheck))
 @given(st.binary(min_size=150, max_size=150))
 def test_every_byte_is_the_original_or_what_a_receipt_says(data: bytes) -> None:
-    """Up to four toxics at once, aimed by two wires or by none, are added and removed while the stream flows."""
+    """Up to four toxics at once, aimed by two wires or by none,
+    are added and removed while the stream flows.
+    """
     choices = Choices(data)
     is_http = choices.below(2) == 0
     make, aim = (request, http_toxic) if is_http else (frame, frame_toxic)
-    link = Link(*((find_wire("http1"),) if is_http else (SUMMED, find_wire("framed"))), find_wire("raw"))
+    link = Link(
+        *((find_wire("http1"),) if is_http else (SUMMED, find_wire("framed"))), find_wire("raw")
+    )
     messages = [make(choices) for _ in range(1 + choices.below(4))]
     stream, at, passed = b"".join(messages), 0, []
     while at < len(stream):
@@ -246,7 +284,10 @@ def test_a_byte_that_no_receipt_explains_is_found() -> None:
         check([message], link, [])
 
 
-ONE, TWO = (b"PUT /%d HTTP/1.1\r\nX-A: 1\r\nX-B: 2\r\nContent-Length: 9\r\n\r\n@inebytes" % number for number in (1, 2))
+ONE, TWO = (
+    b"PUT /%d HTTP/1.1\r\nX-A: 1\r\nX-B: 2\r\nContent-Length: 9\r\n\r\n@inebytes" % number
+    for number in (1, 2)
+)
 
 
 def passed_on(*toxics: tuple[str, dict[str, Any]]) -> tuple[bytes, list[str], list[str]]:
@@ -260,7 +301,9 @@ def passed_on(*toxics: tuple[str, dict[str, Any]]) -> tuple[bytes, list[str], li
 
 
 def test_toxics_of_one_message_act_on_what_the_one_before_left() -> None:
-    """Toxics on one message apply in turn (drop two headers, then duplicate), and leave the next request alone."""
+    """Toxics on one message apply in turn (drop two headers, then duplicate),
+    and leave the next request alone.
+    """
     toxics = ("drop_header", {"name": "X-A"}), ("drop_header", {"name": "X-B"}), ("duplicate", {})
     out, receipts, missed = passed_on(*toxics)
     assert out == ONE.replace(b"X-A: 1\r\nX-B: 2\r\n", b"") * 2 + TWO
@@ -269,7 +312,9 @@ def test_toxics_of_one_message_act_on_what_the_one_before_left() -> None:
 
 
 def test_one_that_cannot_act_leaves_the_message_to_the_others() -> None:
-    """A toxic that cannot act reports a miss instead of waiting for the next message, and the others still act."""
+    """A toxic that cannot act reports a miss instead of waiting for the next message,
+    and the others still act.
+    """
     out, receipts, missed = passed_on(("drop_header", {"name": "X-A"}), ("truncate", {"bytes": 99}))
     assert out == ONE.replace(b"X-A: 1\r\n", b"") + TWO
     assert (receipts, missed) == (["drop_header-0"], ["truncate-1"])
@@ -279,7 +324,9 @@ def test_one_that_cannot_act_leaves_the_message_to_the_others() -> None:
     ("kind", "attributes", "left"),
     [("loss", {}, TWO), ("truncate", {"bytes": 0}, ONE[:-9]), ("stale", {"ordinal": 1}, ONE + ONE)],
 )
-def test_a_flip_that_never_left_has_no_receipt(kind: str, attributes: dict[str, Any], left: bytes) -> None:
+def test_a_flip_that_never_left_has_no_receipt(
+    kind: str, attributes: dict[str, Any], left: bytes
+) -> None:
     """Another toxic kept its message back, or cut it off."""
     flip = "bitflip", {"field": "body", "bit": 0, "ordinal": attributes.get("ordinal", 0)}
     assert passed_on(flip, (kind, attributes)) == (left, [f"{kind}-1"], ["bitflip-0"])
@@ -287,7 +334,9 @@ def test_a_flip_that_never_left_has_no_receipt(kind: str, attributes: dict[str, 
 
 def test_a_flip_behind_a_stale_message_hits_that() -> None:
     """A flip after `stale` hits the old message, since toxics act in order."""
-    out, receipts, missed = passed_on(("stale", {"ordinal": 1}), ("bitflip", {"field": "body", "bit": 0, "ordinal": 1}))
+    out, receipts, missed = passed_on(
+        ("stale", {"ordinal": 1}), ("bitflip", {"field": "body", "bit": 0, "ordinal": 1})
+    )
     assert out == ONE + ONE.replace(b"@", b"A")
     assert (receipts, missed) == (["stale-0", "bitflip-1"], [])
 
@@ -296,7 +345,9 @@ def test_two_repaired_flips_share_one_checksum() -> None:
     """Two repaired flips in one frame give one valid checksum, and the next frame is unchanged."""
     link = Link(SUMMED)
     for bit in (0, 9):
-        link.add("bitflip", {"wire": "summed", **FRAME, "field": "payload", "bit": bit, "repair": True})
+        link.add(
+            "bitflip", {"wire": "summed", **FRAME, "field": "payload", "bit": bit, "repair": True}
+        )
     frames = [bytearray(b"\0\0\0\7\0\0\0\0" + payload) for payload in (b"@@@", b"AB@", b"xyz")]
     assert all(SUMMED.reseal(one) for one in frames)
     link.send(frames[0] + frames[2])
@@ -313,11 +364,17 @@ def test_a_flip_that_waits_with_its_message_is_missed_if_the_connection_ends() -
     link.editor.drop()
     assert link.line.out == b""
     assert not link.book.records
-    assert {event.toxic for event in link.events.records if event.event == "missed"} == {"bitflip-0", "swap-1"}
+    assert {event.toxic for event in link.events.records if event.event == "missed"} == {
+        "bitflip-0",
+        "swap-1",
+    }
 
 
 def test_fields_of_two_wires_may_share_a_name() -> None:
-    """Both read a `payload` that comes in pieces; the one behind the head of a message is hit where it was aimed."""
+    """Both read a `payload` that comes in pieces.
+
+    The one behind the head of a message is hit where it was aimed.
+    """
 
     class Headed:
         """Four bytes, then a payload without a known length."""
@@ -375,7 +432,8 @@ def test_an_endless_message_takes_no_memory() -> None:
 
 
 @pytest.mark.parametrize(
-    ("attributes", "flip"), [({"field": "body"}, "1/a:b/up/request/0/truncate:1"), ({"field": "target"}, "")]
+    ("attributes", "flip"),
+    [({"field": "body"}, "1/a:b/up/request/0/truncate:1"), ({"field": "target"}, "")],
 )
 def test_a_flip_id_only_cuts_a_body(attributes: dict[str, Any], flip: str) -> None:
     """It cannot name another field, so the receipt has none."""
@@ -396,7 +454,10 @@ def connections(kind: str, attributes: dict[str, Any], count: int) -> list[Link]
 
 
 def test_a_swap_has_one_partner_and_one_flip_id() -> None:
-    """Of two messages that begin while one waits, the slower one passes at once; the id names the one that waited."""
+    """Of two messages that begin while one waits, the slower one passes at once.
+
+    The id names the one that waited.
+    """
     first, slow, fast = connections("swap", {}, 3)
     first.send(ONE)
     slow.send(TWO[:-1])

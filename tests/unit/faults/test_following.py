@@ -42,7 +42,9 @@ class OpenLink:
     def __init__(self, proxy: Any, name: str, wire: str | None) -> None:
         self.proxy, self.name = proxy, name
         with socket.create_server(("127.0.0.1", 0)) as far:
-            address = proxy.populate([NewProxy(name, "127.0.0.1:0", f"127.0.0.1:{far.getsockname()[1]}", wire)])[name]
+            address = proxy.populate(
+                [NewProxy(name, "127.0.0.1:0", f"127.0.0.1:{far.getsockname()[1]}", wire)]
+            )[name]
             self.client = socket.create_connection(address, timeout=10)
             self.server = far.accept()[0]
         self.server.settimeout(10)
@@ -71,7 +73,9 @@ class OpenLink:
 
 @pytest.fixture
 def open_link(proxy: Any) -> Iterator[Callable[..., OpenLink]]:
-    """Opens connections, each through a proxy of its own; receipts outlive a proxy, so no name is used again."""
+    """Opens connections, each through a proxy of its own;
+    receipts outlive a proxy, so no name is used again.
+    """
     made: list[OpenLink] = []
 
     def make(wire: str | None = None) -> OpenLink:
@@ -117,7 +121,9 @@ PROTOCOLS: dict[str, tuple[bytes, bytes, dict[str, Any]]] = {
 @pytest.mark.parametrize("declared", [True, False])
 @pytest.mark.parametrize("wire", PROTOCOLS)
 def test_toxics_come_and_go_under_requests(open_link: Any, wire: str, declared: bool) -> None:
-    """Twenty under 400 requests, each added and removed in the middle of one: no request fails, and each flip hits."""
+    """Twenty under 400 requests, each added and removed in the middle of one:
+    no request fails, and each flip hits.
+    """
     request, reply, aim = PROTOCOLS[wire]
     link = open_link(wire if declared else None)
     choice = random.Random(7)
@@ -134,7 +140,9 @@ def test_toxics_come_and_go_under_requests(open_link: Any, wire: str, declared: 
         link.client.sendall(request[cut:])
         got += read(link.server, len(request) - len(got))
         flipped += [number] if got != request else []
-        assert sum((a ^ b).bit_count() for a, b in zip(got, request, strict=True)) == (got != request)
+        assert sum((a ^ b).bit_count() for a, b in zip(got, request, strict=True)) == (
+            got != request
+        )
         assert link.down(reply) == reply
     assert flipped == list(range(6, 400, 20))
     assert len(link.proxy.receipts(link.name)) == 20
@@ -142,7 +150,9 @@ def test_toxics_come_and_go_under_requests(open_link: Any, wire: str, declared: 
 
 @pytest.mark.parametrize("size", [1_000, 60_000, 200_000])
 def test_a_body_that_is_under_way_arrives(open_link: Any, size: int) -> None:
-    """A body arrives unchanged if a toxic is added in its middle, even if the rest looks like a request."""
+    """A body arrives unchanged if a toxic is added in its middle,
+    even if the rest looks like a request.
+    """
     link = open_link()
     half = put(b"x" * size)[: -size // 2]
     assert link.up(half) == half
@@ -152,11 +162,15 @@ def test_a_body_that_is_under_way_arrives(open_link: Any, size: int) -> None:
 
 
 def test_a_reply_to_head_has_no_body(open_link: Any) -> None:
-    """A reply to HEAD has no body, even if the toxic is added meanwhile, so the next reply's body is hit."""
+    """A reply to HEAD has no body, even if the toxic is added meanwhile,
+    so the next reply's body is hit.
+    """
     for wire in (None, "http1"):
         link = open_link(wire)
         link.up(b"HEAD /k HTTP/1.1\r\nHost: x\r\n\r\n")
-        link.flip({**BODY, "message": "reply", "ordinal": 0 if wire is None else 1}, stream="downstream")
+        link.flip(
+            {**BODY, "message": "reply", "ordinal": 0 if wire is None else 1}, stream="downstream"
+        )
         head = b"HTTP/1.1 200 OK\r\nContent-Length: 500\r\n\r\n"
         assert link.down(head) == head
         link.up(b"GET /k HTTP/1.1\r\nHost: x\r\n\r\n")
@@ -164,9 +178,13 @@ def test_a_reply_to_head_has_no_body(open_link: Any) -> None:
 
 
 def test_a_wire_keeps_its_place_while_no_toxic_asks_for_it(open_link: Any) -> None:
-    """A toxic that is removed and added again hits the field it names, beside a toxic of another wire."""
+    """A toxic that is removed and added again hits the field it names,
+    beside a toxic of another wire.
+    """
     link = open_link()
-    link.flip({"wire": "raw", "message": "stream", "field": "payload", "bit": 8 * 10_000_000}, name="far")
+    link.flip(
+        {"wire": "raw", "message": "stream", "field": "payload", "bit": 8 * 10_000_000}, name="far"
+    )
     link.flip({**BODY, "ordinal": 99})
     link.up(put(b"x" * 11))
     link.down(ok())
@@ -200,7 +218,9 @@ def test_a_stream_without_a_protocol_begins_where_a_toxic_is_added(open_link: An
 
 
 def test_a_toxic_added_in_mid_frame_needs_a_declared_wire(open_link: Any) -> None:
-    """Without a declared wire, frame boundaries are unknown: nothing is flipped, and the reason is reported."""
+    """Without a declared wire, frame boundaries are unknown:
+    nothing is flipped, and the reason is reported.
+    """
     link = open_link()
     frame = (800).to_bytes(4, "big") + b"".join(number.to_bytes(4, "big") for number in range(200))
     link.up(frame[:100])
@@ -216,7 +236,9 @@ HELLO = b"\x16\x03\x01\x00\xf4\x01\x00\x00\xf0\x03\x03" + bytes(237)
 
 
 def test_tls_passes_untouched_and_is_reported(open_link: Any) -> None:
-    """TLS passes unchanged, and is reported in the events and when a toxic of another wire is added."""
+    """TLS passes unchanged, and is reported in the events and
+    when a toxic of another wire is added.
+    """
     link = open_link("http1")
     assert link.up(HELLO) == HELLO
     assert link.flip(BODY).unread == {"the connection speaks tls": 1}
@@ -249,7 +271,10 @@ def test_a_wire_keeps_its_place_behind_a_large_body(open_link: Any) -> None:
 
 
 def test_reading_goes_on_after_a_message_that_came_late(open_link: Any) -> None:
-    """An incomplete message is forwarded after a short wait; its body and the next message are still changed."""
+    """An incomplete message is forwarded after a short wait.
+
+    Its body and the next message are still changed.
+    """
     link = open_link("http1")
     link.flip({**BODY, "count": 2})
     request = put(b"@")
@@ -262,7 +287,9 @@ def test_reading_goes_on_after_a_message_that_came_late(open_link: Any) -> None:
 
 @pytest.mark.parametrize("wire", ["auto", None])
 def test_a_long_url_is_recognised(open_link: Any, wire: str | None) -> None:
-    """A request is recognised on an open connection even if its first line exceeds the lookahead or a segment."""
+    """A request is recognised on an open connection even
+    if its first line exceeds the lookahead or a segment.
+    """
     link = open_link(wire)
     request = b"GET /%b HTTP/1.1\r\nHost: x\r\n\r\n" % (b"q" * 3_000)
     link.up(request)
@@ -273,7 +300,9 @@ def test_a_long_url_is_recognised(open_link: Any, wire: str | None) -> None:
 
 
 def test_a_reply_to_an_earlier_request_gets_no_wrong_name(open_link: Any) -> None:
-    """Replies to pipelined requests from before the toxic was added cannot be counted, so they get no identity."""
+    """Replies to pipelined requests from before the toxic was added cannot be counted,
+    so they get no identity.
+    """
     link = open_link()
     link.up(b"GET /a HTTP/1.1\r\nHost: x\r\n\r\n" * 2)
     link.down(ok())
@@ -288,7 +317,9 @@ def test_a_reply_to_an_earlier_request_gets_no_wrong_name(open_link: Any) -> Non
 
 
 def test_the_reason_outlives_the_connection(open_link: Any) -> None:
-    """A toxic keeps its reason for not flipping after the connection ends, and a new toxic starts without one."""
+    """A toxic keeps its reason for not flipping after the connection ends,
+    and a new toxic starts without one.
+    """
     link = open_link("http1")
     link.flip(BODY)
     assert link.up(HELLO) == HELLO
@@ -301,9 +332,13 @@ def test_the_reason_outlives_the_connection(open_link: Any) -> None:
 
 
 def test_a_toxic_that_needs_the_body_asks_for_it(open_link: Any) -> None:
-    """The client waits for `100 Continue` before it sends the body, and the server has not even got the head."""
+    """The client waits for `100 Continue` before it sends the body,
+    and the server has not even got the head.
+    """
     link = open_link("http1")
-    link.proxy.add_toxic(link.name, "drop_header", {"wire": "http1", "message": "request", "name": "X_Sum"})
+    link.proxy.add_toxic(
+        link.name, "drop_header", {"wire": "http1", "message": "request", "name": "X_Sum"}
+    )
     head = put(b"@@", b"X_Sum: 1", b"Expect: 100-continue")[:-2]
     link.client.sendall(head)
     go_on = b"HTTP/1.1 100 Continue\r\n\r\n"
@@ -315,12 +350,16 @@ def test_a_toxic_that_needs_the_body_asks_for_it(open_link: Any) -> None:
 
 
 def test_a_server_may_speak_first(local_proxy: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Its greeting is read once the client's first bytes tell the protocol, so the next message begins at its place."""
+    """Its greeting is read once the client's first bytes tell the protocol,
+    so the next message begins at its place.
+    """
     monkeypatch.setattr(find_wire("framed"), "greeting", rb"\0\0\0.")
     link = OpenLink(local_proxy(), "client:greeted", "auto")
     assert link.down(b"\0\0\0\5hel") == b"\0\0\0\5hel"
     assert link.up(b"\0\0\0\2hi") == b"\0\0\0\2hi"
-    link.flip({"wire": "framed", "message": "frame", "field": "payload", "bit": 0}, stream="downstream")
+    link.flip(
+        {"wire": "framed", "message": "frame", "field": "payload", "bit": 0}, stream="downstream"
+    )
     assert link.down(b"lo\0\0\0\1@") == b"lo\0\0\0\1A"
     link.close()
 
@@ -344,7 +383,13 @@ def test_a_flip_hits_its_byte_among_large_and_small_messages(proxy, open_link, o
     frames = [size.to_bytes(4) + draw.randbytes(size) for size in sizes]
     link, sent = open_link("framed"), b"".join(frames)
     link.flip(
-        {"wire": "framed", "message": "frame", "ordinal": ordinal, "field": "payload", "bit": 8 * sizes[ordinal] - 8}
+        {
+            "wire": "framed",
+            "message": "frame",
+            "ordinal": ordinal,
+            "field": "payload",
+            "bit": 8 * sizes[ordinal] - 8,
+        }
     )
     sender = threading.Thread(target=link.client.sendall, args=[sent])
     sender.start()
@@ -359,10 +404,16 @@ def test_a_flip_hits_its_byte_among_large_and_small_messages(proxy, open_link, o
 
 @pytest.mark.parametrize("seed", range(3))
 def test_a_wire_keeps_its_place_in_bulk_that_no_toxic_needs(proxy, open_link, seed):
-    """The wire only gets a copy of these bytes; a toxic that comes afterwards finds the next message."""
+    """The wire only gets a copy of these bytes.
+
+    A toxic that comes afterwards finds the next message.
+    """
     draw = random.Random(seed)
     sizes = draw.choices([9, 16_384, 70_000, 300_000], [3, 30, 3, 1], k=400)
-    link, sent = open_link("framed"), b"".join(size.to_bytes(4) + draw.randbytes(size) for size in sizes)
+    link, sent = (
+        open_link("framed"),
+        b"".join(size.to_bytes(4) + draw.randbytes(size) for size in sizes),
+    )
     sender = threading.Thread(target=link.client.sendall, args=[sent])
     sender.start()
     with link.server.makefile("rb") as received:

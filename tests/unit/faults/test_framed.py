@@ -45,7 +45,11 @@ MYDB = Framed(
         length_size=2,
         length_adds=0,
         little=True,
-        parts=(number("kind", 1, C.TYPE), Part("length", 2, C.LENGTH), number("sum", 4, C.CHECKSUM)),
+        parts=(
+            number("kind", 1, C.TYPE),
+            Part("length", 2, C.LENGTH),
+            number("sum", 4, C.CHECKSUM),
+        ),
         kinds=Kinds(0, {b"\1": Kind("put", (Part("body"),))}, other=Kind("other")),
     ),
     checksum=Checksum(3),
@@ -53,7 +57,9 @@ MYDB = Framed(
 
 
 def test_a_frame_has_a_length_a_kind_parts_and_a_checksum() -> None:
-    """A frame can have an inclusive little-endian length, a kind byte, and a checksum that can be recomputed."""
+    """A frame can have an inclusive little-endian length, a kind byte,
+    and a checksum that can be recomputed.
+    """
     frame = bytearray(b"\1\x0a\0\0\0\0\0abc")
     assert MYDB.reseal(frame)
     zeroed = bytes(frame[:3]) + bytes(4) + bytes(frame[7:])
@@ -94,11 +100,17 @@ def test_only_what_places_fields_is_held_back() -> None:
         ((Part("a", 3),), b"\0\0\0\2ab", "ends within its field a"),
         ((Part("a", b"\0"),), b"\0\0\0\2ab", "ends within"),
         ((number("n", 1), Part("a", "n")), b"\0\0\0\2\2a", "ends within its field a"),
-        ((number("n", 1), Repeat("n", (Part("a{}", 1),))), b"\0\0\0\2\2a", "lacks one of its 2 repeated parts"),
+        (
+            (number("n", 1), Repeat("n", (Part("a{}", 1),))),
+            b"\0\0\0\2\2a",
+            "lacks one of its 2 repeated parts",
+        ),
         ((Part("a", b"\0"),), b"\0\x30\0\0" + b"x" * MAX_HELD, "held back"),
     ],
 )
-def test_a_frame_that_contradicts_its_declaration_is_lost(parts: tuple[Part, ...], frame: bytes, why: str) -> None:
+def test_a_frame_that_contradicts_its_declaration_is_lost(
+    parts: tuple[Part, ...], frame: bytes, why: str
+) -> None:
     """A frame that contradicts its declaration is unreadable, and no field is guessed."""
     assert why in lost(Framed("x", Frames(parts=(Part("length", 4), *parts))), frame)
 
@@ -106,11 +118,15 @@ def test_a_frame_that_contradicts_its_declaration_is_lost(parts: tuple[Part, ...
 def test_invalid_lengths_and_types_are_unreadable() -> None:
     """A length beyond the largest frame, or an unknown type, makes the stream unreadable."""
     assert "16777216" in lost(WIRE, b"\xff\xff\xff\xff????")
-    assert "type of a message" in lost(Framed("x", Frames(kinds=Kinds(4, {b"a": Kind("a")}))), b"\0\0\0\1b")
+    assert "type of a message" in lost(
+        Framed("x", Frames(kinds=Kinds(4, {b"a": Kind("a")}))), b"\0\0\0\1b"
+    )
 
 
 def test_a_part_that_refers_to_nothing_is_refused() -> None:
-    """A reference to an unknown part is refused when the wire is declared, not at the first frame."""
+    """A reference to an unknown part is refused when the wire is declared,
+    not at the first frame.
+    """
     with pytest.raises(ValueError, match="refers to 'sise'"):
         Framed("x", Frames(parts=(number("size", 4), Part("value", "sise"))))
 
@@ -118,7 +134,9 @@ def test_a_part_that_refers_to_nothing_is_refused() -> None:
 def test_fields_have_a_limit() -> None:
     """The number of fields per frame is limited, and the next frame is read normally."""
     wire = Framed("x", Frames(parts=(Part("length", 4), Repeat(None, (Part("a{}", 1),)))))
-    many, few = Connection(wire).up.feed((2 * MAX_FIELDS).to_bytes(4, "big") + bytes(2 * MAX_FIELDS) + b"\0\0\0\1x")
+    many, few = Connection(wire).up.feed(
+        (2 * MAX_FIELDS).to_bytes(4, "big") + bytes(2 * MAX_FIELDS) + b"\0\0\0\1x"
+    )
     assert isinstance(many, Message)
     assert isinstance(few, Message)
     assert (len(many.fields), len(few.fields)) == (MAX_FIELDS, 2)
@@ -160,7 +178,11 @@ BUS = Framed(
             {
                 b"RCmb": Kinds(
                     12,
-                    {b"\0\0": Kind("ping", GOSSIP), b"\0\1": Kind("pong", GOSSIP), b"\0\3": Kind("fail")},
+                    {
+                        b"\0\0": Kind("ping", GOSSIP),
+                        b"\0\1": Kind("pong", GOSSIP),
+                        b"\0\3": Kind("fail"),
+                    },
                     other=Kind("other"),
                 )
             },
@@ -171,9 +193,13 @@ BUS = Framed(
 
 
 def test_the_cluster_bus_of_valkey() -> None:
-    """Valkey's cluster bus can be declared: a signature, a late type, distant fields and counted sections."""
+    """Valkey's cluster bus can be declared:
+    a signature, a late type, distant fields and counted sections.
+    """
     sections = b"".join(name * 40 + bytes(64) for name in (b"a", b"b"))
-    head = struct.pack(">4sIHHHH3Q40s", b"RCmb", 2256 + len(sections), 1, 7000, 1, 2, 9, 3, 0, b"f" * 40)
+    head = struct.pack(
+        ">4sIHHHH3Q40s", b"RCmb", 2256 + len(sections), 1, 7000, 1, 2, 9, 3, 0, b"f" * 40
+    )
     frame = head + bytes(2256 - len(head)) + sections
     ((kind, fields),) = read(BUS, frame)
     assert kind == "pong"
@@ -189,7 +215,11 @@ CHAT = Framed(
         first=b"C",
         length_size=0,
         length_adds=5,
-        kinds=Kind("greeting", (Part("magic", 4, C.PROTOCOL), number("version", 1, C.PROTOCOL)), answer=ANSWER),
+        kinds=Kind(
+            "greeting",
+            (Part("magic", 4, C.PROTOCOL), number("version", 1, C.PROTOCOL)),
+            answer=ANSWER,
+        ),
         otherwise=Frames(
             length_size=2,
             length_adds=2,
@@ -202,17 +232,23 @@ CHAT = Framed(
 
 
 def test_a_first_packet_and_an_answer_of_their_own() -> None:
-    """The caller's greeting has a fixed size, its answer is one byte, and then both sides go on differently."""
+    """The caller's greeting has a fixed size, its answer is one byte,
+    and then both sides go on differently.
+    """
     kinds = [kind for kind, _ in read(CHAT, b"CHAT\1\0\3o\0\7\0\1c", b"+\2hi")]
     assert kinds == ["greeting", "open", "close", "yes", "frame"]
     assert set(CHAT.kinds) == {"greeting", "open", "close", "yes", "no", "frame"}
 
 
 def test_a_length_with_all_bits_set_is_a_length_or_no_value() -> None:
-    """One byte can say 255; a larger number means no value, unless the declaration says otherwise."""
+    """One byte can say 255; a larger number means no value,
+    unless the declaration says otherwise.
+    """
     for size, nullable, length in ((1, None, 255), (1, True, 0), (2, None, 0), (2, False, 65_535)):
         sized = number("size", size, C.LENGTH, nullable=nullable)
-        wire = Framed("sized", Frames(parts=(number("length", 4), sized, Part("text", "size"), Part("rest"))))
+        wire = Framed(
+            "sized", Frames(parts=(number("length", 4), sized, Part("text", "size"), Part("rest")))
+        )
         body = b"\xff" * size + b"x" * 65_535 + b"yz"
         ((_, fields),) = read(wire, len(body).to_bytes(4, "big") + body)
         assert len(fields["text"]) == length
@@ -221,7 +257,9 @@ def test_a_length_with_all_bits_set_is_a_length_or_no_value() -> None:
 def test_bit_0_of_a_number_is_its_least_significant_in_both_byte_orders() -> None:
     """Bit 0 of the number 1 is its set bit in both byte orders."""
     for little, data in ((True, b"\4\0\0\0\1\0\0\0"), (False, b"\0\0\0\4\0\0\0\1")):
-        wire = Framed("ordered", Frames(little=little, parts=(number("length", 4), number("price", 4))))
+        wire = Framed(
+            "ordered", Frames(little=little, parts=(number("length", 4), number("price", 4)))
+        )
         (message,) = Connection(wire).up.feed(data)
         assert isinstance(message, Message)
         price = message.field("price")
@@ -240,7 +278,10 @@ def test_frames_that_begin_alike_have_their_own_fields():
 
 
 def test_a_parser_is_shown_at_once_what_it_needed_for_the_last_large_message():
-    """A parser gets as many bytes as the last large message needed, to avoid rereading; a small one resets that."""
+    """A parser gets as many bytes as the last large message needed, to avoid rereading.
+
+    A small one resets that.
+    """
     shown = []
 
     class Parser:

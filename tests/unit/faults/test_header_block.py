@@ -9,7 +9,9 @@ from straybit_faults.wires.http2 import MAX_BLOCK, HeaderBlocks
 
 def test_credentials_are_no_payload():
     """Random flips cannot hit headers with credentials."""
-    block = Encoder().encode(dict.fromkeys(("authorization", "set-cookie", "x-api-key", "x-auth-token", "x-user"), "a"))
+    block = Encoder().encode(
+        dict.fromkeys(("authorization", "set-cookie", "x-api-key", "x-auth-token", "x-user"), "a")
+    )
     _, fields = HeaderBlocks().read(block, is_last=True)
     assert [one.name for one in fields if one.cls is FieldClass.PAYLOAD] == ["header.x-user"]
 

@@ -35,7 +35,9 @@ def read(up: bytes, down: bytes = b"") -> list[Message | Part]:
     ],
 )
 def test_what_cannot_be_read_is_refused_at_once(up: bytes, why: str) -> None:
-    """Unreadable input is refused at once with a reason, instead of waiting for the end of the head."""
+    """Unreadable input is refused at once with a reason,
+    instead of waiting for the end of the head.
+    """
     parser = Connection(find_wire("http1")).up
     with pytest.raises(UnreadableError, match=why):
         _ = [parser.feed(piece) for piece in (up[:7], up[7:])]
@@ -45,7 +47,9 @@ def test_a_head_is_held_and_a_body_is_not() -> None:
     """The message is known with its blank line, and then all bytes of its body may pass."""
     parser = Connection(find_wire("http1")).up
     head = PUT.index(b"abc")
-    assert [bool(parser.feed(bytes([byte]))) for byte in PUT] == [False] * (head - 1) + [True] + [False] * 3
+    assert [bool(parser.feed(bytes([byte]))) for byte in PUT] == [False] * (head - 1) + [True] + [
+        False
+    ] * 3
     assert parser.known == len(PUT)
 
 
@@ -56,10 +60,17 @@ def test_an_upgrade_is_lost() -> None:
 
 
 def test_too_many_requests_without_a_reply_are_read_all_the_same() -> None:
-    """After too many unanswered requests, replies cannot be matched, but requests are still read."""
+    """After too many unanswered requests, replies cannot be matched,
+    but requests are still read.
+    """
     connection = Connection(find_wire("http1"))
-    assert len(list(connection.up.feed(b"GET / HTTP/1.1\r\n\r\n" * (MAX_PIPELINED + 5)))) == MAX_PIPELINED + 5
-    with pytest.raises(UnreadableError, match=f"more than {MAX_PIPELINED} requests without a reply"):
+    assert (
+        len(list(connection.up.feed(b"GET / HTTP/1.1\r\n\r\n" * (MAX_PIPELINED + 5))))
+        == MAX_PIPELINED + 5
+    )
+    with pytest.raises(
+        UnreadableError, match=f"more than {MAX_PIPELINED} requests without a reply"
+    ):
         connection.down.feed(b"HTTP/1.1 200 OK\r\n\r\n")
 
 
@@ -98,8 +109,12 @@ REFUSED = b"HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n"
         ),
     ],
 )
-def test_a_refused_upload_may_have_no_body(answer: bytes, then: bytes, parts: list[int], kinds: list[str]) -> None:
-    """The server's answer so far decides whether the next bytes are an upload's body or another request."""
+def test_a_refused_upload_may_have_no_body(
+    answer: bytes, then: bytes, parts: list[int], kinds: list[str]
+) -> None:
+    """The server's answer so far decides whether the next bytes are an upload's body
+    or another request.
+    """
     connection = Connection(find_wire("http1"))
     (upload,) = connection.up.feed(WAITS)
     assert isinstance(upload, Message)
@@ -120,7 +135,9 @@ def test_what_may_be_a_body_or_a_request_is_neither() -> None:
 
 
 def test_both_sides_stop_after_an_upgrade() -> None:
-    """After an upgrade neither side is parsed, even if the client's next bytes look like a request."""
+    """After an upgrade neither side is parsed,
+    even if the client's next bytes look like a request.
+    """
     connection = Connection(find_wire("http1"))
     connection.up.feed(b"POST /containers/1/attach HTTP/1.1\r\nUpgrade: tcp\r\n\r\n")
     with pytest.raises(UnreadableError, match="upgrade"):
@@ -131,8 +148,12 @@ def test_both_sides_stop_after_an_upgrade() -> None:
 
 def test_credentials_and_trace_ids_are_no_data() -> None:
     """Neither in a header nor in the target are they flipped, unless a flip names them."""
-    target = b"/?access_token=a&apiKey=b&password=c&client_secret=d&X-Goog-Signature=e&sig=f&signal=7"
+    target = (
+        b"/?access_token=a&apiKey=b&password=c&client_secret=d&X-Goog-Signature=e&sig=f&signal=7"
+    )
     headers = b"Authorization: a\r\nCookie: b\r\nX-Api-Key: c\r\ntraceparent: d\r\nX-User: ann\r\n"
     (request,) = heard("http1", b">GET %b HTTP/1.1\r\n%b\r\n" % (target, headers))
     assert request.values == {"signal": b"7"}
-    assert [field.name for field in request.fields if field.cls is FieldClass.PAYLOAD] == ["header.x-user"]
+    assert [field.name for field in request.fields if field.cls is FieldClass.PAYLOAD] == [
+        "header.x-user"
+    ]

@@ -24,7 +24,9 @@ HELLO = (b">" + PREFACE + SETTINGS, b"<" + SETTINGS)
 
 def frame(kind: int, stream: int, content: bytes, flags: int = 4) -> bytes:
     """One frame."""
-    return len(content).to_bytes(3, "big") + bytes([kind, flags]) + stream.to_bytes(4, "big") + content
+    return (
+        len(content).to_bytes(3, "big") + bytes([kind, flags]) + stream.to_bytes(4, "big") + content
+    )
 
 
 def call(coder: Encoder, stream: int, path: str = "/shop.Orders/Place", **more: str) -> bytes:
@@ -90,7 +92,10 @@ def test_large_messages() -> None:
 def test_errors_are_known_although_they_have_no_bytes() -> None:
     """The second time, a header is only a number that refers to the first."""
     coder = Encoder()
-    failed = [frame(1, stream, coder.encode([(":status", "200"), ("grpc-status", "5")]), 5) for stream in (1, 3)]
+    failed = [
+        frame(1, stream, coder.encode([(":status", "200"), ("grpc-status", "5")]), 5)
+        for stream in (1, 3)
+    ]
     assert len(failed[1]) < len(failed[0])
     asked = Encoder()
     talk = (call(asked, 1), b"<" + failed[0], call(asked, 3, "/shop.Orders/Find"), b"<" + failed[1])
@@ -125,29 +130,43 @@ def test_headers_are_found_where_they_are() -> None:
 def test_headers_may_continue_in_the_next_frame() -> None:
     """The request has its name from there on."""
     block = Encoder().encode([(":method", "GET"), (":path", "/a")])
-    found = heard("http2", *HELLO, b">" + frame(1, 1, block[:2], 0) + frame(9, 1, block[2:], 4) + frame(0, 1, b"x"))
+    found = heard(
+        "http2",
+        *HELLO,
+        b">" + frame(1, 1, block[:2], 0) + frame(9, 1, block[2:], 4) + frame(0, 1, b"x"),
+    )
     assert [one.identity for one in found[-2:]] == ["GET /a"] * 2
 
 
 def test_headers_may_be_split_anywhere() -> None:
-    """The rest of a block can't be read by itself, so no field in it may have the name of another header."""
-    block = Encoder().encode([(":method", "GET"), (":path", "/orders"), ("x-user", "eve")], huffman=False)
+    """The rest of a block can't be read by itself,
+    so no field in it may have the name of another header.
+    """
+    block = Encoder().encode(
+        [(":method", "GET"), (":path", "/orders"), ("x-user", "eve")], huffman=False
+    )
     for cut in range(1, len(block)):
-        last = heard("http2", *HELLO, b">" + frame(1, 1, block[:cut], 0) + frame(9, 1, block[cut:], 4))[-1]
+        last = heard(
+            "http2", *HELLO, b">" + frame(1, 1, block[:cut], 0) + frame(9, 1, block[cut:], 4)
+        )[-1]
         assert last.identity == "GET /orders"
         assert last.texts.get("header.x-user") == (b"eve" if cut <= len(block) - 3 else None)
 
 
 def test_of_a_repeated_field_only_the_first_is_a_value() -> None:
-    """Only the first of a repeated field is a value, since a flip by name could not reach the others."""
+    """Only the first of a repeated field is a value,
+    since a flip by name could not reach the others.
+    """
     items = member(2, 2, b"\5apple") + member(2, 2, b"\4pear")
-    assert heard("http2", *HELLO, call(Encoder(), 1), b">" + frame(0, 1, grpc(items)))[-1].values == {
-        "field.2": b"apple"
-    }
+    assert heard("http2", *HELLO, call(Encoder(), 1), b">" + frame(0, 1, grpc(items)))[
+        -1
+    ].values == {"field.2": b"apple"}
 
 
 def test_a_compressed_message_is_one_value() -> None:
-    """A compressed message is one value, so a check can show whether the recommended compression helped."""
+    """A compressed message is one value,
+    so a check can show whether the recommended compression helped.
+    """
     packed = zlib.compress(ORDER)
     data = b">" + frame(0, 1, b"\1" + grpc(packed)[1:])
     assert heard("http2", *HELLO, call(Encoder(), 1), data)[-1].values == {"body": packed}
@@ -155,34 +174,51 @@ def test_a_compressed_message_is_one_value() -> None:
 
 def test_streams_that_are_given_up() -> None:
     """Only some RST_STREAM codes count as errors."""
-    codes = [heard("http2", *HELLO, b"<" + frame(3, 1, struct.pack(">I", code)))[-1].error for code in (8, 7)]
+    codes = [
+        heard("http2", *HELLO, b"<" + frame(3, 1, struct.pack(">I", code)))[-1].error
+        for code in (8, 7)
+    ]
     assert codes == ["", "RST_STREAM 7"]
 
 
 def test_the_wire_is_sound() -> None:
     """The wire passes `check_wire` however the stream is cut or damaged, and is recognised."""
-    check_wire(find_wire("http2"), *sides(*HELLO, call(Encoder(), 1), b">" + frame(0, 1, grpc(ORDER), 1)))
-    assert recognise_wire(PREFACE) == recognise_wire(b"", SETTINGS) == recognise_wire(PREFACE, b"?") == "http2"
+    check_wire(
+        find_wire("http2"), *sides(*HELLO, call(Encoder(), 1), b">" + frame(0, 1, grpc(ORDER), 1))
+    )
+    assert (
+        recognise_wire(PREFACE)
+        == recognise_wire(b"", SETTINGS)
+        == recognise_wire(PREFACE, b"?")
+        == "http2"
+    )
     with pytest.raises(UnreadableError, match="cannot be decoded"):
         heard("http2", *HELLO, b">" + frame(1, 1, b"\xff\xff\xff"))
 
 
 def test_a_long_call_outlives_many_short_ones() -> None:
-    """A stream that is still open, such as a watch, keeps its name; so do those that have just ended."""
+    """A stream that is still open, such as a watch, keeps its name.
+
+    So do those that have just ended.
+    """
     wire = replace(WIRE, session=partial(WIRE.session, max_streams=4))
     asked, ok = Encoder(), Encoder().encode([(":status", "200")])
     talk = [call(asked, 1, "/shop.Orders/Watch")]
     for stream in range(3, 43, 2):
         ends = b"<" + frame(1, stream, ok, 5), b">" + frame(3, stream, bytes(4))
         talk += [call(asked, stream), ends[stream % 4 // 2]]
-    *_, late, watch = heard(wire, *HELLO, *talk, b">" + frame(3, 39, bytes(4)), b"<" + frame(0, 1, grpc(ORDER), 0))
+    *_, late, watch = heard(
+        wire, *HELLO, *talk, b">" + frame(3, 39, bytes(4)), b"<" + frame(0, 1, grpc(ORDER), 0)
+    )
     assert late.identity == "/shop.Orders/Place"
     assert (watch.identity, watch.texts["field.2"]) == ("/shop.Orders/Watch", b"apple")
 
 
 @pytest.mark.parametrize("size", [5 << 20, (1 << 24) - 1])
 def test_very_large_frames(size: int) -> None:
-    """The length of a frame of 5 MiB begins with the same byte as the preface, and any length is allowed."""
+    """The length of a frame of 5 MiB begins with the same byte as the preface,
+    and any length is allowed.
+    """
     parser = find_wire("http2").open().up
     parser.read(PREFACE)
     found: Any = parser.read(size.to_bytes(3, "big") + frame(0, 1, bytes(99), 0)[3:])
@@ -196,6 +232,12 @@ def test_padding_is_no_part_of_a_body() -> None:
 
 def test_a_promise_does_not_rename_its_request() -> None:
     """PUSH_PROMISE has the path of another request."""
-    asked, pushed = (Encoder().encode([(":method", "GET"), (":path", path)]) for path in ("/page", "/style"))
-    talk = b">" + frame(1, 1, asked, 5), b"<" + frame(5, 1, b"\0\0\0\2" + pushed), b"<" + frame(0, 1, b"x", 1)
+    asked, pushed = (
+        Encoder().encode([(":method", "GET"), (":path", path)]) for path in ("/page", "/style")
+    )
+    talk = (
+        b">" + frame(1, 1, asked, 5),
+        b"<" + frame(5, 1, b"\0\0\0\2" + pushed),
+        b"<" + frame(0, 1, b"x", 1),
+    )
     assert heard("http2", *HELLO, *talk)[-1].identity == "GET /page"

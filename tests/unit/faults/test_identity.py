@@ -1,4 +1,6 @@
-"""Aiming by identity: patterns, their spelling in flip ids, and flips that other traffic cannot move."""
+"""Aiming by identity: patterns, their spelling in flip ids,
+and flips that other traffic cannot move.
+"""
 
 from __future__ import annotations
 
@@ -43,7 +45,9 @@ def test_patterns(pattern: str, identity: str, does: bool) -> None:
 
 
 def test_a_pattern_takes_linear_time() -> None:
-    """Matching is fast for any number of stars, which matters because identities come from the network."""
+    """Matching is fast for any number of stars,
+    which matters because identities come from the network.
+    """
     assert not matches("*a" * 50 + "*b", "a" * 50_000)
 
 
@@ -52,12 +56,21 @@ def test_a_pattern_takes_linear_time() -> None:
 @example("GET /", False)
 @example("GET /a//b/../c/./.d/ ~x+y@z%41*", False)
 def test_a_flip_id_carries_any_identity(identity: str, whole: bool) -> None:
-    """A flip id with any identity parses back unchanged, is safe in a shell, and survives URL libraries."""
+    """A flip id with any identity parses back unchanged, is safe in a shell,
+    and survives URL libraries.
+    """
     flip = Flip.parse("1/a:b/up/request/0/" + ("swap" if whole else "body/1+2/repair/control"))
-    flip = Flip(flip.link, flip.direction, type(flip.aim)(**{**_fields(flip.aim), "identity": identity}), flip.control)
+    flip = Flip(
+        flip.link,
+        flip.direction,
+        type(flip.aim)(**{**_fields(flip.aim), "identity": identity}),
+        flip.control,
+    )
     text = str(flip)
     assert Flip.parse(text) == flip
-    assert shlex.quote(text) == text.replace("~", "~") or re.fullmatch(r"[\w./:+=@~-]+", text, re.ASCII)
+    assert shlex.quote(text) == text.replace("~", "~") or re.fullmatch(
+        r"[\w./:+=@~-]+", text, re.ASCII
+    )
     url = requests.Request("GET", f"http://host/{text}").prepare().url
     assert urlsplit(str(url)).path == f"/{text}" == quote(f"/{text}", safe="/:+=@")
 
@@ -90,8 +103,17 @@ def test_flip_ids_are_readable() -> None:
 
 
 def test_a_flip_by_identity_is_not_moved_by_other_traffic(upstream: Any, proxy: Any) -> None:
-    """The second `SET order:*` is hit, whatever passes on other connections, and again by its receipt's flip id."""
-    aim = {"wire": "resp", "message": "command", "identity": "SET order:*", "ordinal": 1, "field": "arg2", "bit": 0}
+    """The second `SET order:*` is hit, whatever passes on other connections,
+    and again by its receipt's flip id.
+    """
+    aim = {
+        "wire": "resp",
+        "message": "command",
+        "identity": "SET order:*",
+        "ordinal": 1,
+        "field": "arg2",
+        "bit": 0,
+    }
     for attempt in range(2):
         proxy.add_toxic(upstream.name, "bitflip", aim)
         (one, far), (two, away) = upstream.connect(), upstream.connect()
@@ -117,11 +139,21 @@ def test_a_flip_by_identity_is_not_moved_by_other_traffic(upstream: Any, proxy: 
 
 
 def test_a_reply_has_the_identity_of_its_command() -> None:
-    """A reply has its command's identity and a push has its own; after SUBSCRIBE, replies have none."""
+    """A reply has its command's identity and a push has its own;
+    after SUBSCRIBE, replies have none.
+    """
     connection = Connection(find_wire("resp"))
     connection.up.feed(b"*3\r\n$3\r\nset\r\n$7\r\norder:7\r\n$1\r\n1\r\nPING\r\nGET order:7\r\n")
-    replies: Any = connection.down.feed(b"+OK\r\n>3\r\n+message\r\n+news\r\n+x\r\n+PONG\r\n$1\r\n1\r\n+more\r\n")
-    assert [reply.identity for reply in replies] == ["SET order:7", "MESSAGE news", "PING", "GET order:7", None]
+    replies: Any = connection.down.feed(
+        b"+OK\r\n>3\r\n+message\r\n+news\r\n+x\r\n+PONG\r\n$1\r\n1\r\n+more\r\n"
+    )
+    assert [reply.identity for reply in replies] == [
+        "SET order:7",
+        "MESSAGE news",
+        "PING",
+        "GET order:7",
+        None,
+    ]
     connection.up.feed(b"SUBSCRIBE news\r\nPING\r\n")
     (reply,) = connection.down.feed(b"*3\r\n+subscribe\r\n+news\r\n:1\r\n")
     assert reply.identity is None

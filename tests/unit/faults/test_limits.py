@@ -35,7 +35,7 @@ def read_all(sock: socket.socket) -> bytes:
     return b"".join(iter(lambda: sock.recv(65_536), b""))
 
 
-# -- the API -----------------------------------------------------------------------------------------------------
+# -- the API ---------------------------------------------------------------------------------------
 
 
 def test_a_body_that_never_comes_is_a_408(local_proxy: Make) -> None:
@@ -65,12 +65,22 @@ def test_a_head_that_never_ends_is_cut_off(local_proxy: Make) -> None:
 
 
 def test_an_answer_that_nobody_reads_is_cut_off(local_proxy: Make) -> None:
-    """A client that does not read its answer is disconnected, so the answer does not stay in memory."""
+    """A client that does not read its answer is disconnected,
+    so the answer does not stay in memory.
+    """
     proxy = local_proxy(patience_s=0.4)
-    bodies = [{"name": f"{n}" * 20_000, "upstream": "127.0.0.1:9", "enabled": False} for n in range(100, 400)]
+    bodies = [
+        {"name": f"{n}" * 20_000, "upstream": "127.0.0.1:9", "enabled": False}
+        for n in range(100, 400)
+    ]
     for start in range(0, 300, 50):
         body = bodies[start : start + 50]
-        assert requests.post(f"http://{proxy.host}:{proxy.port}/populate", json=body, timeout=10).status_code == 201
+        assert (
+            requests.post(
+                f"http://{proxy.host}:{proxy.port}/populate", json=body, timeout=10
+            ).status_code
+            == 201
+        )
     with socket.socket() as sock:
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
         sock.connect((proxy.host, proxy.port))
@@ -78,7 +88,11 @@ def test_an_answer_that_nobody_reads_is_cut_off(local_proxy: Make) -> None:
         sock.sendall(b"GET /proxies HTTP/1.1\r\nHost: localhost\r\n\r\n")
 
         def is_served() -> bool:
-            peers = [one.transport.get_extra_info("peername") for one in tuple(proxy.api.served) if one.transport]
+            peers = [
+                one.transport.get_extra_info("peername")
+                for one in tuple(proxy.api.served)
+                if one.transport
+            ]
             return name in peers
 
         until(is_served)
@@ -92,15 +106,20 @@ def test_a_thousand_calls_at_once(proxy: Any) -> None:
     resource.setrlimit(resource.RLIMIT_NOFILE, (min(max(soft, 4096), hard), hard))
     with ExitStack() as stack:
         socks = [
-            stack.enter_context(socket.create_connection((proxy.host, proxy.port), timeout=30)) for _ in range(1000)
+            stack.enter_context(socket.create_connection((proxy.host, proxy.port), timeout=30))
+            for _ in range(1000)
         ]
         for sock in socks:
             sock.sendall(b"GET /version HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")
         assert {read_all(sock)[:15] for sock in socks} == {b"HTTP/1.1 200 OK"}
 
 
-def test_a_slow_name_server_blocks_nothing(local_proxy: Make, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Data and other calls continue while the host in `listen` is resolved, and the proxy then listens there."""
+def test_a_slow_name_server_blocks_nothing(
+    local_proxy: Make, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Data and other calls continue while the host in `listen` is resolved,
+    and the proxy then listens there.
+    """
     answer = threading.Event()
     ask = socket.getaddrinfo
 
@@ -115,7 +134,9 @@ def test_a_slow_name_server_blocks_nothing(local_proxy: Make, monkeypatch: pytes
     with socket.create_server(("127.0.0.1", 0)) as far:
         there = proxy.populate([("a:b", "127.0.0.1:0", f"127.0.0.1:{far.getsockname()[1]}")])["a:b"]
         made: dict[str, Any] = {}
-        thread = threading.Thread(target=lambda: made.update(proxy.populate([("c:d", "slow.test:0", "127.0.0.1:9")])))
+        thread = threading.Thread(
+            target=lambda: made.update(proxy.populate([("c:d", "slow.test:0", "127.0.0.1:9")]))
+        )
         thread.start()
         with socket.create_connection(there, timeout=5) as client, far.accept()[0] as server:
             client.sendall(b"on")
@@ -126,11 +147,13 @@ def test_a_slow_name_server_blocks_nothing(local_proxy: Make, monkeypatch: pytes
     assert made["c:d"][0] == "127.0.0.1"
 
 
-# -- logs --------------------------------------------------------------------------------------------------------
+# -- logs ------------------------------------------------------------------------------------------
 
 
 def test_events_and_receipts_are_kept_up_to_a_number(local_proxy: Make) -> None:
-    """Only the newest events and receipts are kept, and a gap in the numbers shows that others were dropped."""
+    """Only the newest events and receipts are kept,
+    and a gap in the numbers shows that others were dropped.
+    """
     proxy = local_proxy()
     with socket.create_server(("127.0.0.1", 0)) as far:
         there = proxy.populate([("a:b", "127.0.0.1:0", f"127.0.0.1:{far.getsockname()[1]}")])["a:b"]
@@ -159,7 +182,7 @@ def test_a_follower_that_leaves_is_forgotten(local_proxy: Make) -> None:
         until(lambda: not waiting)
 
 
-# -- UDP flows ---------------------------------------------------------------------------------------------------
+# -- UDP flows -------------------------------------------------------------------------------------
 
 
 class UdpLink:
@@ -171,7 +194,9 @@ class UdpLink:
         self.far = self.socket()
         self.far.bind(("127.0.0.1", 0))
         upstream = f"127.0.0.1:{self.far.getsockname()[1]}"
-        udp = proxy.server.proxies["a:b"] = UdpProxy(proxy.server, "a:b", "127.0.0.1:0", upstream, **limits)
+        udp = proxy.server.proxies["a:b"] = UdpProxy(
+            proxy.server, "a:b", "127.0.0.1:0", upstream, **limits
+        )
         started: Future[None] = Future()
         proxy.loop.submit(lambda: started.set_result(udp.start()))
         started.result(10)
@@ -193,11 +218,15 @@ class UdpLink:
 
     def full(self) -> list[str]:
         """Reasons of events about limits."""
-        return [event.reason for event in self.proxy.server.events.since(0) if event.event == "full"]
+        return [
+            event.reason for event in self.proxy.server.events.since(0) if event.event == "full"
+        ]
 
 
 def test_the_flow_that_was_silent_longest_makes_room(local_proxy: Make) -> None:
-    """The flow that was idle longest in both directions is evicted, and one that only downloads is kept."""
+    """The flow that was idle longest in both directions is evicted,
+    and one that only downloads is kept.
+    """
     with ExitStack() as stack:
         link = UdpLink(local_proxy(), stack, max_flows=2)
         (one, back), (two, _) = link.client(), link.client()
@@ -228,13 +257,19 @@ def test_a_silent_flow_is_forgotten_behind_one_that_downloads(local_proxy: Make)
     ("kind", "attributes", "arrive"),
     [
         ("latency", {"latency": 300}, [b"0", b"1"]),
-        ("delay", {"wire": "datagram", "message": "datagram", "every": 1, "delay": 300}, [b"2", b"3", b"0", b"1"]),
+        (
+            "delay",
+            {"wire": "datagram", "message": "datagram", "every": 1, "delay": 300},
+            [b"2", b"3", b"0", b"1"],
+        ),
     ],
 )
 def test_the_number_of_waiting_datagrams_is_limited(
     local_proxy: Make, kind: str, attributes: dict[str, Any], arrive: list[bytes]
 ) -> None:
-    """Beyond the limit, `latency` drops datagrams and `delay` passes them at once, and an event reports it."""
+    """Beyond the limit, `latency` drops datagrams and `delay` passes them at once,
+    and an event reports it.
+    """
     with ExitStack() as stack:
         link = UdpLink(local_proxy(), stack, max_waiting=2)
         client, _ = link.client()

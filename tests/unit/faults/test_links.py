@@ -47,7 +47,8 @@ def test_bytes_pass_unchanged_both_ways_and_large(upstream: Any) -> None:
     client, server = upstream.connect()
     data = os.urandom(8_000_000)
     senders = [
-        threading.Thread(target=lambda s=s: (s.sendall(data), s.shutdown(socket.SHUT_WR))) for s in (client, server)
+        threading.Thread(target=lambda s=s: (s.sendall(data), s.shutdown(socket.SHUT_WR)))
+        for s in (client, server)
     ]
     got: dict[str, bytes] = {}
     readers = [
@@ -105,10 +106,17 @@ def test_a_reset_is_passed_on(upstream: Any) -> None:
         client.recv(1)
 
 
-def test_a_dead_upstream_closes_the_client_and_leaves_others_alone(upstream: Any, proxy: Any, dead_port: int) -> None:
+def test_a_dead_upstream_closes_the_client_and_leaves_others_alone(
+    upstream: Any, proxy: Any, dead_port: int
+) -> None:
     """A refused dial ends that client's connection at once; another link goes on."""
-    address = proxy.populate([("client:dead", "127.0.0.1:0", f"127.0.0.1:{dead_port}")])["client:dead"]
-    with socket.create_connection(address, timeout=5) as client, contextlib.suppress(ConnectionResetError):
+    address = proxy.populate([("client:dead", "127.0.0.1:0", f"127.0.0.1:{dead_port}")])[
+        "client:dead"
+    ]
+    with (
+        socket.create_connection(address, timeout=5) as client,
+        contextlib.suppress(ConnectionResetError),
+    ):
         assert client.recv(1) == b""
     client, server = upstream.connect()
     client.sendall(b"alive")
@@ -117,7 +125,9 @@ def test_a_dead_upstream_closes_the_client_and_leaves_others_alone(upstream: Any
 
 
 def test_flips_far_into_a_large_stream_hit_their_byte(upstream: Any, proxy: Any) -> None:
-    """Before and behind them nothing looks at the bytes, and still exactly these bits differ, in both directions."""
+    """Before and behind them nothing looks at the bytes, and still exactly these bits differ,
+    in both directions.
+    """
     offsets = {0: 1, 262_144: 7, 3_000_001: 0, 3_000_002: 3, 5_999_999: 6}
     for number, (offset, bit) in enumerate(offsets.items()):
         for stream in ("upstream", "downstream"):
@@ -126,12 +136,16 @@ def test_flips_far_into_a_large_stream_hit_their_byte(upstream: Any, proxy: Any)
     client, server = upstream.connect()
     data = bytearray(os.urandom(6_000_000))
     for sender, receiver in ((client, server), (server, client)):
-        threading.Thread(target=lambda s=sender: (s.sendall(data), s.shutdown(socket.SHUT_WR))).start()
+        threading.Thread(
+            target=lambda s=sender: (s.sendall(data), s.shutdown(socket.SHUT_WR))
+        ).start()
         got = bytearray(read_all(receiver))
         for offset, bit in offsets.items():
             got[offset] ^= 1 << bit
         assert got == data
-    assert sorted(receipt.offset for receipt in proxy.receipts(upstream.name)) == sorted([*offsets, *offsets])
+    assert sorted(receipt.offset for receipt in proxy.receipts(upstream.name)) == sorted(
+        [*offsets, *offsets]
+    )
 
 
 def test_reset_peer_resets_connections_that_are_open(upstream: Any, proxy: Any) -> None:
@@ -144,8 +158,13 @@ def test_reset_peer_resets_connections_that_are_open(upstream: Any, proxy: Any) 
             end.recv(1)
 
 
-def test_a_name_that_cannot_be_resolved_ends_the_connection(local_proxy: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    """An unknown upstream ends the connection at once, with an event; an unknown host to listen on is refused."""
+def test_a_name_that_cannot_be_resolved_ends_the_connection(
+    local_proxy: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """An unknown upstream ends the connection at once, with an event.
+
+    An unknown host to listen on is refused.
+    """
     ask = socket.getaddrinfo
 
     def unknown(host: str, *rest: Any, **options: Any) -> Any:
@@ -155,18 +174,27 @@ def test_a_name_that_cannot_be_resolved_ends_the_connection(local_proxy: Any, mo
 
     monkeypatch.setattr(socket, "getaddrinfo", unknown)
     proxy = local_proxy()
-    address = proxy.populate([("client:lost", "127.0.0.1:0", "no-such-host.invalid:9")])["client:lost"]
-    with socket.create_connection(address, timeout=10) as client, contextlib.suppress(ConnectionResetError):
+    address = proxy.populate([("client:lost", "127.0.0.1:0", "no-such-host.invalid:9")])[
+        "client:lost"
+    ]
+    with (
+        socket.create_connection(address, timeout=10) as client,
+        contextlib.suppress(ConnectionResetError),
+    ):
         assert client.recv(1) == b""
     log = requests.get(f"http://{proxy.host}:{proxy.port}/events", timeout=5).text
     assert any('"refused"' in line and "no-such-host.invalid" in line for line in log.splitlines())
     body = {"name": "lost:server", "listen": "no-such-host.invalid:0", "upstream": "127.0.0.1:9"}
     refused = requests.post(f"http://{proxy.host}:{proxy.port}/proxies", json=body, timeout=5)
     assert refused.status_code == 500
-    assert refused.json()["error"] == "listen: lookup no-such-host.invalid: Name or service not known"
+    assert (
+        refused.json()["error"] == "listen: lookup no-such-host.invalid: Name or service not known"
+    )
 
 
-def test_every_address_of_an_upstream_is_tried(local_proxy: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_every_address_of_an_upstream_is_tried(
+    local_proxy: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """The first one that answers gets every byte, also those that came before."""
     far = socket.create_server(("127.0.0.1", 0))
     addresses = ("127.0.0.3", "127.0.0.2", "127.0.0.1")
@@ -174,7 +202,9 @@ def test_every_address_of_an_upstream_is_tried(local_proxy: Any, monkeypatch: py
     address = local_proxy().create("client:many", f"many:{far.getsockname()[1]}").address
     with far, socket.socket() as three, socket.socket() as two, socket.socket() as client:
         for dead, host in zip((three, two), addresses, strict=False):
-            dead.bind((host, far.getsockname()[1]))  # bound but not listening, so it refuses connections
+            dead.bind(
+                (host, far.getsockname()[1])
+            )  # bound but not listening, so it refuses connections
         client.settimeout(5)
         client.connect(address)
         client.sendall(b"first")
@@ -191,7 +221,9 @@ def ipv6_loopback() -> bool:
     return False
 
 
-@pytest.mark.skipif(not ipv6_loopback(), reason="this machine has no IPv6 loopback: many containers have none")
+@pytest.mark.skipif(
+    not ipv6_loopback(), reason="this machine has no IPv6 loopback: many containers have none"
+)
 def test_addresses_may_be_of_version_six(proxy: Any) -> None:
     """The listener and the upstream may have IPv6 addresses."""
     far = socket.create_server(("::1", 0), family=socket.AF_INET6)
@@ -203,30 +235,47 @@ def test_addresses_may_be_of_version_six(proxy: Any) -> None:
     proxy.delete("client:six")
 
 
-@pytest.mark.skipif(not ipv6_loopback(), reason="this machine has no IPv6 loopback: many containers have none")
+@pytest.mark.skipif(
+    not ipv6_loopback(), reason="this machine has no IPv6 loopback: many containers have none"
+)
 def test_the_client_calls_an_address_of_version_six(proxy: Any) -> None:
     """A link to the API stands in for a server that listens there."""
-    address = proxy.populate([("client:api", "[::1]:0", f"{proxy.host}:{proxy.port}")])["client:api"]
+    address = proxy.populate([("client:api", "[::1]:0", f"{proxy.host}:{proxy.port}")])[
+        "client:api"
+    ]
     assert ProxyServer(*address).version() == "2.12.0"
     proxy.delete("client:api")
 
 
-@pytest.mark.skipif(not ipv6_loopback(), reason="this machine has no IPv6 loopback: many containers have none")
+@pytest.mark.skipif(
+    not ipv6_loopback(), reason="this machine has no IPv6 loopback: many containers have none"
+)
 def test_localhost_may_be_of_version_six(proxy: Any) -> None:
     """An upstream on `localhost` may listen on IPv6 only, as many development servers do."""
     four = socket.socket()
-    four.bind(("127.0.0.1", 0))  # the proxy tries this address first, so no other test may listen there
+    four.bind(
+        ("127.0.0.1", 0)
+    )  # the proxy tries this address first, so no other test may listen there
     far = socket.create_server(("::1", four.getsockname()[1]), family=socket.AF_INET6)
     far.settimeout(5)
     address = proxy.create("client:local", f"localhost:{far.getsockname()[1]}").address
-    with four, far, socket.create_connection(address, timeout=5) as client, far.accept()[0] as server:
+    with (
+        four,
+        far,
+        socket.create_connection(address, timeout=5) as client,
+        far.accept()[0] as server,
+    ):
         client.sendall(b"six")
         assert server.recv(3) == b"six"
     proxy.delete("client:local")
 
 
-def test_latency_delays_data_on_a_live_connection_and_removal_lets_it_go(upstream: Any, proxy: Any) -> None:
-    """Latency delays data by the configured time, and removing the toxic releases waiting data at once."""
+def test_latency_delays_data_on_a_live_connection_and_removal_lets_it_go(
+    upstream: Any, proxy: Any
+) -> None:
+    """Latency delays data by the configured time,
+    and removing the toxic releases waiting data at once.
+    """
     client, server = upstream.connect()
     proxy.add_toxic(upstream.name, "latency", {"latency": 100})
     start = time.monotonic()
@@ -240,7 +289,9 @@ def test_latency_delays_data_on_a_live_connection_and_removal_lets_it_go(upstrea
     assert read_exactly(server, 8) == b"heldmore"
 
 
-def test_a_toxic_that_changes_no_bytes_has_a_receipt_once_some_reach_it(upstream: Any, proxy: Any) -> None:
+def test_a_toxic_that_changes_no_bytes_has_a_receipt_once_some_reach_it(
+    upstream: Any, proxy: Any
+) -> None:
     """There is one receipt, however many bytes follow, and none for the other direction."""
     proxy.add_toxic(upstream.name, "slicer", {"average_size": 4}, name="slow")
     proxy.add_toxic(upstream.name, "slicer", {"average_size": 4}, name="idle", stream="downstream")
@@ -254,7 +305,9 @@ def test_a_toxic_that_changes_no_bytes_has_a_receipt_once_some_reach_it(upstream
 
 
 def test_a_receipt_repeats_the_flip_id_of_its_toxic(upstream: Any, proxy: Any) -> None:
-    """A receipt repeats the flip id given with its toxic, which the proxy could not derive itself."""
+    """A receipt repeats the flip id given with its toxic,
+    which the proxy could not derive itself.
+    """
     flip = "3/a:b/up/toxic/slicer/average_size=4"
     proxy.add_toxic(upstream.name, "slicer", {"average_size": 4}, name="named", flip=flip)
     client, server = upstream.connect()
@@ -284,7 +337,9 @@ def test_removing_a_timeout_closes_its_connections(upstream: Any, proxy: Any) ->
 
 
 def test_a_receipt_becomes_delivered(upstream: Any, proxy: Any) -> None:
-    """A receipt gets its sent and delivered times, in order, once the receiver's kernel acknowledges the byte."""
+    """A receipt gets its sent and delivered times,
+    in order, once the receiver's kernel acknowledges the byte.
+    """
     proxy.add_toxic(upstream.name, "bitflip", {"connection": 0, "offset": 2, "bit": 5})
     client, server = upstream.connect()
     before = time.monotonic()
@@ -296,7 +351,9 @@ def test_a_receipt_becomes_delivered(upstream: Any, proxy: Any) -> None:
     assert receipt.felt is None
 
 
-def test_a_receipt_of_a_connection_that_ended_at_once_becomes_delivered(upstream: Any, proxy: Any) -> None:
+def test_a_receipt_of_a_connection_that_ended_at_once_becomes_delivered(
+    upstream: Any, proxy: Any
+) -> None:
     """Both ends may close right after the flip."""
     proxy.add_toxic(upstream.name, "bitflip", {"offset": 0, "bit": 0})
     client, server = upstream.connect()
@@ -309,7 +366,9 @@ def test_a_receipt_of_a_connection_that_ended_at_once_becomes_delivered(upstream
         assert time.monotonic() < deadline
 
 
-def test_a_receipt_of_bytes_that_were_read_before_a_reset_becomes_delivered(upstream: Any, proxy: Any) -> None:
+def test_a_receipt_of_bytes_that_were_read_before_a_reset_becomes_delivered(
+    upstream: Any, proxy: Any
+) -> None:
     """Bytes read before a reset count as delivered, although the reset acknowledges nothing."""
     proxy.add_toxic(upstream.name, "bitflip", {"offset": 0, "bit": 0}, stream="downstream")
     for number in range(1, 11):
@@ -326,7 +385,9 @@ def test_a_receipt_of_bytes_that_were_read_before_a_reset_becomes_delivered(upst
 
 
 def test_a_receipt_is_not_delivered_to_a_receiver_that_has_left(upstream: Any, proxy: Any) -> None:
-    """Bytes sent to a closed receiver are not delivered, although its reset looks as if they had been read."""
+    """Bytes sent to a closed receiver are not delivered,
+    although its reset looks as if they had been read.
+    """
     proxy.add_toxic(upstream.name, "bitflip", {"offset": 0, "bit": 0}, stream="downstream")
     client, server = upstream.connect()
     client.close()
@@ -362,7 +423,9 @@ def test_a_receipt_is_not_delivered_to_a_receiver_that_is_stuck(upstream: Any, p
 def test_a_wire_that_is_lost_never_harms_bytes(upstream: Any, proxy: Any) -> None:
     """Rubbish passes unchanged under a toxic that wants HTTP."""
     proxy.add_toxic(
-        upstream.name, "bitflip", {"wire": "http1", "message": "request", "ordinal": 0, "field": "body", "bit": 0}
+        upstream.name,
+        "bitflip",
+        {"wire": "http1", "message": "request", "ordinal": 0, "field": "body", "bit": 0},
     )
     client, server = upstream.connect()
     data = os.urandom(300_000)
@@ -393,7 +456,10 @@ def test_an_invalid_aim_is_refused(upstream: Any, proxy: Any, attributes: Any, w
 
 
 def test_urgent_data_stalls_nothing(upstream: Any) -> None:
-    """Reads end before it, and all bytes around it arrive; the urgent byte itself is lost, as with Toxiproxy."""
+    """Reads end before it, and all bytes around it arrive.
+
+    The urgent byte itself is lost, as with Toxiproxy.
+    """
     for _ in range(10):
         client, server = upstream.connect()
         client.sendall(b"first")
@@ -414,7 +480,10 @@ HARMLESS: list[tuple[str, dict[str, Any]]] = [
     ("slicer", {"average_size": 20_000, "size_variation": 15_000}),
     ("bandwidth", {"rate": 300_000}),
     ("slow_close", {"delay": 10}),
-    ("bitflip", {"wire": "raw", "message": "stream", "field": "payload", "bit": 1, "control": True}),
+    (
+        "bitflip",
+        {"wire": "raw", "message": "stream", "field": "payload", "bit": 1, "control": True},
+    ),
     ("bitflip", {"wire": "framed", "message": "frame", "rate": 0.5, "control": True}),
     ("duplicate", {"wire": "framed", "message": "frame", "control": True}),
     ("bitflip", {"wire": "http1", "message": "request", "field": "body", "bit": 0}),
@@ -423,19 +492,29 @@ HARMLESS: list[tuple[str, dict[str, Any]]] = [
 
 
 def test_toxics_that_come_and_go_under_traffic_lose_nothing(upstream: Any, proxy: Any) -> None:
-    """Whatever is armed, changed and removed meanwhile, every byte arrives, in order, on every connection."""
+    """Whatever is armed, changed and removed meanwhile, every byte arrives,
+    in order, on every connection.
+    """
     choice = random.Random(7)
-    data = b"".join(len(block).to_bytes(4, "big") + block for block in (os.urandom(50_000) for _ in range(60)))
+    data = b"".join(
+        len(block).to_bytes(4, "big") + block for block in (os.urandom(50_000) for _ in range(60))
+    )
     got: dict[int, bytes] = {}
     pairs = [upstream.connect() for _ in range(4)]
     threads = []
     for number, (client, server) in enumerate(pairs):
         sender, receiver = (client, server) if number % 2 else (server, client)
-        threads.append(threading.Thread(target=lambda s=sender: (s.sendall(data), s.shutdown(socket.SHUT_WR))))
-        threads.append(threading.Thread(target=lambda n=number, r=receiver: got.update({n: read_all(r)})))
+        threads.append(
+            threading.Thread(target=lambda s=sender: (s.sendall(data), s.shutdown(socket.SHUT_WR)))
+        )
+        threads.append(
+            threading.Thread(target=lambda n=number, r=receiver: got.update({n: read_all(r)}))
+        )
     armed = ["up", "down"]
     for name in armed:  # so that the traffic lasts
-        proxy.add_toxic(upstream.name, "bandwidth", {"rate": 5_000}, stream=f"{name}stream", name=name)
+        proxy.add_toxic(
+            upstream.name, "bandwidth", {"rate": 5_000}, stream=f"{name}stream", name=name
+        )
     for thread in threads:
         thread.start()
     for turn in range(80):
@@ -443,7 +522,11 @@ def test_toxics_that_come_and_go_under_traffic_lose_nothing(upstream: Any, proxy
             proxy.remove_toxic(upstream.name, armed.pop(choice.randrange(2, len(armed))))
         else:
             kind, attributes = choice.choice(HARMLESS)
-            streams = ["upstream"] if attributes.get("message") == "request" else ["upstream", "downstream"]
+            streams = (
+                ["upstream"]
+                if attributes.get("message") == "request"
+                else ["upstream", "downstream"]
+            )
             stream = choice.choice(streams)
             proxy.add_toxic(upstream.name, kind, attributes, stream=stream, name=f"t{turn}")
             armed.append(f"t{turn}")
@@ -455,10 +538,14 @@ def test_toxics_that_come_and_go_under_traffic_lose_nothing(upstream: Any, proxy
 
 
 def test_a_declared_wire_reads_a_connection_from_its_first_byte(proxy: Any) -> None:
-    """A flip that is added in the middle of a frame hits the next frame, and the proxy shows its wire."""
+    """A flip that is added in the middle of a frame hits the next frame,
+    and the proxy shows its wire.
+    """
     far = socket.create_server(("127.0.0.1", 0))
     upstream = f"127.0.0.1:{far.getsockname()[1]}"
-    address = proxy.populate([NewProxy("client:declared", "127.0.0.1:0", upstream, "framed")])["client:declared"]
+    address = proxy.populate([NewProxy("client:declared", "127.0.0.1:0", upstream, "framed")])[
+        "client:declared"
+    ]
     assert proxy.proxies()["client:declared"].wire == "framed"
     with far, socket.create_connection(address, timeout=5) as client, far.accept()[0] as server:
         client.sendall(b"\0\0\0\6@@")
@@ -475,7 +562,11 @@ def test_the_first_bytes_of_a_connection_tell_its_wire(proxy: Any) -> None:
     far = socket.create_server(("127.0.0.1", 0))
     link = proxy.create("client:auto", f"127.0.0.1:{far.getsockname()[1]}", wire="auto")
     assert link.wire == "auto"
-    with far, socket.create_connection(link.address, timeout=5) as client, far.accept()[0] as server:
+    with (
+        far,
+        socket.create_connection(link.address, timeout=5) as client,
+        far.accept()[0] as server,
+    ):
         client.sendall(b"PUT /a HTTP/1.1\r\nContent-Length: 4\r\n\r\n@@")
         read_exactly(server, 40)
         aim = {"wire": "http1", "message": "request", "ordinal": 0, "field": "target", "bit": 8}
@@ -516,7 +607,9 @@ def test_an_unknown_wire_of_a_proxy_is_refused(proxy: Any) -> None:
 
 
 def test_a_receipt_becomes_delivered_while_the_stream_flows(upstream: Any, proxy: Any) -> None:
-    """A receipt becomes delivered while unparsed bytes still follow the flip, not at the end of the stream."""
+    """A receipt becomes delivered while unparsed bytes still follow the flip,
+    not at the end of the stream.
+    """
     proxy.add_toxic(upstream.name, "bitflip", {"connection": 0, "offset": 3_000_000, "bit": 0})
     client, server = upstream.connect()
     is_delivered = threading.Event()
@@ -531,7 +624,10 @@ def test_a_receipt_becomes_delivered_while_the_stream_flows(upstream: Any, proxy
     sender.start()
     reader.start()
     deadline = time.monotonic() + 20
-    while not any(receipt.delivered for receipt in proxy.receipts(upstream.name)) and time.monotonic() < deadline:
+    while (
+        not any(receipt.delivered for receipt in proxy.receipts(upstream.name))
+        and time.monotonic() < deadline
+    ):
         pass
     was_delivered = time.monotonic() < deadline
     is_delivered.set()

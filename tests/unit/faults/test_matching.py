@@ -12,7 +12,9 @@ from straybit_faults.wire import Direction, Field, FieldClass, Message
 
 def matcher(**attributes: Any) -> Matcher:
     """A bitflip on messages called `m`."""
-    toxic = TOXICS["bitflip"](**{"wire": "raw", "message": "m", "field": "f", "bit": 0, **attributes})
+    toxic = TOXICS["bitflip"](
+        **{"wire": "raw", "message": "m", "field": "f", "bit": 0, **attributes}
+    )
     return Matcher("a:b", "t", "bitflip", Direction.UP, toxic)
 
 
@@ -52,7 +54,10 @@ def test_other_kinds_do_not_count() -> None:
 
 
 def test_an_owner_counts_messages_that_carry_its_entry() -> None:
-    """A field that names an owner is not counted in messages without it; a bare one is the sender's."""
+    """A field that names an owner is not counted in messages without it.
+
+    A bare one is the sender's.
+    """
     both = Message("m", 2, (Field("x.f", 0, 1), Field("y.f", 1, 1)), sender="x")
     mine = Message("m", 1, (Field("x.f", 0, 1),), sender="x")
     named = matcher(field="y.f", ordinal=1)
@@ -61,12 +66,20 @@ def test_an_owner_counts_messages_that_carry_its_entry() -> None:
     assert decision is not None
     assert decision.ordinal == 1
     bare = matcher(ordinal=2)
-    assert [bare.consider(message, 0) is not None for message in (both, mine, both)] == [False, False, True]
+    assert [bare.consider(message, 0) is not None for message in (both, mine, both)] == [
+        False,
+        False,
+        True,
+    ]
 
 
 def test_guard_bits_are_drawn_only_when_asked_for() -> None:
     """By default only payload is hit; with `classes`, only fields of those classes are."""
-    fields = (Field("kind", 0, 1, FieldClass.TYPE), Field("body", 1, 9), Field("sum", 10, 4, FieldClass.CHECKSUM))
+    fields = (
+        Field("kind", 0, 1, FieldClass.TYPE),
+        Field("body", 1, 9),
+        Field("sum", 10, 4, FieldClass.CHECKSUM),
+    )
     message = Message("m", 14, fields)
 
     def hit(**attributes: Any) -> set[str]:

@@ -75,7 +75,9 @@ def test_a_login_looks_like_the_first_set() -> None:
 
 def test_meta_commands() -> None:
     """Meta commands are read, although their values come without a key."""
-    found = heard("memcached", b">mg order:7 v\r\n", b"<VA 5 f0\r\n19.99\r\n", b">mn\r\n", b"<MN\r\n")
+    found = heard(
+        "memcached", b">mg order:7 v\r\n", b"<VA 5 f0\r\n19.99\r\n", b">mn\r\n", b"<MN\r\n"
+    )
     assert [one.identity for one in found] == ["mg order:7", "mg order:7", "mn", "mn"]
     assert found[1].values == {"value": b"19.99"}
 
@@ -92,7 +94,9 @@ def test_the_wire_is_sound() -> None:
 
 
 def test_it_is_recognised() -> None:
-    """The text protocol is recognised, and the binary protocol is refused without waiting for a line end."""
+    """The text protocol is recognised,
+    and the binary protocol is refused without waiting for a line end.
+    """
     assert recognise_wire(TALK[0][1:]) == "memcached"
     assert recognise_wire(b"version\r\n") == "memcached"
     assert recognise_wire(b"\x80\0\0\1\0\0\0\0") is None
@@ -108,7 +112,9 @@ def test_it_is_recognised() -> None:
         (b"md a q\r\nmn", b"EX\r\nMN", ["reply", "mn"]),
     ],
 )
-def test_quiet_meta_commands_that_have_a_reply(asked: bytes, answer: bytes, names: list[str]) -> None:
+def test_quiet_meta_commands_that_have_a_reply(
+    asked: bytes, answer: bytes, names: list[str]
+) -> None:
     """The reply to a quiet meta command is not taken for that of a later command."""
     found = heard("memcached", b">" + asked + b"\r\nget z\r\n", b"<" + answer + b"\r\nEND\r\n")
     assert [one.identity for one in found[-3:]] == [*names, "get z"]

@@ -43,9 +43,14 @@ def several(name: str, *documents: bytes) -> bytes:
     return b"\1" + struct.pack("<i", 4 + len(content)) + content
 
 
-ORDER = document(_id=b"k-\x0f\xe6\x1c\x1d{z\xe2g\xdbY", price=19.99, paid=True, lines=[{"name": "apple", "n": 3}])
+ORDER = document(
+    _id=b"k-\x0f\xe6\x1c\x1d{z\xe2g\xdbY", price=19.99, paid=True, lines=[{"name": "apple", "n": 3}]
+)
 INSERT = message(
-    7, 0, document(insert="orders", lsid={"id": b"x" * 12}, _dollar_db="shop"), several("documents", ORDER)
+    7,
+    0,
+    document(insert="orders", lsid={"id": b"x" * 12}, _dollar_db="shop"),
+    several("documents", ORDER),
 )
 
 
@@ -65,10 +70,14 @@ def test_documents_are_data() -> None:
 
 
 def test_replies_name_their_request() -> None:
-    """Replies get the identity of their request in any order, including getMore with its separate collection."""
+    """Replies get the identity of their request in any order,
+    including getMore with its separate collection.
+    """
     more = message(8, 0, document(getMore=5, collection="orders", _dollar_db="shop"))
     batch = {"firstBatch": [{"price": 19.99}], "id": 0}
-    *_, second, first = heard("mongodb", b">" + INSERT + more, reply(8, cursor=batch, ok=1.0), reply(7, n=1, ok=1.0))
+    *_, second, first = heard(
+        "mongodb", b">" + INSERT + more, reply(8, cursor=batch, ok=1.0), reply(7, n=1, ok=1.0)
+    )
     assert (second.identity, first.identity) == ("getMore shop.orders", "insert shop.orders")
     assert set(second.values) == {"price"}
 
@@ -79,7 +88,9 @@ def test_streamed_replies_refer_to_the_previous_reply() -> None:
     first = b"<" + message(50, 3, document(ok=1.0), flags=2)
     second = b"<" + message(51, 50, document(ok=1.0), flags=2)
     third = b"<" + message(52, 51, document(ok=1.0))
-    assert {one.identity for one in heard("mongodb", hello, first, second, third)} == {"hello admin"}
+    assert {one.identity for one in heard("mongodb", hello, first, second, third)} == {
+        "hello admin"
+    }
 
 
 @pytest.mark.parametrize(
@@ -115,7 +126,9 @@ def test_the_wire_is_sound() -> None:
 
 def test_values_behind_a_regular_expression() -> None:
     """A regular expression does not hide the members that follow it."""
-    asked = message(7, 0, document(find="orders", filter={"name": re.compile(b"^app"), "price": 19.99}))
+    asked = message(
+        7, 0, document(find="orders", filter={"name": re.compile(b"^app"), "price": 19.99})
+    )
     assert set(heard("mongodb", b">" + asked)[0].values) == {"filter.price"}
 
 
@@ -123,6 +136,9 @@ def test_a_login_in_the_first_query_is_no_payload() -> None:
     """Random flips cannot hit the login that drivers send with their first query, or its answer."""
     login = document(ismaster=1, speculativeAuthenticate={"payload": "n,,n=bob,r=abc"})
     query, answer = bytes(4) + b"admin.$cmd\0" + bytes(8) + login, bytes(20) + login
-    up, down = struct.pack("<4i", 16 + len(query), 1, 0, 2004), struct.pack("<4i", 16 + len(answer), 2, 1, 1)
+    up, down = (
+        struct.pack("<4i", 16 + len(query), 1, 0, 2004),
+        struct.pack("<4i", 16 + len(answer), 2, 1, 1),
+    )
     found = heard("mongodb", b">" + up + query, b"<" + down + answer)
     assert FieldClass.PAYLOAD not in {field.cls for one in found for field in one.fields}

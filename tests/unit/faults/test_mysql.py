@@ -44,8 +44,12 @@ def query(sql: bytes) -> bytes:
     return b">" + packet(0, b"\3" + sql)
 
 
-def result(*rows: bytes, ends: bool = True, names: tuple[bytes, ...] = (b"owner", b"balance")) -> bytes:
-    """The answer to a query; since MySQL 5.7, clients may ask for one without the end of the descriptions."""
+def result(
+    *rows: bytes, ends: bool = True, names: tuple[bytes, ...] = (b"owner", b"balance")
+) -> bytes:
+    """The answer to a query; since MySQL 5.7,
+    clients may ask for one without the end of the descriptions.
+    """
     head = [bytes([len(names)]), *(column(0, name)[4:] for name in names), *([END] if ends else [])]
     packets = [*head, *rows, END if ends else b"\xfe\0\0\2\0\0\0"]
     return b"<" + b"".join(packet(number % 256, one) for number, one in enumerate(packets, 1))
@@ -70,7 +74,9 @@ def test_a_statement_names_its_whole_answer() -> None:
 
 
 def test_rows_that_begin_like_another_message() -> None:
-    """Rows are recognised even if an empty first column looks like OK, or a NULL like a file request."""
+    """Rows are recognised even if an empty first column looks like OK,
+    or a NULL like a file request.
+    """
     for first in (b"\0", b"\xfb"):
         found = kinds(SELECT, result(first + text(b"19.99"), ROW), SELECT)
         assert found[-4:] == ["row", "row", "end", "query"]
@@ -104,7 +110,9 @@ def test_several_results_for_one_command() -> None:
 def test_an_error_has_its_sqlstate() -> None:
     """An error has its SQLSTATE and ends the answer."""
     error = b"<" + packet(1, b"\xff\x7a\x04#42S02Table 'shop.nothing' doesn't exist")
-    *_, failed, _, done = heard("mysql", *IN, query(b"SELECT * FROM nothing"), error, query(b"DO 1"), b"<" + OK)
+    *_, failed, _, done = heard(
+        "mysql", *IN, query(b"SELECT * FROM nothing"), error, query(b"DO 1"), b"<" + OK
+    )
     assert (failed.error, failed.identity) == ("42S02", "SELECT ... FROM nothing")
     assert (done.error, done.identity) == ("", "DO ...")
 
@@ -116,7 +124,11 @@ def prepared() -> tuple[bytes, ...]:
     values = text(b"bob") + struct.pack("<d", 19.99)
     return (
         b">" + packet(0, b"\x16" + sql),
-        b"<" + packet(1, b"\0\7\0\0\0\0\0\2\0\0\0\0") + column(2, b"?") + column(3, b"?") + packet(4, END),
+        b"<"
+        + packet(1, b"\0\7\0\0\0\0\0\2\0\0\0\0")
+        + column(2, b"?")
+        + column(3, b"?")
+        + packet(4, END),
         b">" + packet(0, head + b"\1\xfe\0\5\0" + values),
         b"<" + packet(1, b"\0\1\xfc\x2c\1\2\0\0\0"),
         b">" + packet(0, head + b"\0" + values),  # without the types
@@ -125,13 +137,18 @@ def prepared() -> tuple[bytes, ...]:
 
 
 def test_prepared_statements() -> None:
-    """Only the first execution has the types of the parameters; the server names the statement by a number."""
+    """Only the first execution has the types of the parameters.
+
+    The server names the statement by a number.
+    """
     *_, first, done, second, _ = heard("mysql", *IN, *prepared())
     for one in (first, second):
         assert (one.kind, one.identity) == ("execute", "INSERT INTO account")
         assert one.values["param1"] == b"bob"
         assert struct.pack("<d", 23.99) in {data[:-1] + data[-1:] for data in one.flipped("param2")}
-    assert {name: read_number(data) for name, data in done.values.items() if name == "count"} == {"count": 1}
+    assert {name: read_number(data) for name, data in done.values.items() if name == "count"} == {
+        "count": 1
+    }
 
 
 def test_rows_in_binary_form() -> None:
@@ -151,7 +168,11 @@ def test_rows_in_binary_form() -> None:
         run,
         b"<" + packet(1, b"\3") + columns + packet(5, END) + row + gap + packet(8, END),
     )
-    assert one.values == {"id": struct.pack("<i", 300), "price": struct.pack("<d", 19.99), "owner": b"bob"}
+    assert one.values == {
+        "id": struct.pack("<i", 300),
+        "price": struct.pack("<d", 19.99),
+        "owner": b"bob",
+    }
     assert other.values == {"id": struct.pack("<i", 7), "owner": b"ann"}
 
 
@@ -160,9 +181,17 @@ def test_mariadb_describes_columns_in_more_detail() -> None:
     select = b">" + packet(0, b"\x16SELECT id FROM account")
     described = column(2, b"id", 3, more=b"\0")
     answer = b"<" + packet(1, b"\0\7\0\0\0\1\0\0\0\0\0\0") + described + packet(3, END)
-    run, row = b">" + packet(0, b"\x17\7\0\0\0\0\1\0\0\0"), packet(4, b"\0\0" + struct.pack("<i", 300))
+    run, row = (
+        b">" + packet(0, b"\x17\7\0\0\0\0\1\0\0\0"),
+        packet(4, b"\0\0" + struct.pack("<i", 300)),
+    )
     *_, last, _ = heard(
-        "mysql", *IN, select, answer, run, b"<" + packet(1, b"\1") + described + packet(3, END) + row + packet(5, END)
+        "mysql",
+        *IN,
+        select,
+        answer,
+        run,
+        b"<" + packet(1, b"\1") + described + packet(3, END) + row + packet(5, END),
     )
     assert last.values == {"id": struct.pack("<i", 300)}
 
@@ -170,9 +199,19 @@ def test_mariadb_describes_columns_in_more_detail() -> None:
 def test_tls_begins_after_the_greeting() -> None:
     """TLS begins after the client's request, without an answer from the server."""
     request = b">" + packet(1, b"\x0d\xaa\x3a\0" + bytes(28))
-    found = heard("mysql", GREETING, request, b">\x16\3\1\0\5\1....", b"<\x16\3\3\0\5\2....\x17\3\3\0\3abc")
-    assert [one.kind for one in found] == ["greeting", "ssl_request", "handshake", "handshake", "application_data"]
-    check_wire(find_wire("mysql"), *sides(GREETING, request, b">\x16\3\1\0\5\1....", b"<\x17\3\3\0\3abc"))
+    found = heard(
+        "mysql", GREETING, request, b">\x16\3\1\0\5\1....", b"<\x16\3\3\0\5\2....\x17\3\3\0\3abc"
+    )
+    assert [one.kind for one in found] == [
+        "greeting",
+        "ssl_request",
+        "handshake",
+        "handshake",
+        "application_data",
+    ]
+    check_wire(
+        find_wire("mysql"), *sides(GREETING, request, b">\x16\3\1\0\5\1....", b"<\x17\3\3\0\3abc")
+    )
 
 
 @pytest.mark.parametrize("flags", [b"\x2d\xa2\x3a\0", b"\x0d\xa2\x3a\4"], ids=["zlib", "zstd"])
@@ -215,10 +254,16 @@ def last(*talk: bytes) -> tuple[str, str]:
     return found.kind, found.identity
 
 
-@pytest.mark.parametrize("secret", [b"\2", b"\xff" * 32, b"password\0"], ids=["key", "hash", "clear"])
+@pytest.mark.parametrize(
+    "secret", [b"\2", b"\xff" * 32, b"password\0"], ids=["key", "hash", "clear"]
+)
 def test_a_login_in_several_steps(secret: bytes) -> None:
     """The later packets of a login may have any content, and none of it is data."""
-    steps = (b"<" + packet(2, b"\xfecaching_sha2_password\0" + bytes(21)), b">" + packet(3, secret), IN[-1])
+    steps = (
+        b"<" + packet(2, b"\xfecaching_sha2_password\0" + bytes(21)),
+        b">" + packet(3, secret),
+        IN[-1],
+    )
     for before in ((MYSQL_8, LOGIN), (*IN, b">" + packet(0, b"\x11root\0"))):
         *login, _, done = heard("mysql", *before, *steps, *DONE)
         assert all(is_setup(one) and not one.values for one in login)
@@ -235,7 +280,9 @@ def test_commands_that_are_answered_with_an_end(command: bytes, end: bytes) -> N
 def test_a_result_with_more_than_250_columns() -> None:
     """The number of columns may take several bytes."""
     columns = b"".join(column(0, b"c%d" % number) for number in range(251))
-    answer = b"<" + packet(1, b"\xfc\xfb\0") + columns + packet(0, END) + packet(0, text(b"7") * 251)
+    answer = (
+        b"<" + packet(1, b"\xfc\xfb\0") + columns + packet(0, END) + packet(0, text(b"7") * 251)
+    )
     assert heard("mysql", *IN, SELECT, answer)[-1].values["c250"] == b"7"
 
 
@@ -259,7 +306,12 @@ def test_mariadb_leaves_out_descriptions_that_the_client_has() -> None:
 
 def test_mariadb_executes_a_statement_before_it_has_a_number() -> None:
     """The number -1 stands for the statement that was prepared last."""
-    talk = (PREPARE, execute(statement=b"\xff" * 4), PREPARED, b"<" + packet(1, b"\1\0") + BINARY_ROW)
+    talk = (
+        PREPARE,
+        execute(statement=b"\xff" * 4),
+        PREPARED,
+        b"<" + packet(1, b"\1\0") + BINARY_ROW,
+    )
     row = heard("mysql", *IN, *talk)[-1]
     assert (row.identity, row.values) == ("SELECT ... FROM account", {"id": NUMBER})
 
@@ -273,24 +325,37 @@ def test_mariadb_executes_a_statement_before_it_has_a_number() -> None:
     ],
 )
 def test_parameters_with_query_attributes(greeting: bytes, values: bytes) -> None:
-    """Parameters are found behind their count and names, which a client sends only if the server supports that."""
+    """Parameters are found behind their count and names,
+    which a client sends only if the server supports that.
+    """
     login = b">" + packet(1, b"\x0d\xa2\x3a\x08" + bytes(28) + b"root\0")
-    assert heard("mysql", greeting, login, IN[-1], PREPARE, PREPARED, execute(values))[-1].values == {"param1": NUMBER}
+    assert heard("mysql", greeting, login, IN[-1], PREPARE, PREPARED, execute(values))[
+        -1
+    ].values == {"param1": NUMBER}
 
 
 def test_the_last_fetch_of_a_cursor_has_one_row() -> None:
     """The end after a single row completes the answer."""
     opened = b"<" + packet(1, b"\1") + column(2, b"id", 3) + packet(3, b"\xfe\0\0\x42\0")
-    fetch = b">" + packet(0, b"\x1c\7\0\0\0\x0a\0\0\0"), b"<" + BINARY_ROW + packet(2, b"\xfe\0\0\x82\0")
+    fetch = (
+        b">" + packet(0, b"\x1c\7\0\0\0\x0a\0\0\0"),
+        b"<" + BINARY_ROW + packet(2, b"\xfe\0\0\x82\0"),
+    )
     assert last(PREPARE, PREPARED, execute(), opened, *fetch, *DONE) == ("ok", "DO ...")
 
 
 def test_closed_statements_make_room() -> None:
-    """A statement stays known while many others are prepared and closed, as Go does for each query."""
+    """A statement stays known while many others are prepared and closed,
+    as Go does for each query.
+    """
     talk = [PREPARE, PREPARED]
     for number in range(8, 8 + MAX_STATEMENTS):
         name = struct.pack("<I", number)
-        talk += [b">" + packet(0, b"\x16DO 1"), b"<" + packet(1, b"\0" + name), b">" + packet(0, b"\x19" + name)]
+        talk += [
+            b">" + packet(0, b"\x16DO 1"),
+            b"<" + packet(1, b"\0" + name),
+            b">" + packet(0, b"\x19" + name),
+        ]
     assert last(*talk, execute()) == ("execute", "SELECT ... FROM account")
 
 
@@ -305,7 +370,9 @@ def test_the_packets_of_a_file_are_no_commands() -> None:
 def test_a_progress_report_is_no_error() -> None:
     """MariaDB's progress reports neither count as errors nor end the answer."""
     progress = b"<" + packet(1, b"\xff\xff\xff\1\1\2\0\0\0" + text(b"copy to tmp table"))
-    *_, report, done, _ = heard("mysql", *IN, query(b"ALTER TABLE a FORCE"), DONE[0], progress, DONE[1], DONE[1])
+    *_, report, done, _ = heard(
+        "mysql", *IN, query(b"ALTER TABLE a FORCE"), DONE[0], progress, DONE[1], DONE[1]
+    )
     assert (report.error, done.identity) == ("", "ALTER TABLE a")
 
 
@@ -315,10 +382,19 @@ def test_a_connection_that_is_already_open() -> None:
 
 
 def test_server_variables_are_setup() -> None:
-    """A query for server variables is setup with its whole answer, but data that contains `@@` is not."""
-    asked = query(b"/* driver */SELECT  @@session.auto_increment_increment AS a, @@max_allowed_packet AS b")
+    """A query for server variables is setup with its whole answer,
+    but data that contains `@@` is not.
+    """
+    asked = query(
+        b"/* driver */SELECT  @@session.auto_increment_increment AS a, @@max_allowed_packet AS b"
+    )
     assert all(map(is_setup, heard("mysql", *IN, asked, result(ROW))))
-    found = heard("mysql", *IN, query(b"SELECT * FROM patch WHERE a = '@@x'"), result(text(b"@@ -1") + text(b"7")))
+    found = heard(
+        "mysql",
+        *IN,
+        query(b"SELECT * FROM patch WHERE a = '@@x'"),
+        result(text(b"@@ -1") + text(b"7")),
+    )
     assert not any(map(is_setup, found[len(IN) :]))
 
 
@@ -333,12 +409,19 @@ def test_server_variables_are_setup() -> None:
     ],
 )
 def test_comments_and_names_of_tables_are_no_data(sql: bytes) -> None:
-    """Comments and names of tables neither hide the literals of a statement nor count as literals."""
+    """Comments and names of tables neither hide the literals of a statement nor count
+    as literals.
+    """
     assert heard("mysql", *IN, query(sql))[-1].values == {"id": b"7"}
 
 
 @pytest.mark.timeout(5)
-@pytest.mark.parametrize("value", [b"0x" + b"AB" * 20_000, b"'" + b"a\\'" * 20_000], ids=["hexadecimal", "cut off"])
+@pytest.mark.parametrize(
+    "value", [b"0x" + b"AB" * 20_000, b"'" + b"a\\'" * 20_000], ids=["hexadecimal", "cut off"]
+)
 def test_literals_next_to_a_large_value(value: bytes) -> None:
     """A large value does not make the search for literals take quadratic time."""
-    assert heard("mysql", *IN, query(b"UPDATE file SET id = 7, content = " + value))[-1].values["id"] == b"7"
+    assert (
+        heard("mysql", *IN, query(b"UPDATE file SET id = 7, content = " + value))[-1].values["id"]
+        == b"7"
+    )

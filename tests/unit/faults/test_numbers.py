@@ -57,4 +57,7 @@ def test_floats_that_differ_are_shown_as_different_numbers():
     """A float of four bytes gets as many digits as it needs, and no more."""
     assert read_number(struct.pack(">f", 12_345_678), Form.FLOAT) == 12_345_678
     price = struct.unpack(">I", struct.pack(">f", 19.99))[0]
-    assert [read_number(struct.pack(">I", price ^ bit), Form.FLOAT) for bit in (0, 1)] == [19.99, 19.989998]
+    assert [read_number(struct.pack(">I", price ^ bit), Form.FLOAT) for bit in (0, 1)] == [
+        19.99,
+        19.989998,
+    ]

@@ -1,4 +1,6 @@
-"""A flip in a random conversation hits the message that its receipt names, or nothing, and then there is a reason."""
+"""A flip in a random conversation hits the message that its receipt names,
+or nothing, and then there is a reason.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +23,11 @@ from straybit_faults.wire import Direction
 from straybit_faults.wires import find_wire
 
 EXAMPLES = int(os.environ.get("STRAYBIT_EXAMPLES", "300"))
-CONVERSATIONS: dict[str, Callable[[Choices], Script]] = {"http1": http, "resp": resp, "postgres": postgres}
+CONVERSATIONS: dict[str, Callable[[Choices], Script]] = {
+    "http1": http,
+    "resp": resp,
+    "postgres": postgres,
+}
 INCOMPLETE = ("enough of its message came to read it", "ended within a message")
 """Reasons that are right if a message stops in its middle, for a while or for ever."""
 
@@ -37,7 +43,9 @@ class Aim(NamedTuple):
     bit: int
 
     def target(self, script: Script, since: int) -> Said | None:
-        """Return the message that the aim means, if messages from stream offset `since` on count."""
+        """Return the message that the aim means,
+        if messages from stream offset `since` on count.
+        """
         found = [
             said
             for said in script.messages
@@ -76,12 +84,17 @@ class Talk:
         """Why nothing was changed, as users read it."""
         missed = [event.reason or "" for event in self.events.records if event.event == "missed"]
         record = self.editors[direction].record
-        return [*missed, *(found[wire] for found in (record.unread, record.unnamed) if wire in found)]
+        return [
+            *missed,
+            *(found[wire] for found in (record.unread, record.unnamed) if wire in found),
+        ]
 
 
 @pytest.mark.parametrize("wire", CONVERSATIONS)
 def test_a_flip_hits_the_message_that_its_receipt_names(wire: str) -> None:
-    """A flip hits the message in its receipt for any cuts, time of arming, and end of the connection."""
+    """A flip hits the message in its receipt for any cuts, time of arming,
+    and end of the connection.
+    """
     for seed in range(EXAMPLES):
         try:
             play(wire, Choices(random.Random(seed).randbytes(600)))
@@ -93,14 +106,20 @@ def play(wire: str, choices: Choices) -> None:
     """Play a conversation through the editors of both directions, with one flip."""
     script = CONVERSATIONS[wire](choices)
     aim = aim_at(script, choices)
-    sends = script.sends if choices.below(5) else script.sends[: 1 + choices.below(len(script.sends))]
+    sends = (
+        script.sends if choices.below(5) else script.sends[: 1 + choices.below(len(script.sends))]
+    )
     armed = choices.of((0, 0, choices.below(len(sends))))
     talk, sent, since = Talk(wire), {UP: bytearray(), DOWN: bytearray()}, 0
     for index, (direction, text) in enumerate(sends):
         if index == armed:
             since = len(sent[aim.direction])
-            toxic = TOXICS["bitflip"](wire=wire, **{k: v for k, v in aim._asdict().items() if k != "direction"})
-            talk.editors[aim.direction].arm([Matcher("a:b", "flip", "bitflip", aim.direction, toxic)])
+            toxic = TOXICS["bitflip"](
+                wire=wire, **{k: v for k, v in aim._asdict().items() if k != "direction"}
+            )
+            talk.editors[aim.direction].arm(
+                [Matcher("a:b", "flip", "bitflip", aim.direction, toxic)]
+            )
         at = 0
         while at < len(text):
             size = choices.of((len(text), len(text), 1, 7, 40))
@@ -115,7 +134,9 @@ def play(wire: str, choices: Choices) -> None:
     check(script, aim, since, talk, sent, wire)
 
 
-def check(script: Script, aim: Aim, since: int, talk: Talk, sent: dict[Direction, bytearray], wire: str) -> None:
+def check(
+    script: Script, aim: Aim, since: int, talk: Talk, sent: dict[Direction, bytearray], wire: str
+) -> None:
     """The one changed bit is where the receipt says, and belongs to the message that was meant."""
     changes = {
         (way, at): before ^ after

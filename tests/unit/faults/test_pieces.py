@@ -14,17 +14,25 @@ from straybit_faults.wires.framed import Framed, Frames, Kind, Part
 
 
 def amqp(draw):
-    """Messages on two channels, in bodies that mostly have one size; and a heartbeat of the other side."""
-    bodies = lambda: [bytes(size) for size in draw.choices([40, 5, 0], [6, 2, 1], k=draw.randrange(9))]  # noqa: E731
+    """Messages on two channels, in bodies that mostly have one size;
+    and a heartbeat of the other side.
+    """
+    bodies = lambda: [  # noqa: E731
+        bytes(size) for size in draw.choices([40, 5, 0], [6, 2, 1], k=draw.randrange(9))
+    ]
     messages = (publish(b"order.%d" % n, *bodies(), channel=draw.choice([1, 2])) for n in range(5))
     return PROTOCOL[1:] + b"".join(messages), b"\x08" + bytes(6) + b"\xce"
 
 
 def http2(draw):
-    """Two calls that take turns, with messages that span frames or share one; and settings of the other side."""
+    """Two calls that take turns, with messages that span frames or share one;
+    and settings of the other side.
+    """
     coder, sizes = Encoder(), [0, 3, 13, 33, 73]
     data = {
-        number: b"".join(grpc(member(1, 2, bytes([size]) + b"x" * size)) for size in draw.choices(sizes, k=8))
+        number: b"".join(
+            grpc(member(1, 2, bytes([size]) + b"x" * size)) for size in draw.choices(sizes, k=8)
+        )
         for number in (1, 3)
     }
     sent = PREFACE + b"".join(call(coder, number)[1:] for number in data)
@@ -32,7 +40,11 @@ def http2(draw):
         number = draw.choice([*data])
         for size in draw.choices([20, 33, 3, 0], [12, 2, 1, 1], k=draw.randrange(9)):
             piece, data[number] = data[number][:size], data[number][size:]
-            sent += frame(0, number, piece, 0) if draw.randrange(9) else frame(0, number, b"\1" + piece + b"\0", 8)
+            sent += (
+                frame(0, number, piece, 0)
+                if draw.randrange(9)
+                else frame(0, number, b"\1" + piece + b"\0", 8)
+            )
     return sent, SETTINGS
 
 
@@ -59,7 +71,10 @@ def test_a_toxic_that_comes_later_finds_the_same_messages(make, part):
 
 def test_a_read_may_end_in_any_head():
     """Neither the head of a frame nor that of a gRPC message is taken for complete too early."""
-    wire, data = find_wire("http2"), grpc(member(1, 2, b"\x1c" + b"x" * 28)) + grpc(member(1, 0, b"\7"))
+    wire, data = (
+        find_wire("http2"),
+        grpc(member(1, 2, b"\x1c" + b"x" * 28)) + grpc(member(1, 0, b"\7")),
+    )
     frames = b"".join(frame(0, 1, data[at : at + 20], 0) for at in (0, 20, 40))
     sent = memoryview(PREFACE + call(Encoder(), 1)[1:] + frames)
     *_, last = Reader(wire, wire.open().up, 0).feed(sent)
@@ -79,7 +94,9 @@ def test_frames_of_a_new_format_are_no_pieces(change):
     up, down = Reader(wire, both.up, 0), Reader(wire, both.down, 0)
     list(up.feed(memoryview(b"\0\0\0\1a"), brief=True))
     list(down.feed(memoryview(bytes(4))))
-    assert [(at, one.kind) for at, one in up.feed(memoryview(b"\0\0\0\1ab"), brief=True)] == [(5, "other")]
+    assert [(at, one.kind) for at, one in up.feed(memoryview(b"\0\0\0\1ab"), brief=True)] == [
+        (5, "other")
+    ]
 
 
 def test_a_wire_that_fails_to_pass_over_is_lost():

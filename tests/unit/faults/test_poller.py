@@ -47,7 +47,10 @@ def ends(server: Server) -> Iterator[tuple[socket.socket, socket.socket]]:
         body = ProxyBody(name="a:b", upstream=f"127.0.0.1:{far.getsockname()[1]}")
         listen = call(server, lambda: server.create(body).listen)
         host, _, port = listen.rpartition(":")
-        with socket.create_connection((host, int(port)), timeout=10) as client, far.accept()[0] as other:
+        with (
+            socket.create_connection((host, int(port)), timeout=10) as client,
+            far.accept()[0] as other,
+        ):
             other.settimeout(10)
             yield client, other
 
@@ -62,10 +65,14 @@ def test_a_refused_upstream_ends_the_client(server: Server, dead_port: int) -> N
 
 
 def test_large_data_meets_a_slow_reader(ends: Any) -> None:
-    """Large data reaches a slow reader under back-pressure, and a reply still passes after the half-close."""
+    """Large data reaches a slow reader under back-pressure,
+    and a reply still passes after the half-close.
+    """
     client, far = ends
     data = os.urandom(4_000_000)
-    thread = threading.Thread(target=lambda: (client.sendall(data), client.shutdown(socket.SHUT_WR)))
+    thread = threading.Thread(
+        target=lambda: (client.sendall(data), client.shutdown(socket.SHUT_WR))
+    )
     thread.start()
     got = bytearray()
     while piece := far.recv(50_000):

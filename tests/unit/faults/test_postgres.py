@@ -20,7 +20,9 @@ READY = b"Z\0\0\0\5I"
 
 def packet(type_: bytes, *values: bytes | int) -> bytes:
     """A message: texts as they are, numbers in two bytes."""
-    body = b"".join(value if isinstance(value, bytes) else value.to_bytes(2, "big") for value in values)
+    body = b"".join(
+        value if isinstance(value, bytes) else value.to_bytes(2, "big") for value in values
+    )
     return type_ + (4 + len(body)).to_bytes(4, "big") + body
 
 
@@ -31,7 +33,9 @@ def columns(*names: bytes) -> bytes:
 
 def row(*values: bytes | None) -> bytes:
     """One row, with None for NULL."""
-    sized = (b"\xff" * 4 if value is None else len(value).to_bytes(4, "big") + value for value in values)
+    sized = (
+        b"\xff" * 4 if value is None else len(value).to_bytes(4, "big") + value for value in values
+    )
     return packet(b"D", len(values), *sized)
 
 
@@ -41,22 +45,30 @@ def said(events: Iterable[Message | Part]) -> list[tuple[str, str | None]]:
 
 
 def test_a_simple_query_names_all_that_answers_it() -> None:
-    """Replies are named after their query; columns by name, or by number if it is repeated or unfit for an id."""
+    """Replies are named after their query;
+    columns by name, or by number if it is repeated or unfit for an id.
+    """
     connection = Connection(WIRE)
-    assert said(connection.up.feed(STARTUP + packet(b"Q", b"select * from account where id = 7\0"))) == [
+    assert said(
+        connection.up.feed(STARTUP + packet(b"Q", b"select * from account where id = 7\0"))
+    ) == [
         ("startup", "STARTUP"),
         ("query", "SELECT ... FROM account"),
     ]
     connection.down.feed(packet(b"R", bytes(4)) + READY)
     answer = (
-        columns(b"id", b"balance", b"id", b"?column?") + row(b"7", b"19.99", None, b"") + packet(b"C", b"SELECT 1\0")
+        columns(b"id", b"balance", b"id", b"?column?")
+        + row(b"7", b"19.99", None, b"")
+        + packet(b"C", b"SELECT 1\0")
     )
     events = connection.down.feed(answer + READY)
     assert {identity for _, identity in said(events)} == {"SELECT ... FROM account"}
     found = events[1]
     assert isinstance(found, Message)
     names = ["column.id", "column.balance", "column3", "column4"]
-    assert [field.name for field in found.fields[3:]] == [name for one in names for name in (f"{one}.length", one)]
+    assert [field.name for field in found.fields[3:]] == [
+        name for one in names for name in (f"{one}.length", one)
+    ]
     assert [field.length for field in found.fields[4::2]] == [1, 5, 0, 0]
 
 
@@ -64,20 +76,30 @@ def test_a_prepared_statement_keeps_its_identity_and_columns() -> None:
     """It is described once, and executed later under its name, as asyncpg does."""
     connection = Connection(WIRE)
     connection.up.feed(STARTUP)
-    assert said(connection.down.feed(packet(b"R", bytes(4)) + READY))[-1] == ("ready_for_query", "STARTUP")
+    assert said(connection.down.feed(packet(b"R", bytes(4)) + READY))[-1] == (
+        "ready_for_query",
+        "STARTUP",
+    )
     connection.up.feed(packet(b"P", b"s1\0select balance from account where id = $1\0", 0))
     connection.up.feed(packet(b"D", b"Ss1\0") + packet(b"H"))
     connection.down.feed(packet(b"1") + packet(b"t", 1, bytes(4)) + columns(b"balance"))
     connection.up.feed(packet(b"P", b"s2\0insert into audit values (1)\0", 0) + packet(b"S"))
     connection.down.feed(packet(b"1") + READY)
     bind, *_ = connection.up.feed(
-        packet(b"B", b"\0s1\0", 0, 1, b"\0\0\0\1", b"7", 0) + packet(b"E", b"\0", bytes(4)) + packet(b"S")
+        packet(b"B", b"\0s1\0", 0, 1, b"\0\0\0\1", b"7", 0)
+        + packet(b"E", b"\0", bytes(4))
+        + packet(b"S")
     )
     assert isinstance(bind, Message)
     assert (bind.identity, bind.field("param1") is not None) == ("SELECT ... FROM account", True)
-    _, found, *_ = connection.down.feed(packet(b"2") + row(b"5") + packet(b"C", b"SELECT 1\0") + READY)
+    _, found, *_ = connection.down.feed(
+        packet(b"2") + row(b"5") + packet(b"C", b"SELECT 1\0") + READY
+    )
     assert isinstance(found, Message)
-    assert (found.identity, found.field("column.balance") is not None) == ("SELECT ... FROM account", True)
+    assert (found.identity, found.field("column.balance") is not None) == (
+        "SELECT ... FROM account",
+        True,
+    )
 
 
 def test_pipelined_statements_are_told_apart_also_behind_an_error() -> None:
@@ -88,9 +110,17 @@ def test_pipelined_statements_are_told_apart_also_behind_an_error() -> None:
         head = packet(b"P", b"\0select a from " + table + b"\0", 0) + packet(b"B", b"\0\0", 0, 0, 0)
         return head + packet(b"D", b"P\0") + packet(b"E", b"\0", bytes(4))
 
-    connection.up.feed(ask(b"one") + ask(b"two") + ask(b"three") + packet(b"S") + packet(b"Q", b"delete from four\0"))
+    connection.up.feed(
+        ask(b"one")
+        + ask(b"two")
+        + ask(b"three")
+        + packet(b"S")
+        + packet(b"Q", b"delete from four\0")
+    )
     done = packet(b"1") + packet(b"2") + columns(b"a") + row(b"1") + packet(b"C", b"SELECT 1\0")
-    events = connection.down.feed(done + packet(b"E", b"SERROR\0Mno\0\0") + READY + packet(b"C", b"DELETE 1\0") + READY)
+    events = connection.down.feed(
+        done + packet(b"E", b"SERROR\0Mno\0\0") + READY + packet(b"C", b"DELETE 1\0") + READY
+    )
     first, second, last = "SELECT ... FROM one", "SELECT ... FROM two", "DELETE FROM four"
     assert [identity for _, identity in said(events)] == [first] * 5 + [second] * 2 + [last] * 2
 
@@ -113,9 +143,13 @@ def test_encryption_is_asked_for_and_refused_or_begun() -> None:
 
 
 def test_a_wire_that_joins_later_reads_from_the_next_message() -> None:
-    """A wire that joins an open connection, as in a pool, reads on without guessing earlier statements."""
+    """A wire that joins an open connection,
+    as in a pool, reads on without guessing earlier statements.
+    """
     connection = Connection(WIRE)
-    assert said(connection.up.feed(packet(b"B", b"\0s1\0", 0, 0, 0) + packet(b"E", b"\0", bytes(4)))) == [
+    assert said(
+        connection.up.feed(packet(b"B", b"\0s1\0", 0, 0, 0) + packet(b"E", b"\0", bytes(4)))
+    ) == [
         ("bind", None),
         ("execute", None),
     ]
@@ -126,7 +160,12 @@ def test_a_wire_that_joins_later_reads_from_the_next_message() -> None:
 
 @pytest.mark.parametrize(
     "stream",
-    [b"GET / HTTP/1.1\r\n", packet(b"?"), packet(b"B", b"\0\0", 0, 2, b"\0\0\0\1", b"7"), b"\0\0\0\x08\0\2\0\0"],
+    [
+        b"GET / HTTP/1.1\r\n",
+        packet(b"?"),
+        packet(b"B", b"\0\0", 0, 2, b"\0\0\0\1", b"7"),
+        b"\0\0\0\x08\0\2\0\0",
+    ],
 )
 def test_what_is_not_the_protocol_is_lost(stream: bytes) -> None:
     """Another protocol, an unknown type, a missing value and protocol version 2 are unreadable."""
@@ -138,7 +177,9 @@ def test_a_large_value_is_not_held_back() -> None:
     """Neither a large last column nor a long statement is held back."""
     connection = Connection(WIRE)
     start = packet(b"D", 1)[:5] + b"\0\1"
-    start = b"D" + (4 + 2 + 4 + 9_000_000).to_bytes(4, "big") + b"\0\1" + (9_000_000).to_bytes(4, "big")
+    start = (
+        b"D" + (4 + 2 + 4 + 9_000_000).to_bytes(4, "big") + b"\0\1" + (9_000_000).to_bytes(4, "big")
+    )
     assert said(connection.down.feed(start)) == [("data_row", None)]
     assert connection.down.known > len(start)
     query = b"Q" + (4 + 9_000_001).to_bytes(4, "big") + b"insert into blobs values ('" + b"x" * 5000
@@ -159,7 +200,10 @@ def test_statements_that_are_never_closed_are_forgotten() -> None:
     ("sql", "name"),
     [
         (b"SELECT a, b FROM account WHERE c = 'x from y'", "SELECT ... FROM account"),
-        (b'/* by hand */ select extract(year from t) -- from here\n from "Order" o', 'SELECT ... FROM "Order"'),
+        (
+            b'/* by hand */ select extract(year from t) -- from here\n from "Order" o',
+            'SELECT ... FROM "Order"',
+        ),
         (b"insert into public.account (id) select 1", "INSERT INTO public.account"),
         (b"update account set a = 1 from other", "UPDATE account"),
         (b"delete from only account", "DELETE FROM account"),
@@ -180,12 +224,17 @@ def test_a_statement_without_its_details(sql: bytes, name: str) -> None:
 
 
 def test_a_sync_between_copied_data_has_no_answer() -> None:
-    """libpq sends one with the statement, before it knows that data will follow, and another after the data."""
+    """libpq sends one with the statement, before it knows that data will follow,
+    and another after the data.
+    """
     connection = Connection(WIRE)
     connection.up.feed(packet(b"P", b"\0copy t from stdin\0", 0) + packet(b"B", b"\0\0", 0, 0, 0))
     connection.up.feed(packet(b"E", b"\0", bytes(4)) + packet(b"S"))
     connection.down.feed(packet(b"1") + packet(b"2") + packet(b"G", b"\0", 0))
-    assert said(connection.up.feed(packet(b"d", b"1\n") + packet(b"c") + packet(b"S")))[0] == ("copy_data", "COPY t")
+    assert said(connection.up.feed(packet(b"d", b"1\n") + packet(b"c") + packet(b"S")))[0] == (
+        "copy_data",
+        "COPY t",
+    )
     connection.down.feed(packet(b"C", b"COPY 1\0") + READY)
     connection.up.feed(packet(b"Q", b"select a from account\0"))
     assert said(connection.down.feed(row(b"1"))) == [("data_row", "SELECT ... FROM account")]
@@ -195,7 +244,9 @@ def test_a_notification_belongs_to_no_statement() -> None:
     """The server may send it at any time."""
     connection = Connection(WIRE)
     connection.up.feed(packet(b"Q", b"select a from account\0"))
-    assert said(connection.down.feed(packet(b"A", bytes(4), b"news\0", b"7\0"))) == [("notification_response", None)]
+    assert said(connection.down.feed(packet(b"A", bytes(4), b"news\0", b"7\0"))) == [
+        ("notification_response", None)
+    ]
 
 
 def test_gssapi_is_accepted_with_another_letter() -> None:
@@ -204,7 +255,11 @@ def test_gssapi_is_accepted_with_another_letter() -> None:
     connection.up.feed(b"\0\0\0\x08\x04\xd2\x16\x30")
     assert said(connection.down.feed(b"G")) == [("encryption_accepted", None)]
     sealed = b"\0\0\0\5token"
-    assert said(connection.up.feed(sealed)) == said(connection.down.feed(sealed)) == [("application_data", None)]
+    assert (
+        said(connection.up.feed(sealed))
+        == said(connection.down.feed(sealed))
+        == [("application_data", None)]
+    )
 
 
 def wal(*content: bytes | int) -> bytes:
@@ -225,7 +280,10 @@ def fields(message: Message | Part) -> list[str]:
     return [field.name for field in message.fields if not field.name.endswith(".length")][3:]
 
 
-LOGICAL = packet(b"Q", b"START_REPLICATION SLOT \"s\" LOGICAL 0/0 (proto_version '2', publication_names '\"p\"')\0")
+LOGICAL = packet(
+    b"Q",
+    b"START_REPLICATION SLOT \"s\" LOGICAL 0/0 (proto_version '2', publication_names '\"p\"')\0",
+)
 BOTH = packet(b"W", b"\0", 0)
 RELATION = b"R", b"\0\0\0\7shop\0account\0d", 2, b"\1id\0" + bytes(8), b"\0balance\0" + bytes(8)
 STREAMED = RELATION[0] + b"\0\0\0\1" + RELATION[1], *RELATION[2:]
@@ -247,7 +305,14 @@ def test_changes_for_a_subscriber_have_the_names_of_their_table_and_columns() ->
     ]
     events = connection.down.feed(b"".join(wal(*one) for one in changes))
     table = "shop.account"
-    names = ["BEGIN", f"RELATION {table}", f"INSERT INTO {table}", f"UPDATE {table}", f"DELETE FROM {table}", "COMMIT"]
+    names = [
+        "BEGIN",
+        f"RELATION {table}",
+        f"INSERT INTO {table}",
+        f"UPDATE {table}",
+        f"DELETE FROM {table}",
+        "COMMIT",
+    ]
     assert said(events) == [("copy_data", name) for name in names]
     where = ["what", "wal_start", "wal_end", "sent_at", "change"]
     assert fields(events[0]) == [*where, "final_lsn", "committed_at", "transaction"]
@@ -271,8 +336,13 @@ def test_changes_that_are_sent_before_their_transaction_ends() -> None:
 
 
 def test_a_replica_gets_the_log() -> None:
-    """WAL is read in pieces with their positions, and so is the output of plugins other than pgoutput."""
-    for sql in (b"START_REPLICATION 0/1000000 TIMELINE 1\0", b"START_REPLICATION SLOT s LOGICAL 0/0\0"):
+    """WAL is read in pieces with their positions,
+    and so is the output of plugins other than pgoutput.
+    """
+    for sql in (
+        b"START_REPLICATION 0/1000000 TIMELINE 1\0",
+        b"START_REPLICATION SLOT s LOGICAL 0/0\0",
+    ):
         connection = Connection(WIRE)
         connection.up.feed(packet(b"Q", sql))
         keepalive = packet(b"d", b"k", bytes(17))
@@ -310,13 +380,21 @@ def test_a_login_has_no_payload() -> None:
         b">" + packet(b"p", b"secret\0"),
         b"<" + packet(b"R", bytes(4)) + packet(b"K", bytes(8)),
     )
-    login = [*heard("postgres", *talk), *heard("postgres", b">\0\0\0\x10\x04\xd2\x16\x2e" + bytes(8))]
-    assert [field.name for one in login for field in one.fields if field.cls is FieldClass.PAYLOAD] == []
+    login = [
+        *heard("postgres", *talk),
+        *heard("postgres", b">\0\0\0\x10\x04\xd2\x16\x2e" + bytes(8)),
+    ]
+    assert [
+        field.name for one in login for field in one.fields if field.cls is FieldClass.PAYLOAD
+    ] == []
 
 
 @pytest.mark.parametrize(
     "sql",
-    [b"show transaction isolation level", b"WITH RECURSIVE typeinfo_tree(oid) AS (SELECT 1 FROM (TABLE a) AS ti"],
+    [
+        b"show transaction isolation level",
+        b"WITH RECURSIVE typeinfo_tree(oid) AS (SELECT 1 FROM (TABLE a) AS ti",
+    ],
 )
 def test_what_drivers_ask_about_the_server_is_setup(sql: bytes) -> None:
     """Settings and asyncpg's search for types are no data, and neither are the answers."""

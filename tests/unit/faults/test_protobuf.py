@@ -8,8 +8,13 @@ from straybit_faults.wires.protobuf import message_fields
 
 
 def found(message, known=None):
-    """The bytes of each field of a message, of which only the first `known` bytes are in the frame."""
-    return {one.name: message[one.at :][: one.length] for one in message_fields(message[:known], 0, len(message))}
+    """The bytes of each field of a message,
+    of which only the first `known` bytes are in the frame.
+    """
+    return {
+        one.name: message[one.at :][: one.length]
+        for one in message_fields(message[:known], 0, len(message))
+    }
 
 
 def test_bytes_with_zeros_are_no_nested_message():

@@ -1,4 +1,6 @@
-"""The proxy as a process: leases, limits, events, rubbish, full tables, and how it starts and ends."""
+"""The proxy as a process: leases, limits, events, rubbish, full tables,
+and how it starts and ends.
+"""
 
 from __future__ import annotations
 
@@ -58,7 +60,9 @@ def test_a_toxic_whose_lease_is_not_renewed_is_gone(upstream: Any, proxy: Any) -
         return [toxic.name for toxic in proxy.proxies()[upstream.name].toxics] == ["kept"]
 
     until(left_is_gone)
-    assert any((event["event"], event.get("toxic")) == ("expired", "left") for event in events(proxy))
+    assert any(
+        (event["event"], event.get("toxic")) == ("expired", "left") for event in events(proxy)
+    )
     until(lambda: not proxy.proxies()[upstream.name].toxics)
 
 
@@ -88,7 +92,9 @@ def test_a_toxic_can_be_limited_to_a_source(upstream: Any, proxy: Any) -> None:
     proxy.add_toxic(upstream.name, "bitflip", {"offset": 0, "bit": 0}, source="127.0.0.2/32")
     got = {}
     for source in ("127.0.0.1", "127.0.0.2"):
-        with socket.create_connection(upstream.address, timeout=5, source_address=(source, 0)) as client:
+        with socket.create_connection(
+            upstream.address, timeout=5, source_address=(source, 0)
+        ) as client:
             server, _ = upstream.listener.accept()
             with server:
                 client.sendall(b"@")
@@ -110,19 +116,35 @@ def test_a_flip_can_be_aimed_at_content_in_any_protocol(upstream: Any, proxy: An
     assert (receipt.offset, receipt.before, receipt.after) == (1, ord("1"), ord("3"))
 
 
-@pytest.mark.parametrize("aim", [{"bit": 40}, {"bit": 0, "offset": 3}, {}, {"bit": 0, "field": "body"}])
-def test_a_flip_by_content_needs_a_bit_of_it_and_nothing_else(upstream: Any, proxy: Any, aim: dict[str, Any]) -> None:
+@pytest.mark.parametrize(
+    "aim", [{"bit": 40}, {"bit": 0, "offset": 3}, {}, {"bit": 0, "field": "body"}]
+)
+def test_a_flip_by_content_needs_a_bit_of_it_and_nothing_else(
+    upstream: Any, proxy: Any, aim: dict[str, Any]
+) -> None:
     """A flip by content is refused unless it names a bit of the content and no other aim."""
     with pytest.raises(ProxyError, match="content|find"):
         proxy.add_toxic(upstream.name, "bitflip", {"find": "MTkuOTk=", **aim})
 
 
-def test_a_source_is_known_by_its_ipv4_address_on_a_listener_for_both_kinds(upstream: Any, proxy: Any) -> None:
-    """An IPv4 source matches on a dual-stack listener, where the kernel reports it as ::ffff:127.0.0.1."""
-    body = [{"name": "both", "listen": "[::]:0", "upstream": "{}:{}".format(*upstream.listener.getsockname())}]
+def test_a_source_is_known_by_its_ipv4_address_on_a_listener_for_both_kinds(
+    upstream: Any, proxy: Any
+) -> None:
+    """An IPv4 source matches on a dual-stack listener,
+    where the kernel reports it as ::ffff:127.0.0.1.
+    """
+    body = [
+        {
+            "name": "both",
+            "listen": "[::]:0",
+            "upstream": "{}:{}".format(*upstream.listener.getsockname()),
+        }
+    ]
     made = requests.post(url(proxy, "/populate"), json=body, timeout=5).json()["proxies"][0]
     proxy.add_toxic("both", "bitflip", {"offset": 0, "bit": 0}, source="127.0.0.1/32")
-    with socket.create_connection(("127.0.0.1", int(made["listen"].rpartition(":")[2])), timeout=5) as client:
+    with socket.create_connection(
+        ("127.0.0.1", int(made["listen"].rpartition(":")[2])), timeout=5
+    ) as client:
         server, _ = upstream.listener.accept()
         with server:
             client.sendall(b"@")
@@ -141,8 +163,18 @@ def test_a_toxic_can_be_limited_to_connections(upstream: Any, proxy: Any) -> Non
 
 
 def test_toxics_of_a_group_count_together(upstream: Any, socket_link: Any, proxy: Any) -> None:
-    """A toxic that joins a group counts on from the others, on whatever proxy they are; a new group begins at 0."""
-    aim = {"wire": "framed", "message": "frame", "field": "payload", "bit": 0, "ordinal": 1, "group": "both"}
+    """A toxic that joins a group counts on from the others, on whatever proxy they are.
+
+    A new group begins at 0.
+    """
+    aim = {
+        "wire": "framed",
+        "message": "frame",
+        "field": "payload",
+        "bit": 0,
+        "ordinal": 1,
+        "group": "both",
+    }
 
     def send(link: Any) -> bytes:
         client, server = link.connect()
@@ -159,12 +191,16 @@ def test_toxics_of_a_group_count_together(upstream: Any, socket_link: Any, proxy
 
 
 def test_events_say_what_happened_and_can_be_read_on(upstream: Any, proxy: Any) -> None:
-    """Events report once each what a toxic did and could not do, and can be read from a given number on."""
+    """Events report once each what a toxic did and could not do,
+    and can be read from a given number on.
+    """
     start = len(events(proxy)) and events(proxy)[-1]["seq"] + 1
     aim = {"wire": "http1", "message": "request"}
     proxy.add_toxic(upstream.name, "bitflip", {**aim, "field": "body", "bit": 0, "count": 2})
     client, server = upstream.connect()
-    client.sendall(b"GET / HTTP/1.1\r\n\r\nPUT / HTTP/1.1\r\nContent-Length: 1\r\n\r\n@rubbish\r\n\r\n")
+    client.sendall(
+        b"GET / HTTP/1.1\r\n\r\nPUT / HTTP/1.1\r\nContent-Length: 1\r\n\r\n@rubbish\r\n\r\n"
+    )
     until(lambda: server.recv(100).endswith(b"rubbish\r\n\r\n"))
     found = events(proxy, since=start)
     assert [event["event"] for event in found] == ["added", "missed", "lost", "applied"]
@@ -196,7 +232,9 @@ def test_receipts_by_query(upstream: Any, proxy: Any) -> None:
         until(lambda s=server: s.recv(2, socket.MSG_PEEK) == b"AA")
 
     def found(**query: Any) -> list[tuple[str, int]]:
-        rows = requests.get(url(proxy, "/receipts"), params={"proxy": upstream.name, **query}, timeout=5).json()
+        rows = requests.get(
+            url(proxy, "/receipts"), params={"proxy": upstream.name, **query}, timeout=5
+        ).json()
         return [(row["toxic"], row["connection"]) for row in rows]
 
     assert found() == [("a", 0), ("b", 0), ("a", 1), ("b", 1)]
@@ -204,11 +242,15 @@ def test_receipts_by_query(upstream: Any, proxy: Any) -> None:
     assert found(connection=1) == [("a", 1), ("b", 1)]
     assert found(since=proxy.receipts(upstream.name)[3].seq) == [("b", 1)]
     until(lambda: len(found(delivered="true")) == 4)
-    assert requests.get(url(proxy, "/receipts"), params={"since": "x"}, timeout=5).status_code == 400
+    assert (
+        requests.get(url(proxy, "/receipts"), params={"since": "x"}, timeout=5).status_code == 400
+    )
 
 
 def test_removing_a_toxic_tells_what_passed_until_then(upstream: Any, proxy: Any) -> None:
-    """One call removes a toxic and returns the bytes as they were sent, with the delivered receipt."""
+    """One call removes a toxic and returns the bytes as they were sent,
+    with the delivered receipt.
+    """
     client, server = upstream.connect()
     for stream in ("upstream", "downstream"):
         proxy.add_toxic(upstream.name, "observe", {}, stream=stream)
@@ -219,7 +261,9 @@ def test_removing_a_toxic_tells_what_passed_until_then(upstream: Any, proxy: Any
     server.sendall(b"answer")
     assert client.recv(6) == b"answer"
     passed = proxy.traffic(
-        len(start.passages), 1 + max((one.seq for one in start.receipts), default=-1), remove=(upstream.name, "flip")
+        len(start.passages),
+        1 + max((one.seq for one in start.receipts), default=-1),
+        remove=(upstream.name, "flip"),
     )
     assert [passage.data for passage in passed.passages] == [b"@", b"answer"]
     (receipt,) = passed.receipts
@@ -245,11 +289,20 @@ def test_thousands_of_receipts_are_one_array(upstream: Any, proxy: Any) -> None:
 def test_a_toxic_of_create_acts_on_the_first_byte(proxy: Any) -> None:
     """No connection slips through between two calls."""
     with socket.create_server(("127.0.0.1", 0)) as far:
-        toxics = [{"type": "bitflip", "stream": "upstream", "attributes": {"connection": 0, "offset": 0, "bit": 0}}]
+        toxics = [
+            {
+                "type": "bitflip",
+                "stream": "upstream",
+                "attributes": {"connection": 0, "offset": 0, "bit": 0},
+            }
+        ]
         body = {"name": "armed", "upstream": f"127.0.0.1:{far.getsockname()[1]}", "toxics": toxics}
         listen = requests.post(url(proxy, "/proxies"), json=body, timeout=5).json()["listen"]
         host, _, port = listen.rpartition(":")
-        with socket.create_connection((host, int(port)), timeout=5) as client, far.accept()[0] as server:
+        with (
+            socket.create_connection((host, int(port)), timeout=5) as client,
+            far.accept()[0] as server,
+        ):
             client.sendall(b"@")
             assert server.recv(1) == b"A"
     proxy.delete("armed")
@@ -267,7 +320,9 @@ def test_a_toxic_of_create_acts_on_the_first_byte(proxy: Any) -> None:
         ("timeout", {"timeout": -1}),
     ],
 )
-def test_what_crashes_toxiproxy_is_clamped(upstream: Any, proxy: Any, kind: str, attributes: Any) -> None:
+def test_what_crashes_toxiproxy_is_clamped(
+    upstream: Any, proxy: Any, kind: str, attributes: Any
+) -> None:
     """Out-of-range numbers that crash Toxiproxy are clamped, and the server keeps running."""
     proxy.add_toxic(upstream.name, kind, attributes)
     client, server = upstream.connect()
@@ -293,7 +348,9 @@ def test_a_stuck_peer_blocks_nothing(upstream: Any, proxy: Any) -> None:
     client.settimeout(0.2)
     with pytest.raises(TimeoutError):
         client.sendall(bytes(50_000_000))
-    proxy.remove_toxic(upstream.name, "bandwidth_upstream")  # raises when there is no answer in time
+    proxy.remove_toxic(
+        upstream.name, "bandwidth_upstream"
+    )  # raises when there is no answer in time
     other, far = upstream.connect()
     other.sendall(b"on")
     assert far.recv(2) == b"on"
@@ -331,7 +388,9 @@ def test_many_calls_at_once_are_all_answered(upstream: Any, proxy: Any) -> None:
     """Hundreds of concurrent calls are answered while data keeps flowing."""
 
     def status() -> int:
-        with contextlib.closing(http.client.HTTPConnection(proxy.host, proxy.port, timeout=30)) as connection:
+        with contextlib.closing(
+            http.client.HTTPConnection(proxy.host, proxy.port, timeout=30)
+        ) as connection:
             connection.request("GET", "/proxies")
             with connection.getresponse() as response:
                 response.read()
@@ -363,7 +422,9 @@ def served(address: tuple[str, int], far: socket.socket) -> bool:
 
 
 def test_a_full_descriptor_table_is_an_event_and_passes(start_proxy: Any) -> None:
-    """Connections beyond it end at once, the API still answers, and when others end, new ones are served."""
+    """Connections beyond it end at once, the API still answers,
+    and when others end, new ones are served.
+    """
     proxy = start_proxy()
     far = socket.create_server(("127.0.0.1", 0), backlog=200)
     address = proxy.populate([("a:b", "127.0.0.1:0", f"127.0.0.1:{far.getsockname()[1]}")])["a:b"]
@@ -373,7 +434,10 @@ def test_a_full_descriptor_table_is_an_event_and_passes(start_proxy: Any) -> Non
     until(lambda: any(event["event"] == "full" for event in events(proxy)))
     cpu = sum(map(float, Path(f"/proc/{proxy.process.pid}/stat").read_text().split()[13:15]))
     threading.Event().wait(0.3)
-    assert sum(map(float, Path(f"/proc/{proxy.process.pid}/stat").read_text().split()[13:15])) - cpu < 15
+    assert (
+        sum(map(float, Path(f"/proc/{proxy.process.pid}/stat").read_text().split()[13:15])) - cpu
+        < 15
+    )
     for client in clients:
         client.close()
     until(lambda: served(address, far))
@@ -382,10 +446,16 @@ def test_a_full_descriptor_table_is_an_event_and_passes(start_proxy: Any) -> Non
 
 
 def test_sigterm_ends_an_idle_proxy_whichever_thread_gets_it(start_proxy: Any) -> None:
-    """Linux prefers the thread whose id was named. That does not interrupt the wait of the main thread."""
+    """Linux prefers the thread whose id was named.
+
+    That does not interrupt the wait of the main thread.
+    """
     process = start_proxy().process
     until(lambda: psutil.Process(process.pid).status() == psutil.STATUS_SLEEPING)
-    os.kill(max({thread.id for thread in psutil.Process(process.pid).threads()} - {process.pid}), signal.SIGTERM)
+    os.kill(
+        max({thread.id for thread in psutil.Process(process.pid).threads()} - {process.pid}),
+        signal.SIGTERM,
+    )
     assert process.wait(10) == 0
 
 
@@ -393,7 +463,9 @@ def test_sigterm_lets_bytes_arrive_and_exits_clean(start_proxy: Any) -> None:
     """What is under way is delivered, then the process ends with 0."""
     proxy = start_proxy()
     with socket.create_server(("127.0.0.1", 0)) as far:
-        address = proxy.populate([("a:b", "127.0.0.1:0", f"127.0.0.1:{far.getsockname()[1]}")])["a:b"]
+        address = proxy.populate([("a:b", "127.0.0.1:0", f"127.0.0.1:{far.getsockname()[1]}")])[
+            "a:b"
+        ]
         proxy.add_toxic("a:b", "latency", {"latency": 300})
         with socket.create_connection(address, timeout=5) as client, far.accept()[0] as server:
             client.sendall(b"late")
@@ -408,8 +480,11 @@ def test_a_killed_proxy_leaves_nothing_in_the_way(start_proxy: Any) -> None:
     """The ports of a killed proxy can be reused at once."""
     first = start_proxy()
     with socket.create_server(("127.0.0.1", 0)) as far:
-        address = first.populate([("a:b", "127.0.0.1:0", f"127.0.0.1:{far.getsockname()[1]}")])["a:b"]
-        # What remains of an open connection also keeps the system from giving the port to another test.
+        address = first.populate([("a:b", "127.0.0.1:0", f"127.0.0.1:{far.getsockname()[1]}")])[
+            "a:b"
+        ]
+        # What remains of an open connection also keeps the system
+        # from giving the port to another test.
         with socket.create_connection(address, timeout=5), far.accept()[0]:
             first.process.kill()
             first.process.wait()
@@ -420,9 +495,16 @@ def test_a_killed_proxy_leaves_nothing_in_the_way(start_proxy: Any) -> None:
 
 
 @pytest.fixture
-def refusal(monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]) -> Callable[..., str]:
-    """Run the proxy's command in this process; return the one line with which it refuses to start."""
-    monkeypatch.setattr(sys, "setswitchinterval", lambda _: None)  # the settings of this process stay as they are
+def refusal(
+    monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
+) -> Callable[..., str]:
+    """Run the proxy's command in this process.
+
+    Return the one line with which it refuses to start.
+    """
+    monkeypatch.setattr(
+        sys, "setswitchinterval", lambda _: None
+    )  # the settings of this process stay as they are
     monkeypatch.setattr(resource, "setrlimit", lambda *_: None)
     monkeypatch.setattr(logging.getLogger(), "handlers", [])
     monkeypatch.setattr(Api, "start", lambda _: pytest.fail("the proxy has started"))
@@ -439,14 +521,22 @@ def refusal(monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]) 
 
 def test_a_taken_port_is_one_line(proxy: Any, refusal: Any) -> None:
     """A port that is in use gives one error line with the reason and advice, and exit code 2."""
-    expected = f"the proxy's API cannot listen on 127.0.0.1:{proxy.port}: address already in use; choose another"
+    expected = (
+        f"the proxy's API cannot listen on 127.0.0.1:{proxy.port}: address already in use; "
+        "choose another"
+    )
     assert refusal("--port", str(proxy.port)).startswith(expected)
 
 
 @pytest.mark.slow
-def test_a_wire_is_given_by_hand(start_proxy: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_wire_is_given_by_hand(
+    start_proxy: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """`--wire MODULE:ATTRIBUTE` loads a wire that toxics can use by its name."""
-    text = 'from straybit_faults.wires.framed import *\nWIRE = Framed("mine", Frames(parts=(Part("all"),)))\n'
+    text = (
+        "from straybit_faults.wires.framed import *\n"
+        'WIRE = Framed("mine", Frames(parts=(Part("all"),)))\n'
+    )
     (tmp_path / "my_wire.py").write_text(text)
     before = os.environ.get("PYTHONPATH")
     monkeypatch.setenv("PYTHONPATH", os.pathsep.join(filter(None, (str(tmp_path), before))))
@@ -454,7 +544,15 @@ def test_a_wire_is_given_by_hand(start_proxy: Any, tmp_path: Path, monkeypatch: 
     proxy.populate([("a:b", "127.0.0.1:0", "127.0.0.1:9")])
     aim = {"wire": "mine", "message": "frame", "field": "all", "bit": 0}
     assert proxy.add_toxic("a:b", "bitflip", aim).attributes["wire"] == "mine"
-    command = [sys.executable, "-m", "straybit_faults.proxy", "--port", "0", "--wire", "my_wire:NOTHING"]
+    command = [
+        sys.executable,
+        "-m",
+        "straybit_faults.proxy",
+        "--port",
+        "0",
+        "--wire",
+        "my_wire:NOTHING",
+    ]
     result = subprocess.run(command, capture_output=True, text=True, timeout=20, check=False)
     assert (result.returncode, result.stderr.count("\n")) == (2, 1)
     assert "wire 'my_wire:NOTHING' cannot be loaded" in result.stderr
@@ -466,7 +564,9 @@ def test_a_wire_that_cannot_be_loaded_is_one_line(refusal: Any, where: str) -> N
     assert f"wire '{where}' cannot be loaded" in refusal("--port", "0", "--wire", where)
 
 
-@pytest.mark.parametrize("text", ["", "{}", '[{"name": "x"}]', '[{"name": "x", "upstream": "nonsense"}]'])
+@pytest.mark.parametrize(
+    "text", ["", "{}", '[{"name": "x"}]', '[{"name": "x", "upstream": "nonsense"}]']
+)
 def test_a_bad_configuration_is_one_line(refusal: Any, tmp_path: Path, text: str) -> None:
     """A bad configuration gives one error line and exit code 2."""
     config = tmp_path / "proxies.json"
@@ -477,7 +577,9 @@ def test_a_bad_configuration_is_one_line(refusal: Any, tmp_path: Path, text: str
 def hits(proxy: ProxyServer) -> list[bool]:
     """Which of 16 connections a toxic of toxicity 0.5 acts on."""
     with socket.create_server(("127.0.0.1", 0)) as far:
-        address = proxy.populate([("a:b", "127.0.0.1:0", f"127.0.0.1:{far.getsockname()[1]}")])["a:b"]
+        address = proxy.populate([("a:b", "127.0.0.1:0", f"127.0.0.1:{far.getsockname()[1]}")])[
+            "a:b"
+        ]
         proxy.add_toxic("a:b", "bitflip", {"offset": 0, "bit": 0}, toxicity=0.5)
         found = []
         for _ in range(16):
@@ -489,7 +591,9 @@ def hits(proxy: ProxyServer) -> list[bool]:
 
 
 def test_the_seed_decides_toxicity(local_proxy: Any, proxy: Any) -> None:
-    """The same seed selects the same connections, another seed selects others, and about half are selected."""
+    """The same seed selects the same connections, another seed selects others,
+    and about half are selected.
+    """
     one = hits(proxy)  # it was started with --seed 5
     same, other = hits(local_proxy(seed=5)), hits(local_proxy())
     assert one == same
@@ -511,33 +615,54 @@ def test_a_silent_server_is_an_error(dead_port: int) -> None:
         ProxyServer("127.0.0.1", dead_port).version()
 
 
-def test_the_environments_proxy_is_passed_by_on_loopback_alone(proxy: Any, dead_http_proxy: int) -> None:
+def test_the_environments_proxy_is_passed_by_on_loopback_alone(
+    proxy: Any, dead_http_proxy: int
+) -> None:
     """HTTP_PROXY is ignored for a server on this machine, and still used for other servers."""
     assert proxy.version() == "2.12.0"
-    with pytest.raises(ProxyError, match=rf"HTTPConnectionPool\(host='127.0.0.1', port={dead_http_proxy}\)"):
+    with pytest.raises(
+        ProxyError, match=rf"HTTPConnectionPool\(host='127.0.0.1', port={dead_http_proxy}\)"
+    ):
         ProxyServer("toxiproxy.invalid", 8474).version()
 
 
-# -- what it prints ----------------------------------------------------------------------------------------------
+# -- what it prints --------------------------------------------------------------------------------
 
 
 def test_it_prints_where_it_listens_and_what_it_does(start_proxy: Any, tmp_path: Path) -> None:
-    """The proxy creates and prints the listeners of --config; --verbose adds connections and flips, escaped."""
+    """The proxy creates and prints the listeners of --config.
+
+    --verbose adds connections and flips, escaped.
+    """
     with socket.create_server(("127.0.0.1", 0)) as far:
         flip = {"wire": "resp", "message": "command", "field": "arg2", "bit": 0}
         toxics = [{"type": "bitflip", "stream": "upstream", "attributes": flip}]
         upstream = f"127.0.0.1:{far.getsockname()[1]}"
         config = tmp_path / "proxies.json"
-        body = {"name": "app:redis", "listen": "127.0.0.1:0", "upstream": upstream, "toxics": toxics}
+        body = {
+            "name": "app:redis",
+            "listen": "127.0.0.1:0",
+            "upstream": upstream,
+            "toxics": toxics,
+        }
         config.write_text(json.dumps([body]))
         proxy = start_proxy("--config", str(config), "--verbose")
         made = proxy.proxies()["app:redis"]
-        assert (made.enabled, made.upstream, made.toxics[0].attributes["field"]) == (True, upstream, "arg2")
+        assert (made.enabled, made.upstream, made.toxics[0].attributes["field"]) == (
+            True,
+            upstream,
+            "arg2",
+        )
         listen = made.listen
         assert proxy.lines.readline() == f"app:redis: {listen} -> {upstream}\n"
         host, _, port = listen.rpartition(":")
-        with socket.create_connection((host, int(port)), timeout=5) as client, far.accept()[0] as server:
-            assert proxy.lines.readline() == "app:redis: connected on connection 0: from 127.0.0.1\n"
+        with (
+            socket.create_connection((host, int(port)), timeout=5) as client,
+            far.accept()[0] as server,
+        ):
+            assert (
+                proxy.lines.readline() == "app:redis: connected on connection 0: from 127.0.0.1\n"
+            )
             client.sendall(b"SET \x1b[2J @\r\n")
             assert server.recv(100) == b"SET \x1b[2J A\r\n"
             expected = "applied on connection 0: command SET \\x1b[2J, arg2, byte 9 0x40 -> 0x41"
@@ -555,7 +680,7 @@ def test_unread_output_blocks_nothing(start_proxy: Any) -> None:
     assert proxy.process.wait(10) == 0
 
 
-# -- who may call ------------------------------------------------------------------------------------------------
+# -- who may call ----------------------------------------------------------------------------------
 
 
 def test_only_known_names_reach_the_api(proxy: Any) -> None:
@@ -574,14 +699,26 @@ def test_only_known_names_reach_the_api(proxy: Any) -> None:
         "toxiproxy:8474",
     )
     assert {host: status(host) for host in allowed} == dict.fromkeys(allowed, 200)
-    refused = ("evil.example", "evil.example:8474", "127.0.0.1.evil.example", "[::", "x@y", "proxy.evil.example", "ai.")
+    refused = (
+        "evil.example",
+        "evil.example:8474",
+        "127.0.0.1.evil.example",
+        "[::",
+        "x@y",
+        "proxy.evil.example",
+        "ai.",
+    )
     assert {host: status(host) for host in refused} == dict.fromkeys(refused, 403)
     answer = requests.get(url(proxy, "/version"), headers={"Host": "a.b"}, timeout=5).text
-    assert answer == "host 'a.b' is not allowed: start the proxy with --allow-host a.b to allow it\n"
+    assert (
+        answer == "host 'a.b' is not allowed: start the proxy with --allow-host a.b to allow it\n"
+    )
 
 
 def test_impossible_queries_are_the_clients_mistake(proxy: Any) -> None:
-    """Huge numbers and misspelt parameters, which would otherwise return everything, give status 400."""
+    """Huge numbers and misspelt parameters,
+    which would otherwise return everything, give status 400.
+    """
     for query in ({"since": "9" * 5000}, {"since": "9" * 30}, {"since": "-1"}, {"sinc": "1"}):
         for path in ("/events", "/receipts", "/traffic"):
             assert requests.get(url(proxy, path), params=query, timeout=5).status_code == 400
@@ -589,7 +726,9 @@ def test_impossible_queries_are_the_clients_mistake(proxy: Any) -> None:
 
 @pytest.mark.slow
 def test_running_out_of_descriptors_passes(start_proxy: Any) -> None:
-    """The API recovers when the clients that used up all descriptors disconnect, even if stderr is not read."""
+    """The API recovers when the clients that used up all descriptors disconnect,
+    even if stderr is not read.
+    """
     proxy = start_proxy()
     used = len(list(Path(f"/proc/{proxy.process.pid}/fd").iterdir()))
     resource.prlimit(proxy.process.pid, resource.RLIMIT_NOFILE, (used + 20, used + 20))

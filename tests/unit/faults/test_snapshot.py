@@ -20,9 +20,17 @@ def values(snapshot):
 
 
 def test_keys_and_values_are_data():
-    """Keys and values are data, but the server's metadata, which differs in each snapshot, is not."""
+    """Keys and values are data, but the server's metadata,
+    which differs in each snapshot, is not.
+    """
     found = values(ABOUT + DATA + b"\xff" + bytes(8))
-    assert [text for name, text in found if name == "key"] == [b"order:7", b"sold", b"cart", b"rank", b"q"]
+    assert [text for name, text in found if name == "key"] == [
+        b"order:7",
+        b"sold",
+        b"cart",
+        b"rank",
+        b"q",
+    ]
     assert [text for name, text in found if name == "value"] == [
         *(b"19.99", b"\x39\x30", b"item", b"table", b"ann", bytes(8), b"a,b"),
     ]
@@ -37,14 +45,23 @@ def test_a_set_without_elements_is_skipped():
 
 def test_what_is_unknown_ends_the_list():
     """Reading stops at a type from a later version, or where the snapshot is truncated."""
-    assert values(ABOUT + b"\x00\x01a\x01b\x63\x01c") == [("key", b"a"), ("value", b"b"), ("key", b"c")]
+    assert values(ABOUT + b"\x00\x01a\x01b\x63\x01c") == [
+        ("key", b"a"),
+        ("value", b"b"),
+        ("key", b"c"),
+    ]
     assert values(ABOUT + b"\x00\x01a\x01b\x00\x05c") == [("key", b"a"), ("value", b"b")]
     assert values(b"19.99") == []
     assert data_at(b"19.99") == 0
 
 
 def test_snapshots_of_valkey_9_and_of_a_cluster():
-    """Valkey 9 begins with its own name, and a node of a Redis cluster describes each slot before its keys."""
+    """Valkey 9 begins with its own name,
+    and a node of a Redis cluster describes each slot before its keys.
+    """
     pair = b"\x00\x01a\x01b"
     assert data_at(b"VALKEY080" + ABOUT[9:] + DATA) == len(ABOUT)
-    assert values(ABOUT + b"\xf4\x7c\x87\x01\x00" + pair + b"\xff") == [("key", b"a"), ("value", b"b")]
+    assert values(ABOUT + b"\xf4\x7c\x87\x01\x00" + pair + b"\xff") == [
+        ("key", b"a"),
+        ("value", b"b"),
+    ]

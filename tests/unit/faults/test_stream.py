@@ -1,4 +1,6 @@
-"""Bytes that are spliced, in a proxy whose loop the test turns, so that things happen at an exact moment."""
+"""Bytes that are spliced, in a proxy whose loop the test turns,
+so that things happen at an exact moment.
+"""
 
 import random
 import socket
@@ -14,7 +16,9 @@ from straybit_faults.proxy.loop import Loop
 from straybit_faults.proxy.server import Server
 
 BULK = random.Random(0).randbytes(170_000)
-"""Fits into the sender's socket, but not into the receiver's: the proxy has to keep the end in a pipe."""
+"""Fits into the sender's socket, but not into the receiver's:
+the proxy has to keep the end in a pipe.
+"""
 
 
 def tcp_pair():
@@ -26,19 +30,31 @@ def tcp_pair():
 
 
 class TurnedLink:
-    """One connection through a proxy. By default, its sockets are local ones, which block at a certain byte."""
+    """One connection through a proxy.
+
+    By default, its sockets are local ones, which block at a certain byte.
+    """
 
     def __init__(self, stack, wire, pair=socket.socketpair):
         self.loop = Loop()
         self.shared = Server(self.loop)
         stack.callback(self.loop.close)
         stack.callback(self.shared.close)
-        proxy = self.shared.create(ProxyBody(name="a:b", upstream="127.0.0.1:9", wire=wire, enabled=False))
+        proxy = self.shared.create(
+            ProxyBody(name="a:b", upstream="127.0.0.1:9", wire=wire, enabled=False)
+        )
         (self.client, near), (far, self.server) = pair(), socket.socketpair()
-        for sock, size in ((self.client, 200_000), (self.server, 200_000), (near, 50_000), (far, 50_000)):
+        for sock, size in (
+            (self.client, 200_000),
+            (self.server, 200_000),
+            (near, 50_000),
+            (far, 50_000),
+        ):
             stack.enter_context(sock).setblocking(False)
             sock.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, size)
-        self.connection = proxy.connections[0] = TcpConnection(proxy, near, far, 0, "", proxy.gone, proxy.dial, ())
+        self.connection = proxy.connections[0] = TcpConnection(
+            proxy, near, far, 0, "", proxy.gone, proxy.dial, ()
+        )
 
     def turn(self):
         """Let the proxy handle what has happened."""
@@ -47,7 +63,9 @@ class TurnedLink:
 
     def add(self, kind, attributes, stream="upstream"):
         """Add a toxic that is named after its kind."""
-        self.shared.add_toxic("a:b", ToxicBody(type=kind, name=kind, stream=stream, attributes=attributes))
+        self.shared.add_toxic(
+            "a:b", ToxicBody(type=kind, name=kind, stream=stream, attributes=attributes)
+        )
 
     def read(self, sock, count):
         """That many bytes, or fewer at the end."""
@@ -77,12 +95,16 @@ def turned():
 
 @pytest.mark.parametrize("seed", range(6))
 def test_a_toxic_comes_while_the_receiver_blocks(turned, seed):
-    """Nothing is lost, and the first frame that begins after the bytes in the proxy is hit, as the receipt says."""
+    """Nothing is lost, and the first frame that begins after the bytes in the proxy is hit,
+    as the receipt says.
+    """
     draw, link = random.Random(seed), turned("framed")
     sizes = draw.choices([1, 700, 16_384, 40_000], k=40)
     sent = b"".join(size.to_bytes(4) + BULK[:size] for size in sizes)
     starts = [*accumulate(4 + size for size in sizes)]
-    cut = next(start for start in starts if start > 150_000) + seed - 2  # before, at, in and behind a head
+    cut = (
+        next(start for start in starts if start > 150_000) + seed - 2
+    )  # before, at, in and behind a head
     link.fill(link.client, sent[:cut])
     assert link.connection.up.is_blocked
     hit = next(start for start in starts if start >= link.connection.up.received) + 4
@@ -105,7 +127,10 @@ def test_the_end_comes_behind_bytes_that_the_wire_only_looked_at(turned):
 
 def test_the_proxys_own_answer_does_not_overtake_a_reply(turned):
     """`100 Continue` for the next request comes behind a reply that the client has not read yet."""
-    link, reply = turned("http1"), b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%b" % (len(BULK), BULK)
+    link, reply = (
+        turned("http1"),
+        b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%b" % (len(BULK), BULK),
+    )
     link.fill(link.client, b"GET / HTTP/1.1\r\n\r\n")
     link.add("duplicate", {"wire": "http1", "message": "request"})
     link.fill(link.server, reply)
@@ -126,7 +151,9 @@ def test_bytes_in_transit_arrive_if_a_toxic_ends_the_other_direction(turned):
 
 @pytest.mark.parametrize("ends", [False, True])
 def test_bulk_goes_on_behind_urgent_data(turned, ends):
-    """A splice stops at an urgent byte, which means neither that the socket is empty nor that the stream has ended."""
+    """A splice stops at an urgent byte,
+    which means neither that the socket is empty nor that the stream has ended.
+    """
     link = turned("turns", tcp_pair)
     for _ in range(3):  # the window of TCP has to grow first
         link.client.sendall(BULK)

@@ -1,4 +1,6 @@
-"""What Toxiproxy's seven toxics do to bytes and time, on our server and, where it is installed, on Toxiproxy."""
+"""What Toxiproxy's seven toxics do to bytes and time, on our server and,
+where it is installed, on Toxiproxy.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +21,9 @@ class Link:
         self.api = api
         self.listener = socket.create_server(("127.0.0.1", 0))
         upstream = f"127.0.0.1:{self.listener.getsockname()[1]}"
-        made = api.call("POST", "/proxies", {"name": "t-link", "listen": "127.0.0.1:0", "upstream": upstream}).json
+        made = api.call(
+            "POST", "/proxies", {"name": "t-link", "listen": "127.0.0.1:0", "upstream": upstream}
+        ).json
         host, _, port = made["listen"].rpartition(":")
         self.address = (host, int(port))
 
@@ -34,14 +38,24 @@ class Link:
 
     def update(self, name: str, **attributes: int) -> None:
         """Change a toxic."""
-        assert self.api.call("POST", f"/proxies/t-link/toxics/{name}", {"attributes": attributes}).status == 200
+        assert (
+            self.api.call(
+                "POST", f"/proxies/t-link/toxics/{name}", {"attributes": attributes}
+            ).status
+            == 200
+        )
 
     def until_received(self, count: int) -> None:
-        """Wait until the server has taken that many bytes from the client; Toxiproxy counts only in the end."""
+        """Wait until the server has taken that many bytes from the client.
+
+        Toxiproxy counts only in the end.
+        """
         deadline = time.monotonic() + 5
         while self.api.name == "ours":
             text = self.api.call("GET", "/metrics").text
-            lines = [line for line in text.splitlines() if "received" in line and '"t-link"' in line]
+            lines = [
+                line for line in text.splitlines() if "received" in line and '"t-link"' in line
+            ]
             if any('"upstream"' in line and line.endswith(f" {count}.0") for line in lines):
                 return
             assert time.monotonic() < deadline
@@ -82,7 +96,9 @@ def read_all(sock: socket.socket) -> bytes:
 
 @pytest.mark.parametrize("stream", ["upstream", "downstream"])
 def test_latency_delays_one_direction(link: Link, stream: str) -> None:
-    """Data takes the latency longer in the stream that was asked for; even a minute holds up nothing in the other."""
+    """Data takes the latency longer in the stream that was asked for;
+    even a minute holds up nothing in the other.
+    """
     link.add("latency", stream, latency=60_000)
     client, server = link.connect()
     sender, receiver = (client, server) if stream == "upstream" else (server, client)
@@ -107,7 +123,9 @@ def test_latency_keeps_bandwidth(link: Link) -> None:
 
 
 def test_bandwidth_keeps_its_rate(link: Link) -> None:
-    """100 KB at 500 KB/s take at least about 0.2 s, and far less than the 10 s that 10 KB/s would take."""
+    """100 KB at 500 KB/s take at least about 0.2 s,
+    and far less than the 10 s that 10 KB/s would take.
+    """
     link.add("bandwidth", rate=500)
     client, server = link.connect()
     data = os.urandom(100_000)
@@ -197,7 +215,10 @@ def test_reset_peer_resets(link: Link) -> None:
 
 
 def test_slicer_cuts_and_loses_nothing(link: Link) -> None:
-    """After each delay, at most average and variation together arrive. A late reader gets several pieces at once."""
+    """After each delay, at most average and variation together arrive.
+
+    A late reader gets several pieces at once.
+    """
     link.add("slicer", average_size=40, size_variation=10, delay=3_000)
     client, server = link.connect()
     data, got, start = os.urandom(1_000), b"", time.monotonic()
@@ -262,7 +283,9 @@ BULK_MB = int(os.environ.get("STRAYBIT_BULK_MB", "6"))
 
 
 def test_no_byte_differs_under_three_toxics(link: Link) -> None:
-    """Latency, slicer and bandwidth together change times and sizes of pieces, never a byte or its place."""
+    """Latency, slicer and bandwidth together change times and sizes of pieces,
+    never a byte or its place.
+    """
     link.add("latency", latency=5, jitter=3)
     link.add("slicer", average_size=30_000, size_variation=20_000)
     link.add("bandwidth", rate=2_000_000)

@@ -1,4 +1,6 @@
-"""The client of the real Toxiproxy, against servers with the same API; tests/docker uses the real one."""
+"""The client of the real Toxiproxy, against servers with the same API;
+tests/docker uses the real one.
+"""
 
 import socket
 import sys
@@ -53,7 +55,9 @@ def answering(status, body):
 
 @contextmanager
 def library_calls():
-    """Collect the names of the functions of toxiproxy-python that this thread calls during the block."""
+    """Collect the names of the functions of toxiproxy-python
+    that this thread calls during the block.
+    """
     names = set()
 
     def note(frame, event, _):
@@ -93,12 +97,19 @@ def test_the_library_makes_the_call(connect, method, arguments, function):
 
 
 def test_calls_take_effect_and_return_what_the_server_has(connect):
-    """Toxics are added, changed and removed, and proxies disabled and deleted, also if their names need quoting."""
+    """Toxics are added, changed and removed,
+    and proxies disabled and deleted, also if their names need quoting.
+    """
     link, name = "a b?:c", "slow #1"
     server = connect(link)
-    added = server.add_toxic(link, "latency", {"latency": 5}, stream="downstream", name=name, toxicity=0.5)
+    added = server.add_toxic(
+        link, "latency", {"latency": 5}, stream="downstream", name=name, toxicity=0.5
+    )
     assert added == ToxicInfo(name, "latency", "downstream", 0.5, {"latency": 5, "jitter": 0})
-    assert server.update_toxic(link, name, attributes={"jitter": 1}).attributes == {"latency": 5, "jitter": 1}
+    assert server.update_toxic(link, name, attributes={"jitter": 1}).attributes == {
+        "latency": 5,
+        "jitter": 1,
+    }
     assert not server.enable(link, False).enabled
     assert server.doubts() == (f"proxy {link} has the toxic {name}", f"proxy {link} is off")
     server.remove_toxic(link, name)
@@ -109,7 +120,9 @@ def test_calls_take_effect_and_return_what_the_server_has(connect):
 
 
 def test_a_proxy_is_created_with_its_toxics_or_not_at_all(connect):
-    """`create` returns a listening proxy that has the toxics, and leaves nothing behind if one is refused."""
+    """`create` returns a listening proxy that has the toxics,
+    and leaves nothing behind if one is refused.
+    """
     server = connect()
     created = server.create("c:d", UPSTREAM, toxics=[{"type": "latency"}])
     assert created.enabled
@@ -132,8 +145,12 @@ def test_servers_stay_apart_in_threads(connect):
 
     with ThreadPoolExecutor(4) as pool:
         list(pool.map(add, range(20)))
-    assert {toxic.name for toxic in servers["one"].proxies()["one"].toxics} == {f"t{n}" for n in range(1, 20, 2)}
-    assert {toxic.name for toxic in servers["two"].proxies()["two"].toxics} == {f"t{n}" for n in range(0, 20, 2)}
+    assert {toxic.name for toxic in servers["one"].proxies()["one"].toxics} == {
+        f"t{n}" for n in range(1, 20, 2)
+    }
+    assert {toxic.name for toxic in servers["two"].proxies()["two"].toxics} == {
+        f"t{n}" for n in range(0, 20, 2)
+    }
 
 
 def test_a_user_keeps_the_library(connect, monkeypatch):
@@ -149,9 +166,13 @@ def test_a_user_keeps_the_library(connect, monkeypatch):
 
 
 def test_a_refusal_gives_the_reason(connect):
-    """The library's exceptions become ProxyError, with the server, the action and the reason as text."""
+    """The library's exceptions become ProxyError, with the server,
+    the action and the reason as text.
+    """
     server = connect()
-    with pytest.raises(ProxyError, match=rf"^Toxiproxy at 127.0.0.1:{server.port}: disable x:y: proxy not found"):
+    with pytest.raises(
+        ProxyError, match=rf"^Toxiproxy at 127.0.0.1:{server.port}: disable x:y: proxy not found"
+    ):
         server.enable("x:y", False)
     server.add_toxic("a:b", "latency", {})
     with pytest.raises(ProxyError, match="add the toxic latency to a:b: toxic already exists"):

@@ -12,7 +12,9 @@ from straybit_faults.client import ProxyError
 
 
 def test_a_changed_reset_comes_in_its_time(upstream: Any, proxy: Any) -> None:
-    """An updated `reset_peer` applies to a waiting connection, and another toxic's update does not delay it."""
+    """An updated `reset_peer` applies to a waiting connection,
+    and another toxic's update does not delay it.
+    """
     proxy.add_toxic(upstream.name, "reset_peer", {"timeout": 60_000})
     proxy.add_toxic(upstream.name, "latency", {"latency": 0}, stream="downstream")
     client, server = upstream.connect()
@@ -63,7 +65,9 @@ def test_a_changed_offset_is_where_a_live_connection_is_hit(upstream: Any, proxy
 
 
 def test_a_changed_ordinal_is_counted_from_the_change(upstream: Any, proxy: Any) -> None:
-    """A changed ordinal rearms a toxic that has already hit, and an update that changes nothing does not."""
+    """A changed ordinal rearms a toxic that has already hit,
+    and an update that changes nothing does not.
+    """
     aim = {"wire": "framed", "message": "frame", "field": "payload", "bit": 0}
     proxy.add_toxic(upstream.name, "bitflip", {**aim, "ordinal": 0})
     client, server = upstream.connect()

@@ -1,4 +1,6 @@
-"""Which bytes of a message are data, and which of their bits can flip without breaking the format."""
+"""Which bytes of a message are data,
+and which of their bits can flip without breaking the format.
+"""
 
 import gzip
 import io
@@ -26,14 +28,23 @@ class Whole(msgspec.Struct, frozen=True):
 
 
 def read(wire, *conversation):
-    """The last message of a conversation; each part of it is from the client (`>`) or from the server (`<`)."""
+    """The last message of a conversation.
+
+    Each part of it is from the client (`>`) or from the server (`<`).
+    """
     parsers = find_wire(wire).open()
     for text in conversation:
         direction, data = Direction.UP if text[:1] == b">" else Direction.DOWN, text[1:]
         while data:
             message = (parsers.up if direction is Direction.UP else parsers.down).read(data)
             size = message.size or len(data)
-            whole = Whole(message.kind, message.identity or message.kind, direction, data[:size], message.fields)
+            whole = Whole(
+                message.kind,
+                message.identity or message.kind,
+                direction,
+                data[:size],
+                message.fields,
+            )
             data = data[size:]
     return whole
 
@@ -41,12 +52,17 @@ def read(wire, *conversation):
 def values(wire, *conversation):
     """Names and contents of the values in the last message."""
     whole = read(wire, *conversation)
-    return [(one.name, whole.data[one.at : one.at + one.length].decode()) for one in values_in(wire, whole)]
+    return [
+        (one.name, whole.data[one.at : one.at + one.length].decode())
+        for one in values_in(wire, whole)
+    ]
 
 
 def command(*words):
     """A command for Redis."""
-    return b">*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in words)
+    return b">*%d\r\n" % len(words) + b"".join(
+        b"$%d\r\n%s\r\n" % (len(word), word) for word in words
+    )
 
 
 def statement(sql):
@@ -60,31 +76,51 @@ STARTED = b">\0\0\0\x09\0\x03\0\0\0"
 @pytest.mark.parametrize(
     ("conversation", "found"),
     [
-        ([command(b"SET", b"order:7", b"19.99", b"EX", b"60")], {"key": "order:7", "arg2": "19.99", "arg4": "60"}),
-        ([command(b"SET", b"order:7", b'1f {"price": 19.99}')], {"key": "order:7", "value": "1f ", "price": "19.99"}),
-        ([command(b"HSET", b"order:7", b"price", b"19.99")], {"key": "order:7", "name": "price", "price": "19.99"}),
+        (
+            [command(b"SET", b"order:7", b"19.99", b"EX", b"60")],
+            {"key": "order:7", "arg2": "19.99", "arg4": "60"},
+        ),
+        (
+            [command(b"SET", b"order:7", b'1f {"price": 19.99}')],
+            {"key": "order:7", "value": "1f ", "price": "19.99"},
+        ),
+        (
+            [command(b"HSET", b"order:7", b"price", b"19.99")],
+            {"key": "order:7", "name": "price", "price": "19.99"},
+        ),
         ([command(b"EVAL", b"return 7", b"1", b"order:7")], {"arg3": "order:7"}),
         ([command(b"CONFIG", b"GET", b"save")], {}),
         ([command(b"GET", b"order:7"), b"<$5\r\n19.99\r\n"], {"value": "19.99"}),
-        ([command(b"HGETALL", b"a"), b"<*2\r\n$5\r\nprice\r\n$2\r\n19\r\n"], {"name": "price", "price": "19"}),
+        (
+            [command(b"HGETALL", b"a"), b"<*2\r\n$5\r\nprice\r\n$2\r\n19\r\n"],
+            {"name": "price", "price": "19"},
+        ),
         ([command(b"SET", b"order:7", b"1"), b"<+OK\r\n"], {}),
     ],
 )
 def test_arguments_and_replies_of_redis_are_data(conversation, found):
-    """Redis arguments and replies are data; statuses, options and scripts are not, as a flip breaks the syntax."""
+    """Redis arguments and replies are data;
+    statuses, options and scripts are not, as a flip breaks the syntax.
+    """
     assert dict(values("resp", *conversation)) == found
 
 
 def test_bodies_and_queries_of_http_are_data():
     """HTTP bodies and queries are data, but headers and URL signatures are not."""
-    post = b'>POST /orders?shop=berlin&X-Amz-Date=2026 HTTP/1.1\r\nContent-Length: 15\r\n\r\n{"price":19.99}'
+    post = (
+        b">POST /orders?shop=berlin&X-Amz-Date=2026 HTTP/1.1\r\nContent-Length: 15\r\n\r\n"
+        b'{"price":19.99}'
+    )
     assert values("http1", post) == [("shop", "berlin"), ("price", "19.99")]
 
 
 @pytest.mark.parametrize(
     ("sql", "found"),
     [
-        (b"INSERT INTO account VALUES ('ann', 19.99, $1)", {"literal1": "ann", "literal2": "19.99"}),
+        (
+            b"INSERT INTO account VALUES ('ann', 19.99, $1)",
+            {"literal1": "ann", "literal2": "19.99"},
+        ),
         (b"UPDATE account SET balance = 1.00 WHERE name='ann'", {"balance": "1.00", "name": "ann"}),
         (b"INSERT INTO account VALUES (1,'ann'), (2,'bob')", {"literal1": "2", "literal2": "bob"}),
         (b"CREATE TABLE account (balance numeric(10, 2) DEFAULT 1.00)", {}),
@@ -98,7 +134,10 @@ def test_literals_of_a_statement_are_data(sql, found):
 def test_queries_about_the_catalogue_are_no_data():
     """Catalogue queries, which drivers send to learn about types, count as setup."""
     about = about_wire("postgres")
-    asked, plain = (read("postgres", STARTED, statement(b"SELECT 1 FROM " + name)) for name in (b"pg_type", b"account"))
+    asked, plain = (
+        read("postgres", STARTED, statement(b"SELECT 1 FROM " + name))
+        for name in (b"pg_type", b"account")
+    )
     assert about.is_setup(asked)
     assert not about.is_setup(plain)
 
@@ -108,13 +147,18 @@ def test_restores_begin_with_settings():
     about = about_wire("postgres")
     sent = [
         read("postgres", STARTED, statement(b"SELECT pg_catalog." + call))
-        for call in (b"set_config('search_path', '', false)", b"setval('public.account_id_seq', 20, true)")
+        for call in (
+            b"set_config('search_path', '', false)",
+            b"setval('public.account_id_seq', 20, true)",
+        )
     ]
     assert [about.is_setup(one) for one in sent] == [True, False]
 
 
 def test_in_an_unknown_protocol_digits_and_text_are_data():
-    """In an unknown protocol, digits and text are data, but short runs in binary data are ignored as chance."""
+    """In an unknown protocol, digits and text are data,
+    but short runs in binary data are ignored as chance.
+    """
     assert values("turns", b">\x03\x00price\x009.99 7\x00ab\x00") == [
         ("text", "price"),
         ("numbers", "9.99"),
@@ -134,7 +178,9 @@ DOCUMENT = {
 }
 
 
-@pytest.mark.parametrize("text", [json.dumps(DOCUMENT), json.dumps(DOCUMENT, ensure_ascii=False, indent=1)])
+@pytest.mark.parametrize(
+    "text", [json.dumps(DOCUMENT), json.dumps(DOCUMENT, ensure_ascii=False, indent=1)]
+)
 def test_a_plausible_flip_leaves_the_form_of_json(text):
     """A plausible flip changes a JSON value, and keeps the members and types."""
     whole = body(text.encode())
@@ -166,7 +212,11 @@ def gzip_file(data):
 
 @pytest.mark.parametrize(
     ("pack", "unpack"),
-    [(gzip.compress, gzip.decompress), (gzip_file, gzip.decompress), (zlib.compress, zlib.decompress)],
+    [
+        (gzip.compress, gzip.decompress),
+        (gzip_file, gzip.decompress),
+        (zlib.compress, zlib.decompress),
+    ],
 )
 def test_bits_of_compressed_data_that_nobody_reads_are_not_flipped(pack, unpack):
     """Bits that decompression ignores are not flipped, since such a flip has no effect."""
@@ -198,7 +248,10 @@ def test_every_reader_of_stored_state_exists():
 
 @pytest.mark.parametrize("text", ["YXBwbGU=", "<3 apples", '<item price="19.99"/>'])
 def test_text_that_only_resembles_a_form_or_xml_is_one_value(text):
-    """Text that only resembles a form or XML is one value; otherwise it would silently never be flipped."""
+    """Text that only resembles a form or XML is one value.
+
+    Otherwise it would silently never be flipped.
+    """
     assert values("resp", command(b"SET", b"a", text.encode()))[1:] == [("value", text)]
 
 
@@ -211,12 +264,16 @@ def test_letters_of_any_script_have_plausible_flips(text):
 
 @pytest.mark.parametrize("wire", ["nats", "memcached", "mysql", "postgres"])
 def test_a_wire_that_can_switch_to_tls_says_what_is_encrypted(wire):
-    """A wire that can switch to TLS marks encrypted messages, on which the advice to avoid TLS depends."""
+    """A wire that can switch to TLS marks encrypted messages,
+    on which the advice to avoid TLS depends.
+    """
     assert "application_data" in about_wire(wire).opaque
 
 
 @pytest.mark.parametrize("text", ["19,99\N{NO-BREAK SPACE}€", "ok 👩\N{ZERO WIDTH JOINER}💻 ok"])
 def test_text_with_invisible_characters_stays_text(text):
     """A no-break space or a joiner does not make text binary, so its flips keep JSON valid."""
-    (message,) = heard("resp", command(b"SET", b"a", json.dumps({"note": text}, ensure_ascii=False).encode()))
+    (message,) = heard(
+        "resp", command(b"SET", b"a", json.dumps({"note": text}, ensure_ascii=False).encode())
+    )
     assert {len(json.loads(b'"%s"' % one)) for one in message.flipped("note")} == {len(text)}

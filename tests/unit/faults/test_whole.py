@@ -118,7 +118,9 @@ def test_drop_header_loses_its_whole_line(upstream: Any, proxy: Any) -> None:
 
 
 def test_a_chunked_body_is_cut_at_the_byte_that_was_named(upstream: Any, proxy: Any) -> None:
-    """Truncation counts body bytes, not chunk sizes: five bytes of two four-byte chunks arrive, then the end."""
+    """Truncation counts body bytes, not chunk sizes:
+    five bytes of two four-byte chunks arrive, then the end.
+    """
     proxy.add_toxic(upstream.name, "truncate", {**REPLY, "bytes": 5}, stream="downstream")
     client, server = upstream.connect()
     client.sendall(request("/b/k"))
@@ -150,20 +152,27 @@ def test_a_body_without_a_known_end_is_held_up_to_a_limit(upstream: Any, proxy: 
     client, server = upstream.connect()
     client.sendall(request("/b/k"))
     read(server, len(request("/b/k")))
-    huge = chunked(*[bytes(65_536)] * 32)  # just too large, so that the read that crosses the limit completes it
+    huge = chunked(
+        *[bytes(65_536)] * 32
+    )  # just too large, so that the read that crosses the limit completes it
     sender = threading.Thread(target=server.sendall, args=(huge,))
     sender.start()
     assert read(client, len(huge)) == huge
     sender.join()
     log = requests.get(f"http://{proxy.host}:{proxy.port}/events", timeout=5).text
     missed = [event for event in map(json.loads, log.splitlines()) if event["event"] == "missed"]
-    assert any(event["proxy"] == upstream.name and "held back" in event["reason"] for event in missed)
+    assert any(
+        event["proxy"] == upstream.name and "held back" in event["reason"] for event in missed
+    )
     assert (
-        exchange(client, server, request("/b/k"), reply(b"one")) + read(client, len(reply(b"one"))) == reply(b"one") * 2
+        exchange(client, server, request("/b/k"), reply(b"one")) + read(client, len(reply(b"one")))
+        == reply(b"one") * 2
     )
 
 
-def test_a_message_outlives_a_toxic_that_is_removed_while_it_is_held(upstream: Any, proxy: Any) -> None:
+def test_a_message_outlives_a_toxic_that_is_removed_while_it_is_held(
+    upstream: Any, proxy: Any
+) -> None:
     """A half-received message is forwarded unchanged if its toxic is removed."""
     aim = {"wire": "http1", "message": "request", "ordinal": 1}
     proxy.add_toxic(upstream.name, "duplicate", aim, name="twice")
@@ -178,7 +187,9 @@ def test_a_message_outlives_a_toxic_that_is_removed_while_it_is_held(upstream: A
 
 @pytest.mark.parametrize("kind", ["truncate", "duplicate", "stale", "swap"])
 def test_a_control_of_a_whole_message_changes_nothing(upstream: Any, proxy: Any, kind: str) -> None:
-    """A control matches the same message, changes no byte, and leaves a receipt that marks it as a control."""
+    """A control matches the same message, changes no byte,
+    and leaves a receipt that marks it as a control.
+    """
     aim = {**REPLY, "ordinal": 1, "control": True}
     proxy.add_toxic(upstream.name, kind, aim, stream="downstream")
     one, two, three = (upstream.connect() for _ in range(3))

@@ -24,11 +24,17 @@ KAFKA = b"\0\0\0\x16\0\3\0\x0c\0\0\0\1\0\7client1"
 SAMPLES = {
     "http1": (
         b"PUT /b/k HTTP/1.1\r\nContent-Length: 3\r\n\r\nabcGET / HTTP/1.1\r\n\r\n",
-        b"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n0\r\n\r\n",
+        (
+            b"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
+            b"3\r\nabc\r\n0\r\n\r\n"
+        ),
     ),
     "resp": (
         b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$5\r\nhello\r\nPING\r\n*2\r\n$3\r\nGET\r\n$1\r\nk\r\n",
-        b"+OK\r\n$5\r\nhello\r\n*2\r\n:1\r\n*1\r\n$-1\r\n>2\r\n+a\r\n+b\r\n%1\r\n+k\r\n#t\r\n|1\r\n+x\r\n:1\r\n_\r\n",
+        (
+            b"+OK\r\n$5\r\nhello\r\n*2\r\n:1\r\n*1\r\n$-1\r\n>2\r\n+a\r\n+b\r\n%1\r\n+k\r\n#t\r\n"
+            b"|1\r\n+x\r\n:1\r\n_\r\n"
+        ),
     ),
     "framed": (b"\0\0\0\5hello\0\0\0\0\0\0\0\3abc", b"\0\0\0\1x"),
     "postgres": (
@@ -56,7 +62,9 @@ SAMPLES = {
 
 @pytest.mark.parametrize("name", sorted(SAMPLES))
 def test_every_wire_reads_its_sample_however_it_is_cut_and_damaged(name: str) -> None:
-    """Every wire reads its sample however it is cut or damaged, and declares everything it finds there."""
+    """Every wire reads its sample however it is cut or damaged,
+    and declares everything it finds there.
+    """
     check_wire(find_wire(name), *SAMPLES[name])
 
 
@@ -66,7 +74,9 @@ def test_a_wire_tells_its_kinds_and_fields(name: str) -> None:
     wire = find_wire(name)
     assert wire.name == name
     assert name in wire_names()
-    assert all(isinstance(cls, FieldClass) for kind in wire.kinds for _, cls, _ in wire.fields(kind))
+    assert all(
+        isinstance(cls, FieldClass) for kind in wire.kinds for _, cls, _ in wire.fields(kind)
+    )
     assert not wire.reseal(bytearray(b"no checksum"))
 
 
@@ -95,11 +105,15 @@ def test_resp_lets_a_large_last_value_pass() -> None:
     assert message.size == parser.known == len(start) + 9_000_002
     assert message.identity == "SET k"
     assert not parser.feed(bytes(9_000_000) + b"\r\n")
-    assert [event.kind for event in parser.feed(b"PING\r\n") if isinstance(event, Message)] == ["command"]
+    assert [event.kind for event in parser.feed(b"PING\r\n") if isinstance(event, Message)] == [
+        "command"
+    ]
 
 
 def test_resp_reads_commands_that_end_in_a_line_feed_alone() -> None:
-    """`resp` reads commands that end in a bare line feed, as netcat, telnet and health checks send them."""
+    """`resp` reads commands that end in a bare line feed,
+    as netcat, telnet and health checks send them.
+    """
     (command,) = Connection(find_wire("resp")).up.feed(b"SET k v\n")
     assert isinstance(command, Message)
     assert (command.size, command.identity) == (8, "SET k")
@@ -154,13 +168,17 @@ def test_a_wire_that_does_not_load_is_no_obstacle(monkeypatch: pytest.MonkeyPatc
 
 def words(*texts: bytes) -> bytes:
     """A command."""
-    return b"*%d\r\n" % len(texts) + b"".join(b"$%d\r\n%b\r\n" % (len(text), text) for text in texts)
+    return b"*%d\r\n" % len(texts) + b"".join(
+        b"$%d\r\n%b\r\n" % (len(text), text) for text in texts
+    )
 
 
 def test_resp_counts_values_that_are_missing() -> None:
     """In both versions of the protocol, an item keeps its number, behind a missing list as well."""
     for missing in (b"$-1\r\n", b"_\r\n", b"*-1\r\n"):
-        _, found = read_messages(find_wire("resp"), words(b"MGET", b"a", b"b"), b"*2\r\n" + missing + b"$1\r\nx\r\n")
+        _, found = read_messages(
+            find_wire("resp"), words(b"MGET", b"a", b"b"), b"*2\r\n" + missing + b"$1\r\nx\r\n"
+        )
         assert (found.fields["item0"], found.fields["item1"]) == (b"", b"x")
 
 
@@ -174,13 +192,20 @@ def test_resp_knows_lines_without_a_reply(silent: bytes) -> None:
 def test_resp_says_why_replies_have_no_identity() -> None:
     """After CLIENT REPLY, in any spelling, replies have no identity and carry the reason."""
     connection = Connection(find_wire("resp"))
-    connection.up.feed(words(b"client", b"reply", b"skip") + words(b"GET", b"a") + words(b"GET", b"b"))
+    connection.up.feed(
+        words(b"client", b"reply", b"skip") + words(b"GET", b"a") + words(b"GET", b"b")
+    )
     (reply,) = connection.down.feed(b"$1\r\nx\r\n")
     assert isinstance(reply, Message)
-    assert (reply.identity, reply.unnamed) == (None, "after CLIENT reply, replies cannot be matched to commands")
+    assert (reply.identity, reply.unnamed) == (
+        None,
+        "after CLIENT reply, replies cannot be matched to commands",
+    )
 
 
-@pytest.mark.parametrize("snapshot", [b"$5\r\n*1\r\nx", b"$EOF:" + b"e" * 40 + b"\r\n*1\r\nx" + b"e" * 40])
+@pytest.mark.parametrize(
+    "snapshot", [b"$5\r\n*1\r\nx", b"$EOF:" + b"e" * 40 + b"\r\n*1\r\nx" + b"e" * 40]
+)
 @pytest.mark.parametrize("asks", [(b"PSYNC", b"?", b"-1"), (b"SYNC",)])
 def test_resp_reads_what_a_replica_stores(snapshot: bytes, asks: tuple[bytes, ...]) -> None:
     """A snapshot, whose end may be marked instead of counted, then the commands of the primary."""
@@ -204,7 +229,11 @@ def test_resp_cannot_join_a_replica() -> None:
 
 @pytest.mark.parametrize(
     ("login", "identity"),
-    [(b"auth secret", "AUTH default"), (b"AUTH ann secret", "AUTH ann"), (b"HELLO 3 AUTH ann secret", "HELLO 3")],
+    [
+        (b"auth secret", "AUTH default"),
+        (b"AUTH ann secret", "AUTH ann"),
+        (b"HELLO 3 AUTH ann secret", "HELLO 3"),
+    ],
 )
 def test_resp_neither_shows_nor_flips_a_password(login: bytes, identity: str) -> None:
     """Reports and receipts show identities, and random flips hit payload."""
@@ -234,7 +263,9 @@ SUBSCRIBED = b">" + words(b"SUBSCRIBE", b"news")
     ],
 )
 def test_resp_tells_data_from_words_of_the_protocol(talk: list[bytes], data: bytes) -> None:
-    """Options in either case, statuses in a list and the kind of an event are no data, but the same words can be."""
+    """Options in either case, statuses in a list and the kind of an event are no data,
+    but the same words can be.
+    """
     last = heard("resp", *talk)[-1]
     assert [last.data[one.at :][: one.length] for one in values_in("resp", last)] == data.split()
 

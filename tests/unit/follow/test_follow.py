@@ -40,12 +40,18 @@ price = call("CATALOGUE_URL", "GET /apples")["price"]
 call("LEDGER_URL", "POST /orders", json.dumps({"price": price}).encode())
 sys.exit(os.environ.get("EXACT") and price != 19.99 and "a wrong price")
 """
-"""Reads a price, and orders for it. It runs once for each flip, and importing urllib would take most of that time."""
+"""Reads a price, and orders for it.
+
+It runs once for each flip, and importing urllib would take most of that time.
+"""
 PYTHON = (sys.executable, "-SIc")
 
 
 class Shop(BaseHTTPRequestHandler):
-    """A catalogue with one price, and a ledger that takes orders. `checks` says whether it compares checksums."""
+    """A catalogue with one price, and a ledger that takes orders.
+
+    `checks` says whether it compares checksums.
+    """
 
     checks = False
 
@@ -88,12 +94,16 @@ def in_a_new_process(arguments, environment):
 
 
 def in_this_process(arguments, environment):
-    """Run the command and its proxy, without watching for messages that the servers here never send on their own."""
+    """Run the command and its proxy,
+    without watching for messages that the servers here never send on their own.
+    """
     with (
         patch("straybit.follow.subjects.Search", partial(ValueTracer, idle_s=0.0)),
         patch("straybit.follow.subjects.ProxyProcess", LocalProxy),
     ):
-        done = CliRunner().invoke(follow_command, arguments, env=environment, catch_exceptions=False)
+        done = CliRunner().invoke(
+            follow_command, arguments, env=environment, catch_exceptions=False
+        )
     return subprocess.CompletedProcess(arguments, done.exit_code, done.stdout, done.stderr)
 
 
@@ -111,7 +121,14 @@ def shop(tmp_path):
     @contextmanager
     def opened(**settings):
         with served() as catalogue, served(**settings) as ledger:
-            options = ["--through", "CATALOGUE_URL", "--through", "LEDGER_URL", "--out", str(tmp_path / "out")]
+            options = [
+                "--through",
+                "CATALOGUE_URL",
+                "--through",
+                "LEDGER_URL",
+                "--out",
+                str(tmp_path / "out"),
+            ]
 
             def run(*more, script=TEST, how=in_this_process, **environment):
                 urls = {"CATALOGUE_URL": catalogue, "LEDGER_URL": ledger}
@@ -125,12 +142,16 @@ def shop(tmp_path):
 def verdicts(done):
     """The hops in the output of `--json`."""
     assert done.returncode == 0, done.stderr
-    return [(hop["sender"], hop["receiver"], hop["verdict"]) for hop in json.loads(done.stdout)["hops"]]
+    return [
+        (hop["sender"], hop["receiver"], hop["verdict"]) for hop in json.loads(done.stdout)["hops"]
+    ]
 
 
 @pytest.mark.slow
 def test_a_value_is_followed_to_where_nobody_notices_a_change(shop):
-    """`straybit follow` chooses a value, finds its hops, and reports those where a change goes unnoticed."""
+    """`straybit follow` chooses a value, finds its hops,
+    and reports those where a change goes unnoticed.
+    """
     with shop() as run:
         done = run(how=in_a_new_process)
     assert done.returncode == 0, done.stderr
@@ -182,11 +203,20 @@ def test_what_cannot_be_followed_is_reported_in_one_line(shop, options, script, 
 
 
 def test_servers_elsewhere_need_a_permission(monkeypatch, tmp_path):
-    """A non-loopback address needs permission (0.0.0.0 reaches this test's server), and old reports are removed."""
+    """A non-loopback address needs permission (0.0.0.0 reaches this test's server),
+    and old reports are removed.
+    """
     (tmp_path / "report.html").write_text("all is well")
     monkeypatch.setattr("docker.from_env", Mock(side_effect=OSError("no engine")))
     with served() as url:
-        message = refusal("--through", "URL", "--out", str(tmp_path), "true", URL=url.replace("127.0.0.1", "0.0.0.0"))
+        message = refusal(
+            "--through",
+            "URL",
+            "--out",
+            str(tmp_path),
+            "true",
+            URL=url.replace("127.0.0.1", "0.0.0.0"),
+        )
     assert "allow it with --may-damage 0.0.0.0" in message
     assert not (tmp_path / "report.html").exists()
 
@@ -194,7 +224,9 @@ def test_servers_elsewhere_need_a_permission(monkeypatch, tmp_path):
 @pytest.mark.slow
 def test_a_check_of_the_range_protects_nothing_and_secrets_stay_out(shop, tmp_path):
     """Small changes pass. The token is in a URL, in the test's failure and in the command."""
-    test = TEST.replace("/apples", "/apples?token=opensesame").replace('"a wrong price"', '"Error: opensesame"')
+    test = TEST.replace("/apples", "/apples?token=opensesame").replace(
+        '"a wrong price"', '"Error: opensesame"'
+    )
 
     def post(self):
         price = json.loads(self.rfile.read(int(self.headers["Content-Length"])))["price"]
@@ -203,7 +235,9 @@ def test_a_check_of_the_range_protects_nothing_and_secrets_stay_out(shop, tmp_pa
     with shop(do_POST=post) as run:
         done = run("--json", script=test, EXACT="yes", API_TOKEN="opensesame")
     assert verdicts(done) == [("catalogue", "test", "test"), ("test", "ledger", "unnoticed")]
-    assert ["opensesame" in path.read_text() for path in (tmp_path / "out").iterdir()] == [False] * 3
+    assert ["opensesame" in path.read_text() for path in (tmp_path / "out").iterdir()] == [
+        False
+    ] * 3
 
 
 @pytest.mark.parametrize(
@@ -219,7 +253,9 @@ def test_a_server_is_named_after_the_variable_with_its_host(monkeypatch, variabl
     """Each server gets a link of its own, and none is called like the test."""
     server = Mock(host="127.0.0.1", port=3, **{"create.return_value.address": ("127.0.0.1", 3)})
     monkeypatch.setattr("straybit.follow.subjects.ProxyServer", lambda *_: server)
-    monkeypatch.setattr("straybit.follow.subjects.ProxyProcess", lambda: Mock(address=("127.0.0.1", 3)))
+    monkeypatch.setattr(
+        "straybit.follow.subjects.ProxyProcess", lambda: Mock(address=("127.0.0.1", 3))
+    )
     monkeypatch.setattr("straybit.follow.subjects.Search", Mock())
     for name, value in variables.items():
         monkeypatch.setenv(name, value)
@@ -237,7 +273,9 @@ def test_a_server_is_named_after_the_variable_with_its_host(monkeypatch, variabl
         (["true", "http://me:sesame@web"], "true http://me:***@web"),
     ],
 )
-def test_the_report_leaves_out_options_since_they_may_be_passwords(monkeypatch, tmp_path, words, shown):
+def test_the_report_leaves_out_options_since_they_may_be_passwords(
+    monkeypatch, tmp_path, words, shown
+):
     """The report names the test, but shows neither its options nor those of straybit."""
     ends = {"caller": "test", "callee": "web", "sender": "test", "receiver": "web"}
     hop = Hop(**ends, message="POST /orders", value="19.99", verdict=HopVerdict.UNNOTICED)

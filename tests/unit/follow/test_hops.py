@@ -7,7 +7,15 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from straybit.follow.hops import Hop, HopVerdict, Route, format_way, headline, lost_protection, weigh_flips
+from straybit.follow.hops import (
+    Hop,
+    HopVerdict,
+    Route,
+    format_way,
+    headline,
+    lost_protection,
+    weigh_flips,
+)
 from straybit.follow.page import way_html, way_svg
 
 DOCS = Path(__file__).parents[3] / "docs"
@@ -17,7 +25,14 @@ UNNOTICED, TEST, NOTICED, HARMLESS, UNSEEN = HopVerdict
 def hop(verdict=UNNOTICED, sender="web", receiver="queue", **rest):
     """One hop of 19.99."""
     defaults = {"message": "LPUSH orders", "value": "19.99", "became": "99.99", "flips": 2}
-    return Hop(caller=sender, callee=receiver, sender=sender, receiver=receiver, verdict=verdict, **(defaults | rest))
+    return Hop(
+        caller=sender,
+        callee=receiver,
+        sender=sender,
+        receiver=receiver,
+        verdict=verdict,
+        **(defaults | rest),
+    )
 
 
 @pytest.mark.parametrize(
@@ -47,10 +62,22 @@ def test_two_flips_prove_a_hole(hits, verdict):
     [
         ([UNNOTICED, NOTICED], "19.99 could change on 1 of its 2 hops without anybody noticing."),
         ([UNNOTICED, TEST], "19.99 could change on all 2 hops without anybody noticing."),
-        ([UNNOTICED, UNSEEN], "19.99 could change on its only hop that can be seen, without anybody noticing."),
-        ([TEST, NOTICED], "Only the test noticed when 19.99 changed on 1 of its 2 hops. In production, nobody would."),
+        (
+            [UNNOTICED, UNSEEN],
+            "19.99 could change on its only hop that can be seen, without anybody noticing.",
+        ),
+        (
+            [TEST, NOTICED],
+            (
+                "Only the test noticed when 19.99 changed on 1 of its 2 hops. "
+                "In production, nobody would."
+            ),
+        ),
         ([NOTICED, NOTICED], "19.99 is protected on all 2 hops."),
-        ([NOTICED, UNSEEN], "No hole was found on the hops of 19.99: 1 protected, 1 without a verdict."),
+        (
+            [NOTICED, UNSEEN],
+            "No hole was found on the hops of 19.99: 1 protected, 1 without a verdict.",
+        ),
         ([HARMLESS, HARMLESS], "No hole was found on the hops of 19.99: 2 harmless."),
     ],
 )
@@ -60,20 +87,32 @@ def test_the_first_line_is_the_answer(verdicts, answer):
 
 
 def test_a_hop_that_lost_its_check_is_found_by_its_ends_and_message():
-    """Only hops that lost their protection are reported, not new hops or those that never had any."""
+    """Only hops that lost their protection are reported,
+    not new hops or those that never had any.
+    """
     before = Route("19.99", (hop(NOTICED), hop(UNNOTICED, "queue", "worker")))
-    now = Route("20.99", (hop(TEST), hop(UNNOTICED, "queue", "worker"), hop(UNNOTICED, "worker", "db")))
+    now = Route(
+        "20.99", (hop(TEST), hop(UNNOTICED, "queue", "worker"), hop(UNNOTICED, "worker", "db"))
+    )
     assert lost_protection(before, now) == [before.hops[0]]
     assert lost_protection(before, before) == []
 
 
 @pytest.mark.parametrize(
     ("now", "is_lost"),
-    [([], True), ([hop(UNSEEN)], True), ([hop(message="XADD orders")], True), ([hop(NOTICED, message="XADD")], False)],
+    [
+        ([], True),
+        ([hop(UNSEEN)], True),
+        ([hop(message="XADD orders")], True),
+        ([hop(NOTICED, message="XADD")], False),
+    ],
 )
 def test_protection_must_be_seen_again(now, is_lost):
     """A hop that has vanished, or is open under another name, does not pass."""
-    assert bool(lost_protection(Route("19.99", (hop(NOTICED),)), Route("19.99", tuple(now)))) is is_lost
+    assert (
+        bool(lost_protection(Route("19.99", (hop(NOTICED),)), Route("19.99", tuple(now))))
+        is is_lost
+    )
 
 
 def test_a_way_without_a_verdict_has_its_own_reason():
@@ -84,7 +123,9 @@ def test_a_way_without_a_verdict_has_its_own_reason():
 
 def test_text_of_the_application_stays_text():
     """Text from the application is escaped in the picture and on the page."""
-    way = Route("<b>&", (hop(NOTICED, "a<i>", message="GET /<script>", noticed_by="web: <img src=x>"),))
+    way = Route(
+        "<b>&", (hop(NOTICED, "a<i>", message="GET /<script>", noticed_by="web: <img src=x>"),)
+    )
     for page in (way_svg(way), way_html(way, "straybit follow -- '<u>'", 12)):
         assert re.findall("<(b|i|u|img|script)>", page) == []
         assert "&lt;script&gt;" in page

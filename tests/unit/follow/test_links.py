@@ -10,7 +10,9 @@ def model(**services):
     """Services on one network, unless they say otherwise."""
     return {
         "name": "shop",
-        "services": {name: {"networks": {"default": None}, **one} for name, one in services.items()},
+        "services": {
+            name: {"networks": {"default": None}, **one} for name, one in services.items()
+        },
     }
 
 
@@ -71,8 +73,12 @@ def test_a_dependency_is_a_link_if_the_port_is_known():
 
 @pytest.mark.parametrize("web", [{"depends_on": {"mq": {}}}, {"environment": {"MQ_HOST": "mq"}}])
 def test_a_link_without_a_port_leads_to_that_of_a_known_protocol(web):
-    """Of the ports that RabbitMQ's image exposes, the link takes that of AMQP and not the lowest."""
-    assert [*find_links(model(web=web, mq={}), {"mq": [4369, 5671, 5672, 25672]})] == [ComposeLink("web", "mq", 5672)]
+    """Of the ports that RabbitMQ's image exposes,
+    the link takes that of AMQP and not the lowest.
+    """
+    assert [*find_links(model(web=web, mq={}), {"mq": [4369, 5671, 5672, 25672]})] == [
+        ComposeLink("web", "mq", 5672)
+    ]
 
 
 def test_a_setting_may_use_an_alias_from_links():
@@ -91,7 +97,9 @@ def test_reasons_never_show_a_password():
 
 def test_services_without_a_common_network_do_not_call_each_other():
     """Services without a common network have no link, whatever their settings say."""
-    application = model(web={"environment": {"DB_URL": "http://db"}}, db={"networks": {"other": None}})
+    application = model(
+        web={"environment": {"DB_URL": "http://db"}}, db={"networks": {"other": None}}
+    )
     assert find_links(application) == {}
 
 
@@ -106,10 +114,19 @@ def test_connections_of_a_container_are_those_that_it_opened():
 
 
 def test_hosts_that_are_no_services_are_outside():
-    """Hosts that are not services count as outside, but files and the container's own address do not."""
-    settings = {"A": "mysql://me:x@db/a", "B": "mysql://me:x@far.invalid/a", "MAIL_HOST": "mail.invalid"}
+    """Hosts that are not services count as outside,
+    but files and the container's own address do not.
+    """
+    settings = {
+        "A": "mysql://me:x@db/a",
+        "B": "mysql://me:x@far.invalid/a",
+        "MAIL_HOST": "mail.invalid",
+    }
     settings |= {"C": "sqlite:///a.db", "D": "http://localhost:80", "HOST": "0.0.0.0"}
-    assert outside_hosts(model(web={"environment": settings}, db={})).keys() == {"far.invalid", "mail.invalid"}
+    assert outside_hosts(model(web={"environment": settings}, db={})).keys() == {
+        "far.invalid",
+        "mail.invalid",
+    }
 
 
 @pytest.mark.parametrize(
@@ -128,7 +145,9 @@ def test_hosts_that_are_no_services_are_outside():
     ],
 )
 def test_every_host_of_a_url_is_checked(url, hosts):
-    """A server outside the application is also found in a list of hosts or settings, and by its IPv6 address."""
+    """A server outside the application is also found in a list of hosts or settings,
+    and by its IPv6 address.
+    """
     assert outside_hosts(model(web={"environment": {"URL": url}}, db={})).keys() == hosts
 
 
@@ -147,12 +166,17 @@ def test_a_reason_shows_only_the_address_in_a_command():
         ('{"api_key": "a b", "price": 1}', '{"api_key": ***, "price": 1}'),
         ("Authorization: Bearer abc.def", "Authorization: Bearer ***"),
         ("Authorization: Token abc", "Authorization: Token ***"),
-        (r'{"msg": "bad body {\"password\":\"abc\", 1}"}', r'{"msg": "bad body {\"password\":***, 1}"}'),
+        (
+            r'{"msg": "bad body {\"password\":\"abc\", 1}"}',
+            r'{"msg": "bad body {\"password\":***, 1}"}',
+        ),
         ("cannot open me:other@tcp(db:3306)/shop", "cannot open me:***@tcp(db:3306)/shop"),
         ("3 passed: wrong checksum in /home", "3 passed: wrong checksum in /home"),
     ],
 )
 def test_secrets_are_masked(line, shown):
     """Secrets are masked, both those from the settings and those that a line itself names."""
-    secrets = Secrets({"DB_PASSWORD": "hunter2", "URL": "mysql://me:p%40ss@db", "PWD": "/home"}.items())
+    secrets = Secrets(
+        {"DB_PASSWORD": "hunter2", "URL": "mysql://me:p%40ss@db", "PWD": "/home"}.items()
+    )
     assert secrets.mask(line) == shown

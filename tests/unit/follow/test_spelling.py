@@ -22,7 +22,10 @@ from ..alphabet import UNICODE
         (b"\x01" + struct.pack(">d", 19.99), "64-bit float"),
         (b"\x01" + struct.pack("<f", 19.99), "32-bit float"),
         (b"\x01" + struct.pack("<i", 1999), "32-bit integer"),
-        *((base64.b64encode(b"x" * shift + b'{"price": 19.99, "id": 7}'), "base64") for shift in range(3)),
+        *(
+            (base64.b64encode(b"x" * shift + b'{"price": 19.99, "id": 7}'), "base64")
+            for shift in range(3)
+        ),
     ],
 )
 def test_every_flip_of_a_spelling_leaves_the_value_that_a_reader_gets(message, name):

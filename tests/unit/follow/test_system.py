@@ -21,7 +21,9 @@ LOST = Answer(request="the traffic", lost=True)
 
 
 class Shop(ComposeServices):
-    """Each run of the traffic bills the waiting orders and one more, and gets the next of `answers`."""
+    """Each run of the traffic bills the waiting orders and one more,
+    and gets the next of `answers`.
+    """
 
     def __init__(self):
         self.application = SimpleNamespace(secrets=Secrets(), model={"services": {}})
@@ -54,7 +56,9 @@ def system(shop):
 
 
 def test_an_order_that_is_billed_twice_is_damage(shop, system):
-    """A line too many counts if only the traffic can have left it, also after a fault before the trial."""
+    """A line too many counts if only the traffic can have left it,
+    also after a fault before the trial.
+    """
     system.steady()
     with system.fault(Kill("worker")):
         pass
@@ -72,10 +76,13 @@ def test_an_order_that_waited_for_a_killed_service_is_no_damage(shop, system):
 
 
 @pytest.mark.parametrize(
-    ("answers", "damage"), [([WRONG], [WRONG]), ([LOST], []), ([LOST, WRONG], []), ([LOST, WRONG, WRONG], [WRONG])]
+    ("answers", "damage"),
+    [([WRONG], [WRONG]), ([LOST], []), ([LOST, WRONG], []), ([LOST, WRONG, WRONG], [WRONG])],
 )
 def test_a_wrong_answer_during_the_recovery_is_damage(shop, system, answers, damage):
-    """A wrong answer after the fault counts for that trial, unless an unfinished run may have caused it."""
+    """A wrong answer after the fault counts for that trial,
+    unless an unfinished run may have caused it.
+    """
     system.drive("web:queue")
     shop.answers = [*answers]
     while system.steady():
@@ -97,7 +104,10 @@ def test_a_wrong_value_that_a_service_writes_to_its_database_has_not_spread(shop
 
     system = ComposeSystem(backend, send)
     system.learn()
-    system.prepare, system.felt = Mock(return_value=[]), Mock(return_value=None)  # this proxy records no traffic
+    system.prepare, system.felt = (
+        Mock(return_value=[]),
+        Mock(return_value=None),
+    )  # this proxy records no traffic
     flip = BitFlip("gossip-1:gossip-2", message="state", field="version", bit=62)
     record = Trial(system, flip, raises=False).play()
     assert (record.outcome, record.why) == ("SILENT", "db holds a wrong line = 99.99")

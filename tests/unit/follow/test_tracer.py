@@ -22,7 +22,10 @@ ENCRYPTED = b"\x16\x03\x01\x00\x01\x01" + b"\x17\x03\x03\x00\x04abcd"
 
 
 class Network:
-    """The proxies and the test command of a search. `play` is one run of the application, and gets this object."""
+    """The proxies and the test command of a search.
+
+    `play` is one run of the application, and gets this object.
+    """
 
     def __init__(self, play):
         self.play = play
@@ -35,14 +38,33 @@ class Network:
         """Return what the receiver gets."""
         time = next(self._clock)
         self._passages.append(
-            TrafficEvent(seq=time, t=time, proxy=link, connection=0, event="data", direction=direction, data=data)
+            TrafficEvent(
+                seq=time,
+                t=time,
+                proxy=link,
+                connection=0,
+                event="data",
+                direction=direction,
+                data=data,
+            )
         )
         got = bytearray(data)
-        content, ordinals, bit = self._aim[2:] if self._aim and self._aim[:2] == (link, direction) else (None,) * 3
-        for at in (at + bit // 8 for at in (places_of(content, data) if content else ()) if next(ordinals) == 0):
+        content, ordinals, bit = (
+            self._aim[2:] if self._aim and self._aim[:2] == (link, direction) else (None,) * 3
+        )
+        for at in (
+            at + bit // 8
+            for at in (places_of(content, data) if content else ())
+            if next(ordinals) == 0
+        ):
             got[at] ^= 1 << bit % 8
             offset = self._offsets[link, direction] + at
-            self._hit = time, Receipt(link=link, direction=direction, offset=offset, before=data[at], after=got[at])
+            self._hit = (
+                time,
+                Receipt(
+                    link=link, direction=direction, offset=offset, before=data[at], after=got[at]
+                ),
+            )
         self._offsets[link, direction] += len(data)
         return bytes(got)
 
@@ -76,10 +98,16 @@ class Network:
 
 
 class Services(ComposeServices):
-    """Containers without a `reset`. `lines` is the log of the worker, and `rows` what the `state` of db prints."""
+    """Containers without a `reset`.
+
+    `lines` is the log of the worker, and `rows` what the `state` of db prints.
+    """
 
     def __init__(self):
-        self.application, self.hints = SimpleNamespace(secrets=Secrets()), Hints(state={"db": "print"})
+        self.application, self.hints = (
+            SimpleNamespace(secrets=Secrets()),
+            Hints(state={"db": "print"}),
+        )
         self.names, self.lines, self.rows = [], [], set()
 
     def exits(self):
@@ -94,7 +122,10 @@ class Services(ComposeServices):
 
 
 def recorded(play, services=None, *, idle_s=0.0, **limits):
-    """A search that has run its test without a flip. By default it does not wait for traffic before the test."""
+    """A search that has run its test without a flip.
+
+    By default it does not wait for traffic before the test.
+    """
     network = Network(play)
     search = ValueTracer(network, network, services, idle_s=idle_s, **limits)
     search.record()
@@ -140,7 +171,9 @@ def test_a_changed_upload_that_goes_on_beside_an_id_is_not_harmless():
 
 def test_an_upload_can_be_chosen_by_the_name_that_is_offered():
     """`--follow` accepts the name under which an upload is listed among the other values."""
-    search = recorded(lambda network: network.post("web:store", network.post("test:web", bytes(range(256)))))
+    search = recorded(
+        lambda network: network.post("web:store", network.post("test:web", bytes(range(256))))
+    )
     (upload,) = search.values("the upload of 256 bytes")
     assert [hop.verdict for hop in search.follow(upload)] == ["unnoticed", "unnoticed"]
 
@@ -157,7 +190,9 @@ def test_a_value_that_the_receiver_replaces_is_harmless():
 
 
 def test_a_consumer_at_the_end_of_the_way_is_not_called_harmless():
-    """A service that fetches the value and keeps it out of sight is judged like one that is sent it."""
+    """A service that fetches the value and keeps it out of sight is judged like one
+    that is sent it.
+    """
 
     def play(network):
         network.get("mailer:queue", network.post("test:queue", b"19.99"))
@@ -168,7 +203,9 @@ def test_a_consumer_at_the_end_of_the_way_is_not_called_harmless():
 @pytest.mark.parametrize("spelled", [b"two%20apples", b"two+apples"])
 def test_a_text_is_followed_through_urls_and_forms(spelled):
     """A hop on which the value is URL-encoded belongs to the way."""
-    (hop,) = recorded(lambda network: network.post("test:web", b"comment=" + spelled)).follow("two apples")
+    (hop,) = recorded(lambda network: network.post("test:web", b"comment=" + spelled)).follow(
+        "two apples"
+    )
     assert (hop.verdict, hop.became[3:]) == ("unnoticed", " apples")
 
 
@@ -183,7 +220,9 @@ def test_an_encrypted_first_hop_is_listed():
 
 
 def test_an_encrypted_login_is_no_hop():
-    """If the test sends the value in the clear, its encrypted connections are not part of the way."""
+    """If the test sends the value in the clear,
+    its encrypted connections are not part of the way.
+    """
 
     def play(network):
         network.send("test:login", ENCRYPTED)
@@ -195,17 +234,25 @@ def test_an_encrypted_login_is_no_hop():
 def test_the_request_of_somebody_else_is_quoted_without_its_token(monkeypatch):
     """The error about another user of the application masks secrets."""
     network = Network(None)
-    monkeypatch.setattr("straybit.follow.tracer.time.sleep", lambda _: network.post("test:web", b"", b"/?token=sesame"))
+    monkeypatch.setattr(
+        "straybit.follow.tracer.time.sleep",
+        lambda _: network.post("test:web", b"", b"/?token=sesame"),
+    )
     with pytest.raises(TraceError, match=r"somebody else .*\(POST /\?token=\*\*\*\)"):
         ValueTracer(network, network).record()
 
 
 @pytest.mark.parametrize(
     ("times", "verdict", "words"),
-    [(1, "noticed", "worker: wrong checksum"), (2, "unseen", 'worker also said "wrong checksum" without a flip')],
+    [
+        (1, "noticed", "worker: wrong checksum"),
+        (2, "unseen", 'worker also said "wrong checksum" without a flip'),
+    ],
 )
 def test_a_complaint_that_comes_again_without_a_flip_is_no_hole(times, verdict, words):
-    """A worker that retries a damaged order during the next run is not reported as one that noticed nothing."""
+    """A worker that retries a damaged order during the next run is not reported
+    as one that noticed nothing.
+    """
     services, retries = Services(), []
 
     def play(network):
@@ -231,7 +278,9 @@ def test_a_value_that_is_twice_in_a_message_is_flipped_in_both_places(is_checked
 
 
 def test_damage_that_stays_in_the_state_is_not_blamed_on_later_hops():
-    """Without a `reset`, a hop whose flips change nothing is no hole, and the reason says what to do."""
+    """Without a `reset`, a hop whose flips change nothing is no hole,
+    and the reason says what to do.
+    """
     services = Services()
 
     def play(network):
@@ -266,23 +315,38 @@ def test_work_that_starts_after_the_test_is_followed(monkeypatch):
         price = network.post("test:worker", b"19.99")
         jobs[:] = [lambda: network.post("worker:db", price)]
 
-    monkeypatch.setattr("straybit.follow.tracer.time.sleep", lambda seconds: seconds > 0.5 and jobs and jobs.pop()())
+    monkeypatch.setattr(
+        "straybit.follow.tracer.time.sleep", lambda seconds: seconds > 0.5 and jobs and jobs.pop()()
+    )
     assert verdicts(play, idle_s=IDLE_S) == ["test worker unnoticed", "worker db unnoticed"]
 
 
 def test_a_server_that_sent_the_value_earlier_can_end_the_way():
-    """A wrong value that is written to a database is not harmless because another service has read it from there."""
+    """A wrong value that is written to a database is not harmless
+    because another service has read it from there.
+    """
 
     def play(network):
         network.post("web:db", network.post("catalogue:web", network.get("catalogue:db", b"19.99")))
 
-    assert verdicts(play) == ["db catalogue unnoticed", "catalogue web unnoticed", "web db unnoticed"]
+    assert verdicts(play) == [
+        "db catalogue unnoticed",
+        "catalogue web unnoticed",
+        "web db unnoticed",
+    ]
 
 
 def test_a_link_without_a_proxy_is_listed():
-    """A link that bypasses the proxies is a hop that cannot be seen, if its caller gets the value."""
+    """A link that bypasses the proxies is a hop that cannot be seen,
+    if its caller gets the value.
+    """
     search = recorded(lambda network: network.post("test:web", b"19.99"))
     search.bypasses = [ComposeLink("web", "db", 5432), ComposeLink("cron", "db", 5432)]
     _, hop = search.follow("19.99")
-    assert (hop.sender, hop.receiver, hop.message, hop.verdict) == ("web", "db", "port 5432", "unseen")
+    assert (hop.sender, hop.receiver, hop.message, hop.verdict) == (
+        "web",
+        "db",
+        "port 5432",
+        "unseen",
+    )
     assert (hop.flips, hop.noticed_by) == (0, "no proxy is on this link")

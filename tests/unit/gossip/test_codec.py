@@ -59,7 +59,11 @@ def test_a_message_comes_back_as_it_was(message, sealed):
     frame = encode(message, "gossip-1", sealed=sealed)
     (found,) = Framer(checked=sealed).feed(frame)
     assert isinstance(found, ValidFrame)
-    assert (found.message, found.sender, found.crc) == (message, "gossip-1", google_crc32c.value(frame))
+    assert (found.message, found.sender, found.crc) == (
+        message,
+        "gossip-1",
+        google_crc32c.value(frame),
+    )
 
 
 @given(st.lists(MESSAGES, max_size=4), st.lists(st.integers(0, 10_000), max_size=8), st.booleans())
@@ -75,7 +79,9 @@ def test_cuts_do_not_matter(messages, cuts, sealed):
 @pytest.mark.parametrize("cuts", [[], [10, 15, 37, 40]], ids=["whole", "cut"])
 @pytest.mark.parametrize("message", SAMPLES, ids=lambda message: type(message).__name__)
 def test_no_flipped_bit_passes_a_checksum(message, cuts):
-    """`gossip-crc` refuses a sealed frame with any single bit flipped, including the bits of its length."""
+    """`gossip-crc` refuses a sealed frame with any single bit flipped,
+    including the bits of its length.
+    """
     frame = encode(message, "gossip-1", sealed=True)
     for bit in range(8 * len(frame)):
         damaged = bytearray(frame)
@@ -87,7 +93,9 @@ def test_no_flipped_bit_passes_a_checksum(message, cuts):
 
 
 def test_a_length_that_contradicts_the_counts_is_seen_at_once():
-    """Without checksums, a frame whose length grew by a flip is refused before the connection ends."""
+    """Without checksums, a frame whose length grew
+    by a flip is refused before the connection ends.
+    """
     frame = bytearray(encode(SAMPLES[1], "gossip-1", sealed=False))
     frame[HEADER.offset("length") + 2] ^= 1
     (bad,) = Framer(checked=False).feed(frame)
@@ -105,14 +113,19 @@ def test_a_frame_without_checksum_is_refused_where_one_is_due():
     """An absent checksum is refused even if its field happens to be right."""
     frame = bytearray(encode(m.Ok(), "gossip-1", sealed=False))
     at = HEADER.offset("guard")
-    for stored in (bytes(8), google_crc32c.value(bytes(frame[:at])).to_bytes(4) + checksum(frame).to_bytes(4)):
+    for stored in (
+        bytes(8),
+        google_crc32c.value(bytes(frame[:at])).to_bytes(4) + checksum(frame).to_bytes(4),
+    ):
         frame[at : at + 8] = stored
         (bad,) = Framer(checked=True).feed(frame)
         assert bad.by == "gossip-crc"
 
 
 def test_without_the_defence_a_flipped_value_is_believed():
-    """With checksums off, a flipped payload bit is accepted, regardless of the flags and the checksum."""
+    """With checksums off, a flipped payload bit is accepted,
+    regardless of the flags and the checksum.
+    """
     sent = m.StateMessage((ENTRY,))
     frame = bytearray(encode(sent, "gossip-1", sealed=True))
     frame[-9] ^= 1
@@ -123,10 +136,17 @@ def test_without_the_defence_a_flipped_value_is_believed():
 
 @pytest.mark.parametrize(
     ("field", "byte", "why"),
-    [("magic", 0, "magic"), ("protocol", 0, "protocol"), ("type", 0, "type"), ("length", 3, "should have")],
+    [
+        ("magic", 0, "magic"),
+        ("protocol", 0, "protocol"),
+        ("type", 0, "type"),
+        ("length", 3, "should have"),
+    ],
 )
 def test_structure_is_always_checked(field, byte, why):
-    """Without checksums, damage to the frame's structure is a parse error that says what is wrong."""
+    """Without checksums, damage to the frame's structure is a parse error
+    that says what is wrong.
+    """
     frame = bytearray(encode(SAMPLES[1], "gossip-1", sealed=False))
     frame[HEADER.offset(field) + byte] ^= 0x10 if field == "type" else 0x01
     if field == "length":
@@ -139,7 +159,10 @@ def test_structure_is_always_checked(field, byte, why):
 
 
 def test_the_bound_on_a_frame_holds_at_the_limit():
-    """A length above the limit is refused from the header alone; at the limit, the framer waits for the body."""
+    """A length above the limit is refused from the header alone.
+
+    At the limit, the framer waits for the body.
+    """
     frame = bytearray(encode(SAMPLES[1], "gossip-1", sealed=False))[: HEADER.packed.size]
     at = HEADER.offset("length")
     frame[at : at + 4] = (MAX_BODY + 1).to_bytes(4)

@@ -1,4 +1,6 @@
-"""The core of a gossip member: what it sends, marks, tells, verifies and reopens in response to events."""
+"""The core of a gossip member:
+what it sends, marks, tells, verifies and reopens in response to events.
+"""
 
 from random import Random
 
@@ -31,7 +33,13 @@ def made(rules=None, *, defences=(), balancer=False, ticks=False, **origin):
 
 
 def entry(owner="gossip-2", **values):
-    base = {"address": int(owner[-1]), "status": m.UP, "load": 0, "generation": GENERATION, "version": 1}
+    base = {
+        "address": int(owner[-1]),
+        "status": m.UP,
+        "load": 0,
+        "generation": GENERATION,
+        "version": 1,
+    }
     return m.GossipEntry(owner, **(base | values))
 
 
@@ -64,7 +72,9 @@ def fail(core, peer="gossip-2", now=0.0):
 
 
 def test_an_exchange_from_the_callers_side():
-    """The caller sends a digest, then the requested entries and its own, then closes and frees the slot."""
+    """The caller sends a digest, then the requested entries and its own,
+    then closes and frees the slot.
+    """
     core = made()
     learn(core, entry("gossip-3"))
     core.out.drain()
@@ -95,7 +105,9 @@ def test_an_exchange_from_the_callees_side_takes_no_slot():
 
 
 def test_heartbeats_keep_what_is_stored_and_count_apart():
-    """A member accepts a poisoned entry about itself and repeats it in its heartbeat, but remembers its origin."""
+    """A member accepts a poisoned entry about itself and repeats it in its heartbeat,
+    but remembers its origin.
+    """
     core = made()
     learn(core, entry("gossip-1", address=0x81, version=7))
     core.heartbeat()
@@ -106,7 +118,9 @@ def test_heartbeats_keep_what_is_stored_and_count_apart():
 
 
 def test_an_owner_that_refutes_contradicts():
-    """With `owner_refutes`, a member replaces a wrong address in its own entry, at a higher version."""
+    """With `owner_refutes`, a member replaces a wrong address in its own entry,
+    at a higher version.
+    """
     core = made(Rules(owner_refutes=True))
     learn(core, entry("gossip-1", address=0x81, version=7))
     own = core.view.entries["gossip-1"]
@@ -122,7 +136,9 @@ def test_an_owner_sets_its_own_status():
 
 
 def test_failure_marks_tells_and_verifies():
-    """After a failed exchange the peer is marked, reported and verified as often as configured, 0.2 s apart."""
+    """After a failed exchange the peer is marked, reported and verified as often as configured,
+    0.2 s apart.
+    """
     core = made(Rules(tell_count=3, verify_retries=2))
     learn(core, entry(version=4))
     core.out.drain()
@@ -150,7 +166,10 @@ def test_failure_marks_tells_and_verifies():
 
 @pytest.mark.parametrize(("connects", "costs_s"), [(False, 0.5), (True, 1.0)])
 def test_a_member_that_does_not_answer_costs_a_time_out(connects, costs_s):
-    """An unreachable peer fails after the connect timeout; a connected one has twice as long to answer."""
+    """An unreachable peer fails after the connect timeout.
+
+    A connected one has twice as long to answer.
+    """
     core = made(Rules(tell_count=0, verify_retries=0))
     core.jobs.round(5.0, "gossip-2")
     conn = dials(core)[0].id
@@ -177,7 +196,9 @@ def test_a_balancer_only_marks():
 
 
 def test_who_is_told_verifies_unless_it_has_marked_the_peer():
-    """A failure report starts one verification, unless it is about a marked peer or the member itself."""
+    """A failure report starts one verification,
+    unless it is about a marked peer or the member itself.
+    """
     core = made()
     core.received(core.accepted(0.0), "gossip-4", m.Failed("gossip-2", GENERATION, 1), 0.0)
     assert [job.work for job in core.jobs.places.busy.values()] == [Work.VERIFY]
@@ -191,7 +212,10 @@ def test_who_is_told_verifies_unless_it_has_marked_the_peer():
 @pytest.mark.parametrize("on", [True, False])
 @pytest.mark.parametrize("how", ["news", "contact"])
 def test_good_news_about_a_marked_peer_reopens_its_case(how, on):
-    """A newer entry or a message from a marked peer unmarks and verifies it; without the rule it stays marked."""
+    """A newer entry or a message from a marked peer unmarks and verifies it.
+
+    Without the rule it stays marked.
+    """
     core = made(Rules(tell_count=0, verify_retries=0, reopen_on_news=on, reopen_on_contact=on))
     learn(core, entry(version=4))
     core.out.drain()
@@ -227,7 +251,9 @@ def test_a_successful_exchange_unmarks():
 
 
 def test_an_answer_settles_what_was_to_be_verified():
-    """Verifications of a peer that wait for a slot or for their time are dropped when it answers."""
+    """Verifications of a peer that wait for a slot or for their time are dropped
+    when it answers.
+    """
     core = made(Rules(slots=1, tell_count=0))
     fail(core)
     core.jobs.round(0.0, "gossip-2")
@@ -266,7 +292,10 @@ def test_contacts_limit_whom_a_member_speaks_to_first():
 
 
 def test_a_leg_waits_for_place_and_exchange_and_holds_its_slot():
-    """A place is granted after the exchange and holds its slot until released; then the next queued job starts."""
+    """A place is granted after the exchange and holds its slot until released.
+
+    Then the next queued job starts.
+    """
     core = made(Rules(slots=1))
     core.jobs.request(7, "gossip-2", 0.0)
     core.jobs.request(8, "gossip-3", 0.0)
@@ -286,7 +315,8 @@ def test_a_leg_waits_for_place_and_exchange_and_holds_its_slot():
 
 
 @pytest.mark.parametrize(
-    ("peer", "reason"), [("gossip-9", m.Reason.UNKNOWN), ("gossip-2", m.Reason.FAILED), ("gossip-3", m.Reason.FULL)]
+    ("peer", "reason"),
+    [("gossip-9", m.Reason.UNKNOWN), ("gossip-2", m.Reason.FAILED), ("gossip-3", m.Reason.FULL)],
 )
 def test_why_a_place_is_denied(peer, reason):
     """A denial tells the storage node its reason (unknown, failed or full) and holds no slot."""
@@ -309,7 +339,9 @@ def test_a_place_whose_exchange_fails_is_denied():
 
 
 def test_stopping_ends_everything_and_denies_who_waits():
-    """Stopping closes all connections, denies places, cancels timers, and refuses new connections."""
+    """Stopping closes all connections, denies places, cancels timers,
+    and refuses new connections.
+    """
     core = made(Rules(slots=1), ticks=True)
     core.jobs.request(1, "gossip-2", 0.0)
     core.jobs.request(2, "gossip-3", 0.0)
@@ -326,7 +358,10 @@ def test_stopping_ends_everything_and_denies_who_waits():
 
 
 def test_only_a_member_that_is_not_running_can_be_cleared():
-    """Clearing a running member is an error; a stopped one keeps only its own entry, as configured."""
+    """Clearing a running member is an error.
+
+    A stopped one keeps only its own entry, as configured.
+    """
     core = made()
     learn(core, entry(), entry("gossip-1", address=0x81, version=3))
     with pytest.raises(ValueError, match="stop it"):
@@ -337,7 +372,10 @@ def test_only_a_member_that_is_not_running_can_be_cleared():
 
 
 def test_ticks_make_rounds_and_heartbeats_at_their_rates():
-    """Three seconds of ticks have about twenty rounds and six heartbeats; with ticks off there are none."""
+    """Three seconds of ticks have about twenty rounds and six heartbeats.
+
+    With ticks off there are none.
+    """
     core = made(Rules(slots=None, connect_timeout_s=100.0), ticks=True)
     while core.timers.next <= 3.0:
         core.wake(core.timers.next)
@@ -360,7 +398,9 @@ def test_a_silent_inbound_connection_is_closed():
 
 
 def test_subscribers_hear_of_changes():
-    """A subscriber gets all entries, then changes: a new address at once, a new version with the next round."""
+    """A subscriber gets all entries, then changes:
+    a new address at once, a new version with the next round.
+    """
     core = made(ticks=True)
     conn = core.accepted(0.0)
     core.received(conn, "storage-1", m.Subscribe(), 0.0)
@@ -384,8 +424,20 @@ def test_a_refused_frame_is_counted_logged_and_fails_its_exchange():
     core.refused(conn, Bad("gossip-crc", "checksum", "state", "gossip-2", 0xABCD), 0.1)
     effects = core.out.drain()
     assert fx.Close(conn) in effects
-    logged = [effect.fields for effect in effects if isinstance(effect, fx.WriteLog) and effect.event == "refused"]
-    assert logged == [{"defence": "gossip-crc", "from": "gossip-2", "kind": "state", "crc": 0xABCD, "why": "checksum"}]
+    logged = [
+        effect.fields
+        for effect in effects
+        if isinstance(effect, fx.WriteLog) and effect.event == "refused"
+    ]
+    assert logged == [
+        {
+            "defence": "gossip-crc",
+            "from": "gossip-2",
+            "kind": "state",
+            "crc": 0xABCD,
+            "why": "checksum",
+        }
+    ]
     assert core.out.detections == {"gossip-crc": 1}
     assert core.jobs.exchanges["failed"] == 1
 
@@ -400,7 +452,9 @@ def test_an_answer_of_the_wrong_kind_fails_the_exchange():
 
 
 def test_a_kept_generation_is_what_a_restarted_member_says():
-    """A restarted member uses its last generation, at version 0, and continues to count its heartbeats."""
+    """A restarted member uses its last generation, at version 0,
+    and continues to count its heartbeats.
+    """
     core = made(kept=fx.Keep(GENERATION + 5, 0, 40))
     own = core.view.entries["gossip-1"]
     assert (own.generation, own.version, core.own.generation, core.own.heartbeats) == (

@@ -1,4 +1,6 @@
-"""With every defence on, no valid message is refused, regardless of a member's uptime and clocks."""
+"""With every defence on, no valid message is refused,
+regardless of a member's uptime and clocks.
+"""
 
 import time
 from collections import Counter
@@ -48,7 +50,9 @@ def member(name, *, now=0.0, age_s=0.0, kept=NEW):
 
 def say(core, version):
     """Set a member's own version, as if it had sent that many heartbeats."""
-    core._adopt_own(core._checks.seal(msgspec.structs.replace(core.view.entries[core.name], version=version)))
+    core._adopt_own(
+        core._checks.seal(msgspec.structs.replace(core.view.entries[core.name], version=version))
+    )
     core.out.drain()
 
 
@@ -72,7 +76,9 @@ class Talk:
     def _carry(self, sender, receiver, conn, now):
         for effect in sender.out.drain():
             if isinstance(effect, fx.Send):
-                (frame,) = Framer(checked=True).feed(encode(effect.message, sender.name, sealed=True))
+                (frame,) = Framer(checked=True).feed(
+                    encode(effect.message, sender.name, sealed=True)
+                )
                 assert not isinstance(frame, Bad)
                 receiver.received(conn, frame.sender, frame.message, now, frame.crc)
 
@@ -82,12 +88,16 @@ def detections(*cores):
 
 
 def test_after_a_year_of_uptime():
-    """After a year of heartbeats, two members that started together and one that restarts agree on everything."""
+    """After a year of heartbeats,
+    two members that started together and one that restarts agree on everything.
+    """
     one, two = member("gossip-1"), member("gossip-2")
     for core in (one, two):
         core.own.heartbeats = YEAR_BEATS - 1
         core._adopt_own(
-            core._checks.seal(msgspec.structs.replace(core.view.entries[core.name], version=YEAR_BEATS - 1))
+            core._checks.seal(
+                msgspec.structs.replace(core.view.entries[core.name], version=YEAR_BEATS - 1)
+            )
         )
         core.heartbeat()
         core.out.drain()
@@ -104,15 +114,23 @@ def test_after_a_year_of_uptime():
 @settings(max_examples=100, deadline=None)
 @given(st.integers(0, 1 << 32))
 def test_whatever_the_clocks_do(seed):
-    """Nothing is refused when old members restart with clocks that are wrong by years, leave and return."""
+    """Nothing is refused when old members restart with clocks that are wrong by years,
+    leave and return.
+    """
     rng = Random(seed)
     age = dict.fromkeys(NAMES, rng.uniform(0, 3) * YEAR_S)
     clock = dict.fromkeys(NAMES, 0.0)
-    beats = {name: int(age[name] / RULES.heartbeat_interval_s * rng.uniform(0.9, 1)) for name in NAMES}
-    cores = {name: member(name, age_s=age[name], kept=Keep(GENERATION, 0, beats[name])) for name in NAMES}
+    beats = {
+        name: int(age[name] / RULES.heartbeat_interval_s * rng.uniform(0.9, 1)) for name in NAMES
+    }
+    cores = {
+        name: member(name, age_s=age[name], kept=Keep(GENERATION, 0, beats[name])) for name in NAMES
+    }
     for core in cores.values():
         core._adopt_own(
-            core._checks.seal(msgspec.structs.replace(core.view.entries[core.name], version=core.own.heartbeats))
+            core._checks.seal(
+                msgspec.structs.replace(core.view.entries[core.name], version=core.own.heartbeats)
+            )
         )
         core.out.drain()
     talk = Talk()
@@ -126,7 +144,9 @@ def test_whatever_the_clocks_do(seed):
             cores[each].own.heartbeats += beaten
             say(cores[each], cores[each].view.entries[each].version + beaten)
         core = cores[name]
-        if rng.random() < 0.4:  # restart, with a wall clock that is wrong by years in either direction
+        if (
+            rng.random() < 0.4
+        ):  # restart, with a wall clock that is wrong by years in either direction
             if rng.random() < 0.3:
                 core.leave()
             wall = max(age[name] + rng.choice([-3, -0.1, 0.0, 0.1, 3]) * YEAR_S, 0.0)
@@ -145,8 +165,12 @@ def test_whatever_the_clocks_do(seed):
 
 
 def test_a_member_with_a_new_disk_in_an_old_cluster():
-    """A member that starts with an empty disk after a year adopts the cluster's age from the others at once."""
-    one, two = (member(name, age_s=YEAR_S, kept=Keep(GENERATION, 0, YEAR_BEATS)) for name in NAMES[:2])
+    """A member that starts with an empty disk after a year adopts the cluster's age
+    from the others at once.
+    """
+    one, two = (
+        member(name, age_s=YEAR_S, kept=Keep(GENERATION, 0, YEAR_BEATS)) for name in NAMES[:2]
+    )
     for core in (one, two):
         say(core, YEAR_BEATS)
     talk = Talk()
@@ -159,7 +183,9 @@ def test_a_member_with_a_new_disk_in_an_old_cluster():
 
 @pytest.mark.parametrize("jump_s", [-10 * YEAR_S, -3600.0, 3600.0, 10 * YEAR_S])
 def test_a_wall_clock_that_jumps_over_a_restart(tmp_path, monkeypatch, jump_s):
-    """Heartbeats are stored as well, so a clock that is set back cannot make a member seem too young for them."""
+    """Heartbeats are stored as well,
+    so a clock that is set back cannot make a member seem too young for them.
+    """
     before = Kept(tmp_path)
     before.keep(Keep(GENERATION, 0, YEAR_BEATS))
     before.close()
@@ -177,7 +203,9 @@ def test_a_wall_clock_that_jumps_over_a_restart(tmp_path, monkeypatch, jump_s):
 
 
 def test_the_check_finds_a_bound_that_is_too_tight(monkeypatch):
-    """A planted fault: a bound that ignores uptime refuses correct members, and the one-year test detects it."""
+    """A planted fault: a bound that ignores uptime refuses correct members,
+    and the one-year test detects it.
+    """
     sift = Bounds.sift
     monkeypatch.setattr(Bounds, "sift", lambda self, values, _now: sift(self, values, 0.0))
     with pytest.raises(AssertionError):

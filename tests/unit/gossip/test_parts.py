@@ -49,7 +49,9 @@ def test_the_rules_are_an_order(one, two):
 
 @pytest.mark.parametrize(("kept", "generation"), [(0, 100), (107, 107), (3, 100)])
 def test_what_an_owner_says_at_first(kept, generation):
-    """A member starts with its configured generation, or with the one from before a restart if that is larger."""
+    """A member starts with its configured generation,
+    or with the one from before a restart if that is larger.
+    """
     own = OwnEntry(Origin(name="gossip-1", address=1, generation=100), lambda entry: entry)
     assert own.first(kept) == entry(generation=generation, version=0)
 
@@ -80,7 +82,9 @@ def test_every_order_of_arrival_ends_the_same(entries):
 
 
 def test_a_view_says_what_changed_since():
-    """`since` returns the latest change first, nothing for the current mark, None for a foreign or future mark."""
+    """`since` returns the latest change first,
+    nothing for the current mark, None for a foreign or future mark.
+    """
     view = EntryTable(3)
     marks = []
     for each in (entry("a"), entry("b"), entry("a", version=2)):
@@ -96,7 +100,10 @@ def test_a_view_says_what_changed_since():
 
 
 def test_the_tombstone_of_a_stranger_is_not_taken():
-    """A tombstone is ignored for an unknown member; for a known one it is stored and left out of the summary."""
+    """A tombstone is ignored for an unknown member.
+
+    For a known one it is stored and left out of the summary.
+    """
     view = EntryTable()
     assert not view.better(entry("a", status=LEFT))
     view.put(entry("a"))
@@ -108,7 +115,9 @@ def test_the_tombstone_of_a_stranger_is_not_taken():
 
 
 def test_a_view_is_bounded():
-    """Beyond the limit, entries of new owners are ignored; those of known owners are still accepted."""
+    """Beyond the limit, entries of new owners are ignored;
+    those of known owners are still accepted.
+    """
     view = EntryTable()
     for number in range(EntryTable.LIMIT):
         view.entries[str(number)] = entry(str(number))
@@ -124,7 +133,10 @@ def job(number, work=Work.GOSSIP):
 
 
 def test_slots_then_queue_then_no():
-    """Slots fill first, then the queue, then jobs are refused; the job that has waited longest starts next."""
+    """Slots fill first, then the queue, then jobs are refused.
+
+    The job that has waited longest starts next.
+    """
     places = Places(2, 2)
     jobs = [job(number) for number in range(5)]
     assert [places.enter(each, 0.0) for each in jobs] == [True, True, True, True, False]
@@ -154,7 +166,9 @@ def test_without_a_bound_nobody_waits():
 
 
 def test_slot_time_is_counted_by_work():
-    """Slot time is counted by kind of work, including work in progress and excluding time in the queue."""
+    """Slot time is counted by kind of work,
+    including work in progress and excluding time in the queue.
+    """
     places = Places(1, 1)
     tell, request = job(1, Work.TELL), job(2, Work.REQUEST)
     places.enter(tell, 0.0)
@@ -169,11 +183,15 @@ def test_slot_time_is_counted_by_work():
 
 
 def test_timers_fire_in_order_and_only_what_matters():
-    """Timers fire by time, then in the order they were added; outdated ones neither fire nor wake the core."""
+    """Timers fire by time, then in the order they were added;
+    outdated ones neither fire nor wake the core.
+    """
     dead, fired = set(), []
     timers = Timers()
     for at, number in ((3.0, 3), (1.0, 1), (2.0, 2), (2.0, 20)):
-        timers.add(at, lambda now, n=number: fired.append((n, now)), needed=lambda n=number: n not in dead)
+        timers.add(
+            at, lambda now, n=number: fired.append((n, now)), needed=lambda n=number: n not in dead
+        )
     dead.add(1)
     assert timers.next == 2.0
     timers.run(1.9)
@@ -222,23 +240,30 @@ def test_bounds_at_their_limits(age_s, value, possible):
     interval_s=st.sampled_from([0.1, 0.5, 2.0]),
 )
 def test_no_honest_entry_is_ever_refused(uptime_s, age_s, born_s, apart_s, interval_s):
-    """Correct values pass after years of uptime, after any partition, and with first starts half a day apart.
+    """Correct values pass after years of uptime, after any partition,
+    and with first starts half a day apart.
 
     A correct owner first started at the time of its generation, give or take `apart_s`,
-    and has sent at most one heartbeat per interval since then, however few of them this member has seen.
+    and has sent at most one heartbeat per interval since then,
+    however few of them this member has seen.
     """
     mine = GENERATION
     bounds = Bounds(mine, age_s, 50.0, interval_s)
     now = 50.0 + uptime_s
     calendar_s = age_s + uptime_s
     born_s = min(born_s, calendar_s)
-    honest = GossipEntry("x", 1, 1, 0, mine + int(born_s), int((calendar_s - born_s + abs(apart_s)) / interval_s))
+    honest = GossipEntry(
+        "x", 1, 1, 0, mine + int(born_s), int((calendar_s - born_s + abs(apart_s)) / interval_s)
+    )
     assert not list(bounds.sift([honest], now))
 
 
 @pytest.mark.parametrize("age_s", [-5 * YEAR_S, 0.0, 5 * YEAR_S])
 def test_a_clock_that_jumped_refuses_nobody(age_s):
-    """A wall clock that is set back counts as zero elapsed time; one that is set forward only loosens the bound."""
+    """A wall clock that is set back counts as zero elapsed time.
+
+    One that is set forward only loosens the bound.
+    """
     bounds = Bounds(GENERATION, age_s, 1000.0, 0.5)
     assert not list(bounds.sift([entry(version=2 * 3600)], 1000.0 + 3600))
 
@@ -248,9 +273,14 @@ def refused(bounds, *values):
 
 
 def test_a_majority_is_believed_about_the_calendar_and_nobody_alone():
-    """A member with a new disk after a year refuses one or two old entries, but accepts three out of five."""
+    """A member with a new disk after a year refuses one or two old entries,
+    but accepts three out of five.
+    """
     bounds = Bounds(GENERATION, 0.0, 100.0, 0.5, members=5)
-    old = [entry(name, version=int(2 * YEAR_S * share)) for name, share in (("a", 0.9), ("b", 0.95), ("c", 1.0))]
+    old = [
+        entry(name, version=int(2 * YEAR_S * share))
+        for name, share in (("a", 0.9), ("b", 0.95), ("c", 1.0))
+    ]
     flipped = entry("d", version=1 << 62)
     assert refused(bounds, old[0], old[1]) == ["a", "b"]
     assert refused(bounds, *old, flipped) == ["d"]
@@ -259,7 +289,9 @@ def test_a_majority_is_believed_about_the_calendar_and_nobody_alone():
 
 
 def test_a_claim_that_was_refused_is_taken_back():
-    """Successive flips in different owners' entries are no majority if each owner sent a valid one in between."""
+    """Successive flips in different owners' entries are no majority
+    if each owner sent a valid one in between.
+    """
     bounds = Bounds(GENERATION, 0.0, 100.0, 0.5, members=3)
     for name in ("a", "b", "c", "a"):
         assert refused(bounds, entry(name, version=1 << 40)) == [name]
@@ -274,7 +306,9 @@ def feed(alarm, outcomes, peer="gossip-2"):
 
 
 def test_the_alarm_fires_at_a_fifth_of_the_window_and_once_per_episode():
-    """The fourth failure in twenty raises the alarm; further ones are the same episode, until a quiet period."""
+    """The fourth failure in twenty raises the alarm;
+    further ones are the same episode, until a quiet period.
+    """
     alarm = FailureAlarm()
     assert feed(alarm, [True] * WINDOW + [False] * 3) == []
     (found,) = feed(alarm, [False] * 5)
@@ -302,7 +336,10 @@ def test_a_peer_that_never_was_reached_is_not_counted():
 
 
 def test_talk_about_one_failed_member_rests_between():
-    """Damping allows one action per kind, member and period; other kinds and members are not affected."""
+    """Damping allows one action per kind, member and period.
+
+    Other kinds and members are not affected.
+    """
     damping = Damping(on=True)
     assert damping.may("tell", "a", 10.0)
     assert not damping.may("tell", "a", 10.0 + 0.99 * PERIOD_S)

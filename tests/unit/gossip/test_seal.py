@@ -12,7 +12,9 @@ BITS = {"address": 32, "status": 8, "load": 16, "generation": 64, "version": 64,
 
 
 def test_what_its_owner_made_is_good():
-    """A sealed entry passes, sealing it again changes nothing, and another entry has another digest."""
+    """A sealed entry passes, sealing it again changes nothing,
+    and another entry has another digest.
+    """
     assert SEALS.check(ENTRY) is None
     assert SEALS.seal(ENTRY) == ENTRY
     assert SEALS.seal(msgspec.structs.replace(ENTRY, version=42)).digest != ENTRY.digest

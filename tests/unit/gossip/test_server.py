@@ -42,7 +42,9 @@ class Cluster:
         self.inbound_max = inbound_max
         self.nodes: dict[str, GossipMember] = {}
         self.metrics: dict[str, Metrics] = {}
-        self.table = DialTable((), connect_timeout_s=rules.connect_timeout_s, slow_failure=rules.slow_failure)
+        self.table = DialTable(
+            (), connect_timeout_s=rules.connect_timeout_s, slow_failure=rules.slow_failure
+        )
 
     def config(self, service, name=None):
         return NodeConfig(
@@ -82,7 +84,9 @@ class Cluster:
 
     def metric(self, name, metric, **labels):
         samples = (sample for family in self.metrics[name].collect() for sample in family.samples)
-        return sum(sample.value for sample in samples if (sample.name, sample.labels) == (metric, labels))
+        return sum(
+            sample.value for sample in samples if (sample.name, sample.labels) == (metric, labels)
+        )
 
     def count(self, name, defence):
         return self.metric(name, "straybit_detections_total", defence=defence)
@@ -125,13 +129,21 @@ async def say(node, *entries, sender="gossip-3"):
 
 def poisoned(owner, **values):
     service = TOPOLOGY.service(owner)
-    entry = {"address": service.address, "status": m.UP, "load": 0, "generation": 1_216_540_800, "version": 5}
+    entry = {
+        "address": service.address,
+        "status": m.UP,
+        "load": 0,
+        "generation": 1_216_540_800,
+        "version": 5,
+    }
     return m.GossipEntry(owner, **(entry | values))
 
 
 @pytest.mark.parametrize("defences", [(), ("gossip-crc",)])
 def test_two_exchanges_bring_everybody_level(tmp_path, defences):
-    """After stepped exchanges each node's view holds all entries, and every frame is in the receivers' rings."""
+    """After stepped exchanges each node's view holds all entries,
+    and every frame is in the receivers' rings.
+    """
 
     async def run():
         async with cluster(tmp_path, defences=defences) as made:
@@ -143,7 +155,10 @@ def test_two_exchanges_bring_everybody_level(tmp_path, defences):
             assert one.entries() == three.entries()
             assert three.entries()["gossip-2"]["version"] == 1
             assert [frame["kind"] for frame in one.frames.since(0)["frames"]] == ["state", "state"]
-            assert [frame["kind"] for frame in three.frames.since(0)["frames"]] == ["digest", "state"]
+            assert [frame["kind"] for frame in three.frames.since(0)["frames"]] == [
+                "digest",
+                "state",
+            ]
             assert three.frames.since(1)["frames"][0]["seq"] == 1
             assert one.view()["exchanges"] == {"ok": 2, "failed": 0}
 
@@ -158,7 +173,10 @@ def test_with_ticks_news_travels_by_itself(tmp_path):
             one, *_ = made.nodes.values()
             await one.originate(7)
             await until(
-                lambda: all(node.entries().get("gossip-1", {}).get("status") == 7 for node in made.nodes.values())
+                lambda: all(
+                    node.entries().get("gossip-1", {}).get("status") == 7
+                    for node in made.nodes.values()
+                )
             )
             assert one.view()["originated"]["status"] == 7
 
@@ -166,7 +184,10 @@ def test_with_ticks_news_travels_by_itself(tmp_path):
 
 
 def test_a_black_hole_costs_the_time_out_and_marks_the_peer(tmp_path):
-    """An address outside the dial table is never dialled; the exchange fails after the connect timeout."""
+    """An address outside the dial table is never dialled.
+
+    The exchange fails after the connect timeout.
+    """
 
     async def run():
         rules = Rules(connect_timeout_s=0.3, tell_count=0, verify_retries=0)
@@ -188,11 +209,17 @@ def test_refused_at_once_when_failure_is_fast(tmp_path):
     """With `slow_failure` off the same address fails without waiting."""
 
     async def run():
-        async with cluster(tmp_path, rules=Rules(connect_timeout_s=5, slow_failure=False, tell_count=0)) as made:
+        async with cluster(
+            tmp_path, rules=Rules(connect_timeout_s=5, slow_failure=False, tell_count=0)
+        ) as made:
             one, *_ = made.nodes.values()
             await spoken(
                 one.listener.port,
-                encode(m.StateMessage((poisoned("gossip-2", address=BLACK_HOLE),)), "gossip-3", sealed=False),
+                encode(
+                    m.StateMessage((poisoned("gossip-2", address=BLACK_HOLE),)),
+                    "gossip-3",
+                    sealed=False,
+                ),
             )
             began = time.monotonic()
             assert "nobody" in await one.exchange("gossip-2")
@@ -203,12 +230,17 @@ def test_refused_at_once_when_failure_is_fast(tmp_path):
 
 @pytest.mark.parametrize("on", [True, False])
 def test_gossip_crc_refuses_a_flipped_version(tmp_path, on):
-    """On: the frame is refused, counted once and logged by name, and nothing is adopted. Off: it is accepted."""
+    """On: the frame is refused, counted once and logged by name, and nothing is adopted.
+
+    Off: it is accepted.
+    """
 
     async def run():
         async with cluster(tmp_path, defences=("gossip-crc",) if on else ()) as made:
             one, *_ = made.nodes.values()
-            frame = bytearray(encode(m.StateMessage((poisoned("gossip-3"),)), "gossip-2", sealed=on))
+            frame = bytearray(
+                encode(m.StateMessage((poisoned("gossip-3"),)), "gossip-2", sealed=on)
+            )
             frame[-16] ^= 0x40
             await spoken(one.listener.port, bytes(frame))
             known = one.entries().get("gossip-3")
@@ -235,20 +267,32 @@ def sealed_entry(owner, **values):
 
 @pytest.mark.parametrize("on", [True, False])
 def test_entry_digest_refuses_what_was_damaged_before_its_checksum(tmp_path, on):
-    """On: only the entry is refused, counted once and logged, despite a valid frame checksum. Off: it is accepted."""
+    """On: only the entry is refused, counted once and logged, despite a valid frame checksum.
+
+    Off: it is accepted.
+    """
 
     async def run():
         defences = ("gossip-crc", "entry-digest") if on else ("gossip-crc",)
         async with cluster(tmp_path, defences=defences) as made:
             one, *_ = made.nodes.values()
             frame = bytearray(
-                encode(m.StateMessage((sealed_entry("gossip-2"), sealed_entry("gossip-3"))), "gossip-2", sealed=True)
+                encode(
+                    m.StateMessage((sealed_entry("gossip-2"), sealed_entry("gossip-3"))),
+                    "gossip-2",
+                    sealed=True,
+                )
             )
             frame[-16] ^= 0x40
             assert WIRE.reseal(frame)
             await spoken(one.listener.port, bytes(frame))
-            assert one.entries().keys() == ({"gossip-1", "gossip-2"} if on else {"gossip-1", "gossip-2", "gossip-3"})
-            assert (made.count("gossip-1", "entry-digest"), made.count("gossip-1", "gossip-crc")) == (on, 0)
+            assert one.entries().keys() == (
+                {"gossip-1", "gossip-2"} if on else {"gossip-1", "gossip-2", "gossip-3"}
+            )
+            assert (
+                made.count("gossip-1", "entry-digest"),
+                made.count("gossip-1", "gossip-crc"),
+            ) == (on, 0)
             refused = [line for line in made.log("gossip-1") if line["event"] == "refused"]
             assert [(line["defence"], line["from"], line["kind"]) for line in refused] == [
                 ("entry-digest", "gossip-2", "state")
@@ -260,13 +304,19 @@ def test_entry_digest_refuses_what_was_damaged_before_its_checksum(tmp_path, on)
 
 @pytest.mark.parametrize("on", [True, False])
 def test_the_storage_node_judges_entries_as_well(tmp_path, on):
-    """A storage node also verifies the owner's digest of the entries that it gets from its gossip node."""
+    """A storage node also verifies the owner's digest of the entries
+    that it gets from its gossip node.
+    """
 
     async def run():
         async def tell(reader, writer):
             damaged = msgspec.structs.replace(sealed_entry("gossip-3"), address=BLACK_HOLE)
             writer.write(
-                encode(m.StateMessage((sealed_entry("gossip-2"), damaged), (), replace=True), "gossip-1", sealed=False)
+                encode(
+                    m.StateMessage((sealed_entry("gossip-2"), damaged), (), replace=True),
+                    "gossip-1",
+                    sealed=False,
+                )
             )
             await reader.read()
             writer.close()
@@ -277,9 +327,9 @@ def test_the_storage_node_judges_entries_as_well(tmp_path, on):
         async with server, beside(made, SERVICES[0]) as line:
             await until(lambda: line.connected and line.entries())
             assert line.entries().keys() == ({"gossip-2"} if on else {"gossip-2", "gossip-3"})
-            assert [line["defence"] for line in made.log("storage-1") if line["event"] == "refused"] == [
-                "entry-digest"
-            ] * on
+            assert [
+                line["defence"] for line in made.log("storage-1") if line["event"] == "refused"
+            ] == ["entry-digest"] * on
 
     asyncio.run(run())
 
@@ -287,7 +337,10 @@ def test_the_storage_node_judges_entries_as_well(tmp_path, on):
 @pytest.mark.parametrize("on", [True, False])
 @pytest.mark.parametrize(("field", "bit"), [("generation", 40), ("version", 62)])
 def test_value_bounds_refuse_an_impossible_jump(tmp_path, on, field, bit):
-    """On: the entry is refused and counted, and others in the same message are accepted. Off: all are accepted."""
+    """On: the entry is refused and counted, and others in the same message are accepted.
+
+    Off: all are accepted.
+    """
 
     async def run():
         async with cluster(tmp_path, defences=("value-bounds",) if on else ()) as made:
@@ -314,24 +367,35 @@ def test_gossip_alarm_fires_once_and_names_the_peer(tmp_path, on):
                 assert await one.exchange("gossip-2") is None
             await spoken(
                 one.listener.port,
-                encode(m.StateMessage((poisoned("gossip-2", address=BLACK_HOLE),)), "gossip-3", sealed=False),
+                encode(
+                    m.StateMessage((poisoned("gossip-2", address=BLACK_HOLE),)),
+                    "gossip-3",
+                    sealed=False,
+                ),
             )
             for count in range(8):
                 assert await one.exchange("gossip-2") is not None
                 assert made.count("gossip-1", "gossip-alarm") == (on and count >= 3)
             alarms = [line for line in made.log("gossip-1") if line["event"] == "alarm"]
-            assert [(line["defence"], line["culprit"]) for line in alarms] == [("gossip-alarm", "gossip-2")] * on
+            assert [(line["defence"], line["culprit"]) for line in alarms] == [
+                ("gossip-alarm", "gossip-2")
+            ] * on
 
     asyncio.run(run())
 
 
 @pytest.mark.parametrize("on", [True, False])
 def test_failed_peer_damping_bounds_what_the_metric_counts(tmp_path, on):
-    """Of eight failures of one peer, all are reported if off; if on, one per two seconds, and the rest are damped."""
+    """Of eight failures of one peer, all are reported if off.
+
+    If on, one per two seconds, and the rest are damped.
+    """
 
     async def run():
         rules = Rules(slow_failure=False, tell_count=1, verify_retries=0)
-        async with cluster(tmp_path, rules=rules, defences=("failed-peer-damping",) if on else ()) as made:
+        async with cluster(
+            tmp_path, rules=rules, defences=("failed-peer-damping",) if on else ()
+        ) as made:
             one, *_ = made.nodes.values()
             await say(one, poisoned("gossip-2", address=BLACK_HOLE))
             began = time.monotonic()
@@ -361,12 +425,24 @@ def test_rubbish_harms_nobody(tmp_path, defences):
             huge = bytearray(encode(m.Ok(), "x", sealed=sealed))
             huge[HEADER.offset("length")] = 0xFF
             half = encode(m.StateMessage((poisoned("gossip-2"),)), "gossip-2", sealed=sealed)[:-1]
-            rubbish = (b"GET / HTTP/1.1\r\nHost: x\r\n\r\n", b"\0" * 100, b"sb", bytes(huge), half, b"\xff" * 9)
+            rubbish = (
+                b"GET / HTTP/1.1\r\nHost: x\r\n\r\n",
+                b"\0" * 100,
+                b"sb",
+                bytes(huge),
+                half,
+                b"\xff" * 9,
+            )
             one.core.rules = made.rules.patient(0.1)  # incomplete frames are closed as idle
-            assert set(await asyncio.gather(*(spoken(one.listener.port, each) for each in rubbish))) == {b""}
+            assert set(
+                await asyncio.gather(*(spoken(one.listener.port, each) for each in rubbish))
+            ) == {b""}
             one.core.rules = made.rules
             for message in (m.Ok(), m.Granted(1, 2), m.Release(9), m.PlaceMessage(1, "gossip-2")):
-                assert await spoken(one.listener.port, encode(message, "gossip-9", sealed=sealed)) == b""
+                assert (
+                    await spoken(one.listener.port, encode(message, "gossip-9", sealed=sealed))
+                    == b""
+                )
             assert await one.exchange("gossip-2") is None
             assert set(one.entries()) == {"gossip-1", "gossip-2"}
 
@@ -389,12 +465,18 @@ def test_a_sibling_knows_what_its_gossip_node_knows(tmp_path):
     """A storage node's view follows that of its gossip node, also after a clear."""
 
     async def run():
-        async with cluster(tmp_path, defences=("gossip-crc",)) as made, beside(made, SERVICES[0]) as line:
+        async with (
+            cluster(tmp_path, defences=("gossip-crc",)) as made,
+            beside(made, SERVICES[0]) as line,
+        ):
             one, *_ = made.nodes.values()
             await until(lambda: line.entries() == one.entries() != {})
             await one.exchange("gossip-2")
             await until(lambda: set(line.entries()) == {"gossip-1", "gossip-2"})
-            assert [frame["kind"] for frame in line.frames.since(0)["frames"]][:2] == ["state", "state"]
+            assert [frame["kind"] for frame in line.frames.since(0)["frames"]][:2] == [
+                "state",
+                "state",
+            ]
             await one.stop()
             await one.clear()
             await until(lambda: set(line.entries()) == {"gossip-1"})
@@ -403,10 +485,16 @@ def test_a_sibling_knows_what_its_gossip_node_knows(tmp_path):
 
 
 def test_a_place_comes_after_an_exchange_and_is_bounded(tmp_path):
-    """Each place is preceded by an exchange; with all slots held the next waits, and a full queue denies."""
+    """Each place is preceded by an exchange.
+
+    With all slots held the next waits, and a full queue denies.
+    """
 
     async def run():
-        async with cluster(tmp_path, rules=Rules(slots=2, queue=1)) as made, beside(made, SERVICES[0]) as line:
+        async with (
+            cluster(tmp_path, rules=Rules(slots=2, queue=1)) as made,
+            beside(made, SERVICES[0]) as line,
+        ):
             one, two, _ = made.nodes.values()
             await until(lambda: line.connected and line.entries())
             async with line.place("gossip-2") as address, line.place("gossip-2") as _:
@@ -470,7 +558,9 @@ def test_a_sibling_comes_back_when_its_gossip_node_does(tmp_path):
             await until(lambda: line.connected)
             port = made.nodes["gossip-1"].listener.port
             await made.nodes["gossip-1"].close()
-            with socket.socket() as old:  # keeps the old port from other programs while the storage node retries
+            with (
+                socket.socket() as old
+            ):  # keeps the old port from other programs while the storage node retries
                 old.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
                 old.bind(("127.0.0.1", port))
                 await until(lambda: not line.connected)
@@ -484,7 +574,10 @@ def test_a_sibling_comes_back_when_its_gossip_node_does(tmp_path):
 
 
 def test_stop_is_silence_and_clear_wants_it(tmp_path):
-    """A running node cannot be cleared; a stopped one closes new connections, denies places, and can be cleared."""
+    """A running node cannot be cleared.
+
+    A stopped one closes new connections, denies places, and can be cleared.
+    """
 
     async def run():
         async with cluster(tmp_path) as made:
@@ -513,7 +606,9 @@ def test_stop_is_silence_and_clear_wants_it(tmp_path):
 
 
 def test_one_that_leaves_says_so_and_comes_back_as_another(tmp_path):
-    """A leaving member informs the others before it stops; restarted on the same disk, it has the next generation."""
+    """A leaving member informs the others before it stops;
+    restarted on the same disk, it has the next generation.
+    """
 
     async def run():
         async with cluster(tmp_path) as made:
@@ -524,7 +619,9 @@ def test_one_that_leaves_says_so_and_comes_back_as_another(tmp_path):
                         assert await node.exchange(peer) is None
             await two.leave()
             assert two.state == "stopped"
-            await until(lambda: {node.entries()["gossip-2"]["status"] for node in (one, three)} == {m.LEFT})
+            await until(
+                lambda: {node.entries()["gossip-2"]["status"] for node in (one, three)} == {m.LEFT}
+            )
             await until(lambda: one.view()["inflight"] == three.view()["inflight"] == 0)
             with pytest.raises(BadCommandError, match="stopped"):
                 await two.leave()
@@ -539,7 +636,9 @@ def test_one_that_leaves_says_so_and_comes_back_as_another(tmp_path):
 
 
 def test_connections_from_others_are_bounded(tmp_path):
-    """At the limit, a new connection is closed at once; when another one closes, there is room again."""
+    """At the limit, a new connection is closed at once;
+    when another one closes, there is room again.
+    """
 
     async def run():
         async with cluster(tmp_path, inbound_max=2) as made:
@@ -548,7 +647,9 @@ def test_connections_from_others_are_bounded(tmp_path):
             await until(lambda: one.view()["inflight"] == 2)
             with suppress(ConnectionError):
                 assert await spoken(one.listener.port, b"") == b""
-            assert one.view()["inflight"] == 2, "the connection was closed only when all three were idle"
+            assert one.view()["inflight"] == 2, (
+                "the connection was closed only when all three were idle"
+            )
             for _, writer in held:
                 writer.close()
                 await writer.wait_closed()
@@ -581,7 +682,9 @@ class Owner:
 
 
 def test_a_peer_that_does_not_read_is_cut_off():
-    """The data buffered for a peer that never reads is limited; beyond the limit, its connection is closed."""
+    """The data buffered for a peer that never reads is limited;
+    beyond the limit, its connection is closed.
+    """
 
     async def run():
         loop = asyncio.get_running_loop()
@@ -631,7 +734,11 @@ def test_generation_and_heartbeats_survive_a_crash(tmp_path):
                 await one.heartbeat()
             await spoken(
                 one.listener.port,
-                encode(m.StateMessage((poisoned("gossip-1", generation=1_216_540_801),)), "x", sealed=False),
+                encode(
+                    m.StateMessage((poisoned("gossip-1", generation=1_216_540_801),)),
+                    "x",
+                    sealed=False,
+                ),
             )
             again = made.member(SERVICES[0])
             assert again.entries()["gossip-1"]["generation"] == 1_216_540_801
@@ -665,7 +772,9 @@ def test_the_node_runs_at_once_unless_held(tmp_path):
         made = Cluster(tmp_path)
         config = made.config(SERVICES[0])
         for held, state in ((True, "held"), (False, "running")):
-            config = NodeConfig(**{f: getattr(config, f) for f in config.__struct_fields__} | {"held": held})
+            config = NodeConfig(
+                **{f: getattr(config, f) for f in config.__struct_fields__} | {"held": held}
+            )
             node = GossipMember(config, made.edges(config))
             await node.open()
             assert node.state == state
@@ -696,6 +805,8 @@ def test_who_is_accepted_while_a_member_closes_is_closed_too(tmp_path, turns):
                 await asyncio.sleep(0)
             await one.close()
             with late, suppress(ConnectionError):
-                assert await asyncio.wait_for(asyncio.get_running_loop().sock_recv(late, 1), 5) == b""
+                assert (
+                    await asyncio.wait_for(asyncio.get_running_loop().sock_recv(late, 1), 5) == b""
+                )
 
     asyncio.run(run())

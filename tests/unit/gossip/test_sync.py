@@ -1,4 +1,6 @@
-"""Digests and deltas: what two members still have to tell each other, and what happens when a mark is wrong."""
+"""Digests and deltas: what two members still have to tell each other,
+and what happens when a mark is wrong.
+"""
 
 from random import Random
 
@@ -73,7 +75,9 @@ def size(messages):
     ],
 )
 def test_an_exchange_sends_what_is_lacking_and_wants_what_is_newer(caller, sent, wanted):
-    """Given only a digest, newer or missing entries are sent, older ones requested, and ties with unequal hash both."""
+    """Given only a digest, newer or missing entries are sent, older ones requested,
+    and ties with unequal hash both.
+    """
     callee = Member("me", entry("a"))
     state = callee.sync.answer("x", m.Digest(tuple(each.row for each in caller)))
     assert sorted(each.owner for each in state.entries) == sent
@@ -83,7 +87,9 @@ def test_an_exchange_sends_what_is_lacking_and_wants_what_is_newer(caller, sent,
 
 @pytest.mark.parametrize("changed", [0, 1, 5])
 def test_an_exchange_grows_with_what_changed_and_not_with_what_is_known(changed):
-    """After a first exchange, the same number of changes costs the same bytes in views of 10 and of 1,000 entries."""
+    """After a first exchange, the same number of changes costs the same bytes
+    in views of 10 and of 1,000 entries.
+    """
     sizes = set()
     for known in (10, 1000):
         one, two = Member("one", *(entry(f"m{n}") for n in range(known))), Member("two")
@@ -108,7 +114,9 @@ def test_what_was_told_is_not_told_again():
 
 
 def test_who_lost_the_end_of_a_talk_is_told_everything():
-    """If the last message is lost, the callee reports the gap and gets the entries in the next exchange."""
+    """If the last message is lost,
+    the callee reports the gap and gets the entries in the next exchange.
+    """
     one, two = Member("one", entry("a")), Member("two")
     exchange(one, two, lose_last=True)
     assert "a" not in two.view.entries
@@ -119,7 +127,9 @@ def test_who_lost_the_end_of_a_talk_is_told_everything():
 
 @pytest.mark.parametrize("first", ["one", "two"])
 def test_a_member_with_a_new_memory_is_told_everything(first):
-    """After a restart or a clear, old marks are recognised as invalid and nothing is missed, whoever calls first."""
+    """After a restart or a clear, old marks are recognised as invalid and nothing is missed,
+    whoever calls first.
+    """
     one, two = Member("one", entry("a"), entry("b")), Member("two", entry("c"))
     exchange(one, two)
     exchange(two, one)
@@ -132,7 +142,9 @@ def test_a_member_with_a_new_memory_is_told_everything(first):
 
 
 def test_an_entry_that_was_refused_comes_again():
-    """A member that refused part of a message requests everything the next time, even if nothing has changed."""
+    """A member that refused part of a message requests everything the next time,
+    even if nothing has changed.
+    """
     one, two = Member("one", entry("a")), Member("two")
     digest = one.sync.open("two")
     down = two.sync.answer("one", digest)
@@ -145,7 +157,9 @@ def test_an_entry_that_was_refused_comes_again():
 @pytest.mark.parametrize("field", ["since", "upto", "heard", "summary"])
 @pytest.mark.parametrize("bit", [0, 3, 20, 41, 63])
 def test_a_flipped_mark_costs_an_exchange_and_no_entry(field, bit):
-    """If any bit of a mark flips in transit without a check, both members know everything two exchanges later."""
+    """If any bit of a mark flips in transit without a check,
+    both members know everything two exchanges later.
+    """
     one, two = Member("one", entry("a")), Member("two", entry("b"))
     exchange(one, two)
     exchange(two, one)
@@ -167,7 +181,9 @@ def test_a_flipped_mark_costs_an_exchange_and_no_entry(field, bit):
 @settings(max_examples=150, deadline=None)
 @given(st.integers(0, 1 << 32))
 def test_whatever_happens_in_between_all_end_level(seed):
-    """Four members agree a few exchanges after any sequence of updates, ties, lost last messages and restarts."""
+    """Four members agree a few exchanges after any sequence of updates,
+    ties, lost last messages and restarts.
+    """
     rng = Random(seed)
     members = [Member(name, memory=number) for number, name in enumerate("abcd", 1)]
     for _ in range(rng.randrange(30)):
@@ -177,7 +193,9 @@ def test_whatever_happens_in_between_all_end_level(seed):
                 exchange(one, two, lose_last=rng.random() < 0.2)
             case 2 | 3:
                 owner, version = rng.choice("abcdefg"), rng.randrange(5)
-                one.put(entry(owner, version=version, address=rng.randrange(3), status=rng.randrange(3)))
+                one.put(
+                    entry(owner, version=version, address=rng.randrange(3), status=rng.randrange(3))
+                )
             case 4:
                 members[members.index(one)] = one.restarted()
             case 5:

@@ -84,7 +84,9 @@ def test_a_named_bit_is_the_bit_of_that_value(name, bit, field, value):
 
 
 def test_a_bare_name_means_the_senders_own_entry():
-    """`version` without an owner refers to the sender's own entry, wherever it is in the message."""
+    """`version` without an owner refers to the sender's own entry,
+    wherever it is in the message.
+    """
     found = only(encode(STATE, "gossip-1", sealed=False))
     assert found.field("version") == found.field("gossip-1.version") != found.field("lb-1.version")
     assert found.field("gossip-3.wanted") is not None
@@ -93,14 +95,19 @@ def test_a_bare_name_means_the_senders_own_entry():
 
 def test_guard_bits_are_known_by_class():
     """Exactly the fields that decide how or whether a frame is read and checked are guards."""
-    guards = {name for kind in WIRE.kinds for name, cls, _ in WIRE.fields(kind) if cls in GUARD_CLASSES}
+    guards = {
+        name for kind in WIRE.kinds for name, cls, _ in WIRE.fields(kind) if cls in GUARD_CLASSES
+    }
     head = {"magic", "protocol", "type", "flags", "reserved", "length", "guard", "checksum"}
     assert guards == head | {"rows", "replace", "everything", "entries", "wants", "OWNER.digest"}
     assert ("OWNER.address", FieldClass.ADDRESS, 32) in WIRE.fields("state")
 
 
 def test_resealing_makes_a_flip_pass_the_check():
-    """A checking receiver accepts a flipped frame that was resealed; a frame without a checksum does not get one."""
+    """A checking receiver accepts a flipped frame that was resealed.
+
+    A frame without a checksum does not get one.
+    """
     damaged = flipped(encode(STATE, "gossip-1", sealed=True), "version", 62)
     assert WIRE.reseal(damaged)
     (frame,) = Framer(checked=True).feed(damaged)
@@ -113,7 +120,10 @@ def test_resealing_makes_a_flip_pass_the_check():
     assert plain == encode(STATE, "gossip-1", sealed=False)
 
 
-@given(st.lists(st.sampled_from(MESSAGES), min_size=1, max_size=4), st.lists(st.integers(0, 2000), max_size=8))
+@given(
+    st.lists(st.sampled_from(MESSAGES), min_size=1, max_size=4),
+    st.lists(st.integers(0, 2000), max_size=8),
+)
 def test_cuts_do_not_matter(messages, cuts):
     """However the stream is split, the same messages are found."""
     stream = b"".join(encode(message, "gossip-1", sealed=True) for message in messages)

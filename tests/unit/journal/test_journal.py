@@ -12,7 +12,13 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from straybit.journal.file import Journal, JournalDamaged, JournalRefused, intact_records, read_journal
+from straybit.journal.file import (
+    Journal,
+    JournalDamaged,
+    JournalRefused,
+    intact_records,
+    read_journal,
+)
 from straybit.journal.records import (
     EVENTS,
     Alarm,
@@ -28,7 +34,14 @@ from straybit.journal.records import (
 from ..alphabet import UNICODE
 
 STARTED = RunStarted(
-    straybit="0.1.0", command="run", target="reference", scenario="s", backend="process", seed=1, run_id="r", date="d"
+    straybit="0.1.0",
+    command="run",
+    target="reference",
+    scenario="s",
+    backend="process",
+    seed=1,
+    run_id="r",
+    date="d",
 )
 BODY = [
     Alarm(name="gossip-alarm", culprit="gossip-3", at_s=1.5),
@@ -51,7 +64,10 @@ def path(tmp_path):
 
 
 def damaged(path: Path, data: bytes) -> str:
-    """Return why a journal with these bytes is damaged. They stay in memory, since some tests try thousands."""
+    """Return why a journal with these bytes is damaged.
+
+    They stay in memory, since some tests try thousands.
+    """
     file = SimpleNamespace(name=path.name, open=lambda _: io.BytesIO(data))
     with pytest.raises((JournalDamaged, JournalRefused)) as caught:
         [*read_journal(file)]
@@ -65,11 +81,19 @@ def test_what_is_written_is_read(path):
     write(path, records)
     assert [*read_journal(path)] == records
     lines = [msgspec.json.decode(line) for line in path.read_bytes().splitlines()]
-    assert [(line["seq"], line["t"]) for line in lines] == [(0, 0.0), (1, 0.25), (2, 0.5), (3, 0.75), (4, 1.0)]
+    assert [(line["seq"], line["t"]) for line in lines] == [
+        (0, 0.0),
+        (1, 0.25),
+        (2, 0.5),
+        (3, 0.75),
+        (4, 1.0),
+    ]
 
 
 def test_a_line_reads_as_documented(path):
-    """A line has seq, t, event, the record's members, and finally the crc of all lines so far without their crcs."""
+    """A line has seq, t, event, the record's members,
+    and finally the crc of all lines so far without their crcs.
+    """
     first, second = write(path, [STARTED, BODY[0]]).splitlines()
     assert second.startswith(
         b'{"seq":1,"t":0.250000,"event":"alarm","name":"gossip-alarm","culprit":"gossip-3","at_s":1.5,"crc":"'
@@ -81,9 +105,13 @@ def test_a_line_reads_as_documented(path):
 def test_a_line_that_is_not_its_event_is_damage(path):
     """This holds even if the crc is correct, as when another program wrote the line."""
     first, second = write(path, [STARTED, BODY[0]]).splitlines(keepends=True)
-    bare = [line[: line.rindex(b',"crc"')] + b"}" for line in (first, second.replace(b"1.5", b'"x"'))]
+    bare = [
+        line[: line.rindex(b',"crc"')] + b"}" for line in (first, second.replace(b"1.5", b'"x"'))
+    ]
     crc = google_crc32c.value(b"".join(bare))
-    assert "line 2: not the event it says it is" in damaged(path, first + bare[1][:-1] + b',"crc":"%08x"}\n' % crc)
+    assert "line 2: not the event it says it is" in damaged(
+        path, first + bare[1][:-1] + b',"crc":"%08x"}\n' % crc
+    )
 
 
 def test_lines_are_flushed_one_by_one(path):
@@ -152,7 +180,9 @@ def test_the_entries_before_the_damage_are_kept(path):
 
 
 def test_another_schema_is_refused_with_a_clear_word(path):
-    """A complete journal with another schema is refused because of its number, not reported as damaged."""
+    """A complete journal with another schema is refused because of its number,
+    not reported as damaged.
+    """
     write(path, [msgspec.structs.replace(STARTED, schema=2), RunEnded()])
     with pytest.raises(JournalRefused, match="schema 2, and this straybit reads 1"):
         [*read_journal(path)]
@@ -162,7 +192,10 @@ def test_an_event_of_a_later_straybit_is_refused_and_not_called_damaged(path, mo
     """The line is intact, but this version cannot read it."""
     write(path, [STARTED, BODY[0], RunEnded()])
     monkeypatch.delitem(EVENTS, "alarm")
-    with pytest.raises(JournalRefused, match="line 2: unknown event 'alarm'; read it with the straybit that wrote it"):
+    with pytest.raises(
+        JournalRefused,
+        match="line 2: unknown event 'alarm'; read it with the straybit that wrote it",
+    ):
         [*read_journal(path)]
 
 
@@ -190,7 +223,9 @@ def test_many_threads_write_whole_lines(path):
         journal.write(STARTED)
         threads = [
             threading.Thread(
-                target=lambda n=n: [journal.write(Sample(region=str(n), at_s=i, ok=1, total=1)) for i in range(200)]
+                target=lambda n=n: [
+                    journal.write(Sample(region=str(n), at_s=i, ok=1, total=1)) for i in range(200)
+                ]
             )
             for n in range(4)
         ]
@@ -200,13 +235,17 @@ def test_many_threads_write_whole_lines(path):
             thread.join()
         journal.write(RunEnded())
     seen = [*read_journal(path)][1:-1]
-    assert sorted((int(s.region), s.at_s) for s in seen) == [(n, i) for n in range(4) for i in range(200)]
+    assert sorted((int(s.region), s.at_s) for s in seen) == [
+        (n, i) for n in range(4) for i in range(200)
+    ]
 
 
 TEXT = st.text(UNICODE)
 
 
-@settings(max_examples=50, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
+@settings(
+    max_examples=50, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture]
+)
 @given(text=TEXT, fields=st.dictionaries(TEXT, st.none() | st.integers(-(2**53), 2**53) | TEXT))
 def test_any_text_survives(tmp_path_factory, text, fields):
     """A log line with newlines and quotes stays on one line, and is read back unchanged."""
@@ -219,10 +258,16 @@ def test_any_text_survives(tmp_path_factory, text, fields):
 def test_bytes_that_are_no_text_are_kept_as_escapes(path):
     """A damaged name from a raw view may be invalid UTF-8, and must not stop the journal."""
     name = b"gossip-\xff".decode("utf-8", "surrogateescape")
-    write(path, [STARTED, LogLine(at_s=0.0, service=name, what="x", fields={name: [name, 1]}), RunEnded()])
+    write(
+        path,
+        [STARTED, LogLine(at_s=0.0, service=name, what="x", fields={name: [name, 1]}), RunEnded()],
+    )
     line = [*read_journal(path)][1]
     assert line == LogLine(
-        at_s=0.0, service="gossip-\\udcff", what="x", fields={"gossip-\\udcff": ["gossip-\\udcff", 1]}
+        at_s=0.0,
+        service="gossip-\\udcff",
+        what="x",
+        fields={"gossip-\\udcff": ["gossip-\\udcff", 1]},
     )
 
 
@@ -246,4 +291,9 @@ def test_no_member_hides_behind_the_lines_own():
 def test_a_trial_claims_no_spread_unless_it_was_given_one():
     """Trials that never began are recorded with little more than their outcome."""
     trial = msgspec.convert({"id": "t1", "outcome": "INVALID"}, Trial)
-    assert (trial.blast_radius, trial.depth, trial.sticky, trial.survives_restart) == (0, 0, False, False)
+    assert (trial.blast_radius, trial.depth, trial.sticky, trial.survives_restart) == (
+        0,
+        0,
+        False,
+        False,
+    )

@@ -1,6 +1,8 @@
-"""Decoders that threads share: msgspec analyses a type on first use, and another thread may see it half done.
+"""Decoders that threads share:
+msgspec analyses a type on first use, and another thread may see it half done.
 
-That thread then follows a null pointer, and the run ends with SIGSEGV in the middle of a trial, without a message.
+That thread then follows a null pointer,
+and the run ends with SIGSEGV in the middle of a trial, without a message.
 So all shared decoders are created while modules are imported, which ruff enforces.
 """
 
@@ -78,11 +80,15 @@ print(json.dumps(ends))
 
 @pytest.fixture
 def ends(tmp_path):
-    """Return how a fresh process exits if another thread reads at each point of its first read, until one fails."""
+    """Return how a fresh process exits if another thread reads at each point of its first read,
+    until one fails.
+    """
 
     def play(reader):
         program = [sys.executable, "-c", reader + AT_EACH_MOMENT]
-        done = subprocess.run(program, cwd=tmp_path, capture_output=True, text=True, timeout=60, check=False)
+        done = subprocess.run(
+            program, cwd=tmp_path, capture_output=True, text=True, timeout=60, check=False
+        )
         assert done.returncode == 0, done.stderr
         return json.loads(done.stdout)
 
@@ -98,5 +104,7 @@ def test_threads_may_read_at_any_moment_of_each_others_first_read(ends, reader):
 
 
 def test_a_type_that_is_learned_while_it_is_read_ends_the_process(ends):
-    """The planted fault: if the process survived it, ruff would no longer need to forbid msgspec.json.decode."""
+    """The planted fault: if the process survived it,
+    ruff would no longer need to forbid msgspec.json.decode.
+    """
     assert ends(LEARNS)[-1] == -11

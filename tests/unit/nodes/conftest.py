@@ -55,7 +55,9 @@ class Mini:
         self.clients = []
         self.http = urllib3.PoolManager(retries=False, maxsize=4)
         self._main = {s.name: self.ports.take() for s in topology.services()}
-        self._gossip = {s.name: self.ports.take() for s in topology.services() if s.kind is ServiceKind.BALANCER}
+        self._gossip = {
+            s.name: self.ports.take() for s in topology.services() if s.kind is ServiceKind.BALANCER
+        }
         self.configs = {s.name: self._config(s, defences, rules) for s in topology.services()}
         self._thread = threading.Thread(target=self.loop.run_forever)
         self._thread.start()
@@ -84,7 +86,9 @@ class Mini:
         return client
 
     def request(self, name, method, target, body=None, headers=None):
-        return self.http.request(method, f"http://127.0.0.1:{self._main[name]}{target}", body=body, headers=headers)
+        return self.http.request(
+            method, f"http://127.0.0.1:{self._main[name]}{target}", body=body, headers=headers
+        )
 
     def control(self, name, method, path, body=None):
         answer = self.http.request(
@@ -110,7 +114,11 @@ class Mini:
 
     def wait_known(self):
         members = {m.name for m in self.topology.members()}
-        self.wait_until(lambda: all(set(self.control(n, "GET", "/view")["entries"]) == members for n in self.running))
+        self.wait_until(
+            lambda: all(
+                set(self.control(n, "GET", "/view")["entries"]) == members for n in self.running
+            )
+        )
 
     def close(self):
         for client in self.clients:
@@ -131,7 +139,9 @@ class Mini:
             if link.caller == service.name:
                 callee = self.topology.service(link.callee)
                 port = self._gossip.get(callee.name) if link.role is ServiceKind.GOSSIP else None
-                dials.append(Dial(callee.address, link.role, "127.0.0.1", port or self._main[callee.name]))
+                dials.append(
+                    Dial(callee.address, link.role, "127.0.0.1", port or self._main[callee.name])
+                )
         (self.folder / service.name).mkdir()
         return NodeConfig(
             service=service,
@@ -139,7 +149,9 @@ class Mini:
             dials=tuple(dials),
             listen=("127.0.0.1", self._main[service.name]),
             control=("127.0.0.1", 0),
-            gossip_listen=("127.0.0.1", self._gossip[service.name]) if service.name in self._gossip else None,
+            gossip_listen=("127.0.0.1", self._gossip[service.name])
+            if service.name in self._gossip
+            else None,
             token=TOKEN,
             data_dir=str(self.folder / service.name),
             defences=tuple(sorted(defences)),
@@ -151,7 +163,10 @@ class Mini:
 
 @contextlib.contextmanager
 def mini_cluster(folder, *, defences=GROUPS["all"], servers=3, rules=QUICK):
-    """A running region of `servers` and one balancer that all know each other; a busy disk fails no request."""
+    """A running region of `servers` and one balancer that all know each other.
+
+    A busy disk fails no request.
+    """
     home = data_folder(folder, keep=False)
     mini = Mini(Topology((Region("eu", servers, 1),)), home, defences=defences, rules=rules)
     try:

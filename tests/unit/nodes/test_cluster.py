@@ -17,7 +17,9 @@ def holders_of(mini, key):
     """Return the storage nodes that have `key`, with their ETags for it."""
     found = {}
     for name in filter(lambda name: name.startswith("storage"), mini.running):
-        found.update((name, o["etag"]) for o in mini.control(name, "GET", "/objects") if o["key"] == key)
+        found.update(
+            (name, o["etag"]) for o in mini.control(name, "GET", "/objects") if o["key"] == key
+        )
     return found
 
 
@@ -38,11 +40,18 @@ def test_what_is_put_through_the_balancer_is_on_every_holder(mini, s3):
 
 
 def test_a_rotten_copy_is_passed_over_for_a_good_one(mini, s3):
-    """Whichever holder has a flipped bit, the client gets the right bytes, and the damage is counted once."""
+    """Whichever holder has a flipped bit, the client gets the right bytes,
+    and the damage is counted once.
+    """
     s3.put_object(Bucket="photos", Key="k", Body=b"some bytes")
     mini.wait_until(all_hold(mini, "k"))
     for number in (1, 2):
-        mini.control(f"storage-{number}", "POST", "/rot", {"bucket": "photos", "key": "k", "offset": 0, "bit": 0})
+        mini.control(
+            f"storage-{number}",
+            "POST",
+            "/rot",
+            {"bucket": "photos", "key": "k", "offset": 0, "bit": 0},
+        )
     for number in (1, 2, 3):
         got = mini.s3(f"storage-{number}").get_object(Bucket="photos", Key="k")
         assert got["Body"].read() == b"some bytes"
@@ -53,7 +62,9 @@ def test_a_rotten_copy_is_passed_over_for_a_good_one(mini, s3):
 
 
 def test_a_crashed_server_loses_nothing(mini, s3):
-    """With one storage and gossip node gone every object is still read, written, listed and deleted."""
+    """With one storage and gossip node gone every object is still read,
+    written, listed and deleted.
+    """
     keys = [f"k{n}" for n in range(6)]
     for key in keys:
         s3.put_object(Bucket="photos", Key=key, Body=key.encode())
@@ -107,7 +118,9 @@ def test_a_stopped_cluster_is_silent_and_comes_back_whole(mini, s3):
 
 
 def test_writes_survive_a_restart_of_everything(tmp_path):
-    """Acknowledged writes are on disk: a cluster that restarts with the same folders still has them."""
+    """Acknowledged writes are on disk:
+    a cluster that restarts with the same folders still has them.
+    """
     with mini_cluster(tmp_path) as mini:
         s3 = mini.s3()
         s3.create_bucket(Bucket="photos")
@@ -133,9 +146,9 @@ def test_more_servers_than_holders_share_the_keys(tmp_path):
             mini.wait_until(all_hold(mini, f"k{n}"))
         for number in range(1, 6):
             near = mini.s3(f"storage-{number}")
-            assert [near.get_object(Bucket="photos", Key=f"k{n}")["Body"].read() for n in range(8)] == [
-                b"data %d" % n for n in range(8)
-            ]
+            assert [
+                near.get_object(Bucket="photos", Key=f"k{n}")["Body"].read() for n in range(8)
+            ] == [b"data %d" % n for n in range(8)]
             assert near.list_objects_v2(Bucket="photos")["KeyCount"] == 8
 
 

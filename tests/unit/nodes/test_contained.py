@@ -25,7 +25,9 @@ def test_an_empty_environment_is_the_default_cluster():
 def test_the_environment_decides():
     """Every variable in compose.yaml changes the corresponding setting."""
     environment = {
-        "STRAYBIT_TOPOLOGY": '{"regions":[{"name":"eu","servers":3,"balancers":0}],"storage":false}',
+        "STRAYBIT_TOPOLOGY": (
+            '{"regions":[{"name":"eu","servers":3,"balancers":0}],"storage":false}'
+        ),
         "STRAYBIT_NET": "10.9.8",
         "STRAYBIT_DEFENCES": "none",
         "STRAYBIT_SEED": "7",
@@ -39,7 +41,13 @@ def test_the_environment_decides():
     assert config.members == Topology.gossip_only(3).members()
     assert config.listen == ("10.9.8.12", 8001)
     assert {dial.host for dial in config.dials} == {"10.9.8.2"}
-    assert (config.token, config.defences, config.seed, config.held, config.ticks) == ("secret", (), 7, True, False)
+    assert (config.token, config.defences, config.seed, config.held, config.ticks) == (
+        "secret",
+        (),
+        7,
+        True,
+        False,
+    )
     assert config.rules == Rules(slots=None)
     assert (config.access_key, config.secret_key) == ("access", "key")
 
@@ -67,7 +75,10 @@ def test_a_service_that_is_not_there_is_refused(capsys, monkeypatch):
 
 
 def test_those_who_share_a_volume_agree_on_a_token(tmp_path):
-    """The first node creates the token, the others read it; only the owner may read it, and no other file remains."""
+    """The first node creates the token, the others read it.
+
+    Only the owner may read it, and no other file remains.
+    """
     with ThreadPoolExecutor(8) as pool:
         tokens = set(pool.map(lambda _: shared_token(tmp_path), range(32)))
     assert len(tokens) == 1
@@ -82,5 +93,10 @@ def test_the_links_are_what_the_proxy_is_told(capsys, monkeypatch):
     assert main(["links"]) == 0
     told = {link["name"]: link for link in json.loads(capsys.readouterr().out)}
     assert told.keys() == {link.name for link in Topology().links()}
-    first = {"name": "client:lb-1", "listen": "0.0.0.0:20000", "upstream": "10.9.8.27:8000", "wire": "http1"}
+    first = {
+        "name": "client:lb-1",
+        "listen": "0.0.0.0:20000",
+        "upstream": "10.9.8.27:8000",
+        "wire": "http1",
+    }
     assert told["client:lb-1"] == first

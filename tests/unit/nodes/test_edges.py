@@ -22,7 +22,9 @@ from straybit_nodes.topology import ServiceKind
 
 
 def test_a_log_line_is_one_json_object(tmp_path):
-    """Lines are appended, begin with time, service and event, and accept any value in their fields."""
+    """Lines are appended, begin with time, service and event,
+    and accept any value in their fields.
+    """
     log = NodeLog("storage-1", str(tmp_path / "log"))
     log.write("refused", target="/ü\n", code=7)
     log.close()
@@ -30,7 +32,9 @@ def test_a_log_line_is_one_json_object(tmp_path):
     again = NodeLog("storage-1", str(tmp_path / "log"))
     again.write("started", where=object)
     again.close()
-    first, second = (msgspec.json.decode(line) for line in (tmp_path / "log").read_bytes().splitlines())
+    first, second = (
+        msgspec.json.decode(line) for line in (tmp_path / "log").read_bytes().splitlines()
+    )
     assert list(first) == ["t", "service", "event", "target", "code"]
     assert (first["service"], first["event"], first["target"]) == ("storage-1", "refused", "/ü\n")
     assert first["t"] <= second["t"]
@@ -45,7 +49,9 @@ def test_a_log_that_cannot_be_written_costs_the_line_only(tmp_path):
 
 
 def test_a_line_that_was_cut_short_is_completed(tmp_path, monkeypatch):
-    """If the disk fills up in the middle of a line, the line counts as lost until there is room to finish it."""
+    """If the disk fills up in the middle of a line,
+    the line counts as lost until there is room to finish it.
+    """
     log = NodeLog("storage-1", str(tmp_path / "log"))
     write, room = os.write, [20]
 
@@ -60,16 +66,21 @@ def test_a_line_that_was_cut_short_is_completed(tmp_path, monkeypatch):
     assert log.lost == 1
     log.write("started")
     log.close()
-    lines = [msgspec.json.decode(line)["event"] for line in (tmp_path / "log").read_bytes().splitlines()]
+    lines = [
+        msgspec.json.decode(line)["event"] for line in (tmp_path / "log").read_bytes().splitlines()
+    ]
     assert (lines, log.lost) == (["refused", "started"], 0)
 
 
 def test_a_standard_output_that_nobody_reads_does_not_stop_a_node():
-    """Lines wait for the reader of a full pipe, up to a limit; lines dropped beyond it are counted."""
+    """Lines wait for the reader of a full pipe, up to a limit;
+    lines dropped beyond it are counted.
+    """
     code = (
         "from straybit_nodes.logs import NodeLog; import sys; log = NodeLog('storage-1')\n"
         "for number in range(2000): log.write('refused', number=number, why='x' * 100)\n"
-        "sys.stderr.write(f'{log.lost}\\n'); sys.stderr.flush(); input(); log.write('read'); log.close()"
+        "sys.stderr.write(f'{log.lost}\\n'); sys.stderr.flush(); input(); log.write('read'); "
+        "log.close()"
     )
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
     with subprocess.Popen([sys.executable, "-c", code], **pipes) as process:
@@ -89,7 +100,9 @@ def test_metrics_of_two_nodes_are_apart():
 
     def samples(metrics):
         families = text_string_to_metric_families(metrics.text().decode())
-        return {(s.name, *s.labels.values()): s.value for family in families for s in family.samples}
+        return {
+            (s.name, *s.labels.values()): s.value for family in families for s in family.samples
+        }
 
     assert samples(one)["straybit_detections_total", "gossip-crc"] == 3
     assert samples(one)["straybit_frames_total", "in", "state"] == 1
@@ -124,7 +137,9 @@ def test_an_address_in_the_table_is_dialled():
 
 
 def test_an_address_outside_the_table_is_a_black_hole():
-    """An unknown address is not dialled and fails after the whole timeout, or at once without `slow_failure`."""
+    """An unknown address is not dialled and fails after the whole timeout,
+    or at once without `slow_failure`.
+    """
     error, seconds = dial(8)
     assert error is TimeoutError
     assert seconds >= 0.04
@@ -170,7 +185,9 @@ def ask(*requests):
 
     async def serve():
         member = Recorder()
-        server = ControlServer("s3cret", Metrics(), {**control_routes("gossip-1", member), **member_routes(member)})
+        server = ControlServer(
+            "s3cret", Metrics(), {**control_routes("gossip-1", member), **member_routes(member)}
+        )
         await server.listener.open("127.0.0.1", 0)
         base = f"http://127.0.0.1:{server.listener.port}"
 

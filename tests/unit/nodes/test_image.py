@@ -10,10 +10,19 @@ OUTSIDE = "straybit_faults.client"
 
 
 def test_the_image_has_what_nodes_and_proxy_import():
-    """Imports in functions count too: without its package, a rarely used checksum would only fail in containers."""
+    """Imports in functions count too:
+    without its package, a rarely used checksum would only fail in containers.
+    """
     modules = modules_of("straybit_nodes") | modules_of("straybit_faults")
-    tops = {one.split(".")[0] for name, path in modules.items() if name != OUTSIDE for one in imports(path.read_text())}
+    tops = {
+        one.split(".")[0]
+        for name, path in modules.items()
+        if name != OUTSIDE
+        for one in imports(path.read_text())
+    }
     installed = packages_distributions()
-    needed = {installed[top][0].replace("_", "-") for top in tops - {*PACKAGES, *sys.stdlib_module_names}}
+    needed = {
+        installed[top][0].replace("_", "-") for top in tops - {*PACKAGES, *sys.stdlib_module_names}
+    }
     lines = (ROOT / "nodes" / "requirements.txt").read_text().splitlines()
     assert needed == {line for line in lines if not line.startswith("#")}

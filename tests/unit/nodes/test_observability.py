@@ -28,8 +28,12 @@ def test_what_is_scraped_can_be_read():
     """The text is in Prometheus' format."""
     metrics = Metrics()
     metrics.count("detections", "scrub")
-    samples = [s for f in text_string_to_metric_families(metrics.text().decode()) for s in f.samples]
-    assert ("straybit_detections_total", {"defence": "scrub"}, 1.0) in [(s.name, s.labels, s.value) for s in samples]
+    samples = [
+        s for f in text_string_to_metric_families(metrics.text().decode()) for s in f.samples
+    ]
+    assert ("straybit_detections_total", {"defence": "scrub"}, 1.0) in [
+        (s.name, s.labels, s.value) for s in samples
+    ]
 
 
 def test_every_event_is_on_the_page():

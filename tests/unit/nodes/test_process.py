@@ -18,7 +18,9 @@ HEAVY = ("boto3", "botocore", "scipy", "numpy", "docker", "hypothesis", "pytest"
 
 @contextmanager
 def process(tmp_path):
-    """Start a storage node as `python -m straybit_nodes`; provide the process, its URL and its control URL."""
+    """Start a storage node as `python -m straybit_nodes`;
+    provide the process, its URL and its control URL.
+    """
     config = NodeConfig(
         service=SERVICE,
         members=(Service("gossip-1", ServiceKind.GOSSIP, "eu", 1, SERVICE.address),),
@@ -31,7 +33,8 @@ def process(tmp_path):
     )
     (tmp_path / "node.json").write_bytes(msgspec.json.encode(config))
     child = subprocess.Popen(
-        [sys.executable, "-m", "straybit_nodes", str(tmp_path / "node.json")], stdout=subprocess.PIPE
+        [sys.executable, "-m", "straybit_nodes", str(tmp_path / "node.json")],
+        stdout=subprocess.PIPE,
     )
     try:
         for line in child.stdout:
@@ -53,7 +56,9 @@ def http():
 
 @pytest.mark.slow
 def test_what_was_acknowledged_survives_sigkill(tmp_path, http):
-    """A node that is killed at any moment has every acknowledged object when it is started again."""
+    """A node that is killed at any moment has every acknowledged object
+    when it is started again.
+    """
     with process(tmp_path) as (child, url, _):
         http.request("PUT", url + "/photos")
         for n in range(20):
@@ -61,7 +66,9 @@ def test_what_was_acknowledged_survives_sigkill(tmp_path, http):
         child.kill()
         child.wait()
     with process(tmp_path) as (_, url, _):
-        assert [http.request("GET", f"{url}/photos/{n}").data for n in range(20)] == [b"body %d" % n for n in range(20)]
+        assert [http.request("GET", f"{url}/photos/{n}").data for n in range(20)] == [
+            b"body %d" % n for n in range(20)
+        ]
 
 
 @pytest.mark.slow
@@ -79,8 +86,10 @@ def test_a_signal_ends_a_node_in_order(tmp_path, number):
 def test_a_node_loads_nothing_heavy(tmp_path):
     """A node does not import modules that only tests, clients and statistics need."""
     code = (
-        "import sys; import straybit_nodes.storage.server, straybit_nodes.balancer.server, straybit_nodes.serve, "
-        "straybit_nodes.gossip.member, straybit_nodes.gossip.sibling, straybit_nodes.balancer.alarm; "
+        "import sys; import straybit_nodes.storage.server, straybit_nodes.balancer.server, "
+        "straybit_nodes.serve, "
+        "straybit_nodes.gossip.member, straybit_nodes.gossip.sibling, "
+        "straybit_nodes.balancer.alarm; "
         f"print([name for name in {HEAVY!r} if name in sys.modules])"
     )
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)

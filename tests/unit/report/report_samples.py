@@ -1,4 +1,5 @@
-"""Sample journals of the four runs of the demo, as real as a generator can make them; also a script.
+"""Sample journals of the four runs of the demo, as real as a generator can make them;
+also a script.
 
 `python tests/unit/report/report_samples.py FOLDER` writes the demo's folder, to look at its page.
 """
@@ -36,7 +37,13 @@ from straybit_faults.receipt import Receipt
 from straybit_nodes.topology import Topology
 
 BUDGETS = {"detected": 2.0, "recovered": 5.0, "restore": 15.0}
-OF_2008 = ("bad-digest-alarm", "content-checksum", "failed-peer-damping", "gossip-alarm", "gossip-crc")
+OF_2008 = (
+    "bad-digest-alarm",
+    "content-checksum",
+    "failed-peer-damping",
+    "gossip-alarm",
+    "gossip-crc",
+)
 
 
 def started(scenario: str, defences: tuple[str, ...] = ()) -> RunStarted:
@@ -57,13 +64,21 @@ def started(scenario: str, defences: tuple[str, ...] = ()) -> RunStarted:
         date="2026-11-22T03:00:00Z",
         machine={"cpus": "2", "python": "3.11.7", "system": "Linux 6.1 x86_64"},
         replay=command,
-        not_tested=("an aftershock: no node was restarted after the flips", "the docker and sim backends"),
+        not_tested=(
+            "an aftershock: no node was restarted after the flips",
+            "the docker and sim backends",
+        ),
     )
 
 
 def frame(rng: random.Random) -> bytes:
     """Return bytes that look like a gossip state message."""
-    head = b"sb\x01\x02\x01\x00" + (700).to_bytes(4, "big") + rng.randbytes(4) + b"gossip-2".ljust(16, b"\0")
+    head = (
+        b"sb\x01\x02\x01\x00"
+        + (700).to_bytes(4, "big")
+        + rng.randbytes(4)
+        + b"gossip-2".ljust(16, b"\0")
+    )
     entries = (
         f"gossip-{n}".encode().ljust(16, b"\0")
         + bytes([10, 1 + n // 4, 0, n, 1])
@@ -92,15 +107,25 @@ def flipped(data: bytes, offset: int, mask: int, at: int, **more: object) -> dic
     }
 
 
-def requests(end: float, shape: dict[str, list[tuple[float, float]]], seed: int) -> Iterable[Sample]:
-    """Return half-second bins; `shape` gives each region's share of success from a given time on."""
+def requests(
+    end: float, shape: dict[str, list[tuple[float, float]]], seed: int
+) -> Iterable[Sample]:
+    """Return half-second bins.
+
+    `shape` gives each region's share of success from a given time on.
+    """
     rng = random.Random(seed)
     for region, rate in {"eu": 5, "us": 8}.items():
         for step in range(int(end * 2)):
             at = step / 2
             share = [value for since, value in shape[region] if since <= at][-1]
             total = rate + rng.randrange(3)
-            yield Sample(region=region, at_s=at, ok=sum(rng.random() < share for _ in range(total)), total=total)
+            yield Sample(
+                region=region,
+                at_s=at,
+                ok=sum(rng.random() < share for _ in range(total)),
+                total=total,
+            )
 
 
 JULY = [
@@ -141,7 +166,12 @@ def july_trial(number: int, *, defended: bool) -> Trial:
         felt=at + 0.0021,
         **flipped(data, place, 1 << bit % 8, 0),
     )
-    common = {"id": f"flip-{number + 1}", "title": f"{owner}'s address, bit {bit}", "flips": (flip,), "at_s": at}
+    common = {
+        "id": f"flip-{number + 1}",
+        "title": f"{owner}'s address, bit {bit}",
+        "flips": (flip,),
+        "at_s": at,
+    }
     common |= {
         "receipts": (receipt,),
         "budgets": BUDGETS,
@@ -156,7 +186,10 @@ def july_trial(number: int, *, defended: bool) -> Trial:
             detected_by=("gossip-crc",),
             detections=(Detection(by="gossip-crc", service=callee, at_s=seen, detail=detail),),
             phases=TrialPhases(
-                felt_s=0.0021, detected_s=seen - at, reverted_s=0.6, recovered_s=0.52 + rng.random() / 10
+                felt_s=0.0021,
+                detected_s=seen - at,
+                reverted_s=0.6,
+                recovered_s=0.52 + rng.random() / 10,
             ),
             local=Local.REFUSED,
             **common,
@@ -164,7 +197,10 @@ def july_trial(number: int, *, defended: bool) -> Trial:
     everyone = [*(f"gossip-{n}" for n in range(1, 9)), "lb-1", "lb-2", "lb-3"]
     return Trial(
         outcome=Outcome.SPREAD,
-        why="ten members that never received the message held the address; it was there after a rolling restart",
+        why=(
+            "ten members that never received the message held the address; "
+            "it was there after a rolling restart"
+        ),
         phases=TrialPhases(felt_s=0.0021, reverted_s=12.1, recovered_s=8.4),
         local=Local.ADOPTED,
         blast_radius=10,
@@ -178,13 +214,23 @@ def july_trial(number: int, *, defended: bool) -> Trial:
 def july_none() -> list[JournalRecord]:
     """No defences: collapse, no help from a rolling restart, a staged restore."""
     lost = [(0, 1.0), (4.5, 0.7), (5.5, 0.3), (6.5, 0.0)]
-    stages = ["stop all", "verify silence", "clear", "eu: batch 1", "eu: batch 2", "us: batch 1", "us: batch 2"]
+    stages = [
+        "stop all",
+        "verify silence",
+        "clear",
+        "eu: batch 1",
+        "eu: batch 2",
+        "us: batch 1",
+        "us: batch 2",
+    ]
     times = [17.0, 17.9, 18.4, 19.1, 20.2, 21.6, 23.3, 25.4]
     return [
         started("july-2008"),
         Phase(name="steady", at_s=0.6, until_s=1.7, note="5 probes in a row"),
         Phase(name="golden", at_s=1.7, until_s=4.0, note="the same workload, before arming"),
-        Phase(name="armed", at_s=4.0, until_s=4.7, note="six flips, two about each of three owners"),
+        Phase(
+            name="armed", at_s=4.0, until_s=4.7, note="six flips, two about each of three owners"
+        ),
         Phase(name="aftermath", at_s=4.7, until_s=12.0, note="nothing armed any more"),
         Phase(name="rolling restart", at_s=12.0, until_s=17.0, note="generations are kept on disk"),
         Phase(name="restore", at_s=17.0, until_s=25.4, note="staged, eu first"),
@@ -196,8 +242,17 @@ def july_none() -> list[JournalRecord]:
             for i, name in enumerate(stages)
         ),
         LogLine(at_s=4.62, service="gossip-4", what="marked", fields={"peer": "gossip-1"}),
-        LogLine(at_s=4.71, service="gossip-6", what="exchange failed", fields={"peer": "gossip-4", "after_s": 0.5}),
-        Expectation(text="success stays above 95% in every region", met=False, detail="eu 0%, us 0% from 7.5 s on"),
+        LogLine(
+            at_s=4.71,
+            service="gossip-6",
+            what="exchange failed",
+            fields={"peer": "gossip-4", "after_s": 0.5},
+        ),
+        Expectation(
+            text="success stays above 95% in every region",
+            met=False,
+            detail="eu 0%, us 0% from 7.5 s on",
+        ),
         Expectation(text="nothing wrong is adopted", met=False, detail="6 of 6 flips spread"),
         Expectation(text="the staged restore ends within 15 s", met=True, detail="8.4 s"),
         Expectation(text="no acknowledged object is lost", met=True, detail="312 of 312 read back"),
@@ -211,13 +266,20 @@ def july_2008() -> list[JournalRecord]:
         started("july-2008", OF_2008),
         Phase(name="steady", at_s=0.6, until_s=1.7, note="5 probes in a row"),
         Phase(name="golden", at_s=1.7, until_s=4.0, note="the same workload, before arming"),
-        Phase(name="armed", at_s=4.0, until_s=4.7, note="six flips, two about each of three owners"),
+        Phase(
+            name="armed", at_s=4.0, until_s=4.7, note="six flips, two about each of three owners"
+        ),
         Phase(name="aftermath", at_s=4.7, until_s=8.0),
         Phase(name="recovered", at_s=8.0, until_s=8.6),
         *requests(9, {"eu": [(0, 1.0)], "us": [(0, 1.0)]}, 1),
         *(july_trial(n, defended=True) for n in range(6)),
         *(control(n) for n in range(2)),
-        LogLine(at_s=4.01, service="gossip-3", what="refused", fields={"defence": "gossip-crc", "from": "gossip-2"}),
+        LogLine(
+            at_s=4.01,
+            service="gossip-3",
+            what="refused",
+            fields={"defence": "gossip-crc", "from": "gossip-2"},
+        ),
         Expectation(text="every flip is refused by gossip-crc", met=True, detail="6 of 6"),
         Expectation(text="success stays at 100%", met=True, detail="231 of 231 requests"),
         Expectation(text="no acknowledged object is lost", met=True, detail="118 of 118 read back"),
@@ -225,9 +287,13 @@ def july_2008() -> list[JournalRecord]:
     ]
 
 
-def control(number: int, flip: str = "1/gossip-2:gossip-4/up/state/0/gossip-1.address/22/control") -> Trial:
+def control(
+    number: int, flip: str = "1/gossip-2:gossip-4/up/state/0/gossip-1.address/22/control"
+) -> Trial:
     """A trial that changes nothing."""
-    receipt = Receipt(flip=flip, link=flip.split("/")[1], direction="up", control=True, sent=4.3, delivered=4.3004)
+    receipt = Receipt(
+        flip=flip, link=flip.split("/")[1], direction="up", control=True, sent=4.3, delivered=4.3004
+    )
     return Trial(
         id=f"control-{number + 1}",
         kind=TrialKind.CONTROL,
@@ -292,7 +358,11 @@ def june_trial(number: int, mode: str, header: str, *, defended: bool) -> Trial:
             expected=Outcome.NOTICED,
             why="stored as it came; the client's own MD5 differs from the reply's ETag",
             detected_by=("client:etag",),
-            detections=(Detection(by="client:etag", service="client", at_s=at + 0.02, detail="ETag differs"),),
+            detections=(
+                Detection(
+                    by="client:etag", service="client", at_s=at + 0.02, detail="ETag differs"
+                ),
+            ),
             phases=TrialPhases(felt_s=0.006, detected_s=0.02, reverted_s=9.0, recovered_s=0.5),
             local=Local.STORED,
             **common,
@@ -305,10 +375,15 @@ def june_trial(number: int, mode: str, header: str, *, defended: bool) -> Trial:
             detected_by=("content-checksum",),
             detections=(
                 Detection(
-                    by="content-checksum", service=target, at_s=at + 0.009, detail=f"{header}: body gives another"
+                    by="content-checksum",
+                    service=target,
+                    at_s=at + 0.009,
+                    detail=f"{header}: body gives another",
                 ),
             ),
-            phases=TrialPhases(felt_s=0.006, detected_s=0.009 + rng.random() / 100, reverted_s=9.0, recovered_s=0.5),
+            phases=TrialPhases(
+                felt_s=0.006, detected_s=0.009 + rng.random() / 100, reverted_s=9.0, recovered_s=0.5
+            ),
             local=Local.REFUSED,
             **common,
         )
@@ -334,10 +409,16 @@ def june(*, defended: bool) -> list[JournalRecord]:
         caught = sum(bool(t.detected_by) for t in mine)
         rows.append((mode, header or "-", len(mine), caught, len(mine) - caught))
     end: list[JournalRecord] = [
-        Table(name="client modes", columns=("mode", "checksum", "damaged", "noticed", "silent"), rows=tuple(rows)),
+        Table(
+            name="client modes",
+            columns=("mode", "checksum", "damaged", "noticed", "silent"),
+            rows=tuple(rows),
+        ),
         Expectation(text="every damaged write with a checksum is refused", met=defended, detail=""),
         Expectation(
-            text="the scan lists every damaged object and no other", met=True, detail="ledger and cluster only"
+            text="the scan lists every damaged object and no other",
+            met=True,
+            detail="ledger and cluster only",
         ),
         RunEnded(),
     ]
@@ -353,7 +434,9 @@ def june(*, defended: bool) -> list[JournalRecord]:
         Phase(name="taken out", at_s=12.8, until_s=13.4, note="lb-2 leaves service"),
         Phase(name="scan", at_s=13.4, until_s=14.6, note="every key against the ledger"),
         Phase(name="recovered", at_s=14.6, until_s=15.1),
-        *requests(15, {"eu": [(0, 1.0)], "us": [(0, 1.0), (3.5, 0.93 if defended else 1.0), (13, 1.0)]}, 2),
+        *requests(
+            15, {"eu": [(0, 1.0)], "us": [(0, 1.0), (3.5, 0.93 if defended else 1.0), (13, 1.0)]}, 2
+        ),
         *trials,
         *end,
     ]
@@ -386,7 +469,10 @@ def write_demo(folder: Path) -> Path:
     """The folder of a demo with the four samples inside it."""
     for name in SAMPLES:
         write_sample(folder, name)
-    runs = [SubRun(folder=n, expect=Verdict.NOT_MET if n.endswith("none") else Verdict.MET) for n in SAMPLES]
+    runs = [
+        SubRun(folder=n, expect=Verdict.NOT_MET if n.endswith("none") else Verdict.MET)
+        for n in SAMPLES
+    ]
     head = RunStarted(
         straybit="0.1.0",
         command="straybit demo --seed 7",
@@ -403,7 +489,9 @@ def write_demo(folder: Path) -> Path:
 
 def false_alarm() -> FalseAlarm:
     """A detection in a control trial."""
-    return FalseAlarm(trial="control-1", name="gossip-crc", detail="refused a frame that nobody had touched")
+    return FalseAlarm(
+        trial="control-1", name="gossip-crc", detail="refused a frame that nobody had touched"
+    )
 
 
 if __name__ == "__main__":

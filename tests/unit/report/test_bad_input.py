@@ -1,4 +1,6 @@
-"""Damaged journals and failing outputs: one line says what is wrong, and the exit code is never a wrong verdict."""
+"""Damaged journals and failing outputs:
+one line says what is wrong, and the exit code is never a wrong verdict.
+"""
 
 import json
 import os
@@ -34,7 +36,10 @@ def test_a_truncated_journal_gives_no_verdict(journal):
     journal.write_bytes(journal.read_bytes()[:-100])
     done = CliRunner().invoke(command, [str(journal.parent)])
     assert done.exit_code == 2
-    assert "NO VERDICT  july-2008, the defences of 2008\n  No verdict: journal.ndjson is damaged, line 5" in done.stdout
+    assert (
+        "NO VERDICT  july-2008, the defences of 2008\n"
+        "  No verdict: journal.ndjson is damaged, line 5"
+    ) in done.stdout
 
 
 @pytest.mark.slow
@@ -43,10 +48,15 @@ def test_a_journal_of_another_schema_is_not_guessed_at(journal):
     first, *rest = journal.read_bytes().splitlines(keepends=True)
     old = json.dumps({**json.loads(first), "schema": 0}, separators=(",", ":")).encode()
     body = old[: old.rindex(b',"crc"')]
-    journal.write_bytes(body + b',"crc":"%08x"}\n' % google_crc32c.value(body + b"}") + b"".join(rest))
+    journal.write_bytes(
+        body + b',"crc":"%08x"}\n' % google_crc32c.value(body + b"}") + b"".join(rest)
+    )
     done = CliRunner().invoke(command, [str(journal.parent)])
     assert done.exit_code == 2
-    assert "schema 0, and this straybit reads 1; read it with the straybit that wrote it" in done.stdout
+    assert (
+        "schema 0, and this straybit reads 1; read it with the straybit that wrote it"
+        in done.stdout
+    )
 
 
 @pytest.mark.slow
@@ -55,7 +65,10 @@ def test_a_folder_that_cannot_be_written_is_named(journal):
     (journal.parent / "report.html.part").mkdir()
     done = report(journal)
     assert done.returncode == 2
-    assert done.stderr == f"Error: {journal.parent} cannot be written: Is a directory; copy it to another place\n"
+    assert (
+        done.stderr
+        == f"Error: {journal.parent} cannot be written: Is a directory; copy it to another place\n"
+    )
 
 
 @pytest.mark.slow
@@ -72,13 +85,17 @@ def test_a_closed_pipe_does_not_change_the_verdict(journal):
 def test_without_any_output_there_is_still_a_verdict(journal):
     """This happens in a service that was started with closed streams."""
     done = subprocess.run(
-        ["sh", "-c", '"$@" >&- 2>&- <&-', "sh", *REPORT, str(journal.parent)], check=False, timeout=60
+        ["sh", "-c", '"$@" >&- 2>&- <&-', "sh", *REPORT, str(journal.parent)],
+        check=False,
+        timeout=60,
     )
     assert done.returncode == 0
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(not Path("/dev/full").exists(), reason="only Linux has a file that is always full")
+@pytest.mark.skipif(
+    not Path("/dev/full").exists(), reason="only Linux has a file that is always full"
+)
 def test_a_full_disk_is_said(journal):
     """The command prints one line, and reports no verdict if the report cannot be read."""
     with Path("/dev/full").open("w") as full:

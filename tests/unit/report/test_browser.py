@@ -1,4 +1,6 @@
-"""Reports in a real browser: legible on a phone, accessible, and inert whatever a journal says (`make browser`)."""
+"""Reports in a real browser:
+legible on a phone, accessible, and inert whatever a journal says (`make browser`).
+"""
 
 import shutil
 from functools import cache
@@ -16,7 +18,17 @@ from straybit.check.judge import FlipResult
 from straybit.check.report.files import write_files
 from straybit.check.result import Result, Skipped
 from straybit.experiment.runner import Failure
-from straybit.journal.records import Alarm, Detection, Error, Expectation, LogLine, Phase, RunEnded, Sample, Table
+from straybit.journal.records import (
+    Alarm,
+    Detection,
+    Error,
+    Expectation,
+    LogLine,
+    Phase,
+    RunEnded,
+    Sample,
+    Table,
+)
 from straybit.report.values import ChangedValue
 from straybit.report.write import write_reports
 
@@ -24,8 +36,9 @@ pytestmark = pytest.mark.fetched
 
 WIDE, PHONE = (1280, 800), (390, 844)
 HOSTILE = (
-    "\"'><script>window.pwned=1</script><img src=x onerror=pwned=1>{{ 7*7 }}\x1b[2J\x00\u202egnp.exe\u2066" + "W" * 300
-)
+    "\"'><script>window.pwned=1</script><img src=x onerror=pwned=1>{{ 7*7 "
+    "}}\x1b[2J\x00\u202egnp.exe\u2066"
+) + "W" * 300
 
 
 @pytest.fixture(scope="module")
@@ -65,7 +78,10 @@ def reports(tmp_path_factory):
         Table(name=HOSTILE, columns=("a", HOSTILE), rows=((HOSTILE, HOSTILE),)),
         Sample(region=HOSTILE, at_s=0, ok=1, total=2),
         LogLine(
-            at_s=1, service=HOSTILE, what=b"\xff\xfe no text".decode(errors="surrogateescape"), fields={HOSTILE: 1}
+            at_s=1,
+            service=HOSTILE,
+            what=b"\xff\xfe no text".decode(errors="surrogateescape"),
+            fields={HOSTILE: 1},
         ),
         trial,
     ]
@@ -78,7 +94,9 @@ def reports(tmp_path_factory):
 
 
 def checked():
-    """A check that found something in a hostile message, whose field names and values are hostile too."""
+    """A check that found something in a hostile message,
+    whose field names and values are hostile too.
+    """
     of = shot(HOSTILE)
     sent = reply("GET order:7", HOSTILE.encode("utf-8", "surrogateescape"))
     wrong = repetition(
@@ -87,7 +105,9 @@ def checked():
         failure=Failure(what=HOSTILE),
         change=ChangedValue(about=HOSTILE, before=HOSTILE, after=HOSTILE),
     )
-    noticed = repetition(FlipResult.NOTICED, of=msgspec.structs.replace(of, bit=80), wire=(HOSTILE,))
+    noticed = repetition(
+        FlipResult.NOTICED, of=msgspec.structs.replace(of, bit=80), wire=(HOSTILE,)
+    )
     return Result(
         seed=1,
         targets=(Candidate(test=of.test, kind=HOSTILE, ordinal=0, sent=sent),),
@@ -98,7 +118,10 @@ def checked():
 
 @pytest.fixture(scope="module")
 def show(browser, reports):
-    """Open the report of a run. `errors` collects what must not happen: dialogs, script errors and requests."""
+    """Open the report of a run.
+
+    `errors` collects what must not happen: dialogs, script errors and requests.
+    """
 
     @cache  # a new tab costs more than most tests
     def tab(scripts):
@@ -130,7 +153,9 @@ def show(browser, reports):
     ],
 )
 def test_a_report_is_accessible_and_fits(show, name, wide, phone):
-    """On a wide screen and on a phone, axe finds WCAG AA met with everything unfolded, and nothing scrolls sideways."""
+    """On a wide screen and on a phone, axe finds WCAG AA met with everything unfolded,
+    and nothing scrolls sideways.
+    """
     from axe_playwright_python.base import AXE_SCRIPT
     from axe_playwright_python.sync_playwright import Axe
 
@@ -147,12 +172,21 @@ def test_a_report_is_accessible_and_fits(show, name, wide, phone):
 
 @pytest.mark.parametrize("size", [WIDE, PHONE])
 def test_the_first_screen_says_what_happened(show, size):
-    """The sentence comes first, the picture is visible without scrolling, and its labels are legible."""
+    """The sentence comes first, the picture is visible without scrolling,
+    and its labels are legible.
+    """
     page = show("july-2008-none/report.html", size, scripts=False)
-    assert page.locator("h1").inner_text().startswith("Six flipped bits took the cluster down in both regions.")
+    assert (
+        page.locator("h1")
+        .inner_text()
+        .startswith("Six flipped bits took the cluster down in both regions.")
+    )
     picture = page.locator("svg.picture").bounding_box()
     assert picture["y"] + picture["height"] <= size[1]
-    assert all(label.bounding_box()["height"] >= 11 for label in page.locator("svg.picture text.name").all())
+    assert all(
+        label.bounding_box()["height"] >= 11
+        for label in page.locator("svg.picture text.name").all()
+    )
 
 
 def test_everything_can_be_read_without_scripts_or_mouse(show):
@@ -179,7 +213,9 @@ def test_paper_has_what_is_folded(show):
 @pytest.mark.parametrize("name", ["hostile/report.html", "check/report.html"])
 @pytest.mark.parametrize("scripts", [True, False])
 def test_hostile_data_stays_inert(show, name, scripts):
-    """Tags, quotes, templates, control and bidi characters and binary data are displayed, not interpreted."""
+    """Tags, quotes, templates, control and bidi characters and binary data are displayed,
+    not interpreted.
+    """
     page = show(name, scripts=scripts)
     assert page.errors == []
     assert page.evaluate("window.pwned") is None

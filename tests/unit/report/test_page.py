@@ -103,9 +103,20 @@ def test_nothing_is_fetched_and_nothing_runs(demo, name):
     """The page is one well-formed file without scripts, URLs, other files or event handlers."""
     html = (demo / name / "report.html").read_text()
     page = Page(html)
-    assert not {tag for tag, _ in page.tags} & {"script", "img", "iframe", "link", "object", "embed", "form", "base"}
+    assert not {tag for tag, _ in page.tags} & {
+        "script",
+        "img",
+        "iframe",
+        "link",
+        "object",
+        "embed",
+        "form",
+        "base",
+    }
     attributes = [(key, value or "") for _, attrs in page.tags for key, value in attrs.items()]
-    assert not [key for key, _ in attributes if key.startswith("on") or key in ("src", "srcset", "action")]
+    assert not [
+        key for key, _ in attributes if key.startswith("on") or key in ("src", "srcset", "action")
+    ]
     assert {value[0] for key, value in attributes if key == "href"} <= {"#"}
     assert not re.search(r"https?:|url\(|@import", html)
 
@@ -126,7 +137,11 @@ def test_what_was_not_tested_comes_last(demo):
     last = text[text.index("What was not tested") :]
     assert "defences that were never on: content-checksum" in last
     assert "there was no control trial" in last
-    assert text.index("Trials, worst first") < text.index("False alarms") < text.index("What was not tested")
+    assert (
+        text.index("Trials, worst first")
+        < text.index("False alarms")
+        < text.index("What was not tested")
+    )
 
 
 def test_the_replay_command_stands_near_the_top(demo):
@@ -144,15 +159,29 @@ def test_both_timelines_are_shown(demo):
             assert moment.what in text
             assert moment.when in text
     text = Page((demo / "july-2008-none" / "report.html").read_text()).text
-    for words in ("8 h 18 min US back to normal", "eu: almost no request succeeds", "restore: staged, eu first"):
+    for words in (
+        "8 h 18 min US back to normal",
+        "eu: almost no request succeeds",
+        "restore: staged, eu first",
+    ):
         assert words in text
 
 
 def test_a_run_tells_its_own_moments():
-    """The timeline starts at the first flip, and shows the first detection and when success fell and recovered."""
-    samples = [Sample(region="eu", at_s=t, ok=ok, total=4) for t, ok in [(3, 4), (5, 1), (6, 0), (9, 4), (10, 4)]]
+    """The timeline starts at the first flip,
+    and shows the first detection and when success fell and recovered.
+    """
+    samples = [
+        Sample(region="eu", at_s=t, ok=ok, total=4)
+        for t, ok in [(3, 4), (5, 1), (6, 0), (9, 4), (10, 4)]
+    ]
     result = fold(
-        [started("july-2008"), july_trial(0, defended=True), *samples, Alarm(name="a", culprit="lb-1", at_s=7)]
+        [
+            started("july-2008"),
+            july_trial(0, defended=True),
+            *samples,
+            Alarm(name="a", culprit="lb-1", at_s=7),
+        ]
     )
     told = [(round(m.at_s, 2), m.what) for m in list_moments(result)]
     assert [what for _, what in told] == [
@@ -170,15 +199,22 @@ def test_every_flip_of_a_trial_is_a_mark():
     trials = [july_trial(n, defended=False) for n in range(6)]
     one = msgspec.structs.replace(trials[0], receipts=tuple(t.receipts[0] for t in trials))
     page = page_of(one, *(Sample(region="eu", at_s=at, ok=1, total=1) for at in (0, 9)))
-    assert len([1 for tag, attrs in page.tags if tag == "line" and attrs.get("class") == "flip"]) == 6
+    assert (
+        len([1 for tag, attrs in page.tags if tag == "line" and attrs.get("class") == "flip"]) == 6
+    )
     assert "each vertical line is a corrupted message" in page.text.lower()
 
 
 def test_a_run_tells_who_believed_the_damage():
     """The timeline names the first server, then gives the number of servers."""
-    trial = msgspec.structs.replace(july_trial(0, defended=False), believed_s={"gossip-3": 4.1, "lb-1": 4.6})
+    trial = msgspec.structs.replace(
+        july_trial(0, defended=False), believed_s={"gossip-3": 4.1, "lb-1": 4.6}
+    )
     told = [(round(m.at_s, 2), m.what) for m in list_moments(fold([started("july-2008"), trial]))]
-    assert told[1:] == [(0.1, "gossip-3 accepts a wrong value"), (0.6, "2 servers have accepted wrong values")]
+    assert told[1:] == [
+        (0.1, "gossip-3 accepts a wrong value"),
+        (0.6, "2 servers have accepted wrong values"),
+    ]
 
 
 def test_a_phase_finds_its_budget():
@@ -198,7 +234,9 @@ def test_a_stage_of_a_restore_that_failed_is_marked():
 
 
 def test_a_changed_value_is_shown_before_its_bytes():
-    """The page shows the readable address before and after, then the byte, its bits, and a dump that marks it."""
+    """The page shows the readable address before and after, then the byte, its bits,
+    and a dump that marks it.
+    """
     trial = july_trial(0, defended=False)
     receipt = trial.receipts[0]
     html = report_html(fold([started("s"), trial]))
@@ -218,11 +256,15 @@ def test_a_changed_value_is_shown_before_its_bytes():
     ],
 )
 def test_a_value_is_what_a_person_would_call_one(sent, at, mask, values):
-    """A JSON number is shown as a number, a long text as an excerpt, and unreadable data as the byte."""
+    """A JSON number is shown as a number, a long text as an excerpt,
+    and unreadable data as the byte.
+    """
     after = bytearray(sent)
     after[at] ^= mask
     changed = ((at, sent[at], after[at]),)
-    receipt = Receipt(flip="f", link="a:b", direction="up", context=after.hex(), context_at=0, bytes=changed)
+    receipt = Receipt(
+        flip="f", link="a:b", direction="up", context=after.hex(), context_at=0, bytes=changed
+    )
     change = change_of(receipt)
     assert change is not None
     assert change.before.startswith(values[0][:19])
@@ -242,7 +284,10 @@ def test_who_noticed_is_named():
 
 
 def test_silence_has_a_bound():
-    """Zero undetected trials give an upper bound, not zero percent; a single trial has no interval."""
+    """Zero undetected trials give an upper bound, not zero percent.
+
+    A single trial has no interval.
+    """
     text = page_of(*(july_trial(n, defended=True) for n in range(6))).text
     assert "nobody 0 of 6 at most 46% (95%)" in text
     assert "interval" not in page_of(july_trial(0, defended=True)).text
@@ -257,7 +302,9 @@ def test_an_object_that_stays_corrupted_has_not_recovered():
 
 def test_budgets_are_drawn():
     """The budget is drawn as a line, and times that exceed it are marked."""
-    slow = msgspec.structs.replace(july_trial(0, defended=True), phases=TrialPhases(detected_s=3.0, recovered_s=1.0))
+    slow = msgspec.structs.replace(
+        july_trial(0, defended=True), phases=TrialPhases(detected_s=3.0, recovered_s=1.0)
+    )
     page = page_of(slow)
     lines = [attrs for tag, attrs in page.tags if tag == "line" and attrs.get("class") == "budget"]
     assert len(lines) == 2
@@ -266,9 +313,13 @@ def test_budgets_are_drawn():
 
 def test_the_picture_says_who_believed_the_damage_and_when():
     """It is also described in words, for people who cannot see it."""
-    trial = msgspec.structs.replace(july_trial(0, defended=False), believed_s={"gossip-3": 4.1, "gossip-7": 4.6})
+    trial = msgspec.structs.replace(
+        july_trial(0, defended=False), believed_s={"gossip-3": 4.1, "gossip-7": 4.6}
+    )
     page = page_of(trial)
-    (picture,) = [attrs for tag, attrs in page.tags if tag == "svg" and attrs.get("class") == "picture"]
+    (picture,) = [
+        attrs for tag, attrs in page.tags if tag == "svg" and attrs.get("class") == "picture"
+    ]
     assert picture["role"] == "img"
     assert (picture["aria-label"] or "").startswith("Corrupted messages: gossip-2 to gossip-3. ")
     assert "gossip-7 after 0.6 s" in (picture["aria-label"] or "")
@@ -278,7 +329,9 @@ def test_the_picture_says_who_believed_the_damage_and_when():
 def test_worst_trials_come_first():
     """SPREAD comes before NOTICED and DETECTED, whatever their order in the run."""
     spread = july_trial(1, defended=False)
-    text = page_of(july_trial(0, defended=True), june_trial(2, "m", "client:etag", defended=True), spread).text
+    text = page_of(
+        july_trial(0, defended=True), june_trial(2, "m", "client:etag", defended=True), spread
+    ).text
     trials = text[text.index("Trials, worst first") : text.index("False alarms")]
     assert trials.index("SPREAD") < trials.index("NOTICED") < trials.index("DETECTED")
 
@@ -305,7 +358,10 @@ def test_damage_is_the_headline(tmp_path):
     data[len(data) // 2] ^= 4
     path.write_bytes(data)
     assert write_reports(folder).verdict is Verdict.NO_VERDICT
-    assert "No verdict: journal.ndjson is damaged, line" in Page((folder / "report.html").read_text()).text
+    assert (
+        "No verdict: journal.ndjson is damaged, line"
+        in Page((folder / "report.html").read_text()).text
+    )
 
 
 def test_reports_come_from_the_journal_alone(tmp_path):
@@ -334,10 +390,14 @@ def test_a_folder_without_a_journal_is_refused(tmp_path):
 
 @pytest.mark.slow
 def test_ten_thousand_trials_make_a_small_page():
-    """One trial of each kind is shown in full, every trial has a line, and the replay command appears once."""
+    """One trial of each kind is shown in full, every trial has a line,
+    and the replay command appears once.
+    """
     kinds = cache(july_trial)
     trials = [
-        msgspec.structs.replace(trial, id=f"t{n}", replay=f"straybit replay {trial.flips[0]} --seed 7")
+        msgspec.structs.replace(
+            trial, id=f"t{n}", replay=f"straybit replay {trial.flips[0]} --seed 7"
+        )
         for n in range(10_000)
         for trial in [kinds(n % len(JULY), defended=bool(n % 3))]
     ]
@@ -381,7 +441,9 @@ receipts = st.builds(
     flip=names,
     link=names,
     direction=st.sampled_from(Direction),
-    bytes=st.lists(st.tuples(st.integers(0, 2**40), st.integers(0, 255), st.integers(0, 255)), max_size=2).map(tuple),
+    bytes=st.lists(
+        st.tuples(st.integers(0, 2**40), st.integers(0, 255), st.integers(0, 255)), max_size=2
+    ).map(tuple),
     context=st.binary(max_size=32).map(bytes.hex) | names,
     context_at=st.integers(0, 2**40),
     sent=maybe_s,
@@ -397,7 +459,9 @@ trials = st.builds(
     at_s=maybe_s,
     receipts=st.lists(receipts, max_size=2).map(tuple),
     detected_by=st.lists(names, max_size=2).map(tuple),
-    phases=st.builds(TrialPhases, felt_s=maybe_s, detected_s=maybe_s, reverted_s=maybe_s, recovered_s=maybe_s),
+    phases=st.builds(
+        TrialPhases, felt_s=maybe_s, detected_s=maybe_s, reverted_s=maybe_s, recovered_s=maybe_s
+    ),
     budgets=st.dictionaries(st.sampled_from(["detected", "recovered"]), st.floats(0, 1e6)),
 )
 times = st.floats(0, 1e6)
@@ -416,7 +480,9 @@ records = st.lists(
 @given(records)
 @pytest.mark.slow
 def test_whatever_a_run_says_makes_a_page(told):
-    """Every journal that can be written can be shown: the report of an incomplete run is needed most."""
+    """Every journal that can be written can be shown:
+    the report of an incomplete run is needed most.
+    """
     Page(report_html(fold([started("july-2008"), *told])))
     Page(report_html(fold(told, damage="line 1: gone")))
 
@@ -439,7 +505,9 @@ def test_two_journals_in_one_folder_are_one_too_many(tmp_path):
 
 
 def test_a_journal_that_describes_no_target_makes_a_page():
-    """In a journal of an older straybit, defences are listed one by one, and only damaged services are drawn."""
+    """In a journal of an older straybit, defences are listed one by one,
+    and only damaged services are drawn.
+    """
     known = {"defended": "", "off": (), "services": ()}
     head = msgspec.structs.replace(started("july-2008", ("gossip-alarm", "gossip-crc")), **known)
     (receipt,) = july_trial(0, defended=True).receipts
@@ -454,4 +522,7 @@ def test_the_picture_shows_the_neighbours_of_damaged_services():
     """A group has the services of one region that exchange the same kind of messages."""
     picture = picture_of(fold([started("july-2008")]), [july_trial(0, defended=True)])
     assert picture is not None
-    assert " ".join(node.name.replace("gossip-", "") for node in picture.nodes) == "1 2 3 lb-1 4 5 6 7 8 lb-2 lb-3"
+    assert (
+        " ".join(node.name.replace("gossip-", "") for node in picture.nodes)
+        == "1 2 3 lb-1 4 5 6 7 8 lb-2 lb-3"
+    )

@@ -6,7 +6,16 @@ from pathlib import Path
 
 import msgspec
 import pytest
-from report_samples import SAMPLES, control, false_alarm, july_trial, started, write_demo, write_journal, write_sample
+from report_samples import (
+    SAMPLES,
+    control,
+    false_alarm,
+    july_trial,
+    started,
+    write_demo,
+    write_journal,
+    write_sample,
+)
 
 from straybit.journal.records import (
     Alarm,
@@ -64,7 +73,8 @@ SPREAD = msgspec.structs.replace(GOOD, outcome=Outcome.SPREAD, why="gossip-1 bel
     ],
 )
 def test_the_verdict(records, verdict):
-    """An expectation that was not met outweighs a run cut short, but not an INVALID trial or a fault of the machine.
+    """An expectation that was not met outweighs a run cut short,
+    but not an INVALID trial or a fault of the machine.
 
     One valid control is enough to show a false alarm; none is not.
     """
@@ -77,7 +87,9 @@ def test_a_damaged_journal_has_no_verdict_at_all():
     assert (result.verdict, result.reasons) == (Verdict.NO_VERDICT, ("line 3: gone",))
 
 
-@pytest.mark.parametrize(("verdict", "code"), [(Verdict.MET, 0), (Verdict.NOT_MET, 1), (Verdict.NO_VERDICT, 2)])
+@pytest.mark.parametrize(
+    ("verdict", "code"), [(Verdict.MET, 0), (Verdict.NOT_MET, 1), (Verdict.NO_VERDICT, 2)]
+)
 def test_exit_codes(verdict, code):
     """Every command exits with 0, 1 or 2."""
     assert exit_code(verdict) == code
@@ -95,21 +107,29 @@ def test_a_fault_of_the_machine_is_told_apart():
 def test_an_invalid_trial_is_named():
     """The reason for having no verdict names the trial and says why it is INVALID."""
     silent = msgspec.structs.replace(INVALID, id="mute", why="")
-    assert fold([started("s"), YES, silent, INVALID]).reasons == ("2 trials INVALID (mute, bad): it never came",)
+    assert fold([started("s"), YES, silent, INVALID]).reasons == (
+        "2 trials INVALID (mute, bad): it never came",
+    )
     assert fold([started("s"), YES, INVALID]).reasons == ("1 trial INVALID (bad): it never came",)
 
 
 def test_at_most_five_invalid_trials_are_named():
     """A sixth trial is replaced by three dots, so that the reason fits on one line."""
     bad = [msgspec.structs.replace(INVALID, id=f"t{number}") for number in range(6)]
-    assert fold([started("s"), *bad[:5]]).reasons == ("5 trials INVALID (t0, t1, t2, t3, t4): it never came",)
-    assert fold([started("s"), *bad]).reasons == ("6 trials INVALID (t0, t1, t2, t3, t4, ...): it never came",)
+    assert fold([started("s"), *bad[:5]]).reasons == (
+        "5 trials INVALID (t0, t1, t2, t3, t4): it never came",
+    )
+    assert fold([started("s"), *bad]).reasons == (
+        "6 trials INVALID (t0, t1, t2, t3, t4, ...): it never came",
+    )
 
 
 def test_controls_are_in_no_count_of_outcomes():
     """Only fault trials are counted, and every outcome has a count, even if it is zero."""
     result = fold([started("s"), GOOD, control(0), INVALID])
-    assert result.outcomes == {o.value: int(o in (Outcome.DETECTED, Outcome.INVALID)) for o in Outcome}
+    assert result.outcomes == {
+        o.value: int(o in (Outcome.DETECTED, Outcome.INVALID)) for o in Outcome
+    }
     assert result.controls == Controls(trials=1)
 
 
@@ -123,12 +143,19 @@ def test_a_loud_control_is_a_false_alarm():
 
 
 def test_invalid_controls_are_no_clean_record():
-    """Three controls that proved nothing do not meet "no false alarm"; the reason says why there is no verdict."""
+    """Three controls that proved nothing do not meet "no false alarm".
+
+    The reason says why there is no verdict.
+    """
     result = fold([started("s"), QUIET, msgspec.structs.replace(QUIET, id="c2")])
     assert (result.verdict, result.expectations) == (Verdict.NO_VERDICT, ())
-    assert result.reasons == ("every control trial is INVALID, so a false alarm would not have shown",)
+    assert result.reasons == (
+        "every control trial is INVALID, so a false alarm would not have shown",
+    )
     some = fold([started("s"), QUIET, control(1)])
-    assert [(e.text, e.detail) for e in some.expectations] == [("no false alarm", "0 in 1 control trial")]
+    assert [(e.text, e.detail) for e in some.expectations] == [
+        ("no false alarm", "0 in 1 control trial")
+    ]
 
 
 def test_a_dangerous_outcome_is_never_green_by_silence():
@@ -136,26 +163,47 @@ def test_a_dangerous_outcome_is_never_green_by_silence():
     silent = fold([started("s"), YES, SPREAD])
     assert silent.verdict is Verdict.NOT_MET
     assert silent.expectations[-1].detail == "flip-1 ended SPREAD: gossip-1 believes it"
-    assert fold([started("s"), YES, msgspec.structs.replace(SPREAD, expected=Outcome.SPREAD)]).verdict is Verdict.MET
+    assert (
+        fold([started("s"), YES, msgspec.structs.replace(SPREAD, expected=Outcome.SPREAD)]).verdict
+        is Verdict.MET
+    )
     other = msgspec.structs.replace(SPREAD, expected=Outcome.DETECTED)
     assert fold([started("s"), YES, other]).verdict is Verdict.NOT_MET
-    assert len(fold([started("s"), YES, NO, SPREAD]).expectations) == 2  # it does not hold anyway, and says why
+    assert (
+        len(fold([started("s"), YES, NO, SPREAD]).expectations) == 2
+    )  # it does not hold anyway, and says why
     crash = msgspec.structs.replace(SPREAD, id="other", outcome=Outcome.CRASH)
-    assert fold([started("s"), crash, SPREAD]).expectations[-1].detail.startswith("flip-1 ended SPREAD")
+    assert (
+        fold([started("s"), crash, SPREAD])
+        .expectations[-1]
+        .detail.startswith("flip-1 ended SPREAD")
+    )
 
 
 def test_samples_become_series():
     """Samples are grouped by region and sorted by time, whatever their order in the journal."""
-    samples = [Sample(region=r, at_s=a, ok=o, total=3) for r, a, o in [("us", 1, 2), ("eu", 0, 3), ("us", 0, 1)]]
+    samples = [
+        Sample(region=r, at_s=a, ok=o, total=3)
+        for r, a, o in [("us", 1, 2), ("eu", 0, 3), ("us", 0, 1)]
+    ]
     requests = fold([started("s"), *samples]).measurements.requests
     assert list(requests) == ["eu", "us"]
-    assert (requests["us"].at_s, requests["us"].ok, requests["us"].total) == ((0, 1), (1, 2), (3, 3))
+    assert (requests["us"].at_s, requests["us"].ok, requests["us"].total) == (
+        (0, 1),
+        (1, 2),
+        (3, 3),
+    )
 
 
 def test_the_head_is_the_runs_own():
     """The result contains the facts from run-started."""
     result = fold([msgspec.structs.replace(started("july-2008"), bin_s=2.0)])
-    assert (result.scenario, result.seed, result.recovery, result.budgets["recovered"]) == ("july-2008", 7, "staged", 5)
+    assert (result.scenario, result.seed, result.recovery, result.budgets["recovered"]) == (
+        "july-2008",
+        7,
+        "staged",
+        5,
+    )
     assert result.measurements.bin_s == 2.0
 
 
@@ -172,7 +220,9 @@ def test_every_record_has_its_place():
         "false_alarms": FalseAlarm(trial="", name="bad-digest-alarm"),
     }
     result = fold([started("s"), *told.values()])
-    assert {name: getattr(result, name)[:1] for name in told} == {name: (record,) for name, record in told.items()}
+    assert {name: getattr(result, name)[:1] for name in told} == {
+        name: (record,) for name, record in told.items()
+    }
     assert fold([GOOD, control(0)]).faults == (GOOD,)
 
 
@@ -188,7 +238,9 @@ def test_runs_inside_are_judged_by_what_they_should_do():
     ]
     bad = fold([started("demo")], runs=[(SubRun(folder="a", expect=Verdict.NOT_MET), met)])
     assert bad.verdict is Verdict.NOT_MET
-    assert [(e.text, e.met, e.detail) for e in bad.expectations] == [("a fails", False, "it passes")]
+    assert [(e.text, e.met, e.detail) for e in bad.expectations] == [
+        ("a fails", False, "it passes")
+    ]
 
 
 def test_a_run_inside_without_a_verdict_leaves_none():
@@ -213,7 +265,9 @@ def test_results_are_valid_by_the_schema(tmp_path, name):
     folder = write_sample(tmp_path, name)
     write_reports(folder)
     data = (folder / "result.json").read_bytes()
-    jsonschema.validate(msgspec.json.decode(data), msgspec.json.decode((DOCS / "result.schema.json").read_bytes()))
+    jsonschema.validate(
+        msgspec.json.decode(data), msgspec.json.decode((DOCS / "result.schema.json").read_bytes())
+    )
     assert msgspec.json.decode(data, type=type(load_result(folder))) == load_result(folder)
 
 
@@ -230,7 +284,10 @@ def test_the_demos_result_is_valid_by_the_schema(tmp_path):
 
 @pytest.mark.slow
 def test_the_schema_allows_new_keys_but_no_other_values():
-    """A later version may add a key. Another schema number, or an outcome that doesn't exist, is an error."""
+    """A later version may add a key.
+
+    Another schema number, or an outcome that doesn't exist, is an error.
+    """
     import jsonschema
 
     good = msgspec.json.decode(msgspec.json.encode(fold([started("s"), GOOD])))
@@ -251,7 +308,9 @@ def test_the_schema_in_docs_is_current():
 
 def test_the_docs_explain_every_key():
     """docs/result.md has a section for each record of result.json, which lists all its keys."""
-    sections = {part.split("\n", 1)[0]: part for part in (DOCS / "result.md").read_text().split("\n### ")}
+    sections = {
+        part.split("\n", 1)[0]: part for part in (DOCS / "result.md").read_text().split("\n### ")
+    }
     for name, definition in SCHEMA["result_schema"]()["$defs"].items():
         for key in definition.get("properties", ()):
             assert f"`{key}`" in sections[name], f"{name}.{key}"
@@ -272,7 +331,9 @@ def test_times_of_a_receipt_count_from_the_start_of_the_run():
 
 def test_a_false_alarm_without_controls_counts(tmp_path):
     """An alarm that names the wrong service is a false alarm even without a control trial."""
-    folder = write_journal(tmp_path, [started("s"), YES, FalseAlarm(trial="", name="bad-digest-alarm"), RunEnded()])
+    folder = write_journal(
+        tmp_path, [started("s"), YES, FalseAlarm(trial="", name="bad-digest-alarm"), RunEnded()]
+    )
     assert load_result(folder).verdict is Verdict.NOT_MET
 
 
@@ -284,7 +345,10 @@ def test_a_long_log_is_not_kept(tmp_path, monkeypatch):
         alive.append(sum(isinstance(each, LogLine) for each in gc.get_objects()))
         return fold(records, **more)
 
-    log = (LogLine(at_s=n / 2, service="gossip-1", what="refused", fields={"frame": [n]}) for n in range(2500))
+    log = (
+        LogLine(at_s=n / 2, service="gossip-1", what="refused", fields={"frame": [n]})
+        for n in range(2500)
+    )
     folder = write_journal(tmp_path, [started("s"), YES, *log, RunEnded()])
     monkeypatch.setattr(write, "fold", watched)
     before = sum(isinstance(each, LogLine) for each in gc.get_objects())
@@ -298,4 +362,6 @@ def test_a_journal_with_too_many_trials_has_no_verdict(tmp_path):
     folder = write_journal(tmp_path, [started("s"), *[GOOD] * 200, RunEnded()])
     result = write_reports(folder, events_limit=100)
     assert (result.verdict, len(result.trials)) == (Verdict.NO_VERDICT, 100)
-    assert result.reasons == ("journal.ndjson has more than 100 events; a report needs a run with fewer trials",)
+    assert result.reasons == (
+        "journal.ndjson has more than 100 events; a report needs a run with fewer trials",
+    )

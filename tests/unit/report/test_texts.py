@@ -65,11 +65,16 @@ def test_durations_read_well(value, text):
 )
 def test_flips_are_classed_by_what_they_change(flip, words):
     """Faults are named by kind and field, without owner or position."""
-    assert facts.fault_class(msgspec.structs.replace(july_trial(0, defended=True), flips=(flip,))) == words
+    assert (
+        facts.fault_class(msgspec.structs.replace(july_trial(0, defended=True), flips=(flip,)))
+        == words
+    )
 
 
 def test_the_sentence_says_what_happened_to_the_messages():
-    """The sentence needs no table of outcomes, and says so if the scenario expected a bad outcome."""
+    """The sentence needs no table of outcomes,
+    and says so if the scenario expected a bad outcome.
+    """
     assert facts.sentence(fold(SAMPLES["june-2008-2008"]())) == (
         "12 of 24 corrupted uploads were rejected by content-checksum. "
         "Another 4 did damage before they were noticed, as expected. "
@@ -104,7 +109,10 @@ def test_a_trials_own_budget_holds():
 def test_a_trial_without_a_line_of_its_own_has_its_runs():
     """A command that does not exist is never printed."""
     plain = msgspec.structs.replace(july_trial(0, defended=True), replay="")
-    assert facts.replay_command(fold([started("july-2008"), plain]), plain) == started("july-2008").replay
+    assert (
+        facts.replay_command(fold([started("july-2008"), plain]), plain)
+        == started("july-2008").replay
+    )
 
 
 def test_invalid_trials_are_in_no_rate():
@@ -127,7 +135,9 @@ def test_a_summary_tells_the_verdict_first(tmp_path, name):
 
 
 def test_a_summary_stays_below_the_limit():
-    """CI refuses 1,024 KiB, so the summary of a huge run is cut at the end of a line, with a note."""
+    """CI refuses 1,024 KiB, so the summary of a huge run is cut at the end of a line,
+    with a note.
+    """
     wide = Table(name="t", columns=("a",), rows=tuple((f"{n} " + "é" * 400,) for n in range(3000)))
     text = summary_md(fold([started("s"), wide, Expectation(text="x", met=True)]))
     assert 900_000 < len(text.encode()) <= LIMIT_BYTES < 1024 * 1024
@@ -145,11 +155,17 @@ def test_a_summarys_tables_keep_their_shape():
 @given(st.text("`\\|*_[]()!<>&~#amp;x\n\x1b ", min_size=1))
 @example("`code` | **a** \\| b")
 def test_whatever_a_summarys_cells_hold_is_shown_as_text(text):
-    """A Markdown renderer shows exactly what a service or a message said, in one cell and without markup."""
+    """A Markdown renderer shows exactly what a service or a message said,
+    in one cell and without markup.
+    """
     flat = " ".join(text.split()).replace("\x1b", "\\x1b")
     table = Table(name="t", columns=("first", "second"), rows=((text, "last"),))
     trial = msgspec.structs.replace(july_trial(0, defended=False), id=text)
-    page = MarkdownIt("commonmark").enable("table").render(summary_md(fold([started("s"), table, trial])))
+    page = (
+        MarkdownIt("commonmark")
+        .enable("table")
+        .render(summary_md(fold([started("s"), table, trial])))
+    )
     cells = [html.unescape(cell) for cell in re.findall("<td>(.*?)</td>", page)]
     assert cells[cells.index("last") - 1] == flat
     assert flat in cells[cells.index("last") + 1 :]
@@ -158,7 +174,9 @@ def test_whatever_a_summarys_cells_hold_is_shown_as_text(text):
 def test_the_terminal_takes_no_orders_from_what_it_shows(tmp_path):
     """Escape sequences in a message are displayed, not interpreted; only rich adds colours."""
     orders = "\x1b]0;title\x07\x1b[2J\x9b2J"
-    result = fold([started("s"), Expectation(text=orders, met=False, detail=orders), Error(what=orders)])
+    result = fold(
+        [started("s"), Expectation(text=orders, met=False, detail=orders), Error(what=orders)]
+    )
     text = printed(result, force_terminal=True)
     assert "\\x1b]0;title\\x07\\x1b[2J\\x9b2J" in text
     assert re.sub(r"\x1b\[[0-9;]*m", "", text).replace("\n", "").isprintable()
@@ -186,7 +204,9 @@ def test_junit_holds_every_run_of_a_demo(tmp_path):
 
 
 def test_junit_has_an_error_where_there_is_no_verdict():
-    """A run without a verdict never looks green in JUnit; characters that XML forbids are escaped."""
+    """A run without a verdict never looks green in JUnit;
+    characters that XML forbids are escaped.
+    """
     root = ET.fromstring(junit_xml(fold([started("s"), Error(what="port \x00 taken")])))
     assert root.get("errors") == "1"
     error = root.find(".//error")
@@ -196,7 +216,9 @@ def test_junit_has_an_error_where_there_is_no_verdict():
 
 def test_the_terminal_names_the_report_last(tmp_path):
     """The terminal shows each run's verdict, the overall verdict, and finally the complete path."""
-    folder = write_demo(tmp_path / "a-rather-long-name-for-a-folder-that-would-not-fit-a-narrow-terminal" / "demo")
+    folder = write_demo(
+        tmp_path / "a-rather-long-name-for-a-folder-that-would-not-fit-a-narrow-terminal" / "demo"
+    )
     out = io.StringIO()
     print_result(load_result(folder), Console(file=out, width=60), report=folder / "report.html")
     lines = out.getvalue().splitlines()
@@ -228,9 +250,13 @@ def test_no_colour_where_none_is_wanted(tmp_path, monkeypatch):
 
 
 def test_a_reason_is_one_line_in_a_log():
-    """People search for it, so this holds even if it has several lines or is wider than the terminal."""
+    """People search for it, so this holds even if it has several lines
+    or is wider than the terminal.
+    """
     reason = "first\nsecond " + "word " * 40
-    assert f"first second {'word ' * 40}".strip() in printed(fold([started("s"), Error(what=reason), RunEnded()]))
+    assert f"first second {'word ' * 40}".strip() in printed(
+        fold([started("s"), Error(what=reason), RunEnded()])
+    )
 
 
 def test_the_terminal_shows_only_what_fits():
@@ -244,11 +270,16 @@ def test_the_terminal_shows_only_what_fits():
 
 
 def test_flips_that_may_not_have_been_read_are_named_as_untested():
-    """The list of what was not tested says how many trials have only the kernel's acknowledgement."""
+    """The list of what was not tested says how many trials have only the kernel's
+    acknowledgement.
+    """
     shown = july_trial(1, defended=True)
     unread = msgspec.structs.replace(shown, id="t2", unread=("storage-1",))
     result = fold([started("july-2008"), shown, unread, RunEnded()])
-    assert "flips in 1 of 2 trials: they were acknowledged, but may not have been read" in facts.not_tested(result)
+    assert (
+        "flips in 1 of 2 trials: they were acknowledged, but may not have been read"
+        in facts.not_tested(result)
+    )
 
 
 def test_two_flips_in_one_message_count_once():
@@ -256,7 +287,13 @@ def test_two_flips_in_one_message_count_once():
     trial = july_trial(0, defended=True)
     first = msgspec.structs.replace(trial.receipts[0], toxic="a", crc="11111111")
     same_message = msgspec.structs.replace(first, toxic="b")
-    shared = msgspec.structs.replace(trial, flips=trial.flips[:1] * 2, receipts=(first, same_message))
+    shared = msgspec.structs.replace(
+        trial, flips=trial.flips[:1] * 2, receipts=(first, same_message)
+    )
     repeated = msgspec.structs.replace(trial, flips=trial.flips[:1], receipts=(first, first, first))
-    assert facts.sentence(fold([started("x"), shared, RunEnded()])).startswith("The corrupted message was rejected")
-    assert facts.sentence(fold([started("x"), repeated, RunEnded()])).startswith("All 3 corrupted messages were")
+    assert facts.sentence(fold([started("x"), shared, RunEnded()])).startswith(
+        "The corrupted message was rejected"
+    )
+    assert facts.sentence(fold([started("x"), repeated, RunEnded()])).startswith(
+        "All 3 corrupted messages were"
+    )

@@ -14,7 +14,12 @@ def flipped(data, at, mask, **about):
     """The receipt of a flip in the byte at `at`; `data` is what was sent around it."""
     sent = bytearray(data)
     sent[at] ^= mask
-    done = {"offset": at, "bytes": ((at, data[at], sent[at]),), "context": sent.hex(), "context_at": 0}
+    done = {
+        "offset": at,
+        "bytes": ((at, data[at], sent[at]),),
+        "context": sent.hex(),
+        "context_at": 0,
+    }
     return change_of(Receipt(link="a:b", direction=Direction.UP, field="price", **done, **about))
 
 
@@ -31,7 +36,13 @@ def flipped(data, at, mask, **about):
 def test_numbers_are_shown_as_people_write_them(data, form, at, mask, texts):
     """This holds for every notation."""
     change = flipped(
-        b"\0" + data + b"\0", at + 1, mask, number_size=len(data), form=form, little=True, field_bit=8 * at
+        b"\0" + data + b"\0",
+        at + 1,
+        mask,
+        number_size=len(data),
+        form=form,
+        little=True,
+        field_bit=8 * at,
     )
     assert (change.before, change.after) == texts
 

@@ -12,7 +12,9 @@ from straybit_nodes.topology import Topology
 
 
 class World:
-    """State shared by all fake clients: objects, the calls made, and scripted replies that precede the real one."""
+    """State shared by all fake clients:
+    objects, the calls made, and scripted replies that precede the real one.
+    """
 
     def __init__(self):
         self.objects = {}
@@ -44,7 +46,9 @@ class FakeCluster:
         return f"http://{balancer}"
 
     def s3(self, balancer, mode="today-default", checksum="default"):
-        return s3_clients.S3(self.endpoint(balancer), MODES[mode], deadline_s=1.0, keys=("", ""), answer=None)
+        return s3_clients.S3(
+            self.endpoint(balancer), MODES[mode], deadline_s=1.0, keys=("", ""), answer=None
+        )
 
     def watch_host(self):
         return self.clock.watch_host(0.3)
@@ -78,7 +82,11 @@ def world(monkeypatch):
         def get(self, bucket, key):
             def true():
                 known = key in world.objects
-                return Reply(True, body=world.objects[key]) if known else Reply(False, 404, "NoSuchKey")
+                return (
+                    Reply(True, body=world.objects[key])
+                    if known
+                    else Reply(False, 404, "NoSuchKey")
+                )
 
             return world.answer(self.endpoint, "get", bucket, key, true)
 

@@ -8,7 +8,9 @@ from straybit.outcome import Outcome
 from straybit.scenarios import COMPARISON
 from straybit.scenarios.scenario import as_published
 
-YES = Table(name=COMPARISON, columns=("what", "so"), rows=(("it fails", "yes"), ("and stays", "yes")))
+YES = Table(
+    name=COMPARISON, columns=("what", "so"), rows=(("it fails", "yes"), ("and stays", "yes"))
+)
 
 
 def test_every_row_has_come_true():
@@ -26,20 +28,30 @@ def test_every_row_has_come_true():
     [
         (RunResult(), "0 of 0"),
         (
-            RunResult(tables=(Table(name=COMPARISON, columns=("a", "b"), rows=(("it fails", "no"),)),)),
+            RunResult(
+                tables=(Table(name=COMPARISON, columns=("a", "b"), rows=(("it fails", "no"),)),)
+            ),
             "not met: it fails",
         ),
         (RunResult(tables=(YES,), reasons=("a node exited",)), "a node exited"),
-        (RunResult(tables=(YES,), trials=(Trial(id="t1", outcome=Outcome.INVALID),)), "trial t1 is INVALID"),
         (
-            RunResult(tables=(YES,), trials=(Trial(id="c1", kind=TrialKind.CONTROL, outcome=Outcome.INVALID),)),
+            RunResult(tables=(YES,), trials=(Trial(id="t1", outcome=Outcome.INVALID),)),
+            "trial t1 is INVALID",
+        ),
+        (
+            RunResult(
+                tables=(YES,),
+                trials=(Trial(id="c1", kind=TrialKind.CONTROL, outcome=Outcome.INVALID),),
+            ),
             "trial c1 is INVALID",
         ),
     ],
     ids=["no story", "a row", "a reason", "an invalid fault", "an invalid control"],
 )
 def test_it_is_not_as_published(result, says):
-    """It fails without a comparison, with a failed row, a reason for no verdict, or any INVALID trial."""
+    """It fails without a comparison, with a failed row, a reason for no verdict,
+    or any INVALID trial.
+    """
     story = as_published(result)
     assert not story.met
     assert says in story.detail

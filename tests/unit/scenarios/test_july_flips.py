@@ -12,7 +12,9 @@ from straybit_nodes.topology import Topology
 
 @pytest.fixture
 def july():
-    """July on a fake cluster, whose members raise AttributeError if they are asked for an exchange."""
+    """July on a fake cluster, whose members raise AttributeError
+    if they are asked for an exchange.
+    """
     clock = SimpleNamespace(often=lambda look, every_s: nullcontext(look()))
     run = SimpleNamespace(
         topology=Topology(),
@@ -26,7 +28,9 @@ def july():
 
 @pytest.mark.parametrize(("answers", "times"), [(9, 4), (2, 3)])
 def test_an_owner_is_asked_for_news_as_long_as_it_answers(july, answers, times):
-    """The sender contacts the receiver every time, because other members may have passed on the owner's state."""
+    """The sender contacts the receiver every time,
+    because other members may have passed on the owner's state.
+    """
     asked, flip, waits = [], july.flips[0], iter([False] * 4 + [True])
 
     def exchange(peer):
@@ -44,18 +48,26 @@ def test_nobody_is_asked_any_more_once_the_time_is_over(july):
     july.run.wait_until = lambda is_over, *_, **__: is_over()
     july.run.together = lambda *calls: [call() for call in calls]
     flips = july.flips
-    trial = SimpleNamespace(flips=flips, unsent=lambda: flips[1:], look=list, wait_delivered=lambda _: True)
+    trial = SimpleNamespace(
+        flips=flips, unsent=lambda: flips[1:], look=list, wait_delivered=lambda _: True
+    )
     assert not july.bring_about(trial)
 
 
 @pytest.mark.parametrize("arrived", [True, False])
 def test_flips_that_nobody_acknowledges_are_not_brought_about(july, arrived):
-    """All flips were sent, but that does not mean that they were delivered; July looks for damage meanwhile."""
+    """All flips were sent, but that does not mean that they were delivered.
+
+    July looks for damage meanwhile.
+    """
     looks = []
     july.run.wait_until = lambda is_over, *_, **__: is_over()
     july.run.together = lambda *calls: [call() for call in calls]
     trial = SimpleNamespace(
-        flips=july.flips, unsent=tuple, look=lambda: looks.append(1), wait_delivered=lambda _: arrived
+        flips=july.flips,
+        unsent=tuple,
+        look=lambda: looks.append(1),
+        wait_delivered=lambda _: arrived,
     )
     assert july.bring_about(trial) is arrived
     assert looks

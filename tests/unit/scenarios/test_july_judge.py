@@ -29,7 +29,10 @@ def missed(trial=HELD, noticed=NOTICED, found=(RIGHT,), through=1.0, verified=1.
 
 
 def test_a_cluster_that_holds_meets_everything():
-    """Six refusals, the last just in time; no wrong value, failed request or lost object; steady in time."""
+    """Six refusals, the last just in time.
+
+    No wrong value, failed request or lost object; steady in time.
+    """
     assert missed() == []
 
 
@@ -39,20 +42,41 @@ def test_a_cluster_that_holds_meets_everything():
         ({"noticed": (0.1,) * 5 + (None,)}, "a defence detects every flip in time"),
         ({"noticed": (0.1,) * 5 + (2.5,)}, "a defence detects every flip in time"),
         ({"noticed": (None,)}, "a defence detects every flip in time"),
-        ({"trial": msgspec.structs.replace(HELD, by_luck=True)}, "a defence detects every flip in time"),
-        ({"trial": msgspec.structs.replace(HELD, outcome=Outcome.SPREAD)}, "no server accepts a wrong value"),
-        ({"trial": msgspec.structs.replace(HELD, outcome=Outcome.INVALID)}, "no server accepts a wrong value"),
-        ({"trial": msgspec.structs.replace(HELD, outcome=Outcome.NOTICED)}, "no server accepts a wrong value"),
+        (
+            {"trial": msgspec.structs.replace(HELD, by_luck=True)},
+            "a defence detects every flip in time",
+        ),
+        (
+            {"trial": msgspec.structs.replace(HELD, outcome=Outcome.SPREAD)},
+            "no server accepts a wrong value",
+        ),
+        (
+            {"trial": msgspec.structs.replace(HELD, outcome=Outcome.INVALID)},
+            "no server accepts a wrong value",
+        ),
+        (
+            {"trial": msgspec.structs.replace(HELD, outcome=Outcome.NOTICED)},
+            "no server accepts a wrong value",
+        ),
         ({"through": 0.999}, "every request succeeds in each region"),
-        ({"trial": msgspec.structs.replace(HELD, phases=TrialPhases())}, "the cluster is steady again within budget"),
+        (
+            {"trial": msgspec.structs.replace(HELD, phases=TrialPhases())},
+            "the cluster is steady again within budget",
+        ),
         (
             {"trial": msgspec.structs.replace(HELD, phases=TrialPhases(recovered_s=5.1))},
             "the cluster is steady again within budget",
         ),
         ({"verified": 0.9}, "every request succeeds at the end"),
-        ({"found": (RIGHT, Stored("k", "lost", Reply(False, 404)))}, "no acknowledged object is lost"),
+        (
+            {"found": (RIGHT, Stored("k", "lost", Reply(False, 404)))},
+            "no acknowledged object is lost",
+        ),
         ({"found": (RIGHT, Stored("k", "wrong", Reply(True)))}, "no acknowledged object is lost"),
-        ({"found": (RIGHT, Stored("k", "error", Reply(False, 503)))}, "no acknowledged object is lost"),
+        (
+            {"found": (RIGHT, Stored("k", "error", Reply(False, 503)))},
+            "no acknowledged object is lost",
+        ),
         ({"found": ()}, "no acknowledged object is lost"),
     ],
 )
@@ -64,14 +88,23 @@ def test_each_expectation_can_fail(changes, text):
 def test_who_noticed_is_said_if_anybody_did():
     """The detail also says how many flips were detected."""
     nobody = msgspec.structs.replace(HELD, detected_by=())
-    told = [expectations(trial, NOTICED, (), through=1, verified=1)[0].detail for trial in (HELD, nobody)]
+    told = [
+        expectations(trial, NOTICED, (), through=1, verified=1)[0].detail
+        for trial in (HELD, nobody)
+    ]
     assert told == ["6 of 6 detected by gossip-crc", "6 of 6 detected"]
 
 
 def test_lost_objects_are_counted_apart_from_unreadable_ones():
     """An object with wrong bytes counts as lost; one that could not be read may still be intact."""
-    found = [Stored("k", verdict, Reply(True)) for verdict in ("right", "right", "wrong", "lost", "error")]
-    assert expectations(HELD, NOTICED, found, through=1, verified=1)[-1].detail == "2 of 5 lost, 1 could not be read"
+    found = [
+        Stored("k", verdict, Reply(True))
+        for verdict in ("right", "right", "wrong", "lost", "error")
+    ]
+    assert (
+        expectations(HELD, NOTICED, found, through=1, verified=1)[-1].detail
+        == "2 of 5 lost, 1 could not be read"
+    )
 
 
 def test_a_staged_restore_has_its_own_budget():
@@ -83,7 +116,14 @@ def test_a_staged_restore_has_its_own_budget():
 def rows(**changes):
     """Return the numbers of the comparison's rows that did not come true."""
     spread = msgspec.structs.replace(HELD, outcome=Outcome.SPREAD, sticky=True)
-    given = {"trial": spread, "found": (RIGHT,), "down": True, "down_again": True, "restored": True, **changes}
+    given = {
+        "trial": spread,
+        "found": (RIGHT,),
+        "down": True,
+        "down_again": True,
+        "restored": True,
+        **changes,
+    }
     table = comparison(given.pop("trial"), given.pop("found"), **given)
     return [number for number, row in enumerate(table.rows) if row[-1] != "yes"]
 

@@ -15,7 +15,10 @@ SIZES = [Topology(), Topology.sized(eu=(6, 2), us=(18, 3))]
 
 @cache
 def planned(topology, seed):
-    """The flips for a seed, and the owners of the addresses that they damage. Several tests need every seed."""
+    """The flips for a seed, and the owners of the addresses that they damage.
+
+    Several tests need every seed.
+    """
     flips = july_plan(topology, seed)
     return flips, {owner_of(flip) for flip in flips}
 
@@ -43,11 +46,16 @@ def test_every_damaged_address_leads_nowhere(topology):
             assert max(one, other) < 32
             assert not address >> one & 1
             assert not address >> other & 1
-            assert not {address ^ 1 << one, address ^ 1 << other, address ^ 1 << one ^ 1 << other} & taken
+            assert (
+                not {address ^ 1 << one, address ^ 1 << other, address ^ 1 << one ^ 1 << other}
+                & taken
+            )
 
 
 def test_senders_and_receivers_are_others_of_the_region():
-    """No owner sends or receives a message about itself, and each message uses a gossip link in its region."""
+    """No owner sends or receives a message about itself,
+    and each message uses a gossip link in its region.
+    """
     topology = Topology()
     links = {spec.name for spec in topology.links()}
     for seed in SEEDS:
@@ -57,11 +65,16 @@ def test_senders_and_receivers_are_others_of_the_region():
             assert str(flip.link) in links
             assert not {flip.link.caller, flip.link.callee} & owners
             home = topology.service(owner).region
-            assert {topology.service(n).region for n in (flip.link.caller, flip.link.callee)} == {home}
+            assert {topology.service(n).region for n in (flip.link.caller, flip.link.callee)} == {
+                home
+            }
 
 
 def test_the_same_seed_gives_the_same_plan():
-    """A plan depends only on topology and seed, in later versions too; otherwise replay commands would break."""
+    """A plan depends only on topology and seed, in later versions too.
+
+    Otherwise replay commands would break.
+    """
     assert july_plan(Topology(), 7) == july_plan(Topology(), 7)
     assert len({planned(Topology(), seed)[0] for seed in SEEDS}) > 150
     assert tuple(map(str, july_plan(Topology(), 7))) == (
@@ -82,6 +95,8 @@ def test_a_flip_by_offset_has_no_owner():
 
 def test_a_cluster_that_is_too_small_is_named():
     """Two of three servers are damaged, so the third one needs two balancers to have two links."""
-    with pytest.raises(ValueError, match="us has too few links for two flips; add a server or a balancer"):
+    with pytest.raises(
+        ValueError, match="us has too few links for two flips; add a server or a balancer"
+    ):
         july_plan(Topology.sized(eu=(3, 1), us=(3, 1)), 0)
     assert len(july_plan(Topology.sized(eu=(3, 1), us=(3, 2)), 0)) == 6

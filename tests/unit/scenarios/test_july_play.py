@@ -18,10 +18,14 @@ NOW_S = 20.0
 
 
 class Told(Load):
-    """A load with given results: each region's share of success and requests per second until now."""
+    """A load with given results:
+    each region's share of success and requests per second until now.
+    """
 
     def __init__(self, now_s=NOW_S, **regions):
-        super().__init__(None, rates=dict.fromkeys(regions, 1.0), deadline_s=1, now=lambda: now_s, clock=None)
+        super().__init__(
+            None, rates=dict.fromkeys(regions, 1.0), deadline_s=1, now=lambda: now_s, clock=None
+        )
         self.started_s = 0.0
         for region, (share, rate) in regions.items():
             for number in range(int(rate * now_s)):
@@ -78,7 +82,9 @@ def july():
     ],
 )
 def test_down_means_every_region_for_long_enough(july, regions, after_s, down):
-    """S3 is not down if one region still answers, or if there were few requests or only a short outage."""
+    """S3 is not down if one region still answers,
+    or if there were few requests or only a short outage.
+    """
     assert july.is_down(Told(**regions), after_s) is down
 
 
@@ -95,7 +101,9 @@ def test_down_means_every_region_for_long_enough(july, regions, after_s, down):
     ids=["up", "barely up", "neither", "up too briefly", "down", "down too briefly"],
 )
 def test_the_cluster_is_watched_until_it_is_down_or_up(july, share, since_s, decided, down):
-    """The cluster is up if it still works six seconds after the last flip; meanwhile, July looks for damage."""
+    """The cluster is up if it still works six seconds after the last flip;
+    meanwhile, July looks for damage.
+    """
     looks, ends = [], []
     trial = SimpleNamespace(look=lambda: looks.append(1))
     july.run.wait_until = lambda done, within_s, every_s: ends.append(done())
@@ -114,7 +122,9 @@ def test_a_collapse_may_take_seconds_to_begin(july):
 
 @pytest.mark.parametrize(("back_s", "up"), [(1.2, True), (1.1, False)])
 def test_only_the_last_three_seconds_show_that_the_cluster_is_up(july, back_s, up):
-    """A cluster that failed every request until `back_s` seconds ago is up once 40% of those three seconds are good."""
+    """A cluster that failed every request
+    until `back_s` seconds ago is up once 40% of those three seconds are good.
+    """
     ends = []
     july.run.wait_until = lambda done, within_s, every_s: ends.append(done())
     july.watch(Told(eu=(back_s / 10, 10)), SimpleNamespace(look=tuple), NOW_S - 6)
@@ -122,14 +132,24 @@ def test_only_the_last_three_seconds_show_that_the_cluster_is_up(july, back_s, u
 
 
 def test_a_stall_spoils_what_takes_time(july):
-    """A slow host explains a late flip. Without wrong values, also lost requests; with them, failed restores."""
+    """A slow host explains a late flip.
+
+    Without wrong values, also lost requests; with them, failed restores.
+    """
     july.sticky = False
     for through, spoiled in ((1.0, False), (0.99, True)):
         july.through = through
         assert july.spoiled is spoiled
     july.sticky = True
-    for down, down_again, restored, verified in product([False, True], [False, True], [False, True], [0.9, 1.0]):
-        july.down, july.down_again, july.restored, july.verified = down, down_again, restored, verified
+    for down, down_again, restored, verified in product(
+        [False, True], [False, True], [False, True], [0.9, 1.0]
+    ):
+        july.down, july.down_again, july.restored, july.verified = (
+            down,
+            down_again,
+            restored,
+            verified,
+        )
         helped = restored and verified == 1.0
         as_published = not down or down_again
         assert july.spoiled is not (helped and as_published)
@@ -141,16 +161,31 @@ def test_a_stall_spoils_what_takes_time(july):
 
 
 def test_steady_means_that_the_first_message_does_no_harm_unchanged(july):
-    """The sender is made to send the control like the flips. The golden stretch lasts until the control ends."""
+    """The sender is made to send the control like the flips.
+
+    The golden stretch lasts until the control ends.
+    """
     steps = []
     control = SimpleNamespace(
-        **{name: lambda name=name: steps.append(name) for name in ("begin", "settle", "revert", "recover", "finish")}
+        **{
+            name: lambda name=name: steps.append(name)
+            for name in ("begin", "settle", "revert", "recover", "finish")
+        }
     )
     july.run.trial = lambda _id, flip, title: steps.append(flip.control) or control
     july.bring_about = lambda trial: steps.append("send" if trial is control else "")
     july.run.wait_until = lambda done, within_s: steps.append((done(), within_s))
     july.steady_state(Told(now_s=GOLDEN_S, eu=(1.0, 20)))
-    assert steps == [True, "begin", "send", "settle", "revert", "recover", (True, 2 * GOLDEN_S), "finish"]
+    assert steps == [
+        True,
+        "begin",
+        "send",
+        "settle",
+        "revert",
+        "recover",
+        (True, 2 * GOLDEN_S),
+        "finish",
+    ]
     late = Told(now_s=GOLDEN_S, eu=(1.0, 20))
     late.started_s = 0.5
     july.steady_state(late)
@@ -167,8 +202,12 @@ def test_steady_means_that_the_first_message_does_no_harm_unchanged(july):
     ],
     ids=["nothing lost", "good machine", "stalled", "too small"],
 )
-def test_the_machine_is_blamed_only_for_what_it_may_have_caused(july, through, excuse, overload, doubts):
-    """The run is then repeated in slow motion, so the trial must say that the machine was at fault."""
+def test_the_machine_is_blamed_only_for_what_it_may_have_caused(
+    july, through, excuse, overload, doubts
+):
+    """The run is then repeated in slow motion,
+    so the trial must say that the machine was at fault.
+    """
     july.sticky, july.through, told = False, through, []
     trial = SimpleNamespace(doubt=lambda why, *, host: told.append((why, host)))
     july.blame(SimpleNamespace(excuse=excuse, overload=overload), trial)
@@ -193,11 +232,19 @@ def test_restarts_were_of_no_help_only_if_all_of_them_were_made(july, rolled, st
     ids=["restored", "restore failed", "not restored"],
 )
 def test_damage_that_stays_needs_a_restore(july, recovery, works, recoveries):
-    """The trial's recovery then counts from the beginning of the restore, and has a budget of its own."""
+    """The trial's recovery then counts from the beginning of the restore,
+    and has a budget of its own.
+    """
     told = []
-    july.run.recovery, july.run.budgets, july.run.phase = recovery, {"staged": 15.0}, lambda _: nullcontext()
+    july.run.recovery, july.run.budgets, july.run.phase = (
+        recovery,
+        {"staged": 15.0},
+        lambda _: nullcontext(),
+    )
     july.run.restore = lambda recovery, *, budget_s: (works, 7.0)
-    trial = SimpleNamespace(look=lambda: ["damage"], recover=lambda *, since_s, budget: told.append((since_s, budget)))
+    trial = SimpleNamespace(
+        look=lambda: ["damage"], recover=lambda *, since_s, budget: told.append((since_s, budget))
+    )
     july.recover(Told(eu=(1.0, 20)), trial)
     assert (told, july.restored) == (recoveries, bool(recoveries))
 
@@ -205,20 +252,34 @@ def test_damage_that_stays_needs_a_restore(july, recovery, works, recoveries):
 def test_a_cluster_that_was_not_seen_down_is_not_restarted(july):
     """It only has to recover from the flips."""
     recovered = []
-    july.recover(Told(eu=(1.0, 20)), SimpleNamespace(look=lambda: [], recover=lambda: recovered.append(1)))
+    july.recover(
+        Told(eu=(1.0, 20)), SimpleNamespace(look=lambda: [], recover=lambda: recovered.append(1))
+    )
     assert (recovered, july.down_again) == ([1], False)
 
 
 def test_every_other_request_reads_the_newest_key_unless_requests_fail(july):
-    """The read goes where the key was written. After a failure, all requests are writes until one succeeds."""
+    """The read goes where the key was written.
+
+    After a failure, all requests are writes until one succeeds.
+    """
     calls, refused = [], {"eu-0", "eu-4"}
     july.balancers = {"eu": ["lb-1", "lb-2"]}
     july.run.ledger = SimpleNamespace(payload=lambda key, size: b"x" * size)
     july.run.put = lambda key, body, balancer: (
         calls.append(("put", key, balancer)) or SimpleNamespace(ok=key not in refused)
     )
-    july.run.get = lambda key, balancer: calls.append(("get", key, balancer)) or SimpleNamespace(verdict="right")
-    assert [july.request("eu", number) for number in range(6)] == [False, True, True, True, False, True]
+    july.run.get = lambda key, balancer: (
+        calls.append(("get", key, balancer)) or SimpleNamespace(verdict="right")
+    )
+    assert [july.request("eu", number) for number in range(6)] == [
+        False,
+        True,
+        True,
+        True,
+        False,
+        True,
+    ]
     assert calls == [
         ("put", "eu-0", "lb-1"),
         ("put", "eu-1", "lb-1"),
@@ -239,7 +300,9 @@ def test_a_read_that_is_not_right_is_no_success(july):
         assert not july.request("eu", 1)
 
 
-@pytest.mark.parametrize(("restart_s", "pace", "budget_s"), [(0.1, 1, ROLLING_S), (10.0, 1, 110.0), (10.0, 2, 220.0)])
+@pytest.mark.parametrize(
+    ("restart_s", "pace", "budget_s"), [(0.1, 1, ROLLING_S), (10.0, 1, 110.0), (10.0, 2, 220.0)]
+)
 def test_a_rolling_restart_has_time_for_every_server(july, restart_s, pace, budget_s):
     """Containers take longer than processes, and get more time in slow motion too."""
     asked = []
@@ -257,26 +320,37 @@ def test_the_end_is_what_came_last(july, sticky, since_s):
     windows = []
     july.run.now, july.run.phase, july.sticky = lambda: 100.0, nullcontext, sticky
     july.run.wait_until = lambda is_over, *_, **__: is_over()
-    load = SimpleNamespace(started_s=0.0, settled_s=lambda: 110.0, worst=lambda *window: windows.append(window))
+    load = SimpleNamespace(
+        started_s=0.0, settled_s=lambda: 110.0, worst=lambda *window: windows.append(window)
+    )
     july.verify(load)
     assert windows == [(since_s, 110.0), (0.0, 110.0)]
 
 
 @pytest.mark.parametrize("answer_s", [0.0, 3.0])
 def test_the_final_check_waits_for_its_requests(july, answer_s):
-    """After a restore, it lasts until all of its requests have ended, even slow ones, and no longer."""
+    """After a restore, it lasts until all of its requests have ended, even slow ones,
+    and no longer.
+    """
     clock = SimClock()
     july.run.now, july.run.phase, july.sticky = clock.now, nullcontext, True
     july.run.wait_until = partial(clock.wait_until, every_s=0.5)
     clock.pause(10)
     began_s = clock.now()
-    july.verify(SimpleNamespace(started_s=0.0, settled_s=lambda: clock.now() - answer_s, worst=lambda *_: 1.0))
+    july.verify(
+        SimpleNamespace(
+            started_s=0.0, settled_s=lambda: clock.now() - answer_s, worst=lambda *_: 1.0
+        )
+    )
     assert clock.now() - began_s == VERIFY_S + answer_s
 
 
 @pytest.mark.parametrize(("delivered", "watched_from"), [(True, [1.0]), (False, [])])
 def test_the_aftermath_begins_when_the_flips_were_read(monkeypatch, delivered, watched_from):
-    """There is none if a flip was not delivered; in both cases, the flips are removed before the recovery."""
+    """There is none if a flip was not delivered.
+
+    In both cases, the flips are removed before the recovery.
+    """
     run, july, armed = MagicMock(), MagicMock(), []
     run.now.return_value = 0.0
     trial = run.trial.return_value

@@ -1,4 +1,6 @@
-"""The monitor of June's balancers: one scrape per check, one alarm per culprit, and no lost errors."""
+"""The monitor of June's balancers:
+one scrape per check, one alarm per culprit, and no lost errors.
+"""
 
 import threading
 from itertools import chain, count
@@ -19,7 +21,9 @@ ONE_CLIENT = "straybit_checksum_rejected_one_client_total"
 
 
 class FakeControl:
-    """A balancer's metrics: each scrape returns the next pair, or raises it if it is an exception."""
+    """A balancer's metrics: each scrape returns the next pair,
+    or raises it if it is an exception.
+    """
 
     def __init__(self, pairs):
         self.pairs = pairs
@@ -102,10 +106,15 @@ def test_each_culprit_is_named_once():
     ],
 )
 def test_a_single_broken_client_is_not_its_balancers_fault(counts, of_one_client, culprits):
-    """That client's refused requests do not count: a faulty balancer also damages those of other clients."""
+    """That client's refused requests do not count:
+    a faulty balancer also damages those of other clients.
+    """
     cluster = FakeCluster(lb2=iter([counts]))
     samples = cluster.controls["lb-2"].metrics()
-    cluster.controls["lb-2"].metrics = lambda: [*samples, MetricSample(ONE_CLIENT, {}, of_one_client)]
+    cluster.controls["lb-2"].metrics = lambda: [
+        *samples,
+        MetricSample(ONE_CLIENT, {}, of_one_client),
+    ]
     monitor = BadDigestMonitor(cluster, clock=lambda: 0.0)
     monitor.look()
     assert named(monitor) == culprits
@@ -113,13 +122,18 @@ def test_a_single_broken_client_is_not_its_balancers_fault(counts, of_one_client
 
 def test_good_balancers_are_not_named():
     """If all balancers have the same counts, none is named."""
-    monitor = BadDigestMonitor(FakeCluster(lb1=faulty(), lb2=faulty(), lb3=faulty()), clock=lambda: 0.0)
+    monitor = BadDigestMonitor(
+        FakeCluster(lb1=faulty(), lb2=faulty(), lb3=faulty()), clock=lambda: 0.0
+    )
     monitor.look()
     assert named(monitor) == []
 
 
 def test_switched_off_it_does_nothing():
-    """Without the defence, neither a direct call nor the thread scrapes a balancer; the thread ends with the block."""
+    """Without the defence, neither a direct call nor the thread scrapes a balancer.
+
+    The thread ends with the block.
+    """
     cluster = FakeCluster(on=False, lb2=faulty())
     threads = set(threading.enumerate())
     with BadDigestMonitor(cluster, clock=lambda: 0.0).watch() as monitor:
@@ -199,6 +213,10 @@ def test_the_monitor_looks_by_itself(first):
 
 def test_alarms_of_gossip_nodes_have_the_runs_seconds():
     """Each alarm has the defence that raised it and its culprit."""
-    line = Observation(1002.5, "gossip-1", "alarm", {"defence": "gossip-alarm", "culprit": "gossip-3"})
+    line = Observation(
+        1002.5, "gossip-1", "alarm", {"defence": "gossip-alarm", "culprit": "gossip-3"}
+    )
     cluster = SimpleNamespace(observers=SimpleNamespace(seen={"alarm": [line]}.get))
-    assert gossip_alarms(cluster, start=1000.0) == (Alarm(name="gossip-alarm", culprit="gossip-3", at_s=2.5),)
+    assert gossip_alarms(cluster, start=1000.0) == (
+        Alarm(name="gossip-alarm", culprit="gossip-3", at_s=2.5),
+    )

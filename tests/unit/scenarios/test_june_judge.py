@@ -1,4 +1,6 @@
-"""Judging June: from the observations of clients, proxy and logs to trials, expectations and comparison."""
+"""Judging June: from the observations of clients, proxy and logs to trials,
+expectations and comparison.
+"""
 
 import hashlib
 
@@ -9,7 +11,14 @@ from straybit.backends.observers import Observation
 from straybit.journal.records import Alarm, Detection, TrialKind, TrialPhases
 from straybit.journal.result import fold
 from straybit.outcome import Outcome
-from straybit.scenarios.june_2008.judge import Seen, comparison, expectations, false_alarms, modes, trials
+from straybit.scenarios.june_2008.judge import (
+    Seen,
+    comparison,
+    expectations,
+    false_alarms,
+    modes,
+    trials,
+)
 from straybit.scenarios.june_2008.plan import june_plan
 from straybit.targets.reference.receivers import request_felt
 from straybit.trial.budgets import budgets_with
@@ -60,7 +69,14 @@ def line(kind, write, t=2.01, source="", **fields):
 
 def refused(write, **changed):
     """The log line of a storage node that refuses the request, with the defence's name."""
-    return line("refused", write, source=NODE, defence="content-checksum", why="not what was promised", **changed)
+    return line(
+        "refused",
+        write,
+        source=NODE,
+        defence="content-checksum",
+        why="not what was promised",
+        **changed,
+    )
 
 
 def request(write, t=2.02):
@@ -78,7 +94,9 @@ def seen(defended, **changed):
         etag = hashlib.md5(body, usedforsecurity=False).hexdigest()
         put = Reply(False, 400, "BadDigest") if w.key in caught else Reply(True, etag=etag)
         replies[w.key] = put
-        got = Reply(False, 404, "NoSuchKey") if w.key in caught else Reply(True, etag=etag, body=body)
+        got = (
+            Reply(False, 404, "NoSuchKey") if w.key in caught else Reply(True, etag=etag, body=body)
+        )
         scan.append(Stored(w.key, "wrong" if w.key in damaged else "right", got))
         lines += [refused(w)] if w.key in caught else []
         lines.append(request(w))
@@ -88,7 +106,9 @@ def seen(defended, **changed):
         scan=scan,
         receipts=[receipt(w) for w in (*PLAN.damaged, *PLAN.controls)],
         lines=lines,
-        alarms=[Alarm(name="bad-digest-alarm", culprit=PLAN.balancer, at_s=2.5)] if defended else [],
+        alarms=[Alarm(name="bad-digest-alarm", culprit=PLAN.balancer, at_s=2.5)]
+        if defended
+        else [],
         started=STARTED,
         armed_s=1.5,
         reverted_s=6.0,
@@ -100,7 +120,9 @@ def seen(defended, **changed):
 
 def unread(facts, key):
     """The same observations, but that key could not be read afterwards."""
-    scan = [Stored(s.key, "error", Reply(False, 0, "gone")) if s.key == key else s for s in facts.scan]
+    scan = [
+        Stored(s.key, "error", Reply(False, 0, "gone")) if s.key == key else s for s in facts.scan
+    ]
     return msgspec.structs.replace(facts, scan=scan)
 
 
@@ -121,7 +143,10 @@ NOTICED = Stored(BARE.key, "wrong", Reply(True, body=b"damaged", noticed_by="cli
 
 
 def test_defended_june_meets_every_expectation():
-    """Trials are DETECTED with a checksum, SILENT as expected without, MASKED for controls; the run passes."""
+    """Trials are DETECTED with a checksum, SILENT as expected without, MASKED for controls.
+
+    The run passes.
+    """
     judged = trials(seen(defended=True))
     assert {t.outcome == t.expected for t in judged} == {True}
     assert {t.outcome for t in judged} == {Outcome.DETECTED, Outcome.SILENT, Outcome.MASKED}
@@ -130,7 +155,9 @@ def test_defended_june_meets_every_expectation():
 
 
 def test_undefended_june_goes_as_published():
-    """Every fault is SILENT, every row of the comparison is true, and the expectations of defences are not met."""
+    """Every fault is SILENT, every row of the comparison is true,
+    and the expectations of defences are not met.
+    """
     facts = seen(defended=False)
     assert {t.outcome for t in trials(facts) if t.kind is TrialKind.FAULT} == {Outcome.SILENT}
     assert untold(facts) == []
@@ -142,7 +169,10 @@ def test_undefended_june_goes_as_published():
     [
         (lambda f: {"lines": [*f.lines, refused(BARE)]}, "SILENT"),
         (lambda f: {"lines": [*f.lines, refused(PLAN.writes[0])]}, "nobody notices"),
-        (lambda f: {"alarms": [Alarm(name="bad-digest-alarm", culprit="lb-1", at_s=3.0)]}, "nobody notices"),
+        (
+            lambda f: {"alarms": [Alarm(name="bad-digest-alarm", culprit="lb-1", at_s=3.0)]},
+            "nobody notices",
+        ),
         (
             lambda f: {"replies": {**f.replies, BARE.key: Reply(True, etag="other")}},
             "ETag",
@@ -154,7 +184,11 @@ def test_undefended_june_goes_as_published():
             "reading everything back",
         ),
         (
-            lambda f: {"plan": msgspec.structs.replace(PLAN, writes=tuple(w for w in PLAN.writes if w == BARE))},
+            lambda f: {
+                "plan": msgspec.structs.replace(
+                    PLAN, writes=tuple(w for w in PLAN.writes if w == BARE)
+                )
+            },
             "20 at least",
         ),
     ],
@@ -166,7 +200,9 @@ def test_each_point_of_the_story_can_fail(change, point):
 
 
 def test_a_june_in_which_nothing_was_seen_is_not_the_published_one():
-    """Without a scan no row of the comparison is true, and twenty damaged objects are enough for all rows."""
+    """Without a scan no row of the comparison is true,
+    and twenty damaged objects are enough for all rows.
+    """
     assert len(untold(seen(defended=False, scan=[]))) == 4
     some = msgspec.structs.replace(PLAN, writes=PLAN.damaged[:20])
     scan = [s for s in seen(defended=False).scan if s.key in {w.key for w in some.writes}]
@@ -174,10 +210,15 @@ def test_a_june_in_which_nothing_was_seen_is_not_the_published_one():
 
 
 @pytest.mark.parametrize(
-    ("recovered_s", "detail"), [(5.0, None), (5.1, "after 5.1 s"), (None, "never")], ids=["in time", "late", "never"]
+    ("recovered_s", "detail"),
+    [(5.0, None), (5.1, "after 5.1 s"), (None, "never")],
+    ids=["in time", "late", "never"],
 )
 def test_june_must_be_steady_within_its_budget(recovered_s, detail):
-    """The cluster must be steady within 5 s of removing the balancer; if it never is, its trials are DEGRADED."""
+    """The cluster must be steady within 5 s of removing the balancer.
+
+    If it never is, its trials are DEGRADED.
+    """
     facts = seen(defended=True, recovered_s=recovered_s)
     judged = trials(facts)
     late = [e.detail for e in expectations(facts, judged) if "steady" in e.text and not e.met]
@@ -193,13 +234,20 @@ def test_a_trial_tells_what_was_seen_of_its_request():
     facts = seen(defended=True, receipts=[again, receipt(COVERED), never])
     (trial,) = [t for t in trials(facts) if t.id == COVERED.key]
     assert trial.at_s == 2.0
-    assert trial.phases == TrialPhases(felt_s=0.01, detected_s=0.01, reverted_s=4.0, recovered_s=0.1)
+    assert trial.phases == TrialPhases(
+        felt_s=0.01, detected_s=0.01, reverted_s=4.0, recovered_s=0.1
+    )
     why = "not what was promised"
-    assert trial.detections == (Detection(by="content-checksum", service=NODE, at_s=2.01, detail=why),)
+    assert trial.detections == (
+        Detection(by="content-checksum", service=NODE, at_s=2.01, detail=why),
+    )
 
 
 def test_where_the_damage_ended_up():
-    """A write is refused with a checksum and stored without; a control is ignored; an unread key is unknown."""
+    """A write is refused with a checksum and stored without.
+
+    A control is ignored; an unread key is unknown.
+    """
     judged = trials(unread(seen(defended=True), PLAN.damaged[-1].key))
     why = {t.id: t.why for t in judged}
     assert (why[BARE.key], why[PLAN.controls[0].key]) == (
@@ -208,7 +256,11 @@ def test_where_the_damage_ended_up():
     )
     local = {t.id: t.local for t in judged}
     assert local[PLAN.damaged[-1].key] == "unknown"
-    assert (local[COVERED.key], local[BARE.key], local[PLAN.controls[0].key]) == ("refused", "stored", "ignored")
+    assert (local[COVERED.key], local[BARE.key], local[PLAN.controls[0].key]) == (
+        "refused",
+        "stored",
+        "ignored",
+    )
 
 
 def test_a_client_that_notices_what_was_stored_is_told():
@@ -220,33 +272,46 @@ def test_a_client_that_notices_what_was_stored_is_told():
 
 
 def test_a_june_without_a_covered_write_proves_no_defence():
-    """If no damaged write had a checksum, there was nothing to refuse, and the expectation is not met."""
+    """If no damaged write had a checksum, there was nothing to refuse,
+    and the expectation is not met.
+    """
     writes = tuple(w for w in PLAN.writes if w.verdict != "hit" or not MODES[w.mode].checksum)
     facts = seen(defended=True, plan=msgspec.structs.replace(PLAN, writes=writes))
     told = {e.text: e for e in expectations(facts, trials(facts))}
     covered = told["every damaged write with a checksum is rejected, and none of it is stored"]
     assert (covered.met, covered.detail) == (False, "0 of 0")
     one = msgspec.structs.replace(PLAN, writes=(COVERED, *writes))
-    assert not any("write with a checksum" in text for text in missed(seen(defended=True, plan=one)))
+    assert not any(
+        "write with a checksum" in text for text in missed(seen(defended=True, plan=one))
+    )
 
 
 def test_unread_key_is_neither_right_nor_lost():
-    """A key that could not be read makes its trial INVALID, does not count as intact, and is reported."""
+    """A key that could not be read makes its trial INVALID, does not count as intact,
+    and is reported.
+    """
     facts = unread(seen(defended=True), COVERED.key)
     (trial,) = [t for t in trials(facts) if t.id == COVERED.key]
     assert trial.outcome is Outcome.INVALID
     assert "could not read" in trial.why
     told = {e.text: e for e in expectations(facts, trials(facts))}
     assert not told["every key that was written could be read"].met
-    assert told["every key that was written could be read"].detail == f"1 of {len(PLAN.writes)} could not"
+    assert (
+        told["every key that was written could be read"].detail
+        == f"1 of {len(PLAN.writes)} could not"
+    )
     assert not told["every damaged write with a checksum is rejected, and none of it is stored"].met
     other = next(w.key for w in PLAN.writes if w.verdict == "pass")
-    assert missed(unread(seen(defended=True), other)) == ["every key that was written could be read"]
+    assert missed(unread(seen(defended=True), other)) == [
+        "every key that was written could be read"
+    ]
 
 
 @pytest.mark.parametrize("status", [0, 500], ids=["timeout", "refused"])
 def test_a_slow_host_leaves_no_verdict(status):
-    """Timeouts during a stall prove nothing: trials are INVALID for that reason, and there are no expectations."""
+    """Timeouts during a stall prove nothing:
+    trials are INVALID for that reason, and there are no expectations.
+    """
     excuse = "other programs took 60% of the processors"
     facts = seen(defended=True, excuse=excuse, replay="straybit run june-2008")
     assert not facts.spoiled  # every request was answered all the same
@@ -266,7 +331,9 @@ def test_a_slow_host_leaves_no_verdict(status):
 )
 def test_false_alarms_are_told(alarm, why):
     """An alarm about a good balancer, or before the fault, is a false alarm and fails the run."""
-    facts = seen(defended=True, alarms=[Alarm(name="bad-digest-alarm", culprit=alarm[0], at_s=alarm[1])])
+    facts = seen(
+        defended=True, alarms=[Alarm(name="bad-digest-alarm", culprit=alarm[0], at_s=alarm[1])]
+    )
     (false,) = false_alarms(facts)
     assert list(false_alarms(seen(defended=True, armed_s=2.5))) == []
     assert why in false.detail
@@ -275,12 +342,16 @@ def test_false_alarms_are_told(alarm, why):
 
 def test_blind_monitor_decides_nothing():
     """If the alarm's monitor may have missed something, a missing alarm is not a failure."""
-    assert missed(seen(defended=True, alarms=[])) == [f"bad-digest-alarm names {PLAN.balancer} and no other"]
+    assert missed(seen(defended=True, alarms=[])) == [
+        f"bad-digest-alarm names {PLAN.balancer} and no other"
+    ]
     assert missed(seen(defended=True, alarms=[], blind=["ValueError: torn"])) == []
 
 
 def test_receipts_are_felt_when_a_log_says_so():
-    """A flip is felt only through its receiver's refusal, or through the balancer's line that names it."""
+    """A flip is felt only through its receiver's refusal,
+    or through the balancer's line that names it.
+    """
     sent = receipt(COVERED)
     assert request_felt(sent, [refused(COVERED), request(COVERED)]) == STARTED + 2.01
     assert request_felt(sent, [request(COVERED)]) == STARTED + 2.02

@@ -14,7 +14,10 @@ SEEDS = range(200)
 
 @cache
 def planned_in(unit, seed):
-    """The plan for a seed on the default cluster. It is cached, since many tests need two hundred plans."""
+    """The plan for a seed on the default cluster.
+
+    It is cached, since many tests need two hundred plans.
+    """
     return june_plan(Topology(), seed, unit=unit)
 
 
@@ -23,7 +26,9 @@ planned = partial(planned_in, "byte")
 
 @pytest.mark.parametrize("unit", ["byte", "bit"])
 def test_enough_is_damaged_in_every_mode(unit):
-    """A plan has 300 requests despite refusals, 24 damaged writes (12 with a checksum, 2 per mode), 2 controls."""
+    """A plan has 300 requests despite refusals, 24 damaged writes (12 with a checksum,
+    2 per mode), 2 controls.
+    """
     for seed in SEEDS:
         plan = planned_in(unit, seed)
         assert len(plan.writes) + (len(plan.writes) - len(plan.damaged)) // 3 >= 300
@@ -39,8 +44,16 @@ def test_enough_is_damaged_in_every_mode(unit):
     [
         ("writes", 450, lambda plan: len(plan.writes)),
         ("damaged", 90, lambda plan: len(plan.damaged)),
-        ("damaged_per_mode", 12, lambda plan: min(Counter(write.mode for write in plan.damaged).values())),
-        ("covered", 60, lambda plan: sum(bool(MODES[write.mode].checksum) for write in plan.damaged)),
+        (
+            "damaged_per_mode",
+            12,
+            lambda plan: min(Counter(write.mode for write in plan.damaged).values()),
+        ),
+        (
+            "covered",
+            60,
+            lambda plan: sum(bool(MODES[write.mode].checksum) for write in plan.damaged),
+        ),
         ("controls", 20, lambda plan: len(plan.controls)),
     ],
 )
@@ -53,15 +66,21 @@ def test_writes_go_on_until_there_is_enough(name, wanted, count):
 
 
 def test_no_more_is_written_than_it_takes():
-    """A demo has a minute for four runs: hardly any seed needs more than 240 writes, and none over 330."""
+    """A demo has a minute for four runs:
+    hardly any seed needs more than 240 writes, and none over 330.
+    """
     sizes = [len(planned(seed).writes) for seed in SEEDS]
     assert max(sizes) <= 330
     assert sum(size > 240 for size in sizes) <= len(SEEDS) // 10
 
 
-@pytest.mark.parametrize(("seed", "writes"), [(1, 240), (4, 240), (8, 240), (17, 294), (335, 240), (404, 243)])
+@pytest.mark.parametrize(
+    ("seed", "writes"), [(1, 240), (4, 240), (8, 240), (17, 294), (335, 240), (404, 243)]
+)
 def test_a_plan_is_as_long_as_it_must_be(seed, writes):
-    """These seeds would need more requests for one more damaged write, overall or in a mode, or one more control."""
+    """These seeds would need more requests for one more damaged write, overall or in a mode,
+    or one more control.
+    """
     assert len(june_plan(Topology(), seed).writes) == writes
 
 
@@ -72,7 +91,10 @@ def test_sizes_are_drawn_evenly():
 
 
 def test_only_one_balancer_damages_anything():
-    """Only writes through the faulty balancer are damaged or controls; the seed chooses that balancer."""
+    """Only writes through the faulty balancer are damaged or controls.
+
+    The seed chooses that balancer.
+    """
     for seed in SEEDS:
         plan = planned(seed)
         assert {write.balancer for write in (*plan.damaged, *plan.controls)} == {plan.balancer}

@@ -91,7 +91,9 @@ def plan():
 
 
 def test_every_third_acknowledged_key_is_read_at_once(plan):
-    """One in three acknowledged writes is read back, whichever balancer it used; refused writes are not."""
+    """One in three acknowledged writes is read back, whichever balancer it used;
+    refused writes are not.
+    """
     refused = {write.key for write in plan.damaged}
     run = FakeRun(refused.__contains__)
     june = June(run, plan)
@@ -103,7 +105,10 @@ def test_every_third_acknowledged_key_is_read_at_once(plan):
 
 
 def test_scan_reads_what_the_ledger_knows(plan):
-    """The scan reads every key tried during the fault, even if refused, but no golden keys; it ignores the plan."""
+    """The scan reads every key tried during the fault, even if refused, but no golden keys.
+
+    It ignores the plan.
+    """
     run = FakeRun(lambda key: key.startswith("2008-md5"))
     june = June(run, plan)
     june.golden()
@@ -112,11 +117,17 @@ def test_scan_reads_what_the_ledger_knows(plan):
     june.plan = msgspec.structs.replace(plan, balancer="lb-2", writes=())
     june.scan([])
     assert run.scanned.keys() == {*(write.key for write in plan.writes), "of somebody else"}
-    assert {(run.homes[key], REGIONS[lb]) for key, lb in run.scanned.items()} == {("eu", "eu"), ("us", "us")}
+    assert {(run.homes[key], REGIONS[lb]) for key, lb in run.scanned.items()} == {
+        ("eu", "eu"),
+        ("us", "us"),
+    }
 
 
 def test_scan_uses_every_balancer_in_turn_but_those_that_were_named(plan):
-    """A balancer that the alarm named is skipped if its region has another; without an alarm, none is skipped."""
+    """A balancer that the alarm named is skipped if its region has another.
+
+    Without an alarm, none is skipped.
+    """
     run = FakeRun()
     june = June(run, plan)
     june.load(plan.writes)
@@ -146,16 +157,23 @@ def test_golden_failure_is_a_reason_for_no_verdict(plan):
     assert not June(run, plan).golden()
 
 
-@pytest.mark.parametrize(("turn_s", "second_s", "took_s"), [(0.25, 1.0, 2.0), (1.5, 1.5, 3.0)], ids=["fast", "slow"])
+@pytest.mark.parametrize(
+    ("turn_s", "second_s", "took_s"), [(0.25, 1.0, 2.0), (1.5, 1.5, 3.0)], ids=["fast", "slow"]
+)
 def test_the_golden_stretch_lasts_as_long_as_it_must(plan, turn_s, second_s, took_s):
-    """The same writes are made twice with new keys, at least a second apart, and the stretch lasts two seconds."""
+    """The same writes are made twice with new keys, at least a second apart,
+    and the stretch lasts two seconds.
+    """
     run, clock = FakeRun(), SimClock()
     clock.pause(10)
     run.cluster, run.now = SimpleNamespace(clock=clock), clock.now
     run.together = lambda *calls, at_once: (clock.together(calls), clock.pause(turn_s))
     june = June(run, plan)
     assert june.golden()
-    assert Counter(sample.at_s - 10 for sample in june.samples.values()) == {0.0: GOLDEN, second_s: GOLDEN}
+    assert Counter(sample.at_s - 10 for sample in june.samples.values()) == {
+        0.0: GOLDEN,
+        second_s: GOLDEN,
+    }
     assert clock.now() - 10 == took_s
 
 
@@ -169,14 +187,20 @@ def test_the_fault_is_on_every_request_that_the_balancer_relays(monkeypatch, uni
         proxy=SimpleNamespace(
             add_toxic=lambda link, kind, attributes, *, stream, name: armed.update({link: kind}),
             remove_toxic=lambda link, name: armed.pop(link),
-            receipts=lambda link: [SimpleNamespace(link=link, toxic=name) for name in ("june", "another")],
+            receipts=lambda link: [
+                SimpleNamespace(link=link, toxic=name) for name in ("june", "another")
+            ],
         ),
     )
     june = June(run, plan)
     run.now()
     june.arm()
     assert june.seen.armed_s == 1.0
-    assert armed == {link.name: kind for link in Topology().links() if link.name.startswith(f"{plan.balancer}:storage")}
+    assert armed == {
+        link.name: kind
+        for link in Topology().links()
+        if link.name.startswith(f"{plan.balancer}:storage")
+    }
     june.collect(SimpleNamespace(alarms=[], errors=[]), SimpleNamespace(excuse=""))
     assert [receipt.link for receipt in june.seen.receipts] == [*armed]
     assert {receipt.toxic for receipt in june.seen.receipts} == {"june"}
@@ -186,8 +210,13 @@ def test_the_fault_is_on_every_request_that_the_balancer_relays(monkeypatch, uni
 
 
 @pytest.mark.parametrize(("late_s", "recovered_s"), [(1.5, 1.5), (-0.5, 0.0), (None, None)])
-def test_recovery_counts_from_when_the_balancer_was_taken_out(plan, monkeypatch, late_s, recovered_s):
-    """June waits for twice the budget; if the cluster is still not steady, the log says what is wrong."""
+def test_recovery_counts_from_when_the_balancer_was_taken_out(
+    plan, monkeypatch, late_s, recovered_s
+):
+    """June waits for twice the budget.
+
+    If the cluster is still not steady, the log says what is wrong.
+    """
     run = FakeRun()
     run.started = 100.0
     run.cluster = SimpleNamespace(proxy=SimpleNamespace(remove_toxic=lambda *_: None))
@@ -203,7 +232,9 @@ def test_recovery_counts_from_when_the_balancer_was_taken_out(plan, monkeypatch,
     june = June(run, plan)
     june.take_out()
     assert june.seen.recovered_s == recovered_s
-    assert ["lb-1 does not answer" in record.what for record in run.told] == [True] * (late_s is None)
+    assert ["lb-1 does not answer" in record.what for record in run.told] == [True] * (
+        late_s is None
+    )
 
 
 def test_lines_that_were_just_written_are_judged_too(plan, tmp_path):
@@ -212,7 +243,10 @@ def test_lines_that_were_just_written_are_judged_too(plan, tmp_path):
     observers = Observers(Follower({"lb-1": log}))
     log.write_text('{"t": 1.0, "event": "refused"}\n')
     refusal = Observation(1.0, "lb-1", "refused", {})
-    run.cluster, run.started = SimpleNamespace(observers=observers, proxy=FakeRun.cluster.proxy), 100.0
+    run.cluster, run.started = (
+        SimpleNamespace(observers=observers, proxy=FakeRun.cluster.proxy),
+        100.0,
+    )
     monitor = SimpleNamespace(alarms=[], errors=[])
     for excuse in ("", "the machine stalled for 0.4 s"):
         june = June(run, plan)
@@ -221,7 +255,10 @@ def test_lines_that_were_just_written_are_judged_too(plan, tmp_path):
 
 
 def test_what_the_monitor_tripped_over_is_on_record(plan):
-    """Errors in the monitor's thread are reasons for no verdict; an alarm about a good balancer is a false alarm."""
+    """Errors in the monitor's thread are reasons for no verdict.
+
+    An alarm about a good balancer is a false alarm.
+    """
     run = FakeRun()
     june = June(run, plan)
     june.load(plan.writes)
@@ -235,11 +272,15 @@ def test_what_the_monitor_tripped_over_is_on_record(plan):
     assert alarm in run.told
     (false,) = [record for record in run.told if isinstance(record, FalseAlarm)]
     assert innocent in false.detail
-    assert sum(type(record).__module__ == "straybit.workload.load" for record in run.told) == len(plan.writes)
+    assert sum(type(record).__module__ == "straybit.workload.load" for record in run.told) == len(
+        plan.writes
+    )
 
 
 def test_samples_begin_when_their_request_did(plan):
-    """Each write is a sample in its balancer's region, at the time when it began, and says whether it succeeded."""
+    """Each write is a sample in its balancer's region, at the time when it began,
+    and says whether it succeeded.
+    """
     run = FakeRun({plan.writes[1].key}.__contains__)
     june = June(run, plan)
     for write in plan.writes[:3]:

@@ -1,4 +1,7 @@
-"""Running a scenario to get a folder with a verdict, when things go wrong. These tests need no cluster."""
+"""Running a scenario to get a folder with a verdict, when things go wrong.
+
+These tests need no cluster.
+"""
 
 from types import SimpleNamespace
 
@@ -84,13 +87,18 @@ def raises(error):
             "mine raised ZeroDivisionError: division by zero (test_perform.py, line",
         ),
         (TrialFailed("nobody noticed\nflip: x"), "mine raised TrialFailed: nobody noticed flip: x"),
-        (InvalidTrial("INVALID: no message came"), "mine raised InvalidTrial: INVALID: no message came"),
+        (
+            InvalidTrial("INVALID: no message came"),
+            "mine raised InvalidTrial: INVALID: no message came",
+        ),
         (SystemExit(0), "mine raised SystemExit: 0"),
         (FileNotFoundError("gone"), "FileNotFoundError: gone"),
     ],
 )
 def test_what_a_scenario_raises_is_no_verdict(tmp_path, error, says):
-    """A mistake in a scenario is recorded as the reason for no verdict: the run neither fails nor passes."""
+    """A mistake in a scenario is recorded as the reason for no verdict:
+    the run neither fails nor passes.
+    """
     result = perform(raises(error), Settings(), Backend(), tmp_path / "run")
     assert result.verdict is Verdict.NO_VERDICT
     assert result.reasons[0].startswith(says)
@@ -124,36 +132,70 @@ def test_a_run_is_closed_and_says_which_services_ended(tmp_path):
     said = []
     result = perform(scenario(play), settings, backend, tmp_path / "run", progress=said.append)
     assert (len(closed), said) == (1, ["starting the cluster"])
-    assert [(line.service, line.what) for line in result.log] == [("gossip-3", "exited unexpectedly with status -9")]
+    assert [(line.service, line.what) for line in result.log] == [
+        ("gossip-3", "exited unexpectedly with status -9")
+    ]
     assert 55 < result.log[0].at_s < 60
-    assert (asked["defences"], asked["seed"], asked["folder"]) == (settings.defences, 4, tmp_path / "run")
+    assert (asked["defences"], asked["seed"], asked["folder"]) == (
+        settings.defences,
+        4,
+        tmp_path / "run",
+    )
     assert asked["rules"] == Rules().slowed(2.0).patient(1.0)
-    assert (result.budgets, closed[0].budgets, closed[0].slowed(1.5)) == ({"recovered": 3.0}, {"recovered": 3.0}, 3.0)
+    assert (result.budgets, closed[0].budgets, closed[0].slowed(1.5)) == (
+        {"recovered": 3.0},
+        {"recovered": 3.0},
+        3.0,
+    )
     assert closed[0].recovery == result.recovery == "none"
-    assert (result.defences, result.seed, [phase.name for phase in result.timeline]) == (("gossip-crc",), 4, ["start"])
+    assert (result.defences, result.seed, [phase.name for phase in result.timeline]) == (
+        ("gossip-crc",),
+        4,
+        ["start"],
+    )
 
 
 @pytest.mark.parametrize(
     ("exits", "gaps", "reasons"),
     [
         ([Exit(1.0, "lb-1", -9, "killed for memory")], [], ("lb-1: killed for memory",)),
-        ([], ["lb-1: 2 log lines could not be written"], ("lb-1: 2 log lines could not be written",)),
+        (
+            [],
+            ["lb-1: 2 log lines could not be written"],
+            ("lb-1: 2 log lines could not be written",),
+        ),
         ([Exit(1.0, "lb-1", -11)], [], ()),
     ],
     ids=["killed by the machine", "log lines lost", "crashed"],
 )
 def test_a_fault_of_the_machine_is_not_held_against_the_system(tmp_path, exits, gaps, reasons):
-    """This overrides the scenario's expectations; a service that crashes by itself is the system's fault."""
+    """This overrides the scenario's expectations.
+
+    A service that crashes by itself is the system's fault.
+    """
     cluster, backend = Ended(Topology(), exits), Backend()
     cluster.system.lost = lambda: gaps
     backend.start = lambda *_, **__: cluster
-    result = perform(scenario(lambda run: run.expect("all is well", False)), Settings(), backend, tmp_path / "run")
-    assert (result.verdict, result.reasons) == (Verdict.NO_VERDICT if reasons else Verdict.NOT_MET, reasons)
+    result = perform(
+        scenario(lambda run: run.expect("all is well", False)),
+        Settings(),
+        backend,
+        tmp_path / "run",
+    )
+    assert (result.verdict, result.reasons) == (
+        Verdict.NO_VERDICT if reasons else Verdict.NOT_MET,
+        reasons,
+    )
 
 
 def test_a_cluster_that_does_not_start_is_no_verdict(tmp_path):
     """The backend's message is the reason."""
-    result = perform(raises(ValueError("never played")), Settings(), Backend(BackendError("no port")), tmp_path / "r")
+    result = perform(
+        raises(ValueError("never played")),
+        Settings(),
+        Backend(BackendError("no port")),
+        tmp_path / "r",
+    )
     assert result.reasons == ("BackendError: no port",)
 
 
@@ -187,7 +229,9 @@ def test_an_interruption_is_on_record(tmp_path):
     assert load_result(tmp_path / "run").reasons == ("the run was interrupted",)
 
 
-@pytest.mark.parametrize("error", [BackendError("the engine is gone"), RuntimeError("the engine is gone")])
+@pytest.mark.parametrize(
+    "error", [BackendError("the engine is gone"), RuntimeError("the engine is gone")]
+)
 def test_an_interruption_goes_on_where_taking_down_failed_behind_it(tmp_path, error):
     """Otherwise the next run would begin. Both are recorded."""
 
@@ -204,7 +248,9 @@ def test_an_interruption_goes_on_where_taking_down_failed_behind_it(tmp_path, er
         perform(scenario(play), Settings(), Stubborn(), tmp_path / "run")
     result = load_result(tmp_path / "run")
     assert result.verdict is Verdict.NO_VERDICT
-    assert [line for line in result.reasons if f"{type(error).__name__}: the engine is gone" in line]
+    assert [
+        line for line in result.reasons if f"{type(error).__name__}: the engine is gone" in line
+    ]
     assert [line for line in result.reasons if "interrupted" in line]
     assert (tmp_path / "run" / "report.html").exists()
 
@@ -231,7 +277,8 @@ def test_a_run_says_how_it_was_called_and_what_it_played_on(tmp_path):
     assert (result.run_id, result.command) == ("mine-4", "straybit run mine.py")
     assert result.servers == {"eu": (4, 1), "us": (6, 2)}
     assert result.replay == (
-        "straybit run 'a folder/mine.py' --recovery staged --defences gossip-crc --backend process --seed 4"
+        "straybit run 'a folder/mine.py' --recovery staged --defences gossip-crc --backend "
+        "process --seed 4"
         " --budget recovered=0.5s --servers 4 6"
     )
 
@@ -240,12 +287,20 @@ def test_a_run_is_named_after_its_folder(tmp_path):
     """The name is generated only once, and missing parents of the folder are created."""
     name = run_id("mine", 3, "gossip-crc,value-bounds")
     assert name.startswith("mine-gossip-crc+value-bounds-3-20")
-    assert perform(raises(ValueError("x")), Settings(), Backend(), tmp_path / "out" / name).run_id == name
+    assert (
+        perform(raises(ValueError("x")), Settings(), Backend(), tmp_path / "out" / name).run_id
+        == name
+    )
 
 
 def test_a_function_becomes_a_scenario():
     """The title defaults to the name; without a plan, a dry run prints nothing."""
     found = make_scenario("mine", incident="a flood")(print)
-    assert (found.name, found.title, found.incident, found.play) == ("mine", "mine", "a flood", print)
+    assert (found.name, found.title, found.incident, found.play) == (
+        "mine",
+        "mine",
+        "a flood",
+        print,
+    )
     assert make_scenario("mine", title="my own")(print).title == "my own"
     assert found.plan(Topology(), 0) == ()

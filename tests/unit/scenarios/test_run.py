@@ -75,7 +75,12 @@ def test_scan_tries_errors_again_and_nothing_else(run, world):
         ("slow", "right"),
     ]
     asked = [key for _, _, _, key in world.calls]
-    assert {key: asked.count(key) for key in asked} == {"right": 1, "wrong": 1, "lost": 1, "slow": 3}
+    assert {key: asked.count(key) for key in asked} == {
+        "right": 1,
+        "wrong": 1,
+        "lost": 1,
+        "slow": 3,
+    }
 
 
 def test_scan_gives_up_in_time(run, world):
@@ -88,9 +93,13 @@ def test_scan_gives_up_in_time(run, world):
     assert 5.0 <= run.cluster.clock.now() - began < 5.2
 
 
-@pytest.mark.parametrize(("how", "requests"), [({}, [12, 20]), ({"pace": 2.0}, [6, 10])], ids=["usual", "slow motion"])
+@pytest.mark.parametrize(
+    ("how", "requests"), [({}, [12, 20]), ({"pace": 2.0}, [6, 10])], ids=["usual", "slow motion"]
+)
 def test_the_load_grows_with_the_region_and_slows_with_the_run(cluster, tmp_path, how, requests):
-    """Three and five storage nodes get two requests a second each, for two seconds; slow motion halves that."""
+    """Three and five storage nodes get two requests a second each, for two seconds;
+    slow motion halves that.
+    """
     cluster.clock, cluster.spec.rules = SimClock(), Rules()
     with Journal(tmp_path / "journal.ndjson", clock=cluster.clock.now) as journal:
         run = Run(cluster, journal, seed=3, budgets={}, **how)
@@ -101,7 +110,13 @@ def test_the_load_grows_with_the_region_and_slows_with_the_run(cluster, tmp_path
 
 def test_samples_are_put_into_their_bins(run):
     """Samples are counted in half-second bins, by region."""
-    seconds = [("eu", 0.0, True), ("eu", 0.499, False), ("eu", 0.5, True), ("us", 0.7, True), ("us", 2.0, False)]
+    seconds = [
+        ("eu", 0.0, True),
+        ("eu", 0.499, False),
+        ("eu", 0.5, True),
+        ("us", 0.7, True),
+        ("us", 2.0, False),
+    ]
     run.record_samples(RequestResult(region, at_s, ok) for region, at_s, ok in seconds)
     assert [(s.region, s.at_s, s.ok, s.total) for s in run.told] == [
         ("eu", 0.0, 1, 2),
@@ -112,7 +127,10 @@ def test_samples_are_put_into_their_bins(run):
 
 
 def test_bucket_that_a_region_does_not_take_ends_the_run(run, world):
-    """Each region is asked through one balancer, with retries; the error names a region that keeps refusing."""
+    """Each region is asked through one balancer, with retries.
+
+    The error names a region that keeps refusing.
+    """
     run.cluster.clock = SimClock()
     run.create_buckets()
     assert [(call, endpoint) for call, endpoint, _, _ in world.calls] == [
@@ -122,7 +140,9 @@ def test_bucket_that_a_region_does_not_take_ends_the_run(run, world):
     world.say("", Reply(True), BUSY, Reply(True))
     run.create_buckets()
     world.say("", Reply(True), *[BUSY] * 200)
-    with pytest.raises(RuntimeError, match="region us could not create the bucket straybit within 5 s"):
+    with pytest.raises(
+        RuntimeError, match="region us could not create the bucket straybit within 5 s"
+    ):
         run.create_buckets()
 
 
@@ -130,7 +150,10 @@ def test_an_expectation_is_recorded_and_returned(run):
     """The scenario can act on the result."""
     assert run.expect("it holds", True)
     assert not run.expect("it stays", False, "1 of 2")
-    assert [(e.text, e.met, e.detail) for e in run.told] == [("it holds", True, ""), ("it stays", False, "1 of 2")]
+    assert [(e.text, e.met, e.detail) for e in run.told] == [
+        ("it holds", True, ""),
+        ("it stays", False, "1 of 2"),
+    ]
 
 
 @pytest.mark.parametrize(
@@ -144,7 +167,10 @@ def test_an_expectation_is_recorded_and_returned(run):
     ],
 )
 def test_a_dangerous_outcome_is_expected_if_an_expectation_names_it(run, text, detail, is_named):
-    """An expectation may name the outcome or quote its reason; any other dangerous outcome fails the run."""
+    """An expectation may name the outcome or quote its reason.
+
+    Any other dangerous outcome fails the run.
+    """
     run.record(Trial(id="t1", outcome=Outcome.SPREAD, why="gossip-2 holds 7"))
     run.record(Trial(id="t2", outcome=Outcome.CRASH))
     run.record(Trial(id="t3", outcome=Outcome.MASKED))
@@ -153,8 +179,13 @@ def test_a_dangerous_outcome_is_expected_if_an_expectation_names_it(run, text, d
 
 
 def test_a_trial_has_the_runs_budgets_and_clock(run, monkeypatch):
-    """The trial's times count from the run's start. It raises nothing, since the run's expectations judge it."""
-    monkeypatch.setattr(run_module, "Trial", lambda cluster, *flips, **how: SimpleNamespace(begun=False, **how))
+    """The trial's times count from the run's start.
+
+    It raises nothing, since the run's expectations judge it.
+    """
+    monkeypatch.setattr(
+        run_module, "Trial", lambda cluster, *flips, **how: SimpleNamespace(begun=False, **how)
+    )
     trial = run.trial("t1", "flip", title="mine", drive=True)
     assert (trial.budgets, trial.start, trial.raises) == (run.budgets, run.started, False)
     assert (trial.title, trial.drive, trial.replay) == ("mine", True, run.replay)
@@ -168,7 +199,10 @@ def test_a_trial_has_the_runs_budgets_and_clock(run, monkeypatch):
 
 
 def test_phases_and_stages_are_on_record_in_the_runs_seconds(run, monkeypatch):
-    """A phase that raises is recorded too; a restore records its stages and returns whether it finished."""
+    """A phase that raises is recorded too.
+
+    A restore records its stages and returns whether it finished.
+    """
     with pytest.raises(KeyError), run.phase("flips"):
         raise KeyError
     (phase,) = run.told
@@ -177,15 +211,28 @@ def test_phases_and_stages_are_on_record_in_the_runs_seconds(run, monkeypatch):
     def restores(*_, budget_s, on_stage):
         assert budget_s == 3.0
         on_stage(StageResult("stop all", run.started + 1, run.started + 2, note="14 services"))
-        on_stage(StageResult("silence", run.started + 2, run.started + 4, ok=False, note="no silence"))
+        on_stage(
+            StageResult("silence", run.started + 2, run.started + 4, ok=False, note="no silence")
+        )
         raise RestoreError("no silence", ("gossip-1",))
 
     monkeypatch.setattr(run_module, "restore", restores)
     restored, began_s = run.restore("staged", budget_s=3.0)
     assert (restored, 0 <= began_s < 5) == (False, True)
     first, second, line = run.told[1:]
-    assert (first.name, first.at_s, first.until_s, first.ok, first.note) == ("stop all", 1.0, 2.0, True, "14 services")
-    assert (second.name, second.ok, line.service, line.what) == ("silence", False, "restore", "no silence")
+    assert (first.name, first.at_s, first.until_s, first.ok, first.note) == (
+        "stop all",
+        1.0,
+        2.0,
+        True,
+        "14 services",
+    )
+    assert (second.name, second.ok, line.service, line.what) == (
+        "silence",
+        False,
+        "restore",
+        "no silence",
+    )
     assert run.said == ["flips", "stop all", "silence"]
     monkeypatch.setattr(run_module, "restore", lambda *_, **__: None)
     assert run.restore("none", budget_s=3.0)[0]

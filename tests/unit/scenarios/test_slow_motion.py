@@ -18,12 +18,20 @@ from straybit.targets.reference.settings import Settings
 
 SCENARIO = Scenario(name="mine", title="mine", incident="", plan=lambda *_: (), play=lambda _: None)
 SOUND = Trial(id="t1", outcome=Outcome.MASKED)
-STALL = Trial(id="t1", outcome=Outcome.INVALID, why="the machine stalled for 0.41 s, as long as a timeout", host=True)
+STALL = Trial(
+    id="t1",
+    outcome=Outcome.INVALID,
+    why="the machine stalled for 0.41 s, as long as a timeout",
+    host=True,
+)
 
 
 @pytest.fixture
 def play(tmp_path, monkeypatch):
-    """Play attempts that end with these trials, in order; return the result and the printed lines."""
+    """Play attempts that end with these trials, in order.
+
+    Return the result and the printed lines.
+    """
 
     def run(*ends, is_heavy=False, is_cramped=False):
         run.paces = []
@@ -41,8 +49,13 @@ def play(tmp_path, monkeypatch):
 
         monkeypatch.setattr("straybit.scenarios.perform.perform", perform)
         said = []
-        scenario, backend = replace(SCENARIO, is_heavy=is_heavy), SimpleNamespace(is_cramped=is_cramped)
-        return perform_attempts(scenario, Settings(), backend, tmp_path / "run", say=said.append), said
+        scenario, backend = (
+            replace(SCENARIO, is_heavy=is_heavy),
+            SimpleNamespace(is_cramped=is_cramped),
+        )
+        return perform_attempts(
+            scenario, Settings(), backend, tmp_path / "run", say=said.append
+        ), said
 
     return run
 
@@ -55,7 +68,10 @@ def test_a_sound_run_is_played_once(play, tmp_path):
 
 
 def test_a_stalled_run_is_played_again_and_kept(play, tmp_path):
-    """The last attempt is in the run's folder; the earlier one is kept in its own folder and named in the log."""
+    """The last attempt is in the run's folder.
+
+    The earlier one is kept in its own folder and named in the log.
+    """
     (tmp_path / "run").mkdir()
     (tmp_path / "run" / "mine.txt").write_text("not of the run")
     result, said = play(STALL, SOUND)
@@ -65,8 +81,12 @@ def test_a_stalled_run_is_played_again_and_kept(play, tmp_path):
     assert (kept / "report.html").exists()
     assert (kept / "logs").is_dir()
     assert (tmp_path / "run" / "mine.txt").exists()
-    assert said == [f"mine: no verdict, {STALL.why}; repeated at half speed; that attempt is kept in {kept}"]
-    assert [line.what for line in result.log] == [f"try-1 proved nothing, and was repeated at half speed: {STALL.why}"]
+    assert said == [
+        f"mine: no verdict, {STALL.why}; repeated at half speed; that attempt is kept in {kept}"
+    ]
+    assert [line.what for line in result.log] == [
+        f"try-1 proved nothing, and was repeated at half speed: {STALL.why}"
+    ]
 
 
 def test_what_went_wrong_before_any_fault_is_played_again(play):
@@ -94,11 +114,17 @@ def test_there_is_an_end_to_it(play, tmp_path):
     ("is_heavy", "is_cramped", "paces"),
     [(True, True, [2.0, 4.0]), (True, False, [1.0, 2.0]), (False, True, [1.0, 2.0])],
 )
-def test_a_heavy_scenario_begins_at_half_speed_on_a_small_machine(play, is_heavy, is_cramped, paces):
+def test_a_heavy_scenario_begins_at_half_speed_on_a_small_machine(
+    play, is_heavy, is_cramped, paces
+):
     """The terminal and the run's log say so."""
     result, said = play(STALL, SOUND, is_heavy=is_heavy, is_cramped=is_cramped)
     assert play.paces == paces
-    notes = [line for line in (*said, *(line.what for line in result.log)) if "has few processors" in line]
+    notes = [
+        line
+        for line in (*said, *(line.what for line in result.log))
+        if "has few processors" in line
+    ]
     assert len(notes) == (2 if paces[0] == 2 else 0)
 
 
@@ -111,17 +137,24 @@ def test_what_is_invalid_for_another_reason_is_not_played_again(play):
 
 @pytest.mark.parametrize(("slow", "tries"), [(True, len(PACES)), (False, 1)])
 def test_a_cluster_that_is_too_slow_to_agree_is_started_again(tmp_path, slow, tries):
-    """The backend's error says whether a slower attempt may help; it does not if a service crashed."""
+    """The backend's error says whether a slower attempt may help.
+
+    It does not if a service crashed.
+    """
 
     class Slow:
         clock = LIVE
 
         def start(self, *_, **__):
-            error = BackendError("the cluster did not reach agreement within 30 s: lb-1 lacks gossip-3")
+            error = BackendError(
+                "the cluster did not reach agreement within 30 s: lb-1 lacks gossip-3"
+            )
             error.slow = slow
             raise error
 
     result = perform_attempts(SCENARIO, Settings(), Slow(), tmp_path)
     assert len([*tmp_path.glob("try-*")]) == tries - 1
     assert result.reasons[0].startswith("BackendError: the cluster did not reach agreement")
-    assert [line.what.split()[0] for line in result.log] == [f"try-{number}" for number in range(1, tries)]
+    assert [line.what.split()[0] for line in result.log] == [
+        f"try-{number}" for number in range(1, tries)
+    ]

@@ -33,7 +33,9 @@ def test_members_talk_to_each_other(cluster, world, link):
     ],
 )
 def test_clients_talk_through_the_link(cluster, world, link, balancers):
-    """For a balancer's link, clients use that balancer; between servers, those of the region in turn."""
+    """For a balancer's link, clients use that balancer;
+    between servers, those of the region in turn.
+    """
     traffic = traffic_for(cluster, Link(*link.split(":")), name="t")
     assert isinstance(traffic, S3Traffic)
     assert through(traffic, world) == balancers
@@ -57,19 +59,31 @@ def test_each_step_writes_a_fresh_key_and_reads_it(cluster, world):
 
 def test_what_a_client_noticed_is_in_its_answer(cluster, world):
     """A checksum that does not match, for example."""
-    world.say("t/0", Reply(False, 0, noticed_by="client:checksum"), Reply(True, noticed_by="client:etag"))
+    world.say(
+        "t/0", Reply(False, 0, noticed_by="client:checksum"), Reply(True, noticed_by="client:etag")
+    )
     put, get = steps(S3Traffic(cluster, ["lb-1"], name="t"), 1)
     assert (put.noticed_by, put.lost, get.noticed_by) == ("client:checksum", False, "client:etag")
 
 
 def test_refused_and_unanswered_writes(cluster, world):
-    """After a 4xx the value must not be stored; a write without a reply may or may not be stored."""
+    """After a 4xx the value must not be stored.
+
+    A write without a reply may or may not be stored.
+    """
     traffic = S3Traffic(cluster, ["lb-1"], name="t")
     world.say("t/0", Reply(False, 400, "BadDigest"))
     world.say("t/1", Reply(False, 0, "gone"))
-    assert [(a.wrong, a.lost) for a in steps(traffic)] == [("", False), ("", False), ("", True), ("", False)]
+    assert [(a.wrong, a.lost) for a in steps(traffic)] == [
+        ("", False),
+        ("", False),
+        ("", True),
+        ("", False),
+    ]
     world.objects["t/0"] = world.objects["t/1"] = b"something else"
-    assert [a.wrong for a in traffic.reread()] == ["was answered with other bytes than were written"] * 2
+    assert [a.wrong for a in traffic.reread()] == [
+        "was answered with other bytes than were written"
+    ] * 2
 
 
 @pytest.mark.parametrize(

@@ -17,7 +17,9 @@ ROOT = Path(__file__).parents[3]
 FLIP = "1/gossip-1:gossip-2/up/state/0/load/1"
 
 CASES = [(incident, word) for incident in ("june-2008", "july-2008") for word in ("none", "2008")]
-CASES += [(bad, "2008") for bad in ("flip-under-latency", "flip-during-reset", "restore-over-slow-links")]
+CASES += [
+    (bad, "2008") for bad in ("flip-under-latency", "flip-during-reset", "restore-over-slow-links")
+]
 """A scenario without a published incident is only played with defences."""
 
 
@@ -30,7 +32,15 @@ def verdicts():
 
 
 def trial(**more):
-    return Trial(**{"id": "t1", "outcome": Outcome.DETECTED, "flips": (FLIP,), "detected_by": ("gossip-crc",), **more})
+    return Trial(
+        **{
+            "id": "t1",
+            "outcome": Outcome.DETECTED,
+            "flips": (FLIP,),
+            "detected_by": ("gossip-crc",),
+            **more,
+        }
+    )
 
 
 def damage(connection, mask=3):
@@ -55,23 +65,33 @@ def test_an_invalid_trial_never_holds(verdicts):
     for defences, verdict in (("none", Verdict.NOT_MET), ("2008", Verdict.MET)):
         good = RunResult(verdict=verdict, tables=(story,), trials=(trial(),))
         assert verdicts.holds(good, defences)[0]
-        held, why = verdicts.holds(RunResult(verdict=verdict, tables=(story,), trials=(invalid,)), defences)
+        held, why = verdicts.holds(
+            RunResult(verdict=verdict, tables=(story,), trials=(invalid,)), defences
+        )
         assert not held
         assert "trial t1 is INVALID" in why
 
 
 def test_what_was_missed_is_said(verdicts):
     """A defended run that failed names the expectation and its figure."""
-    missed = RunResult(verdict=Verdict.NOT_MET, expectations=(Expectation(text="refused", met=False, detail="5 of 6"),))
+    missed = RunResult(
+        verdict=Verdict.NOT_MET,
+        expectations=(Expectation(text="refused", met=False, detail="5 of 6"),),
+    )
     assert verdicts.holds(missed, "2008") == (False, "not-met; refused (5 of 6)")
 
 
 def test_only_a_folder_of_verdicts_is_emptied(verdicts, tmp_path):
-    """A folder with other content is left alone; one that is empty, missing or has verdicts is used."""
+    """A folder with other content is left alone.
+
+    One that is empty, missing or has verdicts is used.
+    """
     mine = tmp_path / "mine"
     mine.mkdir()
     (mine / "thesis.txt").write_text("years of work")
-    with pytest.raises(click.BadParameter, match="holds no verdicts.json, so it is not ours to empty"):
+    with pytest.raises(
+        click.BadParameter, match="holds no verdicts.json, so it is not ours to empty"
+    ):
         verdicts.emptied(mine)
     assert (mine / "thesis.txt").read_text() == "years of work"
     (tmp_path / "empty").mkdir()
@@ -93,7 +113,10 @@ def test_a_file_is_not_emptied(verdicts, tmp_path):
     [
         (trial(flips=("1/a:b/up/state/0/load/2",)), "trial t1: flips"),
         (trial(outcome=Outcome.NOTICED), "trial t1: outcome DETECTED then NOTICED"),
-        (trial(detected_by=("value-bounds",)), "trial t1: noticed ('gossip-crc',) then ('value-bounds',)"),
+        (
+            trial(detected_by=("value-bounds",)),
+            "trial t1: noticed ('gossip-crc',) then ('value-bounds',)",
+        ),
         (trial(id="t2"), "trial t1 is in one of them only"),
     ],
 )
@@ -105,7 +128,9 @@ def test_two_runs_of_a_seed_that_differ(verdicts, second, says):
 
 
 def test_under_live_load_key_byte_and_value_count(verdicts):
-    """Another connection, or a second try of the same request, is the same flip; another value is not."""
+    """Another connection, or a second try of the same request, is the same flip;
+    another value is not.
+    """
     first = RunResult(trials=(trial(receipts=(damage(0),), flips=("x",)),))
     alike = RunResult(trials=(trial(receipts=(damage(4), damage(5)), flips=("y",)),))
     other = RunResult(trials=(trial(receipts=(damage(0, mask=5),), flips=("x",)),))
@@ -129,8 +154,12 @@ def test_every_scenario_can_be_asked_for(verdicts):
     ],
     ids=["none", "one", "all"],
 )
-def test_a_seed_is_played_twice_where_it_is_asked_for(verdicts, monkeypatch, tmp_path, options, twice):
-    """`--twice-for` compares two runs of one case's first seed, `--twice` of every seed, and by default none."""
+def test_a_seed_is_played_twice_where_it_is_asked_for(
+    verdicts, monkeypatch, tmp_path, options, twice
+):
+    """`--twice-for` compares two runs of one case's first seed, `--twice` of every seed,
+    and by default none.
+    """
     seen = []
 
     def played(case, seed, *_, twice, **__):

@@ -25,7 +25,10 @@ def backend():
 
 @pytest.fixture
 def cluster(backend):
-    """Starts simulated clusters. A trial whose damage stays waits `recovered_s` for it to go away."""
+    """Starts simulated clusters.
+
+    A trial whose damage stays waits `recovered_s` for it to go away.
+    """
 
     def start(topology=SMALL, *, recovered_s=None, **how):
         started = backend.start(topology, **how)
@@ -53,7 +56,9 @@ def play(tmp_path):
             start, started = backend.start, []
             backend.start = lambda *args, **how: started.append(start(*args, **how)) or started[-1]
             result = perform(found, settings, backend, tmp_path / folder, command="straybit run")
-            assert [line for cluster in started for line in cluster.proxy.doubts()] == []  # no toxic is left
+            assert [
+                line for cluster in started for line in cluster.proxy.doubts()
+            ] == []  # no toxic is left
             return result
 
     return run

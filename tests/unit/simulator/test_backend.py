@@ -42,14 +42,18 @@ def scenario(play):
 
 @pytest.mark.parametrize("seed", SEEDS)
 def test_july_fails_undefended_as_published(play, seed):
-    """The unchanged scenario collapses on virtual time, and matches every row of the published incident."""
+    """The unchanged scenario collapses on virtual time,
+    and matches every row of the published incident.
+    """
     result = play("july-2008", seed=seed)
     assert result.verdict is Verdict.NOT_MET
     (story,) = [table for table in result.tables if table.name == COMPARISON]
     assert [row for row in story.rows if row[1] != "yes"] == []
     assert result.outcomes[Outcome.SPREAD] == 1
     (fault,) = [trial for trial in result.trials if trial.kind == "fault"]
-    assert min(fault.believed_s.values()) < max(receipt.sent for receipt in fault.receipts), "nobody looked in time"
+    assert min(fault.believed_s.values()) < max(receipt.sent for receipt in fault.receipts), (
+        "nobody looked in time"
+    )
 
 
 @pytest.mark.parametrize("seed", SEEDS)
@@ -75,13 +79,18 @@ def test_scenarios_on_bad_links_are_met_here_too(play, name):
 @pytest.mark.proof
 @pytest.mark.parametrize("pace", [2.0, 4.0])
 def test_july_is_the_same_story_in_slow_motion(play, pace):
-    """In slow motion, the outage and the budgets are longer by the same factor; checksums still prevent it."""
+    """In slow motion, the outage and the budgets are longer by the same factor;
+    checksums still prevent it.
+    """
     usual = play("july-2008", folder="usual")
     slow = play("july-2008", pace=pace, folder="slow")
     (story,) = [table for table in slow.tables if table.name == COMPARISON]
     assert [row for row in story.rows if row[1] != "yes"] == []
     assert slow.budgets == {name: budget_s * pace for name, budget_s in usual.budgets.items()}
-    watched = [next(p.until_s - p.at_s for p in one.timeline if p.name == "aftermath") for one in (usual, slow)]
+    watched = [
+        next(p.until_s - p.at_s for p in one.timeline if p.name == "aftermath")
+        for one in (usual, slow)
+    ]
     assert watched[1] > 0.7 * pace * watched[0]
     assert play("july-2008", defences="2008", pace=pace, folder="defended").verdict is Verdict.MET
 
@@ -104,10 +113,22 @@ perform(find_scenario(scenario), settings, SimBackend(), Path(folder), command="
 @pytest.mark.proof
 @pytest.mark.parametrize(("scenario", "defences"), [("july-2008", "none"), ("june-2008", "2008")])
 def test_two_runs_of_a_seed_are_identical_to_the_byte(tmp_path, scenario, defences):
-    """A scenario leaves the same bytes in two processes, which hash differently; another seed leaves others."""
+    """A scenario leaves the same bytes in two processes, which hash differently;
+    another seed leaves others.
+    """
     for folder, seed, hashed in (("one", "5", "1"), ("two", "5", "2"), ("other", "6", "1")):
-        command = [sys.executable, "-c", PLAY, str(tmp_path / folder / "run"), seed, scenario, defences]
-        subprocess.run(command, env={**os.environ, "PYTHONHASHSEED": hashed}, check=True, timeout=100)
+        command = [
+            sys.executable,
+            "-c",
+            PLAY,
+            str(tmp_path / folder / "run"),
+            seed,
+            scenario,
+            defences,
+        ]
+        subprocess.run(
+            command, env={**os.environ, "PYTHONHASHSEED": hashed}, check=True, timeout=100
+        )
     one, two, other = (
         {
             str(path.relative_to(tmp_path / folder)): path.read_bytes()
@@ -148,7 +169,9 @@ def test_a_scenario_that_raises_in_one_of_several_tasks_is_on_record(play):
 
 
 def test_threads_are_refused_in_one_line(play):
-    """Virtual time has one thread: waiting in another raises an error that says what to use instead."""
+    """Virtual time has one thread:
+    waiting in another raises an error that says what to use instead.
+    """
 
     def thread(run):
         with ThreadPoolExecutor(1) as pool:
@@ -174,7 +197,9 @@ def test_calls_together_overlap_in_virtual_time(play):
 
 
 def test_objects_are_there_to_read_and_absent_ones_are_absent(play):
-    """What was acknowledged is read back through every balancer of its region, and nothing else is."""
+    """What was acknowledged is read back through every balancer of its region,
+    and nothing else is.
+    """
     seen = []
 
     def use(run):
@@ -193,7 +218,9 @@ def test_objects_are_there_to_read_and_absent_ones_are_absent(play):
 def test_a_user_s_own_test_runs_on_it(cluster):
     """The README's example: a flipped version is refused by name, contained and recovered from."""
     here = cluster(SIX, defences=GROUPS["2008"])
-    with here.trial(BitFlip("gossip-1:gossip-2", message="state", field="version", bit=62)) as trial:
+    with here.trial(
+        BitFlip("gossip-1:gossip-2", message="state", field="version", bit=62)
+    ) as trial:
         trial.expect_detected(by="gossip-crc", within_s=2)
     trial.expect_contained()
     trial.expect_recovered(within_s=5)
@@ -203,7 +230,9 @@ def test_a_user_s_own_test_runs_on_it(cluster):
 def test_the_same_flip_spreads_undefended(cluster):
     """Without defences, every node accepts the same flip, and it sticks."""
     here = cluster(SIX)
-    with here.trial(BitFlip("gossip-1:gossip-2", message="state", field="version", bit=62)) as trial:
+    with here.trial(
+        BitFlip("gossip-1:gossip-2", message="state", field="version", bit=62)
+    ) as trial:
         trial.expect_outcome("SPREAD")
     assert trial.record.sticky
     assert trial.record.blast_radius == 5
@@ -220,13 +249,19 @@ def test_a_flip_that_finds_no_message_is_invalid(cluster):
 @pytest.mark.parametrize("how", ["kill", "pause"])
 @pytest.mark.slow
 def test_a_clean_fault_recovers_and_the_server_comes_back(cluster, how):
-    """A crashed or paused server and no flip: requests succeed again in time, and the server is taken back."""
+    """A crashed or paused server and no flip:
+    requests succeed again in time, and the server is taken back.
+    """
     here = cluster()
     for name in ("gossip-2", "storage-2"):
         getattr(here, how)(name)
     with pytest.raises(NodeSilentError):
         here.control("gossip-2").view()
-    await_steady(lambda: filter(None, (put_and_get(here, n) for n in here.endpoints())), here.clock, budget_s=5)
+    await_steady(
+        lambda: filter(None, (put_and_get(here, n) for n in here.endpoints())),
+        here.clock,
+        budget_s=5,
+    )
     for name in ("gossip-2", "storage-2"):
         here.restart(name) if how == "kill" else here.unpause(name)
     wait_steady(here, budget_s=5)
@@ -254,12 +289,16 @@ def test_stopped_nodes_serve_nobody_and_running_ones_are_not_cleared(cluster):
 
 
 def test_signatures_are_not_verified(cluster):
-    """A cluster that requires keys serves its own clients, although their signatures have another date."""
+    """A cluster that requires keys serves its own clients,
+    although their signatures have another date.
+    """
     assert cluster(keys=("access", "secret")).s3("lb-1").create_bucket("box").ok
 
 
 def test_there_is_one_virtual_time(backend):
-    """A second cluster at the same time is refused; after the first is closed, time goes on from where it was."""
+    """A second cluster at the same time is refused;
+    after the first is closed, time goes on from where it was.
+    """
     first = backend.start(SIX)
     with pytest.raises(BackendError, match="already running"):
         backend.start(SIX)
@@ -271,7 +310,9 @@ def test_there_is_one_virtual_time(backend):
 
 
 def test_toxics_of_the_network_act_on_virtual_time(cluster):
-    """Latency delays a request by exactly that much, and open connections continue after it is removed."""
+    """Latency delays a request by exactly that much,
+    and open connections continue after it is removed.
+    """
     here = cluster()
     client = here.s3("lb-1")
     assert client.create_bucket("box").ok
@@ -301,13 +342,17 @@ def test_a_full_disk_and_a_wrong_clock_are_faults_here_too(cluster):
     began = here.clock.now()
     with ExitStack() as faults:
         for number in (1, 2, 3):
-            faults.enter_context(inject_host_fault(here, SlowDisk(f"storage-{number}", delay_ms=100)))
+            faults.enter_context(
+                inject_host_fault(here, SlowDisk(f"storage-{number}", delay_ms=100))
+            )
         assert client.put("box", "key", b"value").ok
     assert 0.1 <= here.clock.now() - began < 1.0
 
 
 def test_a_watch_looks_on_virtual_time_and_ends_with_its_block(cluster):
-    """During a wait of two seconds, `often` calls its function every half second, even one that waits, then stops."""
+    """During a wait of two seconds, `often` calls its function every half second,
+    even one that waits, then stops.
+    """
     clock, looks = cluster(SIX).clock, []
 
     def look():
@@ -329,7 +374,9 @@ def test_logs_are_left_as_real_nodes_leave_them(cluster, tmp_path):
     with here.trial(BitFlip("gossip-1:gossip-2", message="state", field="version", bit=62)):
         pass
     here.close()
-    assert {path.stem for path in (tmp_path / "logs").iterdir()} == {f"gossip-{n}" for n in range(1, 7)}
+    assert {path.stem for path in (tmp_path / "logs").iterdir()} == {
+        f"gossip-{n}" for n in range(1, 7)
+    }
     assert '"event":"refused"' in (tmp_path / "logs" / "gossip-2.ndjson").read_text()
 
 

@@ -18,7 +18,10 @@ LISTED = "straybit's own proxy itself lists a toxic on each bad link"
 
 @pytest.fixture
 def toxics(monkeypatch):
-    """What was set on which links, as (kind, attributes, links, stream); `hidden` are links that are not listed."""
+    """What was set on which links, as (kind, attributes, links, stream).
+
+    `hidden` are links that are not listed.
+    """
     asked = []
     hidden = set()
 
@@ -53,12 +56,19 @@ def unmet(result):
         (
             "restore-over-slow-links",
             "state/0/generation/40",
-            ("latency", {"latency": 20, "jitter": 10}, [link.name for link in SMALL.links()], "upstream"),
+            (
+                "latency",
+                {"latency": 20, "jitter": 10},
+                [link.name for link in SMALL.links()],
+                "upstream",
+            ),
         ),
     ],
 )
 def test_defended_they_hold(play, toxics, name, flip, toxic):
-    """Every expectation is met, the toxic was on the links that the scenario is about, and it was taken away."""
+    """Every expectation is met, the toxic was on the links that the scenario is about,
+    and it was taken away.
+    """
     result = play(name, defences="2008", topology=SMALL)
     assert (result.verdict, unmet(result)) == (Verdict.MET, [])
     assert len(result.expectations) == (4 if result.restore else 3)
@@ -72,7 +82,11 @@ def test_defended_they_hold(play, toxics, name, flip, toxic):
     assert result.trials[0].phases.reverted_s
     assert result.trials[0].at_s < 1  # traffic brought the message, not chance
     assert len(result.tables[0].rows) == min(3, len(toxic[2]))
-    assert find_scenario(name).plan(SMALL, 0) == result.trials[0].flips == (f"1/{bad_links.LINK}/up/{flip}",)
+    assert (
+        find_scenario(name).plan(SMALL, 0)
+        == result.trials[0].flips
+        == (f"1/{bad_links.LINK}/up/{flip}",)
+    )
 
 
 @pytest.mark.slow
@@ -95,7 +109,10 @@ def test_a_flip_that_never_came_is_neither_dangerous_nor_detected(play, toxics, 
     trial = Run.trial
     monkeypatch.setattr(Run, "trial", lambda run, id, _, **options: trial(run, id, late, **options))
     result = play("flip-under-latency", defences="2008", topology=SMALL)
-    assert (result.verdict, [each.text for each in result.expectations]) == (Verdict.NO_VERDICT, [LISTED])
+    assert (result.verdict, [each.text for each in result.expectations]) == (
+        Verdict.NO_VERDICT,
+        [LISTED],
+    )
 
 
 @pytest.mark.slow
@@ -109,7 +126,9 @@ def test_a_toxic_that_its_server_does_not_list_is_missed(play, toxics):
 @pytest.mark.slow
 def test_a_restore_that_does_not_end_is_missed(play, toxics):
     """A gate that stays shut while every link is slow fails the scenario."""
-    result = play("restore-over-slow-links", defences="2008", topology=SMALL, budgets={"staged": 0.001})
+    result = play(
+        "restore-over-slow-links", defences="2008", topology=SMALL, budgets={"staged": 0.001}
+    )
     assert "the staged restore finishes while every link is slow" in unmet(result)
     assert [stage.ok for stage in result.restore][-1] is False
 
@@ -127,7 +146,9 @@ def test_a_cluster_that_stays_unsteady_after_a_restore_is_missed(play, toxics, m
 
 
 @pytest.mark.parametrize(
-    ("fronted", "server"), [(True, "Toxiproxy 2.12.0"), (False, "straybit's own proxy")], ids=["in front", "alone"]
+    ("fronted", "server"),
+    [(True, "Toxiproxy 2.12.0"), (False, "straybit's own proxy")],
+    ids=["in front", "alone"],
 )
 def test_the_server_that_applied_the_toxics_is_named(fronted, server):
     """In containers, Toxiproxy is in front."""

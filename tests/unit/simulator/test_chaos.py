@@ -1,4 +1,6 @@
-"""What a chaos suite asks of the cluster: checksums by name, a faulty balancer, alarms and measured recovery."""
+"""What a chaos suite asks of the cluster:
+checksums by name, a faulty balancer, alarms and measured recovery.
+"""
 
 import pytest
 
@@ -13,9 +15,13 @@ UPLOAD = BitFlip("lb-1:storage-1", message="request", field="body", bit=3)
 VERSION = BitFlip("gossip-1:gossip-2", message="state", field="version", bit=62)
 
 
-@pytest.mark.parametrize(("checksum", "algorithm"), [("MD5", "md5"), ("crc32c", "crc32c"), ("sha-256", "sha256")])
+@pytest.mark.parametrize(
+    ("checksum", "algorithm"), [("MD5", "md5"), ("crc32c", "crc32c"), ("sha-256", "sha256")]
+)
 def test_a_detection_names_the_checksum_that_the_client_sent(cluster, checksum, algorithm):
-    """The algorithm and the defence both count as having noticed, and the replay command sends the same checksum."""
+    """The algorithm and the defence both count as having noticed,
+    and the replay command sends the same checksum.
+    """
     with cluster(defences=ALL).trial(UPLOAD, checksum=checksum) as trial:
         trial.expect_detected(by=algorithm)
         trial.expect_detected(by="content-checksum")
@@ -25,7 +31,9 @@ def test_a_detection_names_the_checksum_that_the_client_sent(cluster, checksum, 
 
 def test_md5_did_not_notice_what_a_crc_noticed(cluster):
     """The failure names the algorithm that did notice, and says how to send an MD5."""
-    with pytest.raises(TrialFailed, match=r'(?s)content-checksum \(crc32\) did.*pass checksum="md5"'):
+    with pytest.raises(
+        TrialFailed, match=r'(?s)content-checksum \(crc32\) did.*pass checksum="md5"'
+    ):
         with cluster(defences=ALL).trial(UPLOAD) as trial:
             trial.expect_detected(by="md5", within_s=0.2)
 
@@ -39,7 +47,9 @@ def test_a_faulty_balancer_changes_uploads_to_every_storage_node(cluster):
         assert faulty.put("photos", "cat", b"meow").code == "BadDigest"
         assert healthy.get("photos", "cat").status == 404
         assert healthy.put("photos", "cat", b"meow").ok
-    assert {receipt.link for receipt in trial.record.receipts} == {f"lb-2:storage-{number}" for number in (4, 5, 6)}
+    assert {receipt.link for receipt in trial.record.receipts} == {
+        f"lb-2:storage-{number}" for number in (4, 5, 6)
+    }
 
 
 def test_an_alarm_is_about_its_own_trial(cluster):
@@ -75,7 +85,9 @@ def test_only_the_restore_repairs_a_poisoned_cluster(cluster):
     running = cluster(Topology.gossip_only(3), recovered_s=0.2)
     with running.trial(VERSION) as trial:
         trial.expect_outcome("SPREAD")
-    with pytest.raises(TrialFailed, match=r"did not recover within 10 s; the budget is 0\.2 s: .*version"):
+    with pytest.raises(
+        TrialFailed, match=r"did not recover within 10 s; the budget is 0\.2 s: .*version"
+    ):
         with running.expect_recovery():
             pass
     with running.expect_recovery(budget="staged"):
@@ -107,7 +119,12 @@ def test_a_trial_waits_until_an_earlier_fault_no_longer_diverts_requests(cluster
 @pytest.mark.parametrize(
     ("fault", "options", "error", "message"),
     [
-        (Kill("gossip-3"), {}, FlipIdError, r"use `with cluster.fault\(Kill\(host='gossip-3'\)\):`"),
+        (
+            Kill("gossip-3"),
+            {},
+            FlipIdError,
+            r"use `with cluster.fault\(Kill\(host='gossip-3'\)\):`",
+        ),
         ("lb-1", {}, FlipIdError, "such as BitFlip"),
         (FaultyBalancer("lb-9"), {}, FlipIdError, "no load balancer 'lb-9'"),
         (UPLOAD, {"checksum": "md4"}, ValueError, "choose from md5, crc32"),

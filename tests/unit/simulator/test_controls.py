@@ -15,7 +15,11 @@ from straybit_nodes.gossip.wire import WIRE
 
 TRIALS = 1000
 NODES = 3
-SETUP = Setup(nodes=NODES, defences=tuple(d.name for d in DEFENCES.values() if d.of == "gossip"), aftershock=False)
+SETUP = Setup(
+    nodes=NODES,
+    defences=tuple(d.name for d in DEFENCES.values() if d.of == "gossip"),
+    aftershock=False,
+)
 
 
 def controls(seed):
@@ -25,7 +29,9 @@ def controls(seed):
     for number in range(TRIALS):
         caller, callee = (f"gossip-{n + 1}" for n in rng.sample(range(NODES), 2))
         message, direction = rng.choice(ways)
-        name, cls, bits = rng.choice([field for field in WIRE.fields(message) if field[0] != "OWNER.wanted"])
+        name, cls, bits = rng.choice(
+            [field for field in WIRE.fields(message) if field[0] != "OWNER.wanted"]
+        )
         flip = BitFlip(
             f"{caller}:{callee}",
             message=message,
@@ -36,14 +42,18 @@ def controls(seed):
             repair=cls is not FieldClass.CHECKSUM and rng.random() < 0.5,
         )
         setup = Setup(
-            nodes=NODES, defences=tuple(d.name for d in DEFENCES.values() if d.of == "gossip"), aftershock=False
+            nodes=NODES,
+            defences=tuple(d.name for d in DEFENCES.values() if d.of == "gossip"),
+            aftershock=False,
         )
         yield TrialSpec(id=f"c{number}", flips=(str(flip),), setup=setup)
 
 
 @pytest.mark.proof
 def test_a_thousand_controls_raise_nothing():
-    """With every defence of gossip on, each control is delivered and ends MASKED, noticed by nobody."""
+    """With every defence of gossip on, each control is delivered and ends MASKED,
+    noticed by nobody.
+    """
     ends = Counter()
     for spec in controls(1):
         trial = play_steps(CoreMembers(NODES, defences=SETUP.defences), spec)

@@ -25,7 +25,9 @@ def leave_and_return(cluster):
 
 
 def leave_for_good(how):
-    """Make a node leave and stop before it is queried, so that only other nodes know its last state."""
+    """Make a node leave and stop before it is queried,
+    so that only other nodes know its last state.
+    """
 
     def life(cluster):
         leave(cluster)
@@ -50,9 +52,15 @@ LIFE = {
 @pytest.mark.parametrize("defences", [DEFENDED, frozenset()], ids=["defended", "control"])
 @pytest.mark.parametrize("what", LIFE)
 def test_what_happens_to_a_bystander_is_not_the_flips_doing(cluster, what, defences):
-    """A node that dies, freezes, leaves or returns beside a harmless flip changes nothing about its verdict."""
+    """A node that dies, freezes,
+    leaves or returns beside a harmless flip changes nothing about its verdict.
+    """
     here = cluster(SIX, defences=defences)
-    flip = VERSION if defences else BitFlip(str(VERSION.link), message="state", field="version", bit=62, control=True)
+    flip = (
+        VERSION
+        if defences
+        else BitFlip(str(VERSION.link), message="state", field="version", bit=62, control=True)
+    )
     with here.trial(flip) as trial:
         trial.settle()
         here.clock.pause(0.4)
@@ -70,13 +78,17 @@ def test_a_service_that_is_away_is_not_recovered_and_named(cluster, what):
     with here.trial(VERSION) as trial:
         trial.settle()
         LIFE[what](here)
-    with pytest.raises(TrialFailed, match="never steady again .*gossip-3 is (not in service|stopped)"):
+    with pytest.raises(
+        TrialFailed, match="never steady again .*gossip-3 is (not in service|stopped)"
+    ):
         trial.expect_recovered(within_s=5)
     assert any("gossip-3" in line for line in probe_steady(here))
 
 
 def test_a_cluster_that_believes_a_poisoned_version_has_not_recovered(cluster):
-    """Versions count as much as addresses: a cluster whose views hold a far too high version is not steady."""
+    """Versions count as much as addresses:
+    a cluster whose views hold a far too high version is not steady.
+    """
     here = cluster(SIX)
     with here.trial(VERSION) as trial:
         trial.expect_outcome("SPREAD")
@@ -86,7 +98,10 @@ def test_a_cluster_that_believes_a_poisoned_version_has_not_recovered(cluster):
 
 
 def test_a_version_that_is_one_too_high_is_wrong(cluster):
-    """An owner that answers reports its exact count; the count is uncertain only for a silent one."""
+    """An owner that answers reports its exact count.
+
+    The count is uncertain only for a silent one.
+    """
     here = cluster(SIX)
     for member in SIX.members():
         here.control(member.name).ticks(False)
@@ -94,13 +109,17 @@ def test_a_version_that_is_one_too_high_is_wrong(cluster):
     owner.heartbeat()
     while owner.view().originated.heartbeats % 2:
         owner.heartbeat()
-    with here.trial(BitFlip("gossip-1:gossip-2", message="state", field="gossip-1.version", bit=0)) as trial:
+    with here.trial(
+        BitFlip("gossip-1:gossip-2", message="state", field="gossip-1.version", bit=0)
+    ) as trial:
         trial.expect_outcome(Outcome.SILENT, Outcome.SPREAD)
     assert f"gossip-1.version = {owner.view().originated.heartbeats + 1}" in trial.record.why
 
 
 def test_what_a_frozen_server_holds_still_counts(cluster):
-    """Damage still counts while the server that holds it is paused, because it would spread on resuming."""
+    """Damage still counts while the server that holds it is paused,
+    because it would spread on resuming.
+    """
     here = cluster(SIX)
     for member in SIX.members():
         here.control(member.name).ticks(False)
@@ -109,14 +128,18 @@ def test_what_a_frozen_server_holds_still_counts(cluster):
         assert trial.wait_felt(2)
         here.pause("gossip-2")
         trial.expect_outcome("SILENT")
-    with pytest.raises(TrialFailed, match="nobody knows whether the damage spread: gossip-2 is not in service"):
+    with pytest.raises(
+        TrialFailed, match="nobody knows whether the damage spread: gossip-2 is not in service"
+    ):
         trial.expect_contained()
     with pytest.raises(TrialFailed, match="never steady again"):
         trial.expect_recovered(within_s=5)
 
 
 def test_what_a_server_held_while_frozen_is_forgotten_when_it_goes_on(cluster, monkeypatch):
-    """A server that dropped the damage and then fell silent is not blamed for what it held before."""
+    """A server that dropped the damage and then fell silent is not blamed
+    for what it held before.
+    """
 
     def silent():
         raise NodeSilentError("no answer from gossip-2")
@@ -146,10 +169,15 @@ def test_a_flip_by_offset_that_was_refused_is_detected(cluster):
 
 
 def test_flips_that_undo_each_other_prove_nothing(cluster):
-    """Flipping one bit under two names cancels out; giving the same flip twice is refused at once."""
+    """Flipping one bit under two names cancels out;
+    giving the same flip twice is refused at once.
+    """
     here = cluster(SIX)
     owned = BitFlip("gossip-1:gossip-2", message="state", field="gossip-1.version", bit=62)
-    with pytest.raises(InvalidTrial, match="the flips cancel each other"), here.trial(VERSION, owned):
+    with (
+        pytest.raises(InvalidTrial, match="the flips cancel each other"),
+        here.trial(VERSION, owned),
+    ):
         pass
     with pytest.raises(ValueError, match="the second would undo the first"):
         here.trial(VERSION, VERSION)
@@ -176,16 +204,22 @@ def test_a_damaged_object_reaches_whoever_reads_it(cluster):
     assert (record.reached, record.blast_radius) == (("client:lb-1",), 1)
     with pytest.raises(TrialFailed, match="the damage spread to client:lb-1"):
         trial.expect_contained()
-    with pytest.raises(TrialFailed, match=r"never steady again \(GET /straybit-trial/.* other bytes"):
+    with pytest.raises(
+        TrialFailed, match=r"never steady again \(GET /straybit-trial/.* other bytes"
+    ):
         trial.expect_recovered(within_s=5)
 
 
 @pytest.mark.slow
 def test_trials_on_one_cluster_do_not_disturb_each_other(cluster):
-    """Each trial writes its own keys, so a damaged write is refused by its coordinator regardless of earlier trials."""
+    """Each trial writes its own keys,
+    so a damaged write is refused by its coordinator regardless of earlier trials.
+    """
     here = cluster(defences=DEFENDED)
     for number in (3, 2, 1, 1):
-        with here.trial(BitFlip(f"lb-1:storage-{number}", message="request", field="body", bit=9)) as trial:
+        with here.trial(
+            BitFlip(f"lb-1:storage-{number}", message="request", field="body", bit=9)
+        ) as trial:
             trial.expect_detected(by="content-checksum", within_s=5)
         trial.expect_outcome(Outcome.DETECTED)
         assert trial.record.unread == ()
@@ -231,11 +265,16 @@ def test_a_log_that_was_cut_makes_a_trial_invalid(cluster):
 
 
 def test_other_faults_last_as_long_as_their_block(cluster):
-    """A server that freezes and a slow link beside a flip are no reason to blame the flip, and are gone afterwards."""
+    """A server that freezes and a slow link beside a flip are no reason to blame the flip,
+    and are gone afterwards.
+    """
     here = cluster(Topology.gossip_only(4), defences=GROUPS["2008"])
     with here.trial(VERSION) as trial:
         trial.expect_outcome("DETECTED")
-        with here.fault(Pause("gossip-3")) as paused, here.toxic("latency", "gossip-4:gossip-1", latency=5) as shown:
+        with (
+            here.fault(Pause("gossip-3")) as paused,
+            here.toxic("latency", "gossip-4:gossip-1", latency=5) as shown,
+        ):
             trial.wait_delivered(2)
             assert not here.in_service("gossip-3")
     assert (paused.before, paused.after) == ("running", "paused")
@@ -245,19 +284,31 @@ def test_other_faults_last_as_long_as_their_block(cluster):
 
 def test_a_lost_message_is_a_fault_like_any_other(cluster):
     """Nobody can acknowledge it, so the fault has arrived when the proxy drops the message."""
-    with cluster(SIX).trial(Toxic("loss", "gossip-1:gossip-2", wire="gossip", message="state", ordinal=0)) as trial:
+    with cluster(SIX).trial(
+        Toxic("loss", "gossip-1:gossip-2", wire="gossip", message="state", ordinal=0)
+    ) as trial:
         pass
     (receipt,) = trial.record.receipts
-    assert (trial.record.outcome, receipt.dropped, trial.record.unread) == (Outcome.MASKED, True, ())
+    assert (trial.record.outcome, receipt.dropped, trial.record.unread) == (
+        Outcome.MASKED,
+        True,
+        (),
+    )
 
 
 def test_a_toxic_that_changes_no_message_is_a_fault_like_any_other(cluster):
-    """Its receipt shows when the first bytes reached it; a link without any traffic proves nothing."""
+    """Its receipt shows when the first bytes reached it.
+
+    A link without any traffic proves nothing.
+    """
     here = cluster(SIX)
     with here.trial(Toxic("latency", "gossip-1:gossip-2", latency=30)) as trial:
         pass
     (receipt,) = trial.record.receipts
-    assert (trial.record.outcome, receipt.flip) == (Outcome.MASKED, "3/gossip-1:gossip-2/up/toxic/latency/latency=30")
+    assert (trial.record.outcome, receipt.flip) == (
+        Outcome.MASKED,
+        "3/gossip-1:gossip-2/up/toxic/latency/latency=30",
+    )
     assert trial.record.unread == ()
     silent = here.trial(Toxic("latency", "gossip-1:gossip-2", latency=30), title="nobody speaks")
     silent.begin()

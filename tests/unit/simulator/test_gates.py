@@ -1,4 +1,7 @@
-"""Each gate of a restore stays shut while its condition fails. Each test breaks one thing in a simulated cluster."""
+"""Each gate of a restore stays shut while its condition fails.
+
+Each test breaks one thing in a simulated cluster.
+"""
 
 import itertools
 from types import SimpleNamespace
@@ -46,7 +49,9 @@ def shut(here, recovery="staged", *, budget_s=BUDGET_S, **how):
 
 
 def test_a_restore_goes_through_every_gate(here):
-    """On a healthy cluster, all stages succeed and report what they found, and the cluster is clean afterwards."""
+    """On a healthy cluster, all stages succeed and report what they found,
+    and the cluster is clean afterwards.
+    """
     found = restore(here, "staged", budget_s=BUDGET_S)
     notes = {stage.name: stage.note for stage in found.stages}
     assert all(stage.ok for stage in found.stages)
@@ -68,7 +73,10 @@ def test_a_restore_goes_through_every_gate(here):
             lambda true: msgspec.structs.replace(true(), state="running"),
             "gossip-2 is running with 0 requests in flight",
         ),
-        (lambda true: msgspec.structs.replace(true(), inflight=2), "gossip-2 is stopped with 2 requests in flight"),
+        (
+            lambda true: msgspec.structs.replace(true(), inflight=2),
+            "gossip-2 is stopped with 2 requests in flight",
+        ),
         (refuses, "gossip-2: no"),
     ],
     ids=["runs", "serves", "is mute"],
@@ -85,7 +93,11 @@ def test_the_drain_waits_for_a_node_that_still_gossips(here):
     """The node reports that it is stopped and idle, but its count of frames keeps rising."""
     frames = itertools.count()
     amiss(here, "metric", lambda _: float(next(frames)))
-    assert shut(here, budget_s=SOON_S) == ("drain", "traffic did not stop: gossip-2 still gossips", (NAMED,))
+    assert shut(here, budget_s=SOON_S) == (
+        "drain",
+        "traffic did not stop: gossip-2 still gossips",
+        (NAMED,),
+    )
 
 
 @pytest.mark.parametrize(("method", "stage"), [("stop", "stop all"), ("clear", "clear all")])
@@ -96,7 +108,10 @@ def test_a_node_that_refuses_a_command_ends_the_restore(here, method, stage):
 
 
 def test_not_cleared_while_one_remembers(here):
-    """A node that was not cleared is named with the members that it still knows; so is one that does not answer."""
+    """A node that was not cleared is named with the members that it still knows.
+
+    So is one that does not answer.
+    """
     stage, says, culprits = shut(here, keep_state=[NAMED])
     assert (stage, culprits) == ("cleared", (NAMED,))
     assert "gossip-2 still remembers gossip-1, gossip-3" in says
@@ -138,7 +153,9 @@ def test_a_batch_waits_until_its_views_agree(here, monkeypatch):
 
 def test_a_region_waits_until_requests_succeed(here, monkeypatch):
     """If writes through a balancer fail, the next region is not resumed."""
-    broken = SimpleNamespace(probe=lambda: "put through lb-1 failed: 503 SlowDown", close=lambda: None)
+    broken = SimpleNamespace(
+        probe=lambda: "put through lb-1 failed: 503 SlowDown", close=lambda: None
+    )
     here.keep("steady:lb-1", lambda: broken)
     stage, says, _ = shut(here, budget_s=3.0)
     assert stage == "region eu"
@@ -147,7 +164,9 @@ def test_a_region_waits_until_requests_succeed(here, monkeypatch):
 
 
 def test_a_cluster_in_which_one_was_given_up_is_not_clean(here):
-    """A healthy node that another has marked as failed gets no messages, so no trial begins there."""
+    """A healthy node that another has marked as failed gets no messages,
+    so no trial begins there.
+    """
     assert here.prove_clean()
     amiss(here, "view", lambda true: msgspec.structs.replace(true(), marked=("gossip-3",)))
     assert here.doubts() == ("gossip-2 has marked gossip-3 as failed",)
@@ -164,14 +183,23 @@ def test_a_rolling_restart_names_who_does_not_come_back(here, monkeypatch):
             raise BackendError("gossip-2 did not start")
 
     monkeypatch.setattr(here, "restart", restart)
-    assert shut(here, "rolling") == ("restart storage-2 and gossip-2", "gossip-2 did not start", (NAMED,))
+    assert shut(here, "rolling") == (
+        "restart storage-2 and gossip-2",
+        "gossip-2 did not start",
+        (NAMED,),
+    )
     assert set(restarted) == {"storage-1", "gossip-1", "storage-2", "gossip-2"}
 
 
 def test_a_rolling_restart_takes_one_server_after_another(here):
-    """Every process is replaced and keeps its data. If time runs out, the restart reports its progress."""
+    """Every process is replaced and keeps its data.
+
+    If time runs out, the restart reports its progress.
+    """
     order = [f"storage-{n} and gossip-{n}" for n in range(1, 7)] + ["lb-1", "lb-2"]
-    assert [stage.name for stage in restore(here, "rolling").stages] == [f"restart {names}" for names in order]
+    assert [stage.name for stage in restore(here, "rolling").stages] == [
+        f"restart {names}" for names in order
+    ]
     with pytest.raises(RestoreError, match="ran out of time before storage-1") as caught:
         restore(here, "rolling", budget_s=0)
     assert caught.value.stages == ()
@@ -188,9 +216,14 @@ def test_a_gate_names_everybody_who_keeps_it_shut(here, stage):
 
 
 def test_whoever_is_away_is_started_first(here):
-    """A dead and a frozen service have state on their disks: both are restarted, and then stopped like all others."""
+    """A dead and a frozen service have state on their disks:
+    both are restarted, and then stopped like all others.
+    """
     here.kill("gossip-2")
     here.pause("storage-5")
     first = restore(here, "staged", budget_s=BUDGET_S).stages[0]
-    assert sorted(first.note.removeprefix("restarted first: ").split(", ")) == ["gossip-2", "storage-5"]
+    assert sorted(first.note.removeprefix("restarted first: ").split(", ")) == [
+        "gossip-2",
+        "storage-5",
+    ]
     assert here.prove_clean()

@@ -41,6 +41,9 @@ def test_damage_that_spread_proves_that_its_receiver_read_the_message(cluster):
 def test_only_storage_nodes_have_a_clock(cluster):
     """The error lists them."""
     running = cluster()
-    with pytest.raises(FlipIdError, match="WrongClock needs a storage node; there are storage-1, storage-2, storage-3"):
+    with pytest.raises(
+        FlipIdError,
+        match="WrongClock needs a storage node; there are storage-1, storage-2, storage-3",
+    ):
         with running.fault(WrongClock("gossip-2", 3600)):
             pass

@@ -1,4 +1,6 @@
-"""Why July collapses: the mechanisms that cause the storm, that each is needed, and what ends it."""
+"""Why July collapses: the mechanisms that cause the storm, that each is needed,
+and what ends it.
+"""
 
 from contextlib import ExitStack, closing, contextmanager
 from types import SimpleNamespace
@@ -17,7 +19,10 @@ from straybit_nodes.gossip.rules import Rules
 from straybit_nodes.topology import Topology
 
 SETTLED_S = 3.0
-"""From the last flip until a collapse is complete. One that takes 3.5 s still fails most of the window."""
+"""From the last flip until a collapse is complete.
+
+One that takes 3.5 s still fails most of the window.
+"""
 WINDOW_S = 2.0
 """18 requests in eu, 30 in us."""
 ALIVE = 0.4
@@ -35,7 +40,9 @@ REMOVED = {
 
 @contextmanager
 def flipped(folder, topology=Topology(), **how):  # noqa: B008 - frozen
-    """Play July's flips under load, and yield the July, its load, and the values that are wrong afterwards."""
+    """Play July's flips under load, and yield the July, its load,
+    and the values that are wrong afterwards.
+    """
     with (
         SimBackend() as backend,
         closing(Journal(folder / "journal.ndjson", clock=backend.clock.now)) as journal,
@@ -78,7 +85,9 @@ def test_without_any_one_mechanism_nothing_collapses(july, removed):
 
 
 @pytest.mark.proof
-@pytest.mark.parametrize("rules", [Rules(tell_count=0), Rules(verify_retries=0)], ids=["rumours", "retries"])
+@pytest.mark.parametrize(
+    "rules", [Rules(tell_count=0), Rules(verify_retries=0)], ids=["rumours", "retries"]
+)
 def test_rumours_or_retries_alone_do_not_save_it(july, rules):
     """Removing only one of the two still ends in collapse."""
     assert max(shares(july(rules=rules)[1])) < 0.5
@@ -87,9 +96,17 @@ def test_rumours_or_retries_alone_do_not_save_it(july, rules):
 @pytest.fixture(scope="module")
 def storm(tmp_path_factory):
     """What was measured in one July, with the two defences that do not prevent it."""
-    with flipped(tmp_path_factory.mktemp("storm"), defences=["value-bounds", "gossip-alarm"]) as (one, load, wrong):
+    with flipped(tmp_path_factory.mktemp("storm"), defences=["value-bounds", "gossip-alarm"]) as (
+        one,
+        load,
+        wrong,
+    ):
         cluster = one.run.cluster
-        nodes = [cluster.control(m.name) for m in cluster.topology.members() if m.name.startswith("gossip")]
+        nodes = [
+            cluster.control(m.name)
+            for m in cluster.topology.members()
+            if m.name.startswith("gossip")
+        ]
         found = SimpleNamespace(
             shares=shares(load),
             wrong=wrong,
@@ -109,8 +126,13 @@ def storm(tmp_path_factory):
 
 @pytest.mark.slow
 def test_the_storm_feeds_on_gossip_and_not_on_load(storm):
-    """Messages about failed members occupy the slots nearly all the time, even at a tenth of the load."""
-    assert storm.spent["verify"] + storm.spent["tell"] + storm.spent["gossip"] > 3 * storm.spent["request"]
+    """Messages about failed members occupy the slots nearly all the time,
+    even at a tenth of the load.
+    """
+    assert (
+        storm.spent["verify"] + storm.spent["tell"] + storm.spent["gossip"]
+        > 3 * storm.spent["request"]
+    )
     assert storm.share_at_a_tenth < DOWN
 
 
@@ -123,7 +145,9 @@ def test_bounds_stop_neither_the_flips_nor_the_storm(storm):
 
 @pytest.mark.slow
 def test_gossip_alarm_fires_in_the_storm_and_names_a_poisoned_server(storm):
-    """Nearly all gossip nodes raise the alarm, the first within three seconds, and none names a healthy server."""
+    """Nearly all gossip nodes raise the alarm, the first within three seconds,
+    and none names a healthy server.
+    """
     assert {alarm.fields["culprit"] for alarm in storm.alarms} <= storm.poisoned
     assert len({alarm.source for alarm in storm.alarms if alarm.source.startswith("gossip")}) >= 6
     assert min(alarm.t for alarm in storm.alarms) - storm.first_flip < 3.0
@@ -131,7 +155,8 @@ def test_gossip_alarm_fires_in_the_storm_and_names_a_poisoned_server(storm):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("defence", "alive", "poisoned"), [("entry-digest", 1.0, False), ("failed-peer-damping", ALIVE, True)]
+    ("defence", "alive", "poisoned"),
+    [("entry-digest", 1.0, False), ("failed-peer-damping", ALIVE, True)],
 )
 def test_what_each_defence_prevents(july, defence, alive, poisoned):
     """A digest stops the flips, and damping stops the storm."""
@@ -150,7 +175,9 @@ def test_july_is_the_same_story_with_24_storage_nodes(july):
 
 @pytest.mark.slow
 def test_defences_are_silent_in_a_clean_run(backend):
-    """With every gossip defence on, startup, heartbeats and requests cause no alarm and no refusal."""
+    """With every gossip defence on, startup,
+    heartbeats and requests cause no alarm and no refusal.
+    """
     defences = [d.name for d in DEFENCES.values() if d.of == "gossip"]
     with backend.start(Topology(), defences=defences) as here:
         assert here.s3("lb-1").create_bucket("box").ok
@@ -166,21 +193,30 @@ REPAIRED = [
 
 @pytest.mark.parametrize("flip", REPAIRED, ids=str)
 def test_entry_digest_refuses_what_was_damaged_before_the_checksum(cluster, flip):
-    """A repaired flip passes `gossip-crc` and is believed; with `entry-digest` it is refused by that name."""
+    """A repaired flip passes `gossip-crc` and is believed.
+
+    With `entry-digest` it is refused by that name.
+    """
     here = cluster(Topology.gossip_only(4), defences=["gossip-crc"], recovered_s=0.5)
     with here.trial(flip) as trial:
         trial.expect_outcome("SPREAD")
     assert trial.record.detected_by == ()
     here.close()
-    with cluster(Topology.gossip_only(4), defences=["gossip-crc", "entry-digest"]).trial(flip) as trial:
+    with cluster(Topology.gossip_only(4), defences=["gossip-crc", "entry-digest"]).trial(
+        flip
+    ) as trial:
         trial.expect_detected(by="entry-digest", within_s=2)
     trial.expect_contained()
 
 
 def test_one_that_keeps_its_state_poisons_everyone_again(cluster):
-    """If all members but one are stopped and cleared, the wrong values of that one spread everywhere again."""
+    """If all members but one are stopped and cleared,
+    the wrong values of that one spread everywhere again.
+    """
     here = cluster(Topology.gossip_only(5))
-    with here.trial(BitFlip("gossip-1:gossip-2", message="state", field="gossip-1.address", bit=30)) as trial:
+    with here.trial(
+        BitFlip("gossip-1:gossip-2", message="state", field="gossip-1.address", bit=30)
+    ) as trial:
         trial.expect_outcome("SPREAD")
     members = [here.control(member.name) for member in here.topology.members()]
     for keeper in (None, "gossip-3"):
@@ -194,6 +230,8 @@ def test_one_that_keeps_its_state_poisons_everyone_again(cluster):
         here.clock.pause(3)
         if keeper is None:
             assert here.wrong() == ()
-            with here.trial(BitFlip("gossip-1:gossip-2", message="state", field="gossip-1.address", bit=30)) as trial:
+            with here.trial(
+                BitFlip("gossip-1:gossip-2", message="state", field="gossip-1.address", bit=30)
+            ) as trial:
                 trial.expect_outcome("SPREAD")
     assert {wrong.holder for wrong in here.wrong()} == {control.name for control in members}

@@ -1,4 +1,6 @@
-"""June 2008 on virtual time: the scenario, and the behaviour of requests, digests and clients that it relies on."""
+"""June 2008 on virtual time:
+the scenario, and the behaviour of requests, digests and clients that it relies on.
+"""
 
 import hashlib
 
@@ -60,7 +62,9 @@ def damage(here):
     """Flip one bit of every body from lb-1 to the storage nodes of its region."""
     for number in (1, 2, 3):
         toxic = toxic_of(flip(), here.topology)
-        here.proxy.add_toxic(f"lb-1:storage-{number}", toxic.kind, {**toxic.attributes, "every": 1}, name="t")
+        here.proxy.add_toxic(
+            f"lb-1:storage-{number}", toxic.kind, {**toxic.attributes, "every": 1}, name="t"
+        )
 
 
 def events(here, kind):
@@ -75,7 +79,9 @@ def counted(here, name, *wanted):
 
 
 def test_june_fails_undefended_as_published(play):
-    """Every damaged object is stored and acknowledged, nothing is detected, and every row of the story matches."""
+    """Every damaged object is stored and acknowledged, nothing is detected,
+    and every row of the story matches.
+    """
     result = play("june-2008", seed=1, topology=SMALL)
     assert result.verdict is Verdict.NOT_MET
     (story,) = [table for table in result.tables if table.name == COMPARISON]
@@ -89,15 +95,24 @@ def test_june_fails_undefended_as_published(play):
 def defended(tmp_path_factory):
     """June 2008 with the defences of its time, played once."""
     names = GROUPS["2008"]
-    settings = Settings(defences=names, backend="sim", seed=SEED, topology=SMALL, budgets=budgets_with())
+    settings = Settings(
+        defences=names, backend="sim", seed=SEED, topology=SMALL, budgets=budgets_with()
+    )
     with SimBackend() as backend:
         folder = tmp_path_factory.mktemp("june") / "run"
-        return perform(find_scenario("june-2008"), settings, backend, folder, command="straybit run")
+        return perform(
+            find_scenario("june-2008"), settings, backend, folder, command="straybit run"
+        )
 
 
 def test_june_is_met_with_the_defences_of_2008(defended):
-    """Writes with a checksum are refused by name, the rest is found by the scan, and the right balancer is named."""
-    assert (defended.verdict, [e.text for e in defended.expectations if not e.met]) == (Verdict.MET, [])
+    """Writes with a checksum are refused by name, the rest is found by the scan,
+    and the right balancer is named.
+    """
+    assert (defended.verdict, [e.text for e in defended.expectations if not e.met]) == (
+        Verdict.MET,
+        [],
+    )
     faults = [trial for trial in defended.trials if trial.kind == "fault"]
     ends = {(t.outcome, t.detected_by, MODES[t.id.split("/")[0]].checksum != "") for t in faults}
     assert ends == {(Outcome.DETECTED, ("content-checksum",), True), (Outcome.SILENT, (), False)}
@@ -105,11 +120,15 @@ def test_june_is_met_with_the_defences_of_2008(defended):
     assert defended.false_alarms == ()
     assert {trial.phases.recovered_s for trial in defended.trials} == {0.0}
     assert all(trial.replay.startswith("straybit run june-2008 ") for trial in defended.trials)
-    check_receipts(defended)  # a test of its own could go to another worker, which would play June again
+    check_receipts(
+        defended
+    )  # a test of its own could go to another worker, which would play June again
 
 
 def check_receipts(defended):
-    """Check that each damaged request has its three times in order, and the byte that the plan drew for it."""
+    """Check that each damaged request has its three times in order,
+    and the byte that the plan drew for it.
+    """
     plan = june_plan(SMALL, SEED)
     drawn = {write.key: 8 * plan.drawn(write).byte(write.size) for write in plan.damaged}
     trials = {t.id: t for t in defended.trials if t.kind == "fault"}
@@ -125,14 +144,25 @@ def test_each_mode_sends_its_own_digest(s3):
     here, clients = s3()
     for mode in MODES:
         clients[mode].put(BUCKET, mode, BODY)
-        (line,) = [fields for _, fields in events(here, "request") if fields["target"] == f"/{BUCKET}/{mode}"]
+        (line,) = [
+            fields
+            for _, fields in events(here, "request")
+            if fields["target"] == f"/{BUCKET}/{mode}"
+        ]
         assert line["checksum"] == MODES[mode].checksum.split(", ")[0].lower(), mode
-        assert (line["method"], line["status"], line["tries"], line["code"]) == ("PUT", 200, 1, ""), mode
+        assert (line["method"], line["status"], line["tries"], line["code"]) == (
+            "PUT",
+            200,
+            1,
+            "",
+        ), mode
 
 
 @pytest.mark.parametrize("mode", COVERED)
 def test_a_damaged_body_with_a_digest_is_refused_and_not_stored(s3, mode):
-    """The client gets S3's error code, the coordinator and the balancer count the refusal, and nothing is stored."""
+    """The client gets S3's error code, the coordinator and the balancer count the refusal,
+    and nothing is stored.
+    """
     here, clients = s3(GROUPS["2008"])
     damage(here)
     reply = clients[mode].put(BUCKET, "k", BODY)
@@ -141,7 +171,12 @@ def test_a_damaged_body_with_a_digest_is_refused_and_not_stored(s3, mode):
     assert clients[mode].get(BUCKET, "k").code == "NoSuchKey"
     ((source, fields),) = events(here, "refused")
     told = {name: fields[name] for name in ("defence", "method", "target", "code")}
-    assert told == {"defence": "content-checksum", "method": "PUT", "target": f"/{BUCKET}/k", "code": code}
+    assert told == {
+        "defence": "content-checksum",
+        "method": "PUT",
+        "target": f"/{BUCKET}/k",
+        "code": code,
+    }
     assert here.control(source).metric("straybit_detections_total", defence="content-checksum") == 1
     assert counted(here, "lb-1", *COUNTS) == (1, 1)
     assert counted(here, "lb-2", *COUNTS) == (0, 0)
@@ -161,7 +196,9 @@ def test_a_damaged_body_without_a_digest_is_stored_under_a_matching_etag(s3, mod
 
 
 def test_without_the_defence_digests_are_not_even_read(s3):
-    """Whatever a client announced, its damaged body is stored, no checksum is kept, and nobody notices."""
+    """Whatever a client announced, its damaged body is stored, no checksum is kept,
+    and nobody notices.
+    """
     here, clients = s3()
     damage(here)
     for mode in MODES:
@@ -172,7 +209,9 @@ def test_without_the_defence_digests_are_not_even_read(s3):
 
 
 def test_stored_checksums_come_back_and_clients_check_them(s3):
-    """An object that changed at rest is noticed by the client that asked for its checksum, and read by the others."""
+    """An object that changed at rest is noticed by the client that asked for its checksum,
+    and read by the others.
+    """
     here, clients = s3(GROUPS["2008"])
     for mode in ("today-crc32", "today-sha256", "today-default"):
         assert clients[mode].put(BUCKET, mode, BODY).ok, mode
@@ -183,12 +222,17 @@ def test_stored_checksums_come_back_and_clients_check_them(s3):
 
 
 def test_clients_send_the_same_bytes_on_every_run(s3):
-    """Dates, invocation ids and signatures are constants, so the bytes around a flip are the same in every run."""
+    """Dates, invocation ids and signatures are constants,
+    so the bytes around a flip are the same in every run.
+    """
     contexts = []
     for _ in range(2):
         here, clients = s3()
         for name in ("x-amz-date", "amz-sdk-invocation-id", "authorization"):
-            toxic = toxic_of(BitFlip("client:lb-1", message="request", field=f"header.{name}", bit=9), here.topology)
+            toxic = toxic_of(
+                BitFlip("client:lb-1", message="request", field=f"header.{name}", bit=9),
+                here.topology,
+            )
             here.proxy.add_toxic("client:lb-1", toxic.kind, toxic.attributes, name=name)
         clients["today-default"].put(BUCKET, "k", BODY)
         contexts.append([receipt.context for receipt in here.proxy.receipts()])
@@ -223,10 +267,17 @@ def test_copies_ranges_lists_parts_and_deletions_work(s3):
     assert boto3.get_object(Bucket=BUCKET, Key="copy", Range="bytes=0-3")["Body"].read() == BODY[:4]
     upload = boto3.create_multipart_upload(Bucket=BUCKET, Key="parts")["UploadId"]
     part = boto3.upload_part(Bucket=BUCKET, Key="parts", UploadId=upload, PartNumber=1, Body=BODY)
-    parts = {"Parts": [{"PartNumber": 1, "ETag": part["ETag"], "ChecksumCRC32": part["ChecksumCRC32"]}]}
-    boto3.complete_multipart_upload(Bucket=BUCKET, Key="parts", UploadId=upload, MultipartUpload=parts)
+    parts = {
+        "Parts": [{"PartNumber": 1, "ETag": part["ETag"], "ChecksumCRC32": part["ChecksumCRC32"]}]
+    }
+    boto3.complete_multipart_upload(
+        Bucket=BUCKET, Key="parts", UploadId=upload, MultipartUpload=parts
+    )
     assert clients["today-default"].delete(BUCKET, "k").ok
-    assert [each["Key"] for each in boto3.list_objects_v2(Bucket=BUCKET)["Contents"]] == ["copy", "parts"]
+    assert [each["Key"] for each in boto3.list_objects_v2(Bucket=BUCKET)["Contents"]] == [
+        "copy",
+        "parts",
+    ]
 
 
 def test_a_balancer_that_was_killed_counts_anew(s3):
@@ -238,7 +289,9 @@ def test_a_balancer_that_was_killed_counts_anew(s3):
     assert counted(here, "lb-1", *COUNTS) == (0, 0)
 
 
-@pytest.mark.parametrize(("defences", "outcome"), [((), Outcome.SILENT), (GROUPS["2008"], Outcome.DETECTED)])
+@pytest.mark.parametrize(
+    ("defences", "outcome"), [((), Outcome.SILENT), (GROUPS["2008"], Outcome.DETECTED)]
+)
 def test_a_trial_of_a_flip_in_a_request_runs_on_it(cluster, defences, outcome):
     """A user's own flip in a body is delivered, felt and judged as on processes."""
     here = cluster(defences=defences)
@@ -259,7 +312,9 @@ def test_a_trial_of_a_flip_in_a_request_runs_on_it(cluster, defences, outcome):
     ids=str,
 )
 def test_every_link_carries_flips(cluster, aimed):
-    """Heads, replies, and links of clients and of storage nodes: each flip is sent and delivered."""
+    """Heads, replies, and links of clients and of storage nodes:
+    each flip is sent and delivered.
+    """
     with cluster().trial(aimed) as trial:
         trial.expect_outcome("MASKED", "SILENT", "DETECTED", "SPREAD")
     (receipt,) = trial.record.receipts
@@ -277,7 +332,9 @@ def test_links_without_a_toxic_hand_requests_over_as_they_are(s3):
     for _, fields in events(here, "request"):
         if fields["target"].startswith(f"/{BUCKET}/k"):
             key = fields["target"].rpartition("/")[2]
-            bodies.setdefault(fields["coordinator"], []).append(clients["2008-plain"].get(BUCKET, key).body == BODY)
+            bodies.setdefault(fields["coordinator"], []).append(
+                clients["2008-plain"].get(BUCKET, key).body == BODY
+            )
     assert bodies.keys() == {"storage-1", "storage-2", "storage-3"}
     assert {name: set(right) for name, right in bodies.items()} == {
         "storage-1": {False},
@@ -289,7 +346,11 @@ def test_links_without_a_toxic_hand_requests_over_as_they_are(s3):
 def test_no_fault_is_armed_if_requests_fail_before_it(monkeypatch, tmp_path):
     """What fails before the fault would be blamed on it."""
     monkeypatch.setattr("straybit.scenarios.june_2008.play.June.golden", lambda _: False)
-    monkeypatch.setattr("straybit.scenarios.june_2008.play.June.arm", lambda _: pytest.fail("armed all the same"))
+    monkeypatch.setattr(
+        "straybit.scenarios.june_2008.play.June.arm", lambda _: pytest.fail("armed all the same")
+    )
     with SimBackend() as backend:
-        result = perform(find_scenario("june-2008"), Settings(backend="sim", topology=SMALL), backend, tmp_path)
+        result = perform(
+            find_scenario("june-2008"), Settings(backend="sim", topology=SMALL), backend, tmp_path
+        )
     assert result.reasons == ("nothing was tested: there is no trial and no expectation",)

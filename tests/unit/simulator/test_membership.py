@@ -17,14 +17,20 @@ def running(nodes=5, **how):
 
 
 def views(net, owner):
-    return {name: host.core.view.entries.get(owner) for name, host in net.hosts.items() if host.up and name != owner}
+    return {
+        name: host.core.view.entries.get(owner)
+        for name, host in net.hosts.items()
+        if host.up and name != owner
+    }
 
 
 # Silence
 
 
 def test_silence_is_counted_in_beats():
-    """A member is due a fixed number of beats after it was last heard, and at that interval again, until forgotten."""
+    """A member is due a fixed number of beats after it was last heard,
+    and at that interval again, until forgotten.
+    """
     silence = Silence()
     for owner in ("a", "b", "c"):
         silence.heard(owner)
@@ -40,7 +46,9 @@ def test_silence_is_counted_in_beats():
 
 @pytest.mark.parametrize("on", [True, False])
 def test_a_silent_member_is_found_though_nobody_talks_to_it(on):
-    """When on, a crashed member that no round meets is probed after ten heartbeats and marked; when off, never."""
+    """When on, a crashed member that no round meets is probed after ten heartbeats and marked;
+    when off, never.
+    """
     rules = Rules(silent_after=10 if on else 1 << 30, gossip_interval_s=1000.0, tell_count=0)
     net = running(rules=rules, nodes=3)
     for name in net.hosts:
@@ -88,7 +96,10 @@ def leave(net, name):
 
 
 def test_one_that_leaves_is_nobodys_failure():
-    """Its tombstone reaches every member; none contacts it or marks it as failed, however long it stays away."""
+    """Its tombstone reaches every member.
+
+    None contacts it or marks it as failed, however long it stays away.
+    """
     net = running()
     leave(net, "gossip-2")
     assert {entry.status for entry in views(net, "gossip-2").values()} == {m.LEFT}
@@ -108,20 +119,26 @@ def test_one_that_did_not_say_so_is_a_failure():
 
 
 def test_an_old_word_does_not_bring_back_who_left():
-    """A member that was cut off and still sees it as up learns of the tombstone, and does not spread the old entry."""
+    """A member that was cut off and still sees it as up learns of the tombstone,
+    and does not spread the old entry.
+    """
     net = running()
     net.kill("gossip-5")
     leave(net, "gossip-2")
     old = m.GossipEntry("gossip-2", 9, m.UP, 0, GENERATION, 1)
     core = net.hosts["gossip-1"].core
-    core.received(core.accepted(net.loop.time()), "gossip-5", m.StateMessage((old,)), net.loop.time())
+    core.received(
+        core.accepted(net.loop.time()), "gossip-5", m.StateMessage((old,)), net.loop.time()
+    )
     net.loop.run_until(net.loop.time() + 2.0)
     assert {entry.status for entry in views(net, "gossip-2").values()} == {m.LEFT}
 
 
 @pytest.mark.parametrize("how", ["resume", "restart"])
 def test_one_that_returns_is_taken_back(how):
-    """After a resume or a restart, it has the next generation, is up in every view, and gets messages; done twice."""
+    """After a resume or a restart, it has the next generation, is up in every view,
+    and gets messages; done twice.
+    """
     net = running()
     for time in (1, 2):
         leave(net, "gossip-2")
@@ -135,15 +152,23 @@ def test_one_that_returns_is_taken_back(how):
             (m.UP, GENERATION + time)
         }
         assert net.hosts["gossip-2"].core.own.generation == GENERATION + time
-        assert all("gossip-2" in host.core.peers.known() for name, host in net.hosts.items() if name != "gossip-2")
+        assert all(
+            "gossip-2" in host.core.peers.known()
+            for name, host in net.hosts.items()
+            if name != "gossip-2"
+        )
 
 
 def test_tombstones_do_not_last_for_ever():
-    """After a day of heartbeats the entry is gone everywhere and does not come back, with every exchange tried."""
+    """After a day of heartbeats the entry is gone everywhere and does not come back,
+    with every exchange tried.
+    """
     net = running()
     leave(net, "gossip-2")
     for host in net.hosts.values():
-        host.core._tombstones.beat += TOMBSTONE_BEATS - 20  # skip all but the last ten seconds of the day
+        host.core._tombstones.beat += (
+            TOMBSTONE_BEATS - 20
+        )  # skip all but the last ten seconds of the day
     net.loop.run_until(net.loop.time() + 1.0)
     assert None not in views(net, "gossip-2").values()
     net.loop.run_until(net.loop.time() + 11.0)

@@ -14,7 +14,10 @@ STORMY = Noise(latency_s=0.002, jitter_s=0.05, loss=0.02)
 
 @pytest.fixture
 def storm(tmp_path):
-    """Let six members gossip on a noisy network; return the exchanges, the wrong values and all log lines."""
+    """Let six members gossip on a noisy network.
+
+    Return the exchanges, the wrong values and all log lines.
+    """
 
     def play(*, seed=1, defences=()):
         with (
@@ -23,7 +26,9 @@ def storm(tmp_path):
         ):
             cluster.clock.pause(6.0)
             views = cluster.views().values()
-            exchanges = {result: sum(view.exchanges[result] for view in views) for result in ("ok", "failed")}
+            exchanges = {
+                result: sum(view.exchanges[result] for view in views) for result in ("ok", "failed")
+            }
             return exchanges, cluster.wrong(), cluster.observers.seen()
 
     return play
@@ -45,11 +50,16 @@ def test_weather_is_drawn_from_the_seed_alone(storm):
 
 
 def test_jitter_lets_messages_of_different_connections_overtake():
-    """Two simultaneous connections are answered in order without jitter, and in either order with it."""
+    """Two simultaneous connections are answered in order without jitter,
+    and in either order with it.
+    """
 
     def first(noise, seed):
         over = []
-        with SimBackend(noise) as backend, backend.start(Topology.gossip_only(3), seed=seed, ticks=False) as cluster:
+        with (
+            SimBackend(noise) as backend,
+            backend.start(Topology.gossip_only(3), seed=seed, ticks=False) as cluster,
+        ):
 
             def exchange(name):
                 cluster.control(name).exchange("gossip-3")
@@ -71,7 +81,10 @@ def test_checksums_see_no_damage_in_any_weather(storm):
 
 def test_a_cluster_is_steady_in_bad_weather():
     """The backend takes its noise as an argument, and a noisy cluster still converges."""
-    with SimBackend(Noise(jitter_s=0.01)) as backend, backend.start(Topology.gossip_only(6)) as cluster:
+    with (
+        SimBackend(Noise(jitter_s=0.01)) as backend,
+        backend.start(Topology.gossip_only(6)) as cluster,
+    ):
         wait_steady(cluster, budget_s=5)
 
 

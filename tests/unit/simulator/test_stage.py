@@ -1,4 +1,6 @@
-"""Stepped gossip on virtual time: flips go through the proxy's own editor, and two runs are the same."""
+"""Stepped gossip on virtual time:
+flips go through the proxy's own editor, and two runs are the same.
+"""
 
 import msgspec
 import pytest
@@ -18,7 +20,9 @@ def arm(stage, *flips):
     stage.watch(flips[0].link, flips[0].direction)
     for number, flip in enumerate(flips):
         toxic = toxic_of(flip, stage.links)
-        stage.proxy.add_toxic(toxic.link, toxic.kind, toxic.attributes, stream=toxic.stream, name=f"t{number}")
+        stage.proxy.add_toxic(
+            toxic.link, toxic.kind, toxic.attributes, stream=toxic.stream, name=f"t{number}"
+        )
 
 
 def introduced(stage):
@@ -35,7 +39,10 @@ def introduced(stage):
 
 def wrong(stage):
     addresses = {member.name: member.address for member in stage.topology.members()}
-    truth = {name: Originated(at, 1, GENERATION, number) for number, (name, at) in enumerate(addresses.items(), 2)}
+    truth = {
+        name: Originated(at, 1, GENERATION, number)
+        for number, (name, at) in enumerate(addresses.items(), 2)
+    }
     return wrong_values(stage.views(), truth)
 
 
@@ -48,7 +55,9 @@ def flipped(defences=(), field="gossip-3.version", bit=62, **how):
 
 
 def test_an_undefended_receiver_believes_a_flipped_version_and_spreads_it():
-    """The receiver holds the wrong value after the flip, and every node does after talking to it."""
+    """The receiver holds the wrong value after the flip,
+    and every node does after talking to it.
+    """
     stage, _ = flipped()
     assert {(w.holder, w.field) for w in wrong(stage)} == {("gossip-2", "version")}
     stage.exchange("gossip-1", "gossip-2")
@@ -62,7 +71,11 @@ def test_a_checksum_notices_by_the_crc_that_the_receipt_names():
     stage, _ = flipped(["gossip-crc"])
     (receipt,) = stage.proxy.receipts()
     (noticed,) = stage.notices()
-    assert (noticed.by, noticed.service, noticed.about) == ("gossip-crc", "gossip-2", f"crc {receipt.crc}")
+    assert (noticed.by, noticed.service, noticed.about) == (
+        "gossip-crc",
+        "gossip-2",
+        f"crc {receipt.crc}",
+    )
     assert receipt.flip == f"1/{LINK}/up/state/0/gossip-3.version/62"
     assert (receipt.before ^ receipt.after) == 1 << receipt.byte_bit
     assert receipt.sent <= receipt.delivered == stage.felt(receipt)
@@ -86,7 +99,9 @@ def test_a_control_leaves_a_receipt_and_nothing_else():
 
 
 def test_an_inflated_length_ends_as_a_frame_cut_short():
-    """The end of the stream is judged as on a socket: a length that asks for more than comes is a parse error."""
+    """The end of the stream is judged as on a socket:
+    a length that asks for more than comes is a parse error.
+    """
     stage, _ = flipped(field="length", bit=3)
     assert [noticed.by for noticed in stage.notices()] == ["parse"]
     assert wrong(stage) == ()
@@ -101,7 +116,9 @@ def test_a_flip_downwards_fails_the_exchange_and_settles():
 
 
 def test_an_address_that_nobody_has_costs_the_time_out():
-    """A poisoned address is a black hole: the exchange fails after the connect timeout, in virtual time."""
+    """A poisoned address is a black hole:
+    the exchange fails after the connect timeout, in virtual time.
+    """
     stage, _ = flipped(field="gossip-3.address", bit=30)
     began = stage.now()
     assert not stage.exchange("gossip-2", "gossip-3")
@@ -110,14 +127,19 @@ def test_an_address_that_nobody_has_costs_the_time_out():
 
 
 def test_a_message_that_never_comes_leaves_no_receipt_and_says_what_came():
-    """An ordinal that is never reached has no receipt; the messages that did come are counted by kind."""
+    """An ordinal that is never reached has no receipt.
+
+    The messages that did come are counted by kind.
+    """
     stage, _ = flipped(ordinal=7)
     assert stage.proxy.receipts() == []
     assert stage.came() == {"digest": 1, "state": 1}
 
 
 def test_a_restart_keeps_the_generation_and_forgets_the_rest():
-    """A poisoned generation is on its owner's disk; what the owner knew of others is gone until they talk."""
+    """A poisoned generation is on its owner's disk;
+    what the owner knew of others is gone until they talk.
+    """
     stage, _ = flipped(field="gossip-3.generation", bit=40)
     stage.exchange("gossip-3", "gossip-2")
     stage.kill("gossip-3")
@@ -132,8 +154,12 @@ def test_two_runs_of_a_seed_are_identical_to_the_byte():
     """Two stages with the same seed have byte-identical observable state."""
 
     def seen():
-        stage, _ = flipped(["gossip-crc", "value-bounds"], field="gossip-3.generation", bit=50, repair=True)
-        return msgspec.json.encode([stage.proxy.receipts(), stage.notices(), stage.views(), stage.now()])
+        stage, _ = flipped(
+            ["gossip-crc", "value-bounds"], field="gossip-3.generation", bit=50, repair=True
+        )
+        return msgspec.json.encode(
+            [stage.proxy.receipts(), stage.notices(), stage.views(), stage.now()]
+        )
 
     assert seen() == seen()
 

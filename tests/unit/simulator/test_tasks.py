@@ -52,12 +52,17 @@ def test_the_first_error_is_raised_when_all_have_ended(tasks):
         raise kind(f"after {seconds} s")
 
     with pytest.raises(KeyError):
-        VirtualWorkers(tasks, 2).each(lambda call: fail(*call), [(KeyError, 2.0), (IndexError, 1.0)])
+        VirtualWorkers(tasks, 2).each(
+            lambda call: fail(*call), [(KeyError, 2.0), (IndexError, 1.0)]
+        )
     assert ended == [IndexError, KeyError]
 
 
 def test_a_wait_that_nothing_can_end_is_an_error_and_no_hang(tasks):
-    """If nothing is scheduled, a wait raises a deadlock error at once; the next wait works again."""
+    """If nothing is scheduled, a wait raises a deadlock error at once.
+
+    The next wait works again.
+    """
     with pytest.raises(DeadlockError, match="nothing is left to happen"):
         tasks.wait(tasks.loop.create_future())
     tasks.pause(1.0)
@@ -65,7 +70,9 @@ def test_a_wait_that_nothing_can_end_is_an_error_and_no_hang(tasks):
 
 
 def test_a_task_is_woken_only_once(tasks):
-    """Neither the time limit of a wait that has ended nor a future that is done too late cuts a later pause short."""
+    """Neither the time limit of a wait that has ended nor a future
+    that is done too late cuts a later pause short.
+    """
     early, late = tasks.loop.create_future(), tasks.loop.create_future()
     early.set_result(None)
     tasks.wait(early, 2.0)
@@ -130,7 +137,9 @@ def test_work_for_a_thread_may_wait_on_virtual_time(tasks):
 
 @pytest.mark.parametrize("divisor", [1, 0], ids=["returns", "raises"])
 def test_work_for_a_thread_may_end_after_its_caller_gave_up(tasks, caplog, divisor):
-    """The outcome is discarded without an error in the log, as when a request times out on a slow disk."""
+    """The outcome is discarded without an error in the log,
+    as when a request times out on a slow disk.
+    """
 
     def work():
         tasks.pause(3.0)
@@ -161,7 +170,9 @@ def test_an_event_wakes_everyone_who_waits_for_it(tasks):
 
 
 def test_the_loop_of_an_async_test_goes_on(tasks):
-    """A test may be a coroutine: its own loop is the running one again after each wait on virtual time."""
+    """A test may be a coroutine:
+    its own loop is the running one again after each wait on virtual time.
+    """
 
     async def test():
         mine = asyncio.get_running_loop()

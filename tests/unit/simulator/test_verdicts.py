@@ -20,7 +20,12 @@ def verdict(play):
     """Plays a function as a scenario, undefended, and returns verdict and reasons."""
 
     def judge(function):
-        result = play(scenario("mine")(function), topology=THREE, folder=function.__name__, budgets={"recovered": 0.5})
+        result = play(
+            scenario("mine")(function),
+            topology=THREE,
+            folder=function.__name__,
+            budgets={"recovered": 0.5},
+        )
         return result.verdict, result.reasons, [e.detail for e in result.expectations if not e.met]
 
     return judge
@@ -42,7 +47,9 @@ def test_a_trial_that_was_never_recorded_leaves_no_verdict(verdict):
 
 @pytest.mark.slow
 def test_a_trial_that_spreads_fails_a_run_that_says_nothing_of_it(verdict):
-    """If every server accepts the damage, the run passes only if its scenario expected that outcome."""
+    """If every server accepts the damage,
+    the run passes only if its scenario expected that outcome.
+    """
 
     def silent(run):
         with run.trial("t1", FLIP, drive=True) as trial:
@@ -61,10 +68,14 @@ def test_a_trial_that_spreads_fails_a_run_that_says_nothing_of_it(verdict):
 
 
 def test_an_invalid_trial_leaves_no_verdict_whatever_was_missed(verdict):
-    """A flip that was never delivered gives no verdict, even if the scenario reports an unmet expectation."""
+    """A flip that was never delivered gives no verdict,
+    even if the scenario reports an unmet expectation.
+    """
 
     def never(run):
-        with run.trial("t1", BitFlip("gossip-1:gossip-2", message="failed", field="owner", bit=0)) as trial:
+        with run.trial(
+            "t1", BitFlip("gossip-1:gossip-2", message="failed", field="owner", bit=0)
+        ) as trial:
             pass
         run.record(trial.record)
         run.expect("it is noticed", False)
@@ -88,11 +99,16 @@ class BusyWatch:
 
 @pytest.mark.slow
 def test_a_july_that_a_busy_host_spoiled_has_no_verdict(play, monkeypatch):
-    """The run watches the machine and blames it before the trial is judged; the other findings are still recorded."""
+    """The run watches the machine and blames it before the trial is judged.
+
+    The other findings are still recorded.
+    """
     monkeypatch.setattr(SimClock, "watch_host", lambda *_: BusyWatch())
     monkeypatch.setattr(July, "spoiled", True)
     monkeypatch.setattr(July, "watch", lambda *_: None)  # the aftermath would only take time
-    monkeypatch.setattr("straybit.scenarios.july_2008.play.gossip_alarms", lambda *_, **__: (ALARM,))
+    monkeypatch.setattr(
+        "straybit.scenarios.july_2008.play.gossip_alarms", lambda *_, **__: (ALARM,)
+    )
     result = play("july-2008", defences="2008")
     assert result.verdict is Verdict.NO_VERDICT
     control = result.trials[0].phases

@@ -12,11 +12,17 @@ import pytest
 from straybit.state.facts import differences, expect
 from straybit.state.sources import source_of
 
-DUMP = "-- dump\n\\restrict {}\n" + "".join(f"order\t{number}.99\n" for number in range(1, 2_000)) + "\\unrestrict {}\n"
+DUMP = (
+    "-- dump\n\\restrict {}\n"
+    + "".join(f"order\t{number}.99\n" for number in range(1, 2_000))
+    + "\\unrestrict {}\n"
+)
 
 
 def dump(token, data=DUMP):
-    """A dump of many lines, with a token that is another one in each run, as `pg_dump` writes it."""
+    """A dump of many lines, with a token that is another one in each run,
+    as `pg_dump` writes it.
+    """
     return {"shop.sql": data.format(token, token)}
 
 
@@ -51,14 +57,19 @@ def test_a_value_next_to_a_time():
 def cart(first, *items):
     """A table whose rows get new ids."""
     rows = {f"carts {number}: item": item for number, item in enumerate(items, first)}
-    return {**rows, **{f"carts {number}: id": str(number) for number in range(first, first + len(items))}}
+    return {
+        **rows,
+        **{f"carts {number}: id": str(number) for number in range(first, first + len(items))},
+    }
 
 
 def test_rows_with_new_ids():
     """Each row is compared with the one that had its place."""
     before = expect([cart(8, "table", "lamp"), cart(10, "table", "lamp")])
     assert differences(before, cart(98, "table", "lamp")) == ()
-    assert differences(before, cart(98, "tabme", "lamp")) == ("carts 98: item is 'tabme' instead of 'table'",)
+    assert differences(before, cart(98, "tabme", "lamp")) == (
+        "carts 98: item is 'tabme' instead of 'table'",
+    )
     assert "is missing" in differences(before, cart(98, "table"))[0]
     assert "is new" in differences(before, cart(98, "table", "lamp", "lamp"))[0]
 
@@ -77,7 +88,13 @@ def test_names_without_an_order_are_compared_by_value():
 
 def snapshot(at, price=b"19.99"):
     """A binary file with a time, as `redis-cli --rdb` writes it."""
-    return {"dump.rdb": b"REDIS0010\xfa\x05ctime\xc2" + at.to_bytes(4, "little") + bytes(9) + b"\x05price\x05" + price}
+    return {
+        "dump.rdb": b"REDIS0010\xfa\x05ctime\xc2"
+        + at.to_bytes(4, "little")
+        + bytes(9)
+        + b"\x05price\x05"
+        + price
+    }
 
 
 def test_a_binary_file_with_a_time():
@@ -88,7 +105,9 @@ def test_a_binary_file_with_a_time():
     assert differences(before, snapshot(1766563201, b"19.9"))
 
 
-@pytest.mark.parametrize("runs", [("a\n{}b\n", "c\nd\n{}e\n"), ("{}pears\nplums\n", "pears\n{}plums\n")])
+@pytest.mark.parametrize(
+    "runs", [("a\n{}b\n", "c\nd\n{}e\n"), ("{}pears\nplums\n", "pears\n{}plums\n")]
+)
 def test_lines_are_compared_although_their_number_or_order_varies(runs):
     """A log may have more lines in one run, and a parallel export has no fixed order."""
     before = expect([{"out": run.format("apples 19.99\n")} for run in runs])
@@ -118,17 +137,28 @@ def test_a_compressed_dump_is_compared_by_its_lines(compress, tmp_path):
 
 
 def test_a_file_that_cannot_be_compared_is_a_gap():
-    """A file that cannot be compared, such as an encrypted backup, is a gap rather than proof of no harm."""
+    """A file that cannot be compared,
+    such as an encrypted backup, is a gap rather than proof of no harm.
+    """
     assert expect([{"shop.gpg": bytes([run]) * 500} for run in (1, 2)]).has_gaps
     assert not expect([dump("a" * 70), dump("b" * 70)]).has_gaps
     assert not expect([snapshot(1766563200), snapshot(1766563201)]).has_gaps
 
 
 def test_an_inode_behind_a_time_is_not_compared():
-    """Git's index has a time, a device and an inode, which only changes when other programs create files."""
+    """Git's index has a time, a device and an inode,
+    which only changes when other programs create files.
+    """
 
     def index(time, inode, size=7):
-        return {"index": bytes(24) + time.to_bytes(4) + bytes(4) + inode.to_bytes(4) + size.to_bytes(4) + bytes(99)}
+        return {
+            "index": bytes(24)
+            + time.to_bytes(4)
+            + bytes(4)
+            + inode.to_bytes(4)
+            + size.to_bytes(4)
+            + bytes(99)
+        }
 
     usual = expect([index(1, 5), index(2, 5)])
     assert differences(usual, index(3, 6)) == ()

@@ -19,7 +19,10 @@ from straybit.state.sources import source_of
 @pytest.fixture(scope="module")
 def valkey():
     """A client of a server with every type of value."""
-    with ValkeyServer(port=servers.free_port()) as server, redis.Redis.from_url(server.connection_url) as client:
+    with (
+        ValkeyServer(port=servers.free_port()) as server,
+        redis.Redis.from_url(server.connection_url) as client,
+    ):
         client.set("price", "19.99")
         client.hset("order:7", mapping={"item": "apple", "count": "3"})
         client.rpush("queue", "a", "b")
@@ -45,7 +48,9 @@ def test_redis_field_by_field(valkey):
 
 
 def test_a_folder_with_names_contents_and_modes(tmp_path):
-    """A folder's state includes names, contents and modes, which `rsync` and `git clone` may silently get wrong."""
+    """A folder's state includes names, contents and modes,
+    which `rsync` and `git clone` may silently get wrong.
+    """
     folder = tmp_path / "out"
     (folder / "sub").mkdir(parents=True)
     (folder / "sub" / "a.txt").write_text("hello")
@@ -65,7 +70,9 @@ def test_a_folder_with_names_contents_and_modes(tmp_path):
 
 
 def test_a_line_end_that_became_another_character_is_seen(tmp_path):
-    """One flipped bit turns a line feed into a vertical tab, at which Python splits lines as well."""
+    """One flipped bit turns a line feed into a vertical tab,
+    at which Python splits lines as well.
+    """
     (tmp_path / "a").write_text("one\ntwo\n")
     source = source_of(f"{tmp_path}/")
     before = expect([source(), source()])
@@ -74,9 +81,13 @@ def test_a_line_end_that_became_another_character_is_seen(tmp_path):
 
 
 def test_a_command_s_output():
-    """A command's output is read as JSON members or lines without rounding, and a failure quotes its message."""
+    """A command's output is read as JSON members or lines without rounding,
+    and a failure quotes its message.
+    """
     assert source_of('echo \'{"a": 1, "b": [2]}\'')() == {"a": "1", "b": "[2]"}
-    assert source_of("echo '{\"wei\": 0.1234567890123456789}'")() == {"wei": "0.1234567890123456789"}
+    assert source_of("echo '{\"wei\": 0.1234567890123456789}'")() == {
+        "wei": "0.1234567890123456789"
+    }
     assert source_of("printf 'x\\ny\\n'")() == {"line 1": "x", "line 2": "y", "line 3": ""}
     with pytest.raises(StateError, match="exit code 3: no such table"):
         source_of("echo no such table >&2; exit 3")()
@@ -91,7 +102,9 @@ def closed():
 
 
 def test_an_unreachable_server_is_one_line_without_its_password(closed):
-    """The error for an unreachable server is one line without the password, so it is safe to show in CI."""
+    """The error for an unreachable server is one line without the password,
+    so it is safe to show in CI.
+    """
     with pytest.raises(StateError) as caught:
         source_of(f"redis://me:secret@{closed}/0")()
     assert f"redis://me:***@{closed}/0" in str(caught.value)
@@ -102,7 +115,10 @@ def test_an_unreachable_server_is_one_line_without_its_password(closed):
 @pytest.mark.parametrize(
     ("where", "says"),
     [
-        ("mysql://me:secret@{closed}/shop", "mysql: URLs cannot be read; use a command that prints the data"),
+        (
+            "mysql://me:secret@{closed}/shop",
+            "mysql: URLs cannot be read; use a command that prints the data",
+        ),
         ("http://{closed}/orders/", "http: URLs cannot be read"),
         ("PGPASSWORD=secret false", "exit code 1"),
     ],
@@ -125,7 +141,9 @@ def test_a_command_may_end_with_a_slash(tmp_path):
 
 @pytest.mark.parametrize("scheme", ["postgresql", "postgresql+psycopg"])
 def test_a_missing_client_library_is_named(monkeypatch, scheme, closed):
-    """The error for a missing client library says how to install it, also if the URL names a driver."""
+    """The error for a missing client library says how to install it,
+    also if the URL names a driver.
+    """
     monkeypatch.setitem(sys.modules, "psycopg", None)
     monkeypatch.setitem(sys.modules, "psycopg2", None)
     with pytest.raises(StateError, match="pip install psycopg"):
@@ -134,13 +152,17 @@ def test_a_missing_client_library_is_named(monkeypatch, scheme, closed):
 
 @pytest.mark.fetched
 def test_postgres_by_table_key_and_column():
-    """PostgreSQL's committed rows are read by table, key and column, and numbered if there is no primary key."""
+    """PostgreSQL's committed rows are read by table, key and column,
+    and numbered if there is no primary key.
+    """
     with servers.postgres() as (host, port):
         url = f"postgresql://tester@{host}:{port}/postgres"
         sql = """CREATE TABLE account (id int PRIMARY KEY, owner text, balance numeric); CREATE TABLE "Log" (line text);
             INSERT INTO account VALUES (7, 'ann', 19.99), (8, NULL, 0.1234567890123456789);
             INSERT INTO "Log" VALUES ('x')"""
-        subprocess.run([servers.program("psql", "postgresql"), url, "-qc", sql], check=True, env={**os.environ})
+        subprocess.run(
+            [servers.program("psql", "postgresql"), url, "-qc", sql], check=True, env={**os.environ}
+        )
         assert source_of(url)() == {
             "account: rows": "2",
             "account 7: id": "7",
@@ -171,7 +193,9 @@ def test_a_server_may_be_called_valkey(monkeypatch, url):
 
 @pytest.mark.fetched
 def test_what_a_test_wrote_in_an_open_transaction_is_read_there():
-    """Uncommitted rows are read through the test's own connection, since many fixtures roll them back."""
+    """Uncommitted rows are read through the test's own connection,
+    since many fixtures roll them back.
+    """
     psycopg = pytest.importorskip("psycopg")
     with servers.postgres() as (host, port):
         url = f"postgresql://tester@{host}:{port}/postgres"

@@ -69,7 +69,9 @@ class SkippingLoop(asyncio.SelectorEventLoop):
         return super().time() + self.skipped_s
 
     def skip(self, seconds):
-        """Set the clock forward, from any thread, once the callback that is running has returned."""
+        """Set the clock forward, from any thread,
+        once the callback that is running has returned.
+        """
         self.call_soon_threadsafe(lambda: setattr(self, "skipped_s", self.skipped_s + seconds))
 
 
@@ -208,4 +210,6 @@ def bare(folder):
 def lone_with(folder):
     """Start a lone node with the named defences and any further configuration."""
     with ExitStack() as stack:
-        yield lambda defences, **config: stack.enter_context(run_lone(folder, defences=frozenset(defences), **config))
+        yield lambda defences, **config: stack.enter_context(
+            run_lone(folder, defences=frozenset(defences), **config)
+        )

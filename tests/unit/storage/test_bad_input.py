@@ -63,7 +63,8 @@ def node(lone):
 
 
 @pytest.mark.parametrize(
-    "rubbish", [b"\x00\xff" * 100 + b"\r\n\r\n", b"GET\r\n\r\n", b"sb\x01\x02" + b"\0" * 40 + b"\r\n\r\n"]
+    "rubbish",
+    [b"\x00\xff" * 100 + b"\r\n\r\n", b"GET\r\n\r\n", b"sb\x01\x02" + b"\0" * 40 + b"\r\n\r\n"],
 )
 def test_rubbish_is_answered_400(node, rubbish):
     """Bytes that are not HTTP are refused, and the node keeps serving."""
@@ -76,7 +77,12 @@ def test_rubbish_is_answered_400(node, rubbish):
     ("request_head", "body", "status", "code"),
     [
         (head("PUT", "/photos/k"), b"", 411, b"MissingContentLength"),
-        (head("PUT", "/photos/k", "Transfer-Encoding: chunked"), b"1\r\nx\r\n0\r\n\r\n", 411, b"MissingContentLength"),
+        (
+            head("PUT", "/photos/k", "Transfer-Encoding: chunked"),
+            b"1\r\nx\r\n0\r\n\r\n",
+            411,
+            b"MissingContentLength",
+        ),
         (head("PUT", "/photos/k", "Content-Length: 99999999999"), b"", 400, b"EntityTooLarge"),
         (
             head("PUT", "/photos/k", "Content-Length: 3", "Content-Encoding: aws-chunked"),
@@ -131,7 +137,9 @@ def test_a_body_that_ends_early_is_not_stored(node):
 def test_a_client_that_stalls_is_told_so(lone):
     """A body that stalls is answered with RequestTimeout."""
     with socket.create_connection(("127.0.0.1", lone.port), timeout=5) as connection:
-        connection.sendall(head("PUT", "/photos/k", "Content-Length: 10", "Expect: 100-continue") + b"half")
+        connection.sendall(
+            head("PUT", "/photos/k", "Content-Length: 10", "Expect: 100-continue") + b"half"
+        )
         assert connection.recv(100).startswith(b"HTTP/1.1 100 ")
         lone.loop.skip(IDLE_S)
         answer = b"".join(iter(lambda: connection.recv(65536), b""))
@@ -150,7 +158,9 @@ def test_bodies_beyond_the_memory_bound_are_told_to_slow_down(folder):
 
 @pytest.mark.parametrize("wanted", [{}, {"Range": "bytes=1-"}])
 def test_replies_count_towards_the_memory_bound(folder, wanted):
-    """An unread reply holds its memory, so other clients get SlowDown until its client disconnects."""
+    """An unread reply holds its memory,
+    so other clients get SlowDown until its client disconnects.
+    """
     with run_lone(folder, limits=Limits(memory=UNREAD + 1000)) as lone:
         lone.request("PUT", "/photos")
         lone.request("PUT", "/photos/k", body=bytes(UNREAD))
@@ -188,13 +198,17 @@ def test_a_client_that_has_gone_writes_nothing(folder):
 
 
 def test_a_body_is_asked_for_before_it_is_sent(node):
-    """`Expect: 100-continue` is answered with 100 if the head is valid, and otherwise with the error at once."""
+    """`Expect: 100-continue` is answered with 100 if the head is valid,
+    and otherwise with the error at once.
+    """
     with socket.create_connection(("127.0.0.1", node.port), timeout=5) as connection:
         connection.sendall(head("PUT", "/photos/e", "Content-Length: 3", "Expect: 100-continue"))
         assert connection.recv(100) == b"HTTP/1.1 100 Continue\r\n\r\n"
         connection.sendall(b"abc")
         assert connection.recv(100).startswith(b"HTTP/1.1 200 ")
-    answer = raw(node, head("PUT", "/photos/k", "Content-Length: 99999999999", "Expect: 100-continue"))
+    answer = raw(
+        node, head("PUT", "/photos/k", "Content-Length: 99999999999", "Expect: 100-continue")
+    )
     assert answer.startswith(b"HTTP/1.1 400 ")
     assert b"EntityTooLarge" in answer
 
@@ -231,7 +245,9 @@ def test_requests_beyond_the_bound_are_told_to_slow_down(folder):
     with run_lone(folder, limits=Limits(inflight=1)) as lone:
         assert lone.request("GET", "/").status == 200
         with socket.create_connection(("127.0.0.1", lone.port), timeout=5) as connection:
-            connection.sendall(head("PUT", "/photos/k", "Content-Length: 10", "Expect: 100-continue"))
+            connection.sendall(
+                head("PUT", "/photos/k", "Content-Length: 10", "Expect: 100-continue")
+            )
             assert connection.recv(100).startswith(b"HTTP/1.1 100 ")
             answer = lone.request("GET", "/")
             assert (answer.status, b"SlowDown" in answer.data) == (503, True)

@@ -30,7 +30,9 @@ def code_of(call, **arguments):
 def test_any_key_comes_back_as_it_was_put(s3, key):
     """A key is stored under its own name, even if a file system would interpret it differently."""
     body = f"body of {key}".encode()
-    put = s3.put_object(Bucket="photos", Key=key, Body=body, Metadata={"colour": "red"}, ContentType="text/plain")
+    put = s3.put_object(
+        Bucket="photos", Key=key, Body=body, Metadata={"colour": "red"}, ContentType="text/plain"
+    )
     got = s3.get_object(Bucket="photos", Key=key)
     assert got["Body"].read() == body
     assert got["ETag"] == put["ETag"] == f'"{hashlib.md5(body).hexdigest()}"'
@@ -71,7 +73,9 @@ def test_pages_and_prefixes_as_a_paginator_reads_them(s3):
     keys = [f"ü {folder}/{n}" for folder in "ab" for n in range(5)] + ["top"]
     for key in keys:
         s3.put_object(Bucket="photos", Key=key, Body=b"")
-    pages = s3.get_paginator("list_objects_v2").paginate(Bucket="photos", PaginationConfig={"PageSize": 2})
+    pages = s3.get_paginator("list_objects_v2").paginate(
+        Bucket="photos", PaginationConfig={"PageSize": 2}
+    )
     assert [item["Key"] for page in pages for item in page["Contents"]] == sorted(keys)
     rolled = s3.list_objects_v2(Bucket="photos", Delimiter="/")
     assert [item["Prefix"] for item in rolled["CommonPrefixes"]] == ["ü a/", "ü b/"]
@@ -105,24 +109,41 @@ def test_a_body_of_any_size_comes_back(s3, size):
 
 def test_what_is_not_offered_is_not_done(s3):
     """Encryption, tags and access lists are refused by name, and leave nothing behind."""
-    refused = [{"ServerSideEncryption": "AES256"}, {"Tagging": "a=b"}, {"WebsiteRedirectLocation": "/x"}]
+    refused = [
+        {"ServerSideEncryption": "AES256"},
+        {"Tagging": "a=b"},
+        {"WebsiteRedirectLocation": "/x"},
+    ]
     for unknown in refused:
-        assert code_of(s3.put_object, Bucket="photos", Key="k", Body=b"x", **unknown) == "NotImplemented"
+        assert (
+            code_of(s3.put_object, Bucket="photos", Key="k", Body=b"x", **unknown)
+            == "NotImplemented"
+        )
     assert code_of(s3.get_bucket_acl, Bucket="photos") == "NotImplemented"
     assert s3.list_objects_v2(Bucket="photos")["KeyCount"] == 0
 
 
 def test_a_crc64nvme_is_verified_stored_and_given_back(s3):
-    """The checksum that newer clients prefer works like any other; botocore sends it if it is given the value."""
+    """The checksum that newer clients prefer works like any other;
+    botocore sends it if it is given the value.
+    """
     right, wrong = "rosUhgp5mIg=", "rosUhgp5mIk="  # of 123456789, the catalogue's check value
     put = s3.put_object(Bucket="photos", Key="k", Body=b"123456789", ChecksumCRC64NVME=right)
     assert put["ChecksumCRC64NVME"] == right
-    assert code_of(s3.put_object, Bucket="photos", Key="k", Body=b"x", ChecksumCRC64NVME=wrong) == "BadDigest"
-    assert s3.head_object(Bucket="photos", Key="k", ChecksumMode="ENABLED")["ChecksumCRC64NVME"] == right
+    assert (
+        code_of(s3.put_object, Bucket="photos", Key="k", Body=b"x", ChecksumCRC64NVME=wrong)
+        == "BadDigest"
+    )
+    assert (
+        s3.head_object(Bucket="photos", Key="k", ChecksumMode="ENABLED")["ChecksumCRC64NVME"]
+        == right
+    )
 
 
 def test_damage_behind_the_node_is_found_by_the_client(bare):
-    """With every defence off, a damaged byte is served: as in early 2008, there is no checksum to detect it."""
+    """With every defence off, a damaged byte is served:
+    as in early 2008, there is no checksum to detect it.
+    """
     s3 = bare.s3()
     s3.create_bucket(Bucket="photos")
     s3.put_object(Bucket="photos", Key="k", Body=b"data")

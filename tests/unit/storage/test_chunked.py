@@ -11,7 +11,14 @@ from straybit_nodes.storage.errors import S3Error
 def frame(parts, trailers=(), *, signed=False):
     signature = b";chunk-signature=" + b"a" * 64 if signed else b""
     chunks = b"".join(b"%x%b\r\n%b\r\n" % (len(part), signature, part) for part in parts)
-    return chunks + b"0" + signature + b"\r\n" + b"".join(line + b"\r\n" for line in trailers) + b"\r\n"
+    return (
+        chunks
+        + b"0"
+        + signature
+        + b"\r\n"
+        + b"".join(line + b"\r\n" for line in trailers)
+        + b"\r\n"
+    )
 
 
 @given(st.lists(st.binary(min_size=1, max_size=50)), st.booleans())

@@ -23,7 +23,9 @@ from .conftest import run_lone
 
 FOLDER = os.environ.get("STRAYBIT_S3_CLIENTS")
 HERE = Path(__file__).parent / "clients"
-there = pytest.mark.skipif(FOLDER is None, reason="say make s3-clients to fetch and run four more clients")
+there = pytest.mark.skipif(
+    FOLDER is None, reason="say make s3-clients to fetch and run four more clients"
+)
 
 KEYS = {"access_key": "straybit-access", "secret_key": "straybit-secret"}
 LARGE = bytes(range(256)) * (20 * 4096)
@@ -33,7 +35,8 @@ LARGE = bytes(range(256)) * (20 * 4096)
 def node():
     """A lone node with every applicable defence and one access key.
 
-    Its files are kept in memory if there is room, so that thousands of syncs on a busy disk cannot fail a client.
+    Its files are kept in memory if there is room,
+    so that thousands of syncs on a busy disk cannot fail a client.
     """
     memory = Path("/dev/shm")
     defences = {"content-checksum", "read-verify", "scrub", "replica-compare"}
@@ -53,12 +56,19 @@ def files(tmp_path):
 
 
 class Program:
-    """A client program; a call that fails or exceeds `timeout_s` fails the test with the program's output."""
+    """A client program; a call that fails or exceeds `timeout_s` fails the test
+    with the program's output.
+    """
 
     def __init__(self, folder, environment, *head, timeout_s=60):
         self._folder = folder
         self._timeout_s = timeout_s
-        self._environment = {"PATH": os.environ["PATH"], "HOME": str(folder), "LC_ALL": "C.UTF-8", **environment}
+        self._environment = {
+            "PATH": os.environ["PATH"],
+            "HOME": str(folder),
+            "LC_ALL": "C.UTF-8",
+            **environment,
+        }
         self._head = head
 
     def __call__(self, *arguments):
@@ -87,7 +97,9 @@ def same(one, other):
 def stored(node):
     """Return the keys and sizes that the node has stored."""
     records = node.control("GET", "/objects").json()
-    return sorted((item["key"], item["size"]) for item in records if item["key"])  # buckets have no key
+    return sorted(
+        (item["key"], item["size"]) for item in records if item["key"]
+    )  # buckets have no key
 
 
 SMALL_AND_LARGE = [("in a folder/small ü", 10), ("large", len(LARGE))]
@@ -107,11 +119,18 @@ def test_boto3(node):
     s3.upload_fileobj(io.BytesIO(b"some bytes"), "bucket", "in a folder/small ü")
     s3.upload_fileobj(io.BytesIO(LARGE), "bucket", "large")
     assert stored(node) == SMALL_AND_LARGE
-    assert [item["Key"] for item in s3.list_objects_v2(Bucket="bucket")["Contents"]] == ["in a folder/small ü", "large"]
+    assert [item["Key"] for item in s3.list_objects_v2(Bucket="bucket")["Contents"]] == [
+        "in a folder/small ü",
+        "large",
+    ]
     got = io.BytesIO()
-    s3.download_fileobj("bucket", "large", got, Config=TransferConfig(multipart_threshold=4 * 2**20))
+    s3.download_fileobj(
+        "bucket", "large", got, Config=TransferConfig(multipart_threshold=4 * 2**20)
+    )
     assert got.getvalue() == LARGE
-    s3.delete_objects(Bucket="bucket", Delete={"Objects": [{"Key": key} for key, _ in SMALL_AND_LARGE]})
+    s3.delete_objects(
+        Bucket="bucket", Delete={"Objects": [{"Key": key} for key, _ in SMALL_AND_LARGE]}
+    )
     s3.delete_bucket(Bucket="bucket")
     assert stored(node) == []
     s3.close()
@@ -148,7 +167,12 @@ def test_s3cmd(node, files, tmp_path):
     config = tmp_path / "s3cmd"
     place = f"127.0.0.1:{node.port}"
     lines = [f"{name} = {value}" for name, value in KEYS.items()]
-    lines += [f"host_base = {place}", f"host_bucket = {place}", "use_https = False", "multipart_chunk_size_mb = 5"]
+    lines += [
+        f"host_base = {place}",
+        f"host_bucket = {place}",
+        "use_https = False",
+        "multipart_chunk_size_mb = 5",
+    ]
     config.write_text("[default]\n" + "\n".join(lines))
     s3cmd = Program(tmp_path, {}, Path(FOLDER) / "s3cmd", "-c", config)
     s3cmd("mb", "s3://bucket")
@@ -167,7 +191,10 @@ def test_s3cmd(node, files, tmp_path):
 @pytest.mark.fetched
 @there
 def test_rclone(node, files, tmp_path):
-    """rclone copies, compares by hash, moves and removes; a Go program with the SDK of another language."""
+    """rclone copies, compares by hash, moves and removes.
+
+    A Go program with the SDK of another language.
+    """
     environment = {
         "RCLONE_CONFIG_NODE_TYPE": "s3",
         "RCLONE_CONFIG_NODE_PROVIDER": "Other",
@@ -200,7 +227,9 @@ def test_the_minio_client(node, tmp_path):
 @pytest.mark.fetched
 @there
 def test_the_functional_tests_of_another_client(node, tmp_path):
-    """Third-party S3 tests: what MinIO's client for Go expects of ETags, checksums, ranges and lists."""
+    """Third-party S3 tests: what MinIO's client for Go expects of ETags,
+    checksums, ranges and lists.
+    """
     environment = {
         "SERVER_ENDPOINT": f"127.0.0.1:{node.port}",
         "ACCESS_KEY": KEYS["access_key"],

@@ -83,7 +83,9 @@ def by_name(replicas):
 def region(*modes, **limits):
     fakes = [Fake(f"storage-{n}", mode) for n, mode in enumerate(modes, 1)]
     ticks = itertools.count(1)
-    return Coordinator("storage-1", by_name(fakes), deadline_s=DEADLINE_S, now_ns=lambda: next(ticks), **limits), fakes
+    return Coordinator(
+        "storage-1", by_name(fakes), deadline_s=DEADLINE_S, now_ns=lambda: next(ticks), **limits
+    ), fakes
 
 
 def record(stamp, key="k", *, deleted=False):
@@ -107,10 +109,14 @@ def test_a_write_wants_two_of_three(modes):
         assert refused.value.code == "ServiceUnavailable"
 
 
-@pytest.mark.parametrize("before", [modes for modes in MODES if modes.count("up") >= 2 and "hung" not in modes])
+@pytest.mark.parametrize(
+    "before", [modes for modes in MODES if modes.count("up") >= 2 and "hung" not in modes]
+)
 @pytest.mark.parametrize("after", MODES)
 def test_a_read_sees_every_acknowledged_write_or_fails(before, after):
-    """Whichever holders miss the write or the read, it returns the newest version or fails, never an older one."""
+    """Whichever holders miss the write or the read, it returns the newest version or fails,
+    never an older one.
+    """
     coordinator, fakes = region("up", "up", "up")
     run(coordinator.write(record(1), b"old"))
     for fake, mode in zip(fakes, before, strict=True):
@@ -167,7 +173,11 @@ def test_a_list_may_miss_one_node_of_the_region(missing):
     for n, key in enumerate(keys):
         fakes[n % 5].mode = "down"
         if (
-            sum(fake.mode == "up" for fake in fakes if fake.node in holders([f.node for f in fakes], "photos", key))
+            sum(
+                fake.mode == "up"
+                for fake in fakes
+                if fake.node in holders([f.node for f in fakes], "photos", key)
+            )
             >= 2
         ):
             run(coordinator.write(record(1, key), b""))
@@ -210,7 +220,9 @@ def test_a_defect_of_ours_is_not_taken_for_a_failed_replica():
 
 
 def test_holders_are_spread_and_keep_their_keys():
-    """Every node holds its share of keys, and adding a node moves only the keys that it takes over."""
+    """Every node holds its share of keys,
+    and adding a node moves only the keys that it takes over.
+    """
     nodes = [f"storage-{n}" for n in range(1, 9)]
     before = {key: holders(nodes, "photos", str(key)) for key in range(800)}
     shares = [sum(node in held for held in before.values()) for node in nodes]
@@ -219,7 +231,10 @@ def test_holders_are_spread_and_keep_their_keys():
     for key, held in before.items():
         now = holders([*nodes, "storage-9"], "photos", str(key))
         assert "storage-9" in now or now == held
-    assert holders(nodes[:2], "photos", "k") in {("storage-1", "storage-2"), ("storage-2", "storage-1")}
+    assert holders(nodes[:2], "photos", "k") in {
+        ("storage-1", "storage-2"),
+        ("storage-2", "storage-1"),
+    }
 
 
 def test_a_page_looks_beyond_many_delete_markers():
@@ -238,7 +253,9 @@ def test_a_page_looks_beyond_many_delete_markers():
 
 
 def test_a_write_that_was_held_back_does_not_win():
-    """A coordinator that resumes with an old request changes nothing, since holders refuse older versions."""
+    """A coordinator that resumes with an old request changes nothing,
+    since holders refuse older versions.
+    """
     coordinator, fakes = region("up", "up", "up")
     run(Coordinator("storage-2", by_name(fakes)).write(record(2), b"new"))
     with pytest.raises(Outdated) as refused:
@@ -248,7 +265,9 @@ def test_a_write_that_was_held_back_does_not_win():
 
 
 def test_a_write_that_may_have_been_read_is_not_made_again():
-    """A version that two holders stored before a newer one arrived is acknowledged and keeps its stamp."""
+    """A version that two holders stored before a newer one arrived is acknowledged
+    and keeps its stamp.
+    """
     coordinator, (one, *others) = region("up", "up", "up")
     elsewhere = Coordinator("storage-2", by_name([one, *others]), deadline_s=DEADLINE_S)
     one.mode = "down"
@@ -274,7 +293,9 @@ def test_a_write_of_unknown_fate_is_an_error():
 
 @pytest.mark.parametrize("deleted", [False, True])
 def test_reads_do_not_go_back_after_a_failed_write(deleted):
-    """Once a read has returned a version that a failed write left on one holder, every later read returns it."""
+    """Once a read has returned a version that a failed write left on one holder,
+    every later read returns it.
+    """
     _, fakes = region("up", "up", "up")
     coordinators = [Coordinator(fake.node, by_name(fakes), deadline_s=DEADLINE_S) for fake in fakes]
     run(coordinators[0].write(record(1), b"old"))
@@ -287,7 +308,9 @@ def test_reads_do_not_go_back_after_a_failed_write(deleted):
 
 
 def test_a_read_that_cannot_confirm_what_it_found_is_an_error():
-    """A version that a failed write left on one holder is not returned until a second holder can store it."""
+    """A version that a failed write left on one holder is not returned
+    until a second holder can store it.
+    """
     coordinator, (one, two, three) = region("up", "up", "up")
     run(coordinator.write(record(1), b"old"))
     one.kept["photos", "k"] = (record(2), b"new")

@@ -61,7 +61,9 @@ def chunked(body, crc):
 @pytest.mark.parametrize("times", [1, LARGE])
 @pytest.mark.parametrize("name", DIGESTS)
 def test_a_damaged_body_is_refused_and_the_old_version_stays(lone, name, times):
-    """Every kind of digest finds damage before the object becomes visible, and it is counted once and logged."""
+    """Every kind of digest finds damage before the object becomes visible,
+    and it is counted once and logged.
+    """
     put(lone, b"before", {})
     value, code = digests_of(BODY * times)[name]
     answer = put(lone, BODY * (times - 1) + DAMAGED, {name: value})
@@ -81,12 +83,16 @@ def test_a_damaged_body_is_refused_and_the_old_version_stays(lone, name, times):
 @pytest.mark.parametrize("times", [1, LARGE])
 @pytest.mark.parametrize("name", DIGESTS)
 def test_without_the_defence_damage_is_stored_under_a_matching_etag(bare, name, times):
-    """As in early 2008, digests are ignored: damaged bytes are never detected, and nothing is counted."""
+    """As in early 2008, digests are ignored:
+    damaged bytes are never detected, and nothing is counted.
+    """
     damaged = BODY * (times - 1) + DAMAGED
     answer = put(bare, damaged, {name: DIGESTS[name][0]})
     assert answer.status == 200
     assert answer.headers["ETag"] == f'"{hashlib.md5(damaged).hexdigest()}"'
-    got = bare.http.request("GET", bare.url + "/photos/k", headers={"x-amz-checksum-mode": "ENABLED"})
+    got = bare.http.request(
+        "GET", bare.url + "/photos/k", headers={"x-amz-checksum-mode": "ENABLED"}
+    )
     assert got.data == damaged
     assert not [header for header in got.headers if header.lower().startswith("x-amz-checksum")]
     assert bare.detections("content-checksum") == 0
@@ -108,7 +114,10 @@ def test_a_trailing_checksum_is_held_against_the_decoded_body(lone):
     """aws-chunked framing is removed, and its trailer is verified."""
     framed, headers = chunked(BODY, b64(zlib.crc32(BODY).to_bytes(4, "big")).encode())
     answer = put(lone, framed, headers)
-    assert (answer.status, answer.headers["x-amz-checksum-crc32"]) == (200, DIGESTS["x-amz-checksum-crc32"][0])
+    assert (answer.status, answer.headers["x-amz-checksum-crc32"]) == (
+        200,
+        DIGESTS["x-amz-checksum-crc32"][0],
+    )
     got = lone.request("GET", "/photos/k")
     assert got.data == BODY
     assert "content-encoding" not in got.headers
@@ -150,32 +159,46 @@ def test_a_rotten_copy_is_served_without_the_defence(bare):
 
 def leg(node, method, body=b"", *, record=None, crc=None, token="token-of-the-test"):
     text = pack_record(record) if record else ""
-    headers = {TOKEN_HEADER: token, CRC_HEADER: leg_crc(f"{method} /photos/k", text, body) if crc is None else crc}
+    headers = {
+        TOKEN_HEADER: token,
+        CRC_HEADER: leg_crc(f"{method} /photos/k", text, body) if crc is None else crc,
+    }
     if text:
         headers[RECORD_HEADER] = text
     return node.http.request(method, node.url + "/photos/k", body=body or None, headers=headers)
 
 
 def version(stamp, **fields):
-    return Record(bucket="photos", key="k", stamp=make_stamp(stamp, "storage-2"), etag="e", **fields)
+    return Record(
+        bucket="photos", key="k", stamp=make_stamp(stamp, "storage-2"), etag="e", **fields
+    )
 
 
 def test_a_leg_carries_record_and_body(lone):
-    """A replica stores the newest version that a coordinator sends, and returns it with its record."""
+    """A replica stores the newest version that a coordinator sends,
+    and returns it with its record.
+    """
     assert leg(lone, "GET").status == 404
     assert leg(lone, "PUT", b"new", record=version(2)).status == 200
     stale = leg(lone, "PUT", b"old", record=version(1))
-    assert (stale.status, unpack_record(stale.headers[RECORD_HEADER], "photos", "k").stamp) == (409, version(2).stamp)
+    assert (stale.status, unpack_record(stale.headers[RECORD_HEADER], "photos", "k").stamp) == (
+        409,
+        version(2).stamp,
+    )
     got = leg(lone, "GET")
     assert got.data == b"new"
     assert unpack_record(got.headers[RECORD_HEADER], "photos", "k").stamp == version(2).stamp
-    assert got.headers[CRC_HEADER] == leg_crc("200 GET /photos/k", got.headers[RECORD_HEADER], b"new")
+    assert got.headers[CRC_HEADER] == leg_crc(
+        "200 GET /photos/k", got.headers[RECORD_HEADER], b"new"
+    )
     assert leg(lone, "DELETE", record=version(3, deleted=True)).status == 200
     assert unpack_record(leg(lone, "HEAD").headers[RECORD_HEADER], "photos", "k").deleted
 
 
 def test_a_damaged_leg_is_refused(lone):
-    """With `content-checksum`, a leg is not stored if its body changed in transit or it has no checksum."""
+    """With `content-checksum`,
+    a leg is not stored if its body changed in transit or it has no checksum.
+    """
     good = leg_crc("PUT /photos/k", pack_record(version(1)), BODY)
     for crc in (good, ""):
         answer = leg(lone, "PUT", DAMAGED, record=version(1), crc=crc)
@@ -200,7 +223,10 @@ def test_a_damaged_leg_is_stored_without_the_defence(bare):
 )
 def test_a_leg_without_a_sound_record_is_refused(bare, record, target):
     """A leg must have a record, which must name the same object as the request."""
-    headers = {TOKEN_HEADER: "token-of-the-test", RECORD_HEADER: pack_record(record) if record else "?"}
+    headers = {
+        TOKEN_HEADER: "token-of-the-test",
+        RECORD_HEADER: pack_record(record) if record else "?",
+    }
     answer = bare.http.request("PUT", bare.url + target, body=b"x", headers=headers)
     assert (answer.status, b"InvalidRequest" in answer.data) == (400, True)
 

@@ -68,7 +68,9 @@ def test_the_checksum_of_a_trailer_is_held_against_the_body():
 
 def test_a_checksum_is_named_before_the_signed_hash():
     """Clients that sign their requests send both; the answer names the checksum."""
-    both = {name: digests_of(BODY)[name] for name in ("x-amz-checksum-crc32", "x-amz-content-sha256")}
+    both = {
+        name: digests_of(BODY)[name] for name in ("x-amz-checksum-crc32", "x-amz-content-sha256")
+    }
     assert code_of(both, BODY + b".") == "BadDigest"
 
 
@@ -84,8 +86,14 @@ def test_a_checksum_is_named_before_the_signed_hash():
         ({"x-amz-checksum-crc64nvme": b64(b"1234")}, "InvalidRequest"),
         ({"x-amz-trailer": "x-amz-checksum-crc64"}, "InvalidRequest"),
         ({"x-amz-trailer": "x-other"}, "InvalidRequest"),
-        ({"x-amz-checksum-crc32": b64(b"1234"), "x-amz-checksum-sha1": b64(b"1" * 20)}, "InvalidRequest"),
-        ({"x-amz-checksum-crc32": b64(b"1234"), "x-amz-trailer": "x-amz-checksum-crc32"}, "InvalidRequest"),
+        (
+            {"x-amz-checksum-crc32": b64(b"1234"), "x-amz-checksum-sha1": b64(b"1" * 20)},
+            "InvalidRequest",
+        ),
+        (
+            {"x-amz-checksum-crc32": b64(b"1234"), "x-amz-trailer": "x-amz-checksum-crc32"},
+            "InvalidRequest",
+        ),
         ({"x-amz-content-sha256": "abc"}, "InvalidArgument"),
     ],
 )

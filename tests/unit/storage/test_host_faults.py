@@ -28,7 +28,9 @@ class Here:
     """A cluster of one node, with the interface that faults use."""
 
     def __init__(self, lone):
-        self._control = Control("storage-1", ("127.0.0.1", lone.running.control.listener.port), TOKEN)
+        self._control = Control(
+            "storage-1", ("127.0.0.1", lone.running.control.listener.port), TOKEN
+        )
         self.done = []
 
     def control(self, name):
@@ -52,7 +54,9 @@ def hosts(lone):
 
 
 def test_a_full_disk_refuses_writes_and_keeps_what_it_has(s3, hosts):
-    """A write that does not fit fails without a trace, reads continue, and writes work again once there is room."""
+    """A write that does not fit fails without a trace, reads continue,
+    and writes work again once there is room.
+    """
     with inject_host_fault(hosts, FullDisk("storage-1", free=3)) as receipt:
         assert (receipt.before, receipt.after) == (
             {"delay_ms": 0, "free": None},
@@ -89,7 +93,10 @@ def test_a_wrong_clock_does_not_lose_the_newest_version(s3, hosts, offset_s):
 
 
 def test_rot_has_a_place_and_a_receipt(s3, hosts, lone):
-    """The bit at (object, offset, bit) is flipped on disk; a position outside the object is an error."""
+    """The bit at (object, offset, bit) is flipped on disk.
+
+    A position outside the object is an error.
+    """
     receipt = strike(hosts, BitRot("storage-1", "photos", "k", 1, 3))
     assert (receipt.before, receipt.after) == (ord("a"), ord("a") ^ 8)
     assert hosts.control("").scrub().damaged == 1
@@ -101,7 +108,9 @@ def test_rot_has_a_place_and_a_receipt(s3, hosts, lone):
 
 
 def test_processes_are_killed_paused_and_restarted(hosts):
-    """The backend's actions on a process are faults like any other, and are undone in the same way."""
+    """The backend's actions on a process are faults like any other,
+    and are undone in the same way.
+    """
     for fault in (Kill("storage-1"), Pause("storage-1"), Restart("storage-1")):
         assert strike(hosts, fault).fault == fault
         heal(hosts, fault)
@@ -109,14 +118,19 @@ def test_processes_are_killed_paused_and_restarted(hosts):
     assert names == ["kill", "restart", "pause", "unpause", "restart"]
 
 
-@pytest.mark.parametrize("wrong", [{"delay_ms": -1}, {"delay_ms": 60_001}, {"free": -2}, {"delay_ms": "slow"}])
+@pytest.mark.parametrize(
+    "wrong", [{"delay_ms": -1}, {"delay_ms": 60_001}, {"free": -2}, {"delay_ms": "slow"}]
+)
 def test_a_fault_that_cannot_be_is_refused(lone, wrong):
     """The delay and the size must be numbers within their limits."""
     assert lone.control("POST", "/disk", wrong).status == 400
 
 
 def test_without_scrub_nobody_looks(lone_with):
-    """With `scrub` off, damage that no client reads stays undetected; the scrubber only runs on request."""
+    """With `scrub` off, damage that no client reads stays undetected.
+
+    The scrubber only runs on request.
+    """
     lone = lone_with({"content-checksum", "read-verify"})
     lone.request("PUT", "/photos")
     lone.request("PUT", "/photos/k", body=b"data")

@@ -21,11 +21,17 @@ def s3(tmp_path_factory):
 
 
 @given(st.sets(st.text(UNICODE, min_size=1, max_size=12), min_size=1, max_size=4))
-@settings(max_examples=20, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
+@settings(
+    max_examples=20, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture]
+)
 @pytest.mark.slow
 def test_keys_are_put_listed_read_and_deleted_by_their_own_names(s3, keys):
-    """A key with any characters can be read and deleted by its name, and is listed in byte order."""
-    keys = {key for key in keys if key not in {".", ".."} and not key.startswith(("./", "../", "/"))}
+    """A key with any characters can be read and deleted by its name,
+    and is listed in byte order.
+    """
+    keys = {
+        key for key in keys if key not in {".", ".."} and not key.startswith(("./", "../", "/"))
+    }
     bucket = next(BUCKETS)
     s3.create_bucket(Bucket=bucket)
     for key in keys:
@@ -35,7 +41,9 @@ def test_keys_are_put_listed_read_and_deleted_by_their_own_names(s3, keys):
     for key in keys:
         assert s3.get_object(Bucket=bucket, Key=key)["Body"].read() == key.encode()
     if keys and "None" not in keys:  # botocore's paginator takes that text for a missing marker
-        pages = s3.get_paginator("list_objects").paginate(Bucket=bucket, PaginationConfig={"PageSize": 1})
+        pages = s3.get_paginator("list_objects").paginate(
+            Bucket=bucket, PaginationConfig={"PageSize": 1}
+        )
         assert [item["Key"] for page in pages for item in page["Contents"]] == listed
     for key in keys:
         s3.delete_object(Bucket=bucket, Key=key)

@@ -1,7 +1,10 @@
-"""The protocol of writes and reads under pauses, kills, lost connections and wrong clocks, on virtual time.
+"""The protocol of writes and reads under pauses, kills,
+lost connections and wrong clocks, on virtual time.
 
-Real coordinators, menders and balancers' relays work over replicas in memory and links that are slow or break.
-Several clients use the same few keys, and a checker looks for an order that explains everything they saw.
+Real coordinators, menders and balancers' relays work over replicas in memory
+and links that are slow or break.
+Several clients use the same few keys,
+and a checker looks for an order that explains everything they saw.
 `make storage-long` does the same with many more operations, and with real processes.
 """
 
@@ -24,7 +27,14 @@ from straybit_nodes.machine import MACHINE, Machine
 from straybit_nodes.storage.answers import error_xml
 from straybit_nodes.storage.coordinator import Coordinator
 from straybit_nodes.storage.errors import Outdated, S3Error, error_code
-from straybit_nodes.storage.record import STAMP_HEADER, Record, Stamps, make_stamp, seal_stamp, unseal_stamp
+from straybit_nodes.storage.record import (
+    STAMP_HEADER,
+    Record,
+    Stamps,
+    make_stamp,
+    seal_stamp,
+    unseal_stamp,
+)
 from straybit_nodes.storage.repair import Mender
 from straybit_nodes.storage.replica import ReplicaError
 from straybit_nodes.storage.request import parse_request
@@ -55,7 +65,10 @@ class Node:
         self.name = name
         self.world = world
         self.replica = Fake(name)
-        self.replica.kept["photos", ""] = Record(bucket="photos", key="", stamp=make_stamp(1, name)), b""
+        self.replica.kept["photos", ""] = (
+            Record(bucket="photos", key="", stamp=make_stamp(1, name)),
+            b"",
+        )
         self.cut = False
         self.running = asyncio.Event()
         self.running.set()
@@ -84,18 +97,26 @@ class Node:
         stamp = unseal_stamp(headers.get(STAMP_HEADER, ""))
         try:
             call = msgspec.structs.replace(
-                parse_request(request.method, request.target), headers=headers, body=request.body, stamp=stamp
+                parse_request(request.method, request.target),
+                headers=headers,
+                body=request.body,
+                stamp=stamp,
             )
             answer = await self.service.handle(call)
         except S3Error as error:
-            newer = ((STAMP_HEADER, seal_stamp(error.newest)),) if isinstance(error, Outdated) else ()
+            newer = (
+                ((STAMP_HEADER, seal_stamp(error.newest)),) if isinstance(error, Outdated) else ()
+            )
             return HttpReply(error.status, "", newer, error_xml(error, "", ""))
         await self.running.wait()
         return HttpReply(answer.status, "", (), answer.body)
 
 
 class Link:
-    """The link from `caller` to the replica of `callee`; it has a delay, and may break in either direction."""
+    """The link from `caller` to the replica of `callee`.
+
+    It has a delay, and may break in either direction.
+    """
 
     def __init__(self, caller, callee):
         self._ends = caller, callee
@@ -126,7 +147,9 @@ class HereRelay(Relay):
     def __init__(self, world, skew_s):
         super().__init__(None, deadline_s=1.0)
         self._world = world
-        self._stamps = Stamps(f"lb{skew_s:+}".replace(".", "").replace("+", ""), lambda: world.now_ns(skew_s))
+        self._stamps = Stamps(
+            f"lb{skew_s:+}".replace(".", "").replace("+", ""), lambda: world.now_ns(skew_s)
+        )
 
     async def _try(self, request, node, left, hold):
         await asyncio.sleep(self._world.random.expovariate(200))
@@ -134,7 +157,9 @@ class HereRelay(Relay):
         task = asyncio.ensure_future(node.answer(request))
         node.requests.add(task)
         task.add_done_callback(node.requests.discard)
-        done, _ = await asyncio.wait([task], timeout=left)  # a coordinator continues even if nobody waits for it
+        done, _ = await asyncio.wait(
+            [task], timeout=left
+        )  # a coordinator continues even if nobody waits for it
         if not done or task.cancelled():
             raise TimeoutError
         return task.result()
@@ -160,7 +185,9 @@ class World:
             node.start()
         relays = [HereRelay(self, 0.0), HereRelay(self, SKEW_S)]
         storm = [asyncio.ensure_future(each) for each in (self.storm(), self.mend())]
-        await asyncio.gather(*(self.client(number, relays[number % 2]) for number in range(CLIENTS)))
+        await asyncio.gather(
+            *(self.client(number, relays[number % 2]) for number in range(CLIENTS))
+        )
         ended = [task for task in storm if task.done()]
         for task in asyncio.all_tasks() - {asyncio.current_task()}:
             task.cancel()
@@ -240,7 +267,10 @@ async def _leave_it(*_):
     ids=["a stamp for each try", "no read repair"],
 )
 def test_the_checker_finds_a_protocol_that_is_wrong(monkeypatch, target, name, replacement, fault):
-    """Planted defects: each try of a write creates its own version; a read trusts a single holder."""
+    """Planted defects: each try of a write creates its own version.
+
+    A read trusts a single holder.
+    """
     monkeypatch.setattr(target, name, replacement)
     assert any(storm(seed, (fault,)).history.violations() for seed in range(40))
 
@@ -258,22 +288,32 @@ def histories(draw):
         reads = draw(st.booleans())
         value = draw(VALUES) if reads else next(written, None) if draw(st.booleans()) else None
         began, ended = sorted(moments[2 * number : 2 * number + 2])
-        operations.append(Operation("k", reads, value, began, draw(st.sampled_from([ended, math.inf]))))
+        operations.append(
+            Operation("k", reads, value, began, draw(st.sampled_from([ended, math.inf])))
+        )
     return operations
 
 
 def explained(operations):
-    """Return whether any order of the answered operations and some of the others is consistent, by brute force."""
+    """Return whether any order of the answered operations and some of the others is consistent,
+    by brute force.
+    """
     answered = [o for o in operations if o.ended < math.inf]
     spare = [o for o in operations if o.ended == math.inf and not o.reads]
-    chosen = (answered + list(some) for size in range(len(spare) + 1) for some in combinations(spare, size))
+    chosen = (
+        answered + list(some)
+        for size in range(len(spare) + 1)
+        for some in combinations(spare, size)
+    )
     return any(_works(order) for some in chosen for order in permutations(some))
 
 
 def _works(order):
     value = None
     for at, operation in enumerate(order):
-        if any(later.ended < operation.began for later in order[at:]) or (operation.reads and operation.value != value):
+        if any(later.ended < operation.began for later in order[at:]) or (
+            operation.reads and operation.value != value
+        ):
             return False
         value = operation.value
     return True

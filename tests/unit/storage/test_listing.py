@@ -15,7 +15,10 @@ def summary(key, stamp="1", *, deleted=False):
 
 
 def batch_of(records, query, limit):
-    items = sorted((r for r in records if r.key > query.after and r.key.startswith(query.prefix)), key=lambda r: r.key)
+    items = sorted(
+        (r for r in records if r.key > query.after and r.key.startswith(query.prefix)),
+        key=lambda r: r.key,
+    )
     return Batch(tuple(items[:limit]), more=len(items) > limit)
 
 
@@ -44,14 +47,22 @@ def walk(nodes, query, limit):
 )
 @pytest.mark.slow
 def test_pages_together_are_what_was_stored(keys, max_keys, limit, delimiter, prefix, old):
-    """However the keys are split into pages, batches and nodes, each key or common prefix is listed once, in order."""
+    """However the keys are split into pages, batches and nodes,
+    each key or common prefix is listed once, in order.
+    """
     newest = [summary(key, "2", deleted=gone) for key, gone in keys.items()]
     stale = [summary(key, "1") for key in old if key in keys]
     query = {"max-keys": str(max_keys), "delimiter": delimiter, "prefix": prefix}
     pages = walk([newest, stale], query, limit)
     live = sorted(key for key, gone in keys.items() if not gone and key.startswith(prefix))
-    rolled = {k: k[: k.index(delimiter, len(prefix)) + 1] for k in live if delimiter and delimiter in k[len(prefix) :]}
-    assert [item.key for page in pages for item in page.contents] == [key for key in live if key not in rolled]
+    rolled = {
+        k: k[: k.index(delimiter, len(prefix)) + 1]
+        for k in live
+        if delimiter and delimiter in k[len(prefix) :]
+    }
+    assert [item.key for page in pages for item in page.contents] == [
+        key for key in live if key not in rolled
+    ]
     assert [name for page in pages for name in page.prefixes] == sorted(set(rolled.values()))
     assert all(len(page.contents) + len(page.prefixes) <= max_keys for page in pages)
 
@@ -77,7 +88,10 @@ def test_a_key_beyond_a_cut_batch_waits_for_the_next_page():
     """A node that returned only some of its keys limits how far a page may reach."""
     cut_short = Batch((summary("a"), summary("b")), more=True)
     whole = Batch((summary("a", "2"), summary("z")), more=False)
-    assert [(item.key, item.stamp) for item in merge([cut_short, whole])] == [("a", "2"), ("b", "1")]
+    assert [(item.key, item.stamp) for item in merge([cut_short, whole])] == [
+        ("a", "2"),
+        ("b", "1"),
+    ]
 
 
 def test_no_keys_asked_for_is_no_keys():

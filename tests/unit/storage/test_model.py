@@ -1,6 +1,8 @@
-"""The property of ShardStore (SOSP 2021): a read gives the model's value or an error, never another value.
+"""The property of ShardStore (SOSP 2021):
+a read gives the model's value or an error, never another value.
 
-A Hypothesis state machine over a store on real files: puts, deletes, reads, lists, scrubs and restarts,
+A Hypothesis state machine over a store on real files:
+puts, deletes, reads, lists, scrubs and restarts,
 a SIGKILL of the process before any step of a write, and bits that rot at rest in data and record.
 """
 
@@ -30,7 +32,10 @@ EXAMPLES = int(os.environ.get("STRAYBIT_MODEL_EXAMPLES", "25"))
 
 
 def die_at(step):
-    """Kill this process when its store reaches that step; the sync of a folder comes right after the rename."""
+    """Kill this process when its store reaches that step.
+
+    The sync of a folder comes right after the rename.
+    """
     owner, name = STEPS[step]
     real = getattr(owner, name)
 
@@ -59,7 +64,9 @@ def record(key, number, *, deleted=False):
 
 
 class Model(RuleBasedStateMachine):
-    """`may` holds the values that a read of each key may return: several only after a crash during a write."""
+    """`may` holds the values that a read of each key may return:
+    several only after a crash during a write.
+    """
 
     @initialize()
     def begin(self):
@@ -149,7 +156,11 @@ class Model(RuleBasedStateMachine):
         for key, may in getattr(self, "may", {}).items():
             try:
                 found = self.store.find("photos", key)
-                value = None if found is None or found.deleted else self.store.read("photos", key, verify=True)[1]
+                value = (
+                    None
+                    if found is None or found.deleted
+                    else self.store.read("photos", key, verify=True)[1]
+                )
             except Damaged:
                 assert key in self.hurt
             else:
@@ -160,7 +171,11 @@ class Model(RuleBasedStateMachine):
         if not hasattr(self, "may"):
             return
         try:
-            listed = {item.key: item.size for item in self.store.list("photos", "", "", 99).items if not item.deleted}
+            listed = {
+                item.key: item.size
+                for item in self.store.list("photos", "", "", 99).items
+                if not item.deleted
+            }
         except Damaged:
             assert self.hurt
         else:
@@ -175,7 +190,9 @@ def model(tmp_path):
 
 @pytest.mark.slow
 def test_a_read_gives_the_models_value_or_an_error(model):
-    """In any sequence of operations, a read never returns a wrong value, and fails only if a bit was flipped."""
+    """In any sequence of operations, a read never returns a wrong value,
+    and fails only if a bit was flipped.
+    """
     machine = model.TestCase
     machine.settings = settings(max_examples=EXAMPLES, stateful_step_count=20, deadline=None)
     machine("runTest").runTest()
@@ -183,12 +200,22 @@ def test_a_read_gives_the_models_value_or_an_error(model):
 
 @pytest.mark.proof
 def test_the_model_finds_a_store_that_does_not_look(model, monkeypatch):
-    """A planted fault: a store that does not verify reads returns a wrong value, and the state machine detects it."""
+    """A planted fault: a store that does not verify reads returns a wrong value,
+    and the state machine detects it.
+    """
     read = ObjectStore.read
-    monkeypatch.setattr(ObjectStore, "read", lambda self, bucket, key, *, verify: read(self, bucket, key, verify=False))
+    monkeypatch.setattr(
+        ObjectStore,
+        "read",
+        lambda self, bucket, key, *, verify: read(self, bucket, key, verify=False),
+    )
     machine = model.TestCase
     machine.settings = settings(
-        max_examples=200, stateful_step_count=20, deadline=None, database=None, phases=[Phase.generate]
+        max_examples=200,
+        stateful_step_count=20,
+        deadline=None,
+        database=None,
+        phases=[Phase.generate],
     )
     with pytest.raises(AssertionError):
         machine("runTest").runTest()
@@ -196,7 +223,9 @@ def test_the_model_finds_a_store_that_does_not_look(model, monkeypatch):
 
 @pytest.mark.parametrize("step", [*STEPS][:-1])
 def test_a_kill_at_any_step_leaves_old_or_new(tmp_path, step):
-    """After a SIGKILL before each step of a write, the key has its old version or its new one, whole."""
+    """After a SIGKILL before each step of a write,
+    the key has its old version or its new one, whole.
+    """
     store = ObjectStore(tmp_path)
     store.open()
     store.put(record("k", 1), b"old")
@@ -210,7 +239,9 @@ def test_a_kill_at_any_step_leaves_old_or_new(tmp_path, step):
     assert in_a_process(work)
     store = ObjectStore(tmp_path)
     store.open()
-    assert store.read("photos", "k", verify=True)[1] == (b"new" if step == "sync folder" else b"old")
+    assert store.read("photos", "k", verify=True)[1] == (
+        b"new" if step == "sync folder" else b"old"
+    )
     assert not list((tmp_path / "tmp").iterdir())
 
 
@@ -237,7 +268,9 @@ def test_a_kill_in_the_middle_of_a_quarantine_leaves_the_key_damaged(tmp_path):
 
 
 def test_a_damaged_key_is_known_over_restarts_and_healed_by_its_own_version(tmp_path):
-    """A key in quarantine is not absent: its record is known, and only the same or a newer version replaces it."""
+    """A key in quarantine is not absent:
+    its record is known, and only the same or a newer version replaces it.
+    """
     store = ObjectStore(tmp_path)
     store.open()
     store.put(record("k", 2), b"data")

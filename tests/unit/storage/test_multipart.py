@@ -51,7 +51,9 @@ def objects(s3):
 
 
 def test_what_boto3_uploads_in_parts_comes_back(s3):
-    """9 MiB by `upload_fileobj` with its defaults: parts in parallel, the joint ETag, and the composite checksum."""
+    """9 MiB by `upload_fileobj` with its defaults:
+    parts in parallel, the joint ETag, and the composite checksum.
+    """
     body = bytes(range(256)) * (9 * 4096)
     s3.upload_fileobj(io.BytesIO(body), "photos", "k", ExtraArgs={"Metadata": {"colour": "red"}})
     got = s3.get_object(Bucket="photos", Key="k", ChecksumMode="ENABLED")
@@ -61,13 +63,18 @@ def test_what_boto3_uploads_in_parts_comes_back(s3):
     assert got["ETag"] == f'"{joint}-2"'
     assert got["Metadata"] == {"colour": "red"}
     crcs = b"".join(zlib.crc32(part).to_bytes(4, "big") for part in cut)
-    assert got["ChecksumCRC32"] == base64.b64encode(zlib.crc32(crcs).to_bytes(4, "big")).decode() + "-2"
+    assert (
+        got["ChecksumCRC32"]
+        == base64.b64encode(zlib.crc32(crcs).to_bytes(4, "big")).decode() + "-2"
+    )
     assert got["ChecksumType"] == "COMPOSITE"
     assert s3.list_multipart_uploads(Bucket="photos").get("Uploads", []) == []
 
 
 def test_an_upload_is_invisible_until_it_is_complete(s3, lone):
-    """Parts are never listed as objects, the old object stays meanwhile, and no part is left on disk afterwards."""
+    """Parts are never listed as objects, the old object stays meanwhile,
+    and no part is left on disk afterwards.
+    """
     s3.put_object(Bucket="photos", Key="k", Body=b"before")
     upload = Upload(s3)
     upload.put(2, LAST)
@@ -80,7 +87,9 @@ def test_an_upload_is_invisible_until_it_is_complete(s3, lone):
     ]
     page = s3.list_parts(**upload.name, MaxParts=1)
     assert (page["IsTruncated"], page["NextPartNumberMarker"]) == (True, 1)
-    assert [p["PartNumber"] for p in s3.list_parts(**upload.name, PartNumberMarker=1)["Parts"]] == [2]
+    assert [p["PartNumber"] for p in s3.list_parts(**upload.name, PartNumberMarker=1)["Parts"]] == [
+        2
+    ]
     assert objects(s3) == ["k"]
     assert s3.get_object(Bucket="photos", Key="k")["Body"].read() == b"before"
     upload.complete([upload.parts[2], upload.parts[0]])
@@ -90,16 +99,23 @@ def test_an_upload_is_invisible_until_it_is_complete(s3, lone):
 
 
 def test_uploads_under_way_are_listed_until_they_are_aborted(s3):
-    """Uploads are listed by key, in pages; an aborted upload is not listed, and requests for it fail."""
+    """Uploads are listed by key, in pages.
+
+    An aborted upload is not listed, and requests for it fail.
+    """
     uploads = [Upload(s3, key) for key in ("b", "a!", "a")]
     uploads[0].put(1, b"part")
     listed = s3.list_multipart_uploads(Bucket="photos")["Uploads"]
     assert [item["Key"] for item in listed] == ["a", "a!", "b"]
     page = s3.list_multipart_uploads(Bucket="photos", MaxUploads=1)
     assert (page["IsTruncated"], page["NextKeyMarker"]) == (True, "a")
-    rest = s3.list_multipart_uploads(Bucket="photos", KeyMarker="a", UploadIdMarker=page["NextUploadIdMarker"])
+    rest = s3.list_multipart_uploads(
+        Bucket="photos", KeyMarker="a", UploadIdMarker=page["NextUploadIdMarker"]
+    )
     assert [item["Key"] for item in rest["Uploads"]] == ["a!", "b"]
-    assert [u["Key"] for u in s3.list_multipart_uploads(Bucket="photos", Prefix="b")["Uploads"]] == ["b"]
+    assert [
+        u["Key"] for u in s3.list_multipart_uploads(Bucket="photos", Prefix="b")["Uploads"]
+    ] == ["b"]
     for upload in uploads:
         s3.abort_multipart_upload(**upload.name)
     assert "Uploads" not in s3.list_multipart_uploads(Bucket="photos")
@@ -111,12 +127,16 @@ def test_uploads_under_way_are_listed_until_they_are_aborted(s3):
 
 
 def test_a_completion_names_what_was_uploaded_or_is_refused(s3):
-    """A missing part, a wrong ETag, a wrong order and a part that is too small get S3's codes and create no object."""
+    """A missing part, a wrong ETag,
+    a wrong order and a part that is too small get S3's codes and create no object.
+    """
     upload = Upload(s3)
     upload.put(1, b"small")
     upload.put(2, LAST)
     first, last = upload.parts
-    assert code_of(upload.complete, parts=[{**first, "ETag": '"' + "0" * 32 + '"'}]) == "InvalidPart"
+    assert (
+        code_of(upload.complete, parts=[{**first, "ETag": '"' + "0" * 32 + '"'}]) == "InvalidPart"
+    )
     assert code_of(upload.complete, parts=[first, {**last, "PartNumber": 3}]) == "InvalidPart"
     assert code_of(upload.complete, parts=[{**first, "ChecksumCRC32": "AAAAAA=="}]) == "InvalidPart"
     assert code_of(upload.complete, parts=[last, first]) == "InvalidPartOrder"
@@ -139,7 +159,10 @@ def test_a_damaged_part_is_refused(s3):
     """A part is verified against its digest before it is stored."""
     upload = Upload(s3)
     wrong = base64.b64encode(hashlib.md5(b"other").digest()).decode()
-    assert code_of(s3.upload_part, **upload.name, PartNumber=1, Body=b"data", ContentMD5=wrong) == "BadDigest"
+    assert (
+        code_of(s3.upload_part, **upload.name, PartNumber=1, Body=b"data", ContentMD5=wrong)
+        == "BadDigest"
+    )
     assert "Parts" not in s3.list_parts(**upload.name)
 
 
@@ -152,7 +175,11 @@ def test_a_part_too_many_is_refused(s3, number):
 
 @pytest.mark.parametrize(
     ("algorithm", "kind", "allowed"),
-    [("CRC64NVME", "COMPOSITE", False), ("SHA256", "FULL_OBJECT", False), ("CRC32", "FULL_OBJECT", True)],
+    [
+        ("CRC64NVME", "COMPOSITE", False),
+        ("SHA256", "FULL_OBJECT", False),
+        ("CRC32", "FULL_OBJECT", True),
+    ],
 )
 def test_checksums_are_joined_as_their_kind_allows(s3, algorithm, kind, allowed):
     """A full-object checksum of an upload can be a CRC, but not a hash."""
@@ -172,22 +199,32 @@ def test_checksums_are_joined_as_their_kind_allows(s3, algorithm, kind, allowed)
 
 
 def test_each_part_needs_the_checksum_of_its_upload(lone):
-    """A composite checksum needs a checksum for every part, both in its upload and in the completion."""
+    """A composite checksum needs a checksum for every part,
+    both in its upload and in the completion.
+    """
     s3 = lone.s3(request_checksum_calculation="when_required")
     s3.create_bucket(Bucket="photos")
     upload = Upload(s3, ChecksumAlgorithm="SHA256")
     for other in ({}, {"ChecksumAlgorithm": "CRC32"}):
-        assert code_of(s3.upload_part, **upload.name, PartNumber=1, Body=b"data", **other) == "InvalidRequest"
+        assert (
+            code_of(s3.upload_part, **upload.name, PartNumber=1, Body=b"data", **other)
+            == "InvalidRequest"
+        )
     upload.put(1, b"data", ChecksumAlgorithm="SHA256")
     (part,) = upload.parts
-    assert code_of(upload.complete, parts=[{"PartNumber": 1, "ETag": part["ETag"]}]) == "InvalidRequest"
+    assert (
+        code_of(upload.complete, parts=[{"PartNumber": 1, "ETag": part["ETag"]}])
+        == "InvalidRequest"
+    )
     assert objects(s3) == []
     assert upload.complete()["ChecksumSHA256"].endswith("=-1")
     s3.close()
 
 
 def test_a_balancer_is_told_of_a_long_read(s3, lone):
-    """A coordinator announces the size of a large object before reading it, but only to a balancer."""
+    """A coordinator announces the size of a large object before reading it,
+    but only to a balancer.
+    """
     s3.put_object(Bucket="photos", Key="k", Body=FIRST)
     for stamp, begin in (
         (f"{STAMP_HEADER}: x\r\n", b"HTTP/1.1 100 Continue\r\nx-straybit-size: 5242880"),
@@ -204,20 +241,28 @@ def test_parts_are_copied_from_objects(s3):
     upload = Upload(s3)
     source = {"Bucket": "photos", "Key": "source"}
     for number, span in ((1, f"bytes=0-{MIN_PART - 1}"), (2, "bytes=2-4")):
-        answer = s3.upload_part_copy(**upload.name, PartNumber=number, CopySource=source, CopySourceRange=span)
+        answer = s3.upload_part_copy(
+            **upload.name, PartNumber=number, CopySource=source, CopySourceRange=span
+        )
         upload.parts.append({"PartNumber": number, "ETag": answer["CopyPartResult"]["ETag"]})
     upload.complete()
     assert s3.get_object(Bucket="photos", Key="k")["Body"].read() == FIRST + b"aaa"
     for bad in ("bytes=1-", "bytes=0-99999999", "rubbish"):
-        code = code_of(s3.upload_part_copy, **upload.name, PartNumber=1, CopySource=source, CopySourceRange=bad)
+        code = code_of(
+            s3.upload_part_copy, **upload.name, PartNumber=1, CopySource=source, CopySourceRange=bad
+        )
         assert code == "NoSuchUpload"
     again = Upload(s3)
     for bad in ("bytes=1-", "bytes=0-99999999", "rubbish"):
-        code = code_of(s3.upload_part_copy, **again.name, PartNumber=1, CopySource=source, CopySourceRange=bad)
+        code = code_of(
+            s3.upload_part_copy, **again.name, PartNumber=1, CopySource=source, CopySourceRange=bad
+        )
         assert code == "InvalidArgument"
 
 
-@pytest.mark.parametrize("upload", ["", "x", "../../../../etc/passwd", "0" * 31, "0" * 33, "é" * 32])
+@pytest.mark.parametrize(
+    "upload", ["", "x", "../../../../etc/passwd", "0" * 31, "0" * 33, "é" * 32]
+)
 def test_what_is_no_upload_names_nothing(s3, upload):
     """An upload's id is never used as a path on disk."""
     with pytest.raises(ClientError) as refused:
@@ -236,7 +281,9 @@ def test_without_content_checksum_no_checksum_is_kept(bare):
 
 
 def test_an_upload_ends_with_its_bucket(lone):
-    """A bucket that is created again with the same name does not have the uploads of the old one."""
+    """A bucket that is created again
+    with the same name does not have the uploads of the old one.
+    """
     s3 = lone.s3()
     s3.create_bucket(Bucket="again")
     upload = {"Bucket": "again", "Key": "k"}

@@ -26,17 +26,31 @@ def read(s3, key):
 
 def test_a_copy_has_data_metadata_and_checksum_of_its_source(s3):
     """A copy keeps metadata unless it is told to replace it."""
-    s3.put_object(Bucket="photos", Key="a ü/1", Body=b"data", Metadata={"a": "b"}, ContentType="text/plain")
+    s3.put_object(
+        Bucket="photos", Key="a ü/1", Body=b"data", Metadata={"a": "b"}, ContentType="text/plain"
+    )
     source = {"Bucket": "photos", "Key": "a ü/1"}
     result = s3.copy_object(Bucket="photos", Key="copy", CopySource=source)["CopyObjectResult"]
     got = s3.get_object(Bucket="photos", Key="copy", ChecksumMode="ENABLED")
-    assert (got["Body"].read(), got["Metadata"], got["ContentType"]) == (b"data", {"a": "b"}, "text/plain")
+    assert (got["Body"].read(), got["Metadata"], got["ContentType"]) == (
+        b"data",
+        {"a": "b"},
+        "text/plain",
+    )
     assert result["ChecksumCRC32"] == got["ChecksumCRC32"]
     assert result["ETag"] == got["ETag"]
-    changed = {"MetadataDirective": "REPLACE", "Metadata": {"c": "d"}, "ChecksumAlgorithm": "SHA256"}
+    changed = {
+        "MetadataDirective": "REPLACE",
+        "Metadata": {"c": "d"},
+        "ChecksumAlgorithm": "SHA256",
+    }
     s3.copy_object(Bucket="photos", Key="a ü/1", CopySource=source, **changed)
     got = s3.get_object(Bucket="photos", Key="a ü/1", ChecksumMode="ENABLED")
-    assert (got["Body"].read(), got["Metadata"], "ChecksumSHA256" in got) == (b"data", {"c": "d"}, True)
+    assert (got["Body"].read(), got["Metadata"], "ChecksumSHA256" in got) == (
+        b"data",
+        {"c": "d"},
+        True,
+    )
 
 
 def test_a_copy_that_cannot_be_is_refused(s3):
@@ -44,25 +58,42 @@ def test_a_copy_that_cannot_be_is_refused(s3):
     put(s3, "k")
     source = {"Bucket": "photos", "Key": "k"}
     assert code_of(s3.copy_object, Bucket="photos", Key="k", CopySource=source) == "InvalidRequest"
-    assert code_of(s3.copy_object, Bucket="photos", Key="c", CopySource="photos/none") == "NoSuchKey"
-    assert code_of(s3.copy_object, Bucket="photos", Key="c", CopySource="nowhere/k") == "NoSuchBucket"
-    assert code_of(s3.copy_object, Bucket="photos", Key="c", CopySource="photos") == "InvalidArgument"
-    assert code_of(s3.copy_object, Bucket="photos", Key="c", CopySource="photos/k?versionId=3") == "NoSuchVersion"
-    refused = code_of(s3.copy_object, Bucket="photos", Key="c", CopySource=source, CopySourceIfMatch="other")
+    assert (
+        code_of(s3.copy_object, Bucket="photos", Key="c", CopySource="photos/none") == "NoSuchKey"
+    )
+    assert (
+        code_of(s3.copy_object, Bucket="photos", Key="c", CopySource="nowhere/k") == "NoSuchBucket"
+    )
+    assert (
+        code_of(s3.copy_object, Bucket="photos", Key="c", CopySource="photos") == "InvalidArgument"
+    )
+    assert (
+        code_of(s3.copy_object, Bucket="photos", Key="c", CopySource="photos/k?versionId=3")
+        == "NoSuchVersion"
+    )
+    refused = code_of(
+        s3.copy_object, Bucket="photos", Key="c", CopySource=source, CopySourceIfMatch="other"
+    )
     assert refused == "PreconditionFailed"
     assert [item["Key"] for item in s3.list_objects_v2(Bucket="photos")["Contents"]] == ["k"]
 
 
 def test_many_are_deleted_at_once(s3):
-    """Keys are deleted independently: a missing key counts as deleted, and an unknown version gets its own error."""
+    """Keys are deleted independently:
+    a missing key counts as deleted, and an unknown version gets its own error.
+    """
     keys = [f"k {n}/<&>" for n in range(30)]
     put(s3, *keys, "stays")
     named = [{"Key": key} for key in [*keys, "never was"]] + [{"Key": "stays", "VersionId": "7"}]
     answer = s3.delete_objects(Bucket="photos", Delete={"Objects": named})
     assert [item["Key"] for item in answer["Deleted"]] == [*keys, "never was"]
-    assert [(item["Key"], item["Code"]) for item in answer["Errors"]] == [("stays", "NoSuchVersion")]
+    assert [(item["Key"], item["Code"]) for item in answer["Errors"]] == [
+        ("stays", "NoSuchVersion")
+    ]
     assert [item["Key"] for item in s3.list_objects_v2(Bucket="photos")["Contents"]] == ["stays"]
-    quiet = s3.delete_objects(Bucket="photos", Delete={"Objects": [{"Key": "stays"}], "Quiet": True})
+    quiet = s3.delete_objects(
+        Bucket="photos", Delete={"Objects": [{"Key": "stays"}], "Quiet": True}
+    )
     assert "Deleted" not in quiet
     assert code_of(s3.get_object, Bucket="photos", Key="stays") == "NoSuchKey"
 
@@ -79,14 +110,23 @@ def test_older_clients_list_with_markers(s3):
             break
         marker = page["NextMarker"]
     assert found == ["a/", "b", "c/", "d"]
-    assert [item["Key"] for item in s3.list_objects(Bucket="photos", Prefix="a/")["Contents"]] == ["a/1", "a/2"]
+    assert [item["Key"] for item in s3.list_objects(Bucket="photos", Prefix="a/")["Contents"]] == [
+        "a/1",
+        "a/2",
+    ]
 
 
 def test_every_object_is_its_one_version(s3):
-    """An unversioned bucket lists its objects with the version `null`, and returns them for that version."""
+    """An unversioned bucket lists its objects with the version `null`,
+    and returns them for that version.
+    """
     put(s3, "a", "b/1", "b/2")
     s3.delete_object(Bucket="photos", Key="a")
-    pages = list(s3.get_paginator("list_object_versions").paginate(Bucket="photos", PaginationConfig={"PageSize": 1}))
+    pages = list(
+        s3.get_paginator("list_object_versions").paginate(
+            Bucket="photos", PaginationConfig={"PageSize": 1}
+        )
+    )
     versions = [item for page in pages for item in page.get("Versions", [])]
     assert [(v["Key"], v["VersionId"], v["IsLatest"]) for v in versions] == [
         ("b/1", "null", True),
@@ -100,7 +140,10 @@ def test_every_object_is_its_one_version(s3):
 
 
 def test_a_read_has_conditions(s3):
-    """If-Match and If-Unmodified-Since refuse a request; If-None-Match and If-Modified-Since report "not modified"."""
+    """If-Match and If-Unmodified-Since refuse a request.
+
+    If-None-Match and If-Modified-Since report "not modified".
+    """
     put(s3, "k")
     head = s3.head_object(Bucket="photos", Key="k")
     etag, made = head["ETag"], head["LastModified"]
@@ -119,7 +162,12 @@ def test_a_read_has_conditions(s3):
 
     assert outcome(IfMatch=etag) == outcome(IfNoneMatch='"other"') == [200, 200]
     assert outcome(IfMatch='"other"') == outcome(IfUnmodifiedSince=before) == [412, 412]
-    assert outcome(IfNoneMatch=etag) == outcome(IfNoneMatch="*") == outcome(IfModifiedSince=after) == [304, 304]
+    assert (
+        outcome(IfNoneMatch=etag)
+        == outcome(IfNoneMatch="*")
+        == outcome(IfModifiedSince=after)
+        == [304, 304]
+    )
     assert outcome(IfUnmodifiedSince=after) == outcome(IfModifiedSince=before) == [200, 200]
     assert outcome(IfMatch=etag, IfUnmodifiedSince=before) == [200, 200]
     assert outcome(IfNoneMatch='"other"', IfModifiedSince=after) == [200, 200]
@@ -128,9 +176,18 @@ def test_a_read_has_conditions(s3):
 def test_a_write_has_conditions(s3):
     """A write can require the key to be absent, or to have a given ETag."""
     first = s3.put_object(Bucket="photos", Key="k", Body=b"1", IfNoneMatch="*")
-    assert code_of(s3.put_object, Bucket="photos", Key="k", Body=b"2", IfNoneMatch="*") == "PreconditionFailed"
-    assert code_of(s3.put_object, Bucket="photos", Key="k", Body=b"2", IfMatch='"other"') == "PreconditionFailed"
-    assert code_of(s3.put_object, Bucket="photos", Key="none", Body=b"2", IfMatch='"other"') == "NoSuchKey"
+    assert (
+        code_of(s3.put_object, Bucket="photos", Key="k", Body=b"2", IfNoneMatch="*")
+        == "PreconditionFailed"
+    )
+    assert (
+        code_of(s3.put_object, Bucket="photos", Key="k", Body=b"2", IfMatch='"other"')
+        == "PreconditionFailed"
+    )
+    assert (
+        code_of(s3.put_object, Bucket="photos", Key="none", Body=b"2", IfMatch='"other"')
+        == "NoSuchKey"
+    )
     assert read(s3, "k") == b"1"
     s3.put_object(Bucket="photos", Key="k", Body=b"2", IfMatch=first["ETag"])
     assert read(s3, "k") == b"2"
@@ -140,7 +197,10 @@ def test_a_deletion_has_conditions(s3):
     """A single or batch deletion with an ETag only succeeds if the ETag is the object's."""
     put(s3, "k")
     etag = s3.head_object(Bucket="photos", Key="k")["ETag"]
-    assert code_of(s3.delete_object, Bucket="photos", Key="k", IfMatch='"other"') == "PreconditionFailed"
+    assert (
+        code_of(s3.delete_object, Bucket="photos", Key="k", IfMatch='"other"')
+        == "PreconditionFailed"
+    )
     assert code_of(s3.delete_object, Bucket="photos", Key="k", IfMatchSize=4) == "NotImplemented"
     many = s3.delete_objects(Bucket="photos", Delete={"Objects": [{"Key": "k", "ETag": '"other"'}]})
     assert [item["Code"] for item in many["Errors"]] == ["PreconditionFailed"]
@@ -152,64 +212,98 @@ def test_a_deletion_has_conditions(s3):
 
 
 def test_an_object_has_attributes_and_parts(s3):
-    """GetObjectAttributes and `partNumber` describe the parts of an upload; any other object has one part."""
+    """GetObjectAttributes and `partNumber` describe the parts of an upload.
+
+    Any other object has one part.
+    """
     upload = {"Bucket": "photos", "Key": "k"}
     upload["UploadId"] = s3.create_multipart_upload(**upload, ChecksumAlgorithm="CRC32")["UploadId"]
     bodies = [b"a" * MIN_PART, b"b" * 10]
     parts = []
     for n, body in ((2, bodies[0]), (7, bodies[1])):
         part = s3.upload_part(**upload, PartNumber=n, Body=body)
-        parts.append({"PartNumber": n, "ETag": part["ETag"], "ChecksumCRC32": part["ChecksumCRC32"]})
+        parts.append(
+            {"PartNumber": n, "ETag": part["ETag"], "ChecksumCRC32": part["ChecksumCRC32"]}
+        )
     done = s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": parts})
     asked = ["ETag", "Checksum", "ObjectParts", "StorageClass", "ObjectSize"]
     found = s3.get_object_attributes(Bucket="photos", Key="k", ObjectAttributes=asked)
     assert (found["ObjectSize"], found["ObjectParts"]["TotalPartsCount"]) == (MIN_PART + 10, 2)
-    assert found["Checksum"] == {"ChecksumType": "COMPOSITE", "ChecksumCRC32": done["ChecksumCRC32"][: -len("-2")]}
+    assert found["Checksum"] == {
+        "ChecksumType": "COMPOSITE",
+        "ChecksumCRC32": done["ChecksumCRC32"][: -len("-2")],
+    }
     assert f'"{found["ETag"]}"' == s3.head_object(Bucket="photos", Key="k")["ETag"]
-    assert "ETag" not in s3.get_object_attributes(Bucket="photos", Key="k", ObjectAttributes=["ObjectSize"])
+    assert "ETag" not in s3.get_object_attributes(
+        Bucket="photos", Key="k", ObjectAttributes=["ObjectSize"]
+    )
     got = [s3.get_object(Bucket="photos", Key="k", PartNumber=n) for n in (1, 2)]
     assert [each["Body"].read() for each in got] == bodies
     assert {each["PartsCount"] for each in got} == {2}
     assert s3.head_object(Bucket="photos", Key="k", PartNumber=2)["ContentLength"] == 10
     assert code_of(s3.get_object, Bucket="photos", Key="k", PartNumber=3) == "InvalidPartNumber"
-    assert code_of(s3.get_object, Bucket="photos", Key="k", PartNumber=1, Range="bytes=0-1") == "InvalidRequest"
+    assert (
+        code_of(s3.get_object, Bucket="photos", Key="k", PartNumber=1, Range="bytes=0-1")
+        == "InvalidRequest"
+    )
     put(s3, "plain")
     assert s3.get_object(Bucket="photos", Key="plain", PartNumber=1)["Body"].read() == b"data"
 
 
 def test_a_range_is_for_one_version(lone, s3):
-    """With If-Range of another version the whole object is sent, so that a client cannot mix two of them."""
+    """With If-Range of another version the whole object is sent,
+    so that a client cannot mix two of them.
+    """
     put(s3, "k", body=b"0123456789")
     head = lone.request("HEAD", "/photos/k").headers
     for known, status in ((head["ETag"], 206), (head["Last-Modified"], 206), ('"other"', 200)):
         assert lone.request("GET", "/photos/k", Range="bytes=5-", If_Range=known).status == status
 
 
-@pytest.mark.parametrize("span", [(0, 0), (BLOCK - 1, BLOCK), (BLOCK, 2 * BLOCK - 1), (5, 2 * BLOCK + 5)])
+@pytest.mark.parametrize(
+    "span", [(0, 0), (BLOCK - 1, BLOCK), (BLOCK, 2 * BLOCK - 1), (5, 2 * BLOCK + 5)]
+)
 def test_a_range_of_a_large_object_is_verified_without_the_rest(lone, s3, span):
     """Damage in the blocks of a range is detected; damage elsewhere does not affect the read."""
     body = bytes(range(256)) * (2 * BLOCK // 256) + b"the end"
     put(s3, "k", body=body)
     first, last = span
     wanted = f"bytes={first}-{last}"
-    assert s3.get_object(Bucket="photos", Key="k", Range=wanted)["Body"].read() == body[first : last + 1]
+    assert (
+        s3.get_object(Bucket="photos", Key="k", Range=wanted)["Body"].read()
+        == body[first : last + 1]
+    )
     touched = range(first // BLOCK, last // BLOCK + 1)
     for block in {0, 1, 2} - set(touched):
-        lone.control("POST", "/rot", {"bucket": "photos", "key": "k", "offset": block * BLOCK, "bit": 0})
-    assert s3.get_object(Bucket="photos", Key="k", Range=wanted)["Body"].read() == body[first : last + 1]
-    lone.control("POST", "/rot", {"bucket": "photos", "key": "k", "offset": touched[0] * BLOCK, "bit": 0})
+        lone.control(
+            "POST", "/rot", {"bucket": "photos", "key": "k", "offset": block * BLOCK, "bit": 0}
+        )
+    assert (
+        s3.get_object(Bucket="photos", Key="k", Range=wanted)["Body"].read()
+        == body[first : last + 1]
+    )
+    lone.control(
+        "POST", "/rot", {"bucket": "photos", "key": "k", "offset": touched[0] * BLOCK, "bit": 0}
+    )
     assert code_of(s3.get_object, Bucket="photos", Key="k", Range=wanted) == "ServiceUnavailable"
 
 
 def test_a_head_of_a_range_and_overridden_headers(s3):
-    """A HEAD handles a range like a GET, and query parameters can override the headers of a reply."""
+    """A HEAD handles a range like a GET,
+    and query parameters can override the headers of a reply.
+    """
     put(s3, "k", body=b"0123456789")
     head = s3.head_object(Bucket="photos", Key="k", Range="bytes=2-4")
     assert (head["ContentLength"], head["ContentRange"]) == (3, "bytes 2-4/10")
-    got = s3.get_object(Bucket="photos", Key="k", ResponseContentType="text/x", ResponseContentDisposition="inline")
+    got = s3.get_object(
+        Bucket="photos", Key="k", ResponseContentType="text/x", ResponseContentDisposition="inline"
+    )
     assert (got["ContentType"], got["ContentDisposition"]) == ("text/x", "inline")
     assert got["Body"].read() == b"0123456789"
-    assert code_of(s3.get_object, Bucket="photos", Key="k", ResponseContentType="a\nb") == "InvalidArgument"
+    assert (
+        code_of(s3.get_object, Bucket="photos", Key="k", ResponseContentType="a\nb")
+        == "InvalidArgument"
+    )
 
 
 @pytest.mark.parametrize(
@@ -231,7 +325,9 @@ def test_a_head_of_a_range_and_overridden_headers(s3):
     ids=range(12),
 )
 def test_a_deletion_that_cannot_be_read_deletes_nothing(lone, s3, body):
-    """XML that is invalid, has the wrong content, names too many items or declares entities is MalformedXML."""
+    """XML that is invalid, has the wrong content,
+    names too many items or declares entities is MalformedXML.
+    """
     put(s3, "k")
     answer = lone.request("POST", "/photos?delete", body=body)
     assert (answer.status, b"MalformedXML" in answer.data) == (400, True)
@@ -256,7 +352,9 @@ def test_a_completion_that_cannot_be_read_is_refused(lone, s3, body):
 
 
 def test_a_bucket_is_made_wherever_it_is_asked_for(lone, s3):
-    """Any region is accepted, creating the bucket again fails where it does in S3, and garbage is refused."""
+    """Any region is accepted, creating the bucket again fails where it does in S3,
+    and garbage is refused.
+    """
     elsewhere = {"LocationConstraint": "eu-west-1"}
     s3.create_bucket(Bucket="second", CreateBucketConfiguration=elsewhere)
     s3.create_bucket(Bucket="second")

@@ -100,7 +100,9 @@ class Region:
     def write(self, key, body, number=1, *, missed=()):
         for node in missed:
             node.down = True
-        record = Record(bucket="photos", key=key, stamp=stamp(number), deleted=body is None, etag="e")
+        record = Record(
+            bucket="photos", key=key, stamp=stamp(number), deleted=body is None, etag="e"
+        )
         self.run(self.nodes[0].coordinator.write(record, body or b""))
         for node in missed:
             node.down = False
@@ -133,7 +135,9 @@ def test_a_hint_brings_what_a_node_missed(region):
 
 
 def test_a_node_that_returns_asks_for_what_nobody_remembers(region):
-    """A full comparison brings a node the versions, deletions, buckets and uploads that it missed."""
+    """A full comparison brings a node the versions, deletions,
+    buckets and uploads that it missed.
+    """
     _, two, three = region.nodes
     region.write("new", b"data", missed=[three])
     region.write("gone", b"data")
@@ -177,7 +181,9 @@ def test_a_read_whose_holders_differ_is_mended(region):
 
 @pytest.mark.parametrize("finder", ["read", "scrub"])
 def test_a_rotten_copy_is_replaced_from_a_sound_one(region, finder):
-    """Damage found by a read or by the scrubber goes to quarantine, is counted once, and is healed bit for bit."""
+    """Damage found by a read or by the scrubber goes to quarantine, is counted once,
+    and is healed bit for bit.
+    """
     one = region.nodes[0]
     region.write("k", b"data")
     one.store.rot("photos", "k", 2, 5)
@@ -193,7 +199,9 @@ def test_a_rotten_copy_is_replaced_from_a_sound_one(region, finder):
 
 
 def test_a_record_that_cannot_be_read_after_a_restart_is_healed(region, folder):
-    """A key whose record is unreadable is recovered by comparing with other nodes, and no longer blocks lists."""
+    """A key whose record is unreadable is recovered by comparing with other nodes,
+    and no longer blocks lists.
+    """
     one = region.nodes[0]
     region.write("k", b"data")
     path = one.store._path("photos", "k")
@@ -206,7 +214,9 @@ def test_a_record_that_cannot_be_read_after_a_restart_is_healed(region, folder):
 
 
 def test_a_record_nobody_else_has_is_given_up_and_kept_as_evidence(region, folder):
-    """An unreadable file that no other node has stops blocking lists, but only once all nodes have answered."""
+    """An unreadable file that no other node has stops blocking lists,
+    but only once all nodes have answered.
+    """
     one, _, three = region.nodes
     one.store.put(Record(bucket="photos", key="only here", stamp=stamp(1)), b"data")
     path = one.store._path("photos", "only here")
@@ -224,7 +234,9 @@ def test_a_record_nobody_else_has_is_given_up_and_kept_as_evidence(region, folde
 
 
 def test_nothing_older_takes_the_place_of_what_was_lost(region):
-    """If the only other intact copy is unreachable, the repair waits instead of using the third holder's older one."""
+    """If the only other intact copy is unreachable,
+    the repair waits instead of using the third holder's older one.
+    """
     one, two, three = region.nodes
     region.write("k", b"old")
     region.write("k", b"new", 2, missed=[three])
@@ -240,7 +252,9 @@ def test_nothing_older_takes_the_place_of_what_was_lost(region):
 
 
 def flip_silently(node, key):
-    """Flip one bit of a copy and update its checksum, as if the damage happened before the checksum was computed."""
+    """Flip one bit of a copy and update its checksum,
+    as if the damage happened before the checksum was computed.
+    """
     record = node.store.find("photos", key)
     body = bytearray(node.read(key))
     body[0] ^= 1
@@ -296,7 +310,9 @@ def test_replica_compare_sees_rot_that_reads_do_not_verify(folder):
 
 
 def test_a_clock_that_is_behind_does_not_lose_what_it_acknowledges(region):
-    """A version whose stamp is older than what two holders have is given a newer one before it is acknowledged."""
+    """A version whose stamp is older than what two holders have is given a newer one before it
+    is acknowledged.
+    """
     one, two, three = region.nodes
     region.write("k", b"by a clock that is ahead", 10**18, missed=[three])
     late = Record(bucket="photos", key="k", stamp="", etag="e")
@@ -307,12 +323,16 @@ def test_a_clock_that_is_behind_does_not_lose_what_it_acknowledges(region):
 
 
 def test_parts_go_with_their_upload(region):
-    """A holder that gets an upload's delete marker drops its parts, including late ones and those queued for repair."""
+    """A holder that gets an upload's delete marker drops its parts,
+    including late ones and those queued for repair.
+    """
     one, _, three = region.nodes
     bucket = parts_bucket("photos")
 
     def part(number, count=1, *, deleted=False):
-        return Record(bucket=bucket, key=part_key("k", UPLOAD, number), stamp=stamp(count), deleted=deleted)
+        return Record(
+            bucket=bucket, key=part_key("k", UPLOAD, number), stamp=stamp(count), deleted=deleted
+        )
 
     for number in range(3):
         region.run(one.coordinator.write(part(number), b"part"))
@@ -331,7 +351,9 @@ def test_parts_go_with_their_upload(region):
 
 
 def test_too_many_hints_become_a_comparison(region):
-    """The repair queue has a limit; beyond it, a full comparison is made instead, so no key is forgotten."""
+    """The repair queue has a limit;
+    beyond it, a full comparison is made instead, so no key is forgotten.
+    """
     one, _, three = region.nodes
     one.mender = Mender(one.coordinator, one.store, one.on_mended, keys_max=2)
     for number in range(5):
@@ -343,7 +365,10 @@ def test_too_many_hints_become_a_comparison(region):
 
 
 def test_a_mender_works_by_itself_and_rests(region):
-    """Once started, the mender repairs queued keys by itself; with nothing to repair, it sends nothing."""
+    """Once started, the mender repairs queued keys by itself.
+
+    With nothing to repair, it sends nothing.
+    """
     one, _, three = region.nodes
     region.write("k", b"data", missed=[three])
 
@@ -359,7 +384,9 @@ def test_a_mender_works_by_itself_and_rests(region):
     assert three.read("k") == b"data"
 
 
-@pytest.mark.parametrize(("size", "rate", "pause"), [(0, FILE_COST, 1.0), (FILE_COST, FILE_COST, 2.0)])
+@pytest.mark.parametrize(
+    ("size", "rate", "pause"), [(0, FILE_COST, 1.0), (FILE_COST, FILE_COST, 2.0)]
+)
 def test_scrubbing_stays_below_its_rate(size, rate, pause):
     """The pause after a file depends on its size plus a fixed cost for opening it."""
     assert pause_s(size, rate) == pause

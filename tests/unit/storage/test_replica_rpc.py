@@ -12,7 +12,13 @@ from straybit_nodes.edges import DialTable
 from straybit_nodes.storage.record import Record, make_stamp
 from straybit_nodes.storage.region import StorageRegion
 from straybit_nodes.storage.replica import ReplicaError
-from straybit_nodes.storage.replica_rpc import RECORD_HEADER, RemoteReplica, leg_crc, pack_record, target_of
+from straybit_nodes.storage.replica_rpc import (
+    RECORD_HEADER,
+    RemoteReplica,
+    leg_crc,
+    pack_record,
+    target_of,
+)
 from straybit_nodes.topology import ServiceKind, Topology
 
 RECORD = Record(bucket="photos", key="k", stamp=make_stamp(1, "storage-2"), size=4)
@@ -140,7 +146,9 @@ def test_absent_is_an_answer():
     ],
 )
 def test_what_cannot_be_used_is_a_failed_leg(answer):
-    """A missing reply, a broken reply and an error are each reported once as a failure of that node."""
+    """A missing reply, a broken reply and an error are each reported once
+    as a failure of that node.
+    """
     played = play(answer, fetch)
     assert played.result is ReplicaError
     assert [node for node, _ in played.failures] == ["storage-2"]
@@ -194,7 +202,9 @@ def test_a_write_names_the_object_as_a_client_would():
         await replica.put(RECORD, b"data")
 
     async def delete(replica):
-        await replica.put(Record(bucket="photos", key="a ü/..", stamp=RECORD.stamp, deleted=True), b"")
+        await replica.put(
+            Record(bucket="photos", key="a ü/..", stamp=RECORD.stamp, deleted=True), b""
+        )
 
     empty = reply(record="", body=b"", subject="PUT /photos/k")
     assert play(empty, put).heard.startswith(b"PUT /photos/k HTTP/1.1\r\n")

@@ -90,11 +90,15 @@ def test_what_is_not_offered_is_refused_by_name(method, target, code):
 @pytest.mark.parametrize("operation", Operation)
 def test_every_operation_has_one_method(operation):
     """Every operation that can be parsed has an implementation."""
-    assert [operation.name.lower() in vars(service) for service in S3Service.__mro__].count(True) == 1
+    assert [operation.name.lower() in vars(service) for service in S3Service.__mro__].count(
+        True
+    ) == 1
 
 
 ELSEWHERE = {"ListDirectoryBuckets", "WriteGetObjectResponse", "SelectObjectContent"}
-"""Operations that boto3 sends to a separate host, or that have the same target as another operation."""
+"""Operations that boto3 sends to a separate host,
+or that have the same target as another operation.
+"""
 
 
 def test_every_operation_of_s3_is_offered_or_refused_by_name():
@@ -107,7 +111,9 @@ def test_every_operation_of_s3_is_offered_or_refused_by_name():
         located = {operation.input_shape.members[each].serialization.get("name") for each in needed}
         query = "&".join(f"{each}=1" for each in ("uploadId", "partNumber") if each in located)
         try:
-            found = parse_request(operation.http["method"], f"{target}{'&' if '?' in target else '?'}{query}")
+            found = parse_request(
+                operation.http["method"], f"{target}{'&' if '?' in target else '?'}{query}"
+            )
         except S3Error as error:
             assert (name, error.status) == (name, 501)  # noqa: PT017 - most operations are refused, some are not
         else:
@@ -115,7 +121,9 @@ def test_every_operation_of_s3_is_offered_or_refused_by_name():
             assert found.operation.name.replace("_", "") == offered.upper()
 
 
-@pytest.mark.parametrize("header", ["bytes=0-" + "9" * 5000, "bytes=" + "9" * 5000 + "-", "bytes=-" + "9" * 20])
+@pytest.mark.parametrize(
+    "header", ["bytes=0-" + "9" * 5000, "bytes=" + "9" * 5000 + "-", "bytes=-" + "9" * 20]
+)
 def test_a_range_of_too_many_digits_is_the_clients_error(header):
     """A number that is too long for any size is refused before it is converted."""
     with pytest.raises(S3Error) as refused:
@@ -143,7 +151,9 @@ def test_a_range_is_read(header, expected):
     assert parse_range(header, 10) == expected
 
 
-@pytest.mark.parametrize(("header", "size"), [("bytes=10-", 10), ("bytes=-0", 10), ("bytes=0-", 0), ("bytes=-1", 0)])
+@pytest.mark.parametrize(
+    ("header", "size"), [("bytes=10-", 10), ("bytes=-0", 10), ("bytes=0-", 0), ("bytes=-1", 0)]
+)
 def test_a_range_outside_is_refused(header, size):
     """A range that holds no byte is an error, not an empty answer."""
     with pytest.raises(S3Error, match="range") as refused:

@@ -1,4 +1,6 @@
-"""Signatures: requests signed by an unmodified botocore are accepted; those that differ by one bit are not."""
+"""Signatures: requests signed by an unmodified botocore are accepted;
+those that differ by one bit are not.
+"""
 
 import time
 
@@ -24,7 +26,9 @@ def signed_by_botocore(method, target, body=b"", **headers):
     request = AWSRequest(method, f"http://127.0.0.1:1{target}", data=body, headers=headers)
     request.context["payload_signing_enabled"] = True
     S3SigV4Auth(Keys("access", "secret"), "s3", "us-east-1").add_auth(request)
-    return {name.lower(): value for name, value in request.headers.items()} | {"host": "127.0.0.1:1"}
+    return {name.lower(): value for name, value in request.headers.items()} | {
+        "host": "127.0.0.1:1"
+    }
 
 
 def refusal(method, target, headers, now_s=None, keys=KEYS):
@@ -39,7 +43,12 @@ TEXT = st.characters(exclude_categories=("Cs",))
 KEY = st.text(st.characters(exclude_categories=("Cs",), min_codepoint=32), min_size=1, max_size=20)
 
 
-@given(KEY, st.dictionaries(st.sampled_from(["prefix", "marker", "uploads", "a b"]), st.text(TEXT, max_size=8)))
+@given(
+    KEY,
+    st.dictionaries(
+        st.sampled_from(["prefix", "marker", "uploads", "a b"]), st.text(TEXT, max_size=8)
+    ),
+)
 @settings(max_examples=60, deadline=None)
 def test_what_botocore_signs_is_taken(key, query):
     """Any key and any query, quoted as boto3 quotes them."""
@@ -58,18 +67,26 @@ def test_parameters_are_sorted_by_name():
 
 
 def test_whatever_is_signed_cannot_differ():
-    """Changing one character of the method, path, query, header, secret, payload or signature gets S3's error code."""
+    """Changing one character of the method, path, query, header, secret,
+    payload or signature gets S3's error code.
+    """
     target = "/photos/k?uploadId=7"
     good = signed_by_botocore("PUT", target, b"data", **{"x-amz-meta-a": "b"})
     assert refusal("PUT", target, good) is None
-    for method, path in (("GET", target), ("PUT", "/photos/l?uploadId=7"), ("PUT", "/photos/k?uploadId=8")):
+    for method, path in (
+        ("GET", target),
+        ("PUT", "/photos/l?uploadId=7"),
+        ("PUT", "/photos/k?uploadId=8"),
+    ):
         assert refusal(method, path, good) == "SignatureDoesNotMatch"
     for name in ("x-amz-meta-a", "x-amz-content-sha256", "host"):
         assert refusal("PUT", target, {**good, name: good[name] + "0"}) == "SignatureDoesNotMatch"
     last = good["authorization"][-1]
     off_by_one = good["authorization"][:-1] + ("0" if last != "0" else "1")
     assert refusal("PUT", target, {**good, "authorization": off_by_one}) == "SignatureDoesNotMatch"
-    assert refusal("PUT", target, good, keys=Credentials("access", "other")) == "SignatureDoesNotMatch"
+    assert (
+        refusal("PUT", target, good, keys=Credentials("access", "other")) == "SignatureDoesNotMatch"
+    )
     assert refusal("PUT", target, good, keys=Credentials("other", "secret")) == "InvalidAccessKeyId"
 
 
@@ -91,10 +108,14 @@ def test_a_header_that_is_no_signature_says_why(change, code):
     assert refusal("GET", "/photos/k", {**good, **change}) == code
 
 
-@pytest.mark.parametrize(("off_s", "code"), [(SKEW_S - 60, None), (SKEW_S + 60, "RequestTimeTooSkewed")])
+@pytest.mark.parametrize(
+    ("off_s", "code"), [(SKEW_S - 60, None), (SKEW_S + 60, "RequestTimeTooSkewed")]
+)
 @pytest.mark.parametrize("sign", [-1, 1])
 def test_a_request_is_good_for_a_quarter_of_an_hour(off_s, code, sign):
-    """A request whose time is off by more than the limit, in either direction, is refused as skewed."""
+    """A request whose time is off by more than the limit,
+    in either direction, is refused as skewed.
+    """
     good = signed_by_botocore("GET", "/photos/k")
     assert refusal("GET", "/photos/k", good, now_s=time.time() + sign * off_s) == code
 
@@ -126,14 +147,18 @@ def test_boto3_with_the_right_secret_does_everything(node):
     s3.create_bucket(Bucket="photos")
     s3.put_object(Bucket="photos", Key="a ü/~+*'()", Body=b"data", Metadata={"a": "b  c"})
     assert s3.list_objects_v2(Bucket="photos", Prefix="a ü/")["KeyCount"] == 1
-    s3.copy_object(Bucket="photos", Key="copy", CopySource={"Bucket": "photos", "Key": "a ü/~+*'()"})
+    s3.copy_object(
+        Bucket="photos", Key="copy", CopySource={"Bucket": "photos", "Key": "a ü/~+*'()"}
+    )
     upload = {
         "Bucket": "photos",
         "Key": "k",
         "UploadId": s3.create_multipart_upload(Bucket="photos", Key="k")["UploadId"],
     }
     part = s3.upload_part(**upload, PartNumber=1, Body=b"part")
-    s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": part["ETag"]}]})
+    s3.complete_multipart_upload(
+        **upload, MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": part["ETag"]}]}
+    )
     s3.delete_objects(Bucket="photos", Delete={"Objects": [{"Key": "copy"}]})
     assert s3.get_object(Bucket="photos", Key="k")["Body"].read() == b"part"
     s3.close()
@@ -161,13 +186,21 @@ def test_a_presigned_url_is_good_until_it_is_over(node):
     name = {"Bucket": "photos", "Key": "a ü"}
     put = s3.generate_presigned_url("put_object", name, ExpiresIn=60)
     assert http.request("PUT", put, body=b"data").status == 200
-    get = s3.generate_presigned_url("get_object", {**name, "ResponseContentType": "text/x"}, ExpiresIn=60)
+    get = s3.generate_presigned_url(
+        "get_object", {**name, "ResponseContentType": "text/x"}, ExpiresIn=60
+    )
     answer = http.request("GET", get)
     assert (answer.data, answer.headers["content-type"]) == (b"data", "text/x")
     assert http.request("DELETE", get).status == 403
     assert b"SignatureDoesNotMatch" in http.request("GET", get.replace("text%2Fx", "text%2Fy")).data
-    assert b"SignatureDoesNotMatch" in http.request("GET", get.replace("Expires=60", "Expires=600")).data
-    assert b"AuthorizationQueryParametersError" in http.request("GET", get.replace("Expires=60", "Expires=0")).data
+    assert (
+        b"SignatureDoesNotMatch"
+        in http.request("GET", get.replace("Expires=60", "Expires=600")).data
+    )
+    assert (
+        b"AuthorizationQueryParametersError"
+        in http.request("GET", get.replace("Expires=60", "Expires=0")).data
+    )
     node.control("POST", "/clock", {"offset_s": 61})
     assert b"expired" in http.request("GET", get).data
     node.control("POST", "/clock", {"offset_s": 3600})
@@ -178,7 +211,9 @@ def test_a_presigned_url_is_good_until_it_is_over(node):
 
 
 def test_a_presigned_url_of_default_settings_works(node):
-    """A version 2 URL, as boto3 and the AWS CLI presign it, is bound to its key, method, headers and lifetime."""
+    """A version 2 URL, as boto3 and the AWS CLI presign it, is bound to its key,
+    method, headers and lifetime.
+    """
     s3, thief = node.s3(), client(node, "secreu", signature_version="s3")
     s3.create_bucket(Bucket="photos")
     http = urllib3.PoolManager(retries=False)
@@ -186,10 +221,15 @@ def test_a_presigned_url_of_default_settings_works(node):
     put = s3.generate_presigned_url("put_object", {**name, "ContentType": "text/x"})
     assert "AWSAccessKeyId" in put
     assert http.request("PUT", put, body=b"data", headers={"Content-Type": "text/x"}).status == 200
-    get = s3.generate_presigned_url("get_object", {**name, "ResponseContentType": "text/y"}, ExpiresIn=60)
+    get = s3.generate_presigned_url(
+        "get_object", {**name, "ResponseContentType": "text/y"}, ExpiresIn=60
+    )
     answer = http.request("GET", get)
     assert (answer.data, answer.headers["content-type"]) == (b"data", "text/y")
-    for bad in (get.replace("text%2Fy", "text%2Fz"), thief.generate_presigned_url("get_object", name)):
+    for bad in (
+        get.replace("text%2Fy", "text%2Fz"),
+        thief.generate_presigned_url("get_object", name),
+    ):
         assert b"SignatureDoesNotMatch" in http.request("GET", bad).data
     assert http.request("DELETE", get).status == 403
     node.control("POST", "/clock", {"offset_s": 61})
@@ -220,7 +260,10 @@ class Chain:
 
 def framed(chunks, trailers=b"\r\n"):
     return (
-        b"".join(b"%x;chunk-signature=%064x\r\n%b" % (len(c), n, c + b"\r\n" if c else b"") for c, n in chunks)
+        b"".join(
+            b"%x;chunk-signature=%064x\r\n%b" % (len(c), n, c + b"\r\n" if c else b"")
+            for c, n in chunks
+        )
         + trailers
     )
 
@@ -230,7 +273,12 @@ def test_each_chunk_is_signed_after_the_one_before():
     one, two, end = (b"abc", 4), (b"de", 7), (b"", 8)
     assert decode(framed([one, two, end]), 5, Chain()) == (b"abcde", {})
     unsigned = b"3\r\nabc\r\n2\r\nde\r\n0\r\n\r\n"
-    for bad in (framed([two, one, end]), framed([one, end]), framed([(b"abd", 5), two, end]), unsigned):
+    for bad in (
+        framed([two, one, end]),
+        framed([one, end]),
+        framed([(b"abd", 5), two, end]),
+        unsigned,
+    ):
         with pytest.raises(S3Error) as refused:
             decode(bad, 5 if bad != framed([one, end]) else 3, Chain())
         assert refused.value.code == "SignatureDoesNotMatch"
@@ -244,7 +292,11 @@ def test_trailers_are_signed_as_well():
     right = b"x-amz-trailer-signature:%064x" % (5 + 100 * (len(line) + 1))
     good = line + b"\r\n" + right + b"\r\n\r\n"
     assert decode(framed(end, good), 3, Chain()) == (b"abc", {"x-amz-checksum-crc32": "AAAAAA=="})
-    for bad in (line + b"\r\n\r\n", good.replace(b"AAAAAA", b"AAAAAAA"), good.replace(right, right[:-1] + b"!")):
+    for bad in (
+        line + b"\r\n\r\n",
+        good.replace(b"AAAAAA", b"AAAAAAA"),
+        good.replace(right, right[:-1] + b"!"),
+    ):
         with pytest.raises(S3Error) as refused:
             decode(framed(end, bad), 3, Chain())
         assert refused.value.code == "SignatureDoesNotMatch"

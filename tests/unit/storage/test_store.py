@@ -31,7 +31,9 @@ def reopened(store):
 
 def test_what_was_put_is_there_after_a_restart(store):
     """A version, its record and its data outlive the process."""
-    store.put(record(etag="e", headers={"content-type": "text/plain"}, checksums={"crc32": "x"}), b"data")
+    store.put(
+        record(etag="e", headers={"content-type": "text/plain"}, checksums={"crc32": "x"}), b"data"
+    )
     store.put(record("", bucket="photos"), b"")
     again = reopened(store)
     kept, data = again.read("photos", "k", verify=True)
@@ -46,9 +48,19 @@ def test_what_was_put_is_there_after_a_restart(store):
     assert {r.key for r in again.records()} == {"", "k"}
 
 
-@given(st.lists(st.tuples(st.integers(1, 9), st.booleans()), min_size=1, max_size=8, unique_by=lambda v: v[0]))
+@given(
+    st.lists(
+        st.tuples(st.integers(1, 9), st.booleans()),
+        min_size=1,
+        max_size=8,
+        unique_by=lambda v: v[0],
+    )
+)
 def test_the_newest_stamp_wins_in_any_order(folders, versions):
-    """Versions and delete markers may arrive in any order; the one with the largest stamp is kept."""
+    """Versions and delete markers may arrive in any order.
+
+    The one with the largest stamp is kept.
+    """
     store = ObjectStore(Path(mkdtemp(dir=folders)))
     store.open()
     for stamp, deleted in versions:
@@ -57,7 +69,9 @@ def test_the_newest_stamp_wins_in_any_order(folders, versions):
     kept = store.find("photos", "k")
     assert (kept.stamp, kept.deleted) == (make_stamp(stamp, "storage-1"), deleted)
     assert store.read("photos", "k", verify=True)[1] == (b"" if deleted else b"v%d" % stamp)
-    assert [r.stamp for r in reopened(store).records() if not r.deleted] == ([] if deleted else [kept.stamp])
+    assert [r.stamp for r in reopened(store).records() if not r.deleted] == (
+        [] if deleted else [kept.stamp]
+    )
 
 
 def test_an_older_version_is_not_kept(store):
@@ -75,7 +89,9 @@ def test_a_write_is_synced_before_and_after_its_rename(store, monkeypatch):
     sync, replace = os.fsync, Path.replace
 
     def note_sync(fd):
-        steps.append("folder" if Path(f"/proc/self/fd/{fd}").readlink().name == "photos" else "file")
+        steps.append(
+            "folder" if Path(f"/proc/self/fd/{fd}").readlink().name == "photos" else "file"
+        )
         sync(fd)
 
     def note_replace(self, target):
@@ -111,7 +127,9 @@ def test_what_a_crash_left_half_written_is_removed(store):
     assert not list((store._root / "tmp").iterdir())
 
 
-@pytest.mark.parametrize("key", ["../../escape", "/etc/passwd", "a/../../b", ".", "..", "nul\0byte", "x" * 1024])
+@pytest.mark.parametrize(
+    "key", ["../../escape", "/etc/passwd", "a/../../b", ".", "..", "nul\0byte", "x" * 1024]
+)
 def test_no_key_names_a_place_outside(store, key):
     """The file of any key is in its bucket's folder."""
     store.put(record(key), b"data")
@@ -122,7 +140,9 @@ def test_no_key_names_a_place_outside(store, key):
 
 @given(st.binary(min_size=1, max_size=64), st.data())
 def test_a_bit_that_rots_is_noticed_on_reading(folders, body, data):
-    """Any flipped bit of the stored bytes is found when reads verify, and served when they do not."""
+    """Any flipped bit of the stored bytes is found when reads verify,
+    and served when they do not.
+    """
     store = ObjectStore(Path(mkdtemp(dir=folders)))
     store.open()
     store.put(record(), body)
@@ -165,7 +185,12 @@ def test_a_damaged_record_is_damaged_and_not_absent(store, keep):
 def test_rot_wants_a_bit_that_exists(store):
     """A bit outside of an object cannot be flipped."""
     store.put(record(), b"data")
-    for aim in (("photos", "other", 0, 0), ("photos", "k", 4, 0), ("photos", "k", -1, 0), ("photos", "k", 0, 8)):
+    for aim in (
+        ("photos", "other", 0, 0),
+        ("photos", "k", 4, 0),
+        ("photos", "k", -1, 0),
+        ("photos", "k", 0, 8),
+    ):
         with pytest.raises(LookupError):
             store.rot(*aim)
 

@@ -42,5 +42,9 @@ def test_a_write_without_an_answer_may_or_may_not_be_there(value, is_wrong):
 
 def test_only_the_server_whose_stamp_differs_from_most_is_wrong():
     usual, odd = {"a": StoredValue("1", "revision 2")}, {"a": StoredValue("1", "revision 3")}
-    assert compare_stamps(odd, [odd, usual, usual]) == {"a": "1 with revision 3 instead of revision 2"}
-    assert compare_stamps(usual, [odd, usual, usual]) == compare_stamps(usual, [odd, usual, {}]) == {}
+    assert compare_stamps(odd, [odd, usual, usual]) == {
+        "a": "1 with revision 3 instead of revision 2"
+    }
+    assert (
+        compare_stamps(usual, [odd, usual, usual]) == compare_stamps(usual, [odd, usual, {}]) == {}
+    )

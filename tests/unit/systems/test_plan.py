@@ -20,19 +20,41 @@ FIELDS = (
 
 def plan(value=1, **options):
     data = bytes([value] * 10 + [0, 0])
-    same = {"link": "a:b", "wire": "", "direction": Direction.UP, "connection": 0, "data": data, "fields": FIELDS}
+    same = {
+        "link": "a:b",
+        "wire": "",
+        "direction": Direction.UP,
+        "connection": 0,
+        "data": data,
+        "fields": FIELDS,
+    }
     seen = [CapturedMessage(kind=kind, identity=kind, **same) for kind in ("ping", "meet")]
-    return plan_flips(["a:b/up/ping", "a:b/up/fail"], seen, **{"bits": 2, "seed": 0, "is_isolated": True, **options})
+    return plan_flips(
+        ["a:b/up/ping", "a:b/up/fail"],
+        seen,
+        **{"bits": 2, "seed": 0, "is_isolated": True, **options},
+    )
 
 
 def test_every_field_is_flipped_and_what_is_left_out_is_named():
-    assert [flip.aim.field for flip in plan().flips] == ["length", "length", "term", "term", "port", "port", "spare"]
+    assert [flip.aim.field for flip in plan().flips] == [
+        "length",
+        "length",
+        "term",
+        "term",
+        "port",
+        "port",
+        "spare",
+    ]
     assert (plan().missing, plan().others, plan().addresses) == (("fail",), ("meet",), ())
 
 
 def test_addresses_are_flipped_only_where_they_reach_nobody():
     found = plan(is_isolated=False)
-    assert ({flip.aim.field for flip in found.flips}, found.addresses) == ({"length", "term", "spare"}, ("port",))
+    assert ({flip.aim.field for flip in found.flips}, found.addresses) == (
+        {"length", "term", "spare"},
+        ("port",),
+    )
 
 
 def test_the_seed_chooses_the_bits_and_the_values_do_not():
@@ -40,16 +62,24 @@ def test_the_seed_chooses_the_bits_and_the_values_do_not():
 
 
 def test_no_length_asks_for_much_memory():
-    assert {flip.aim.bits[0] for flip in plan(bits=64).flips if flip.aim.field == "length"} == {*range(12)}
+    assert {flip.aim.bits[0] for flip in plan(bits=64).flips if flip.aim.field == "length"} == {
+        *range(12)
+    }
 
 
 def trial(field, outcome, **more):
-    return Trial(id=field + outcome, outcome=Outcome(outcome), flips=(f"1/a:b/up/ping/0/{field}/0",), **more)
+    return Trial(
+        id=field + outcome, outcome=Outcome(outcome), flips=(f"1/a:b/up/ping/0/{field}/0",), **more
+    )
 
 
 def test_a_field_is_as_bad_as_its_worst_flip_and_an_invalid_one_clears_nothing():
     trials = [trial(*pair.split()) for pair in ("a MASKED", "b INVALID", "c MASKED", "c INVALID")]
-    lines = [*describe_fields("it 1", tabulate_fields([*trials, trial("b", "NOTICED", why="\x1b!", replay="again")]))]
+    lines = [
+        *describe_fields(
+            "it 1", tabulate_fields([*trials, trial("b", "NOTICED", why="\x1b!", replay="again")])
+        )
+    ]
     assert [line.strip() for line in lines if line] == [
         "it 1: one flipped bit did harm in 1 of 2 fields.",
         *("NOTICED  ping/b (1 of 2 flips)", "\\x1b!", "again"),

@@ -30,7 +30,9 @@ def test_the_error_says_how_to_install_it(tmp_path, monkeypatch, prints, error):
 @pytest.mark.slow
 def test_an_isolated_process_has_only_loopback():
     code = (
-        "import socket, straybit.systems.isolation as it; it.isolate(); here = socket.create_server(('127.0.0.1', 0));"
-        "socket.create_connection(here.getsockname()); print(open('/proc/net/route').read().splitlines()[1:])"
+        "import socket, straybit.systems.isolation as it; it.isolate(); "
+        "here = socket.create_server(('127.0.0.1', 0));"
+        "socket.create_connection(here.getsockname()); "
+        "print(open('/proc/net/route').read().splitlines()[1:])"
     )
     assert subprocess.check_output([sys.executable, "-c", code], text=True) == "[]\n"

@@ -48,7 +48,13 @@ PUBLISH = struct.pack(">4sI4HII6s", b"RCmb", 30, 1, 0, 0x8004, 0, 1, 5, b"k19.99
             "commit",
             b"\x09",
         ),
-        (nats_route, routed(), ["append stream message", "append_reply stream"], "message.data", b"19.99"),
+        (
+            nats_route,
+            routed(),
+            ["append stream message", "append_reply stream"],
+            "message.data",
+            b"19.99",
+        ),
         (valkey_bus, (PUBLISH, b""), ["publish None"], "message", b"19.99"),
     ],
     ids=["entries", "heartbeat", "nats", "valkey"],
@@ -62,4 +68,6 @@ def test_messages_and_fields_are_found_however_they_arrive(module, sample, names
 
 def test_a_message_in_two_chunks_is_not_guessed_at():
     with pytest.raises(UnreadableError, match="several chunks"):
-        read_messages(etcd_raft.WIRE, *stream(b"message", sized(HEARTBEAT)[:12], sized(HEARTBEAT)[12:]))
+        read_messages(
+            etcd_raft.WIRE, *stream(b"message", sized(HEARTBEAT)[:12], sized(HEARTBEAT)[12:])
+        )

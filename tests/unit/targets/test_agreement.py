@@ -14,7 +14,9 @@ from straybit_nodes.defences import GROUPS
 
 
 def test_half_are_in_requests_and_half_undefended():
-    """With storage, half of the flips are in requests, half are undefended, and all are valid and evenly spread."""
+    """With storage, half of the flips are in requests, half are undefended,
+    and all are valid and evenly spread.
+    """
     specs = choose_trials(200, nodes=4, seed=1, served=True)
     assert {spec.setup.nodes for spec in specs} == {4}
     assert len({spec.id for spec in specs}) == len(specs) == 200
@@ -37,7 +39,9 @@ def test_without_storage_all_are_gossip():
 
 
 def test_flips_that_face_checksums_are_mostly_repaired():
-    """Most defended flips are repaired, since checksums would detect all of them; undefended flips never are."""
+    """Most defended flips are repaired, since checksums would detect all of them;
+    undefended flips never are.
+    """
     repaired = {name: [] for name in ("none", "2008", "all")}
     for spec in choose_trials(20, nodes=3, seed=1):
         name = next(name for name in repaired if GROUPS[name] == set(spec.setup.defences))
@@ -47,14 +51,19 @@ def test_flips_that_face_checksums_are_mostly_repaired():
 
 
 def test_an_unknown_link_is_not_served():
-    """A flip on an unknown link does not count as served; the stage reports it when it is played."""
+    """A flip on an unknown link does not count as served.
+
+    The stage reports it when it is played.
+    """
     (spec, *_) = choose_trials(50, nodes=3, seed=1)
     assert not is_served(type(spec)(id="x", flips=("1/lb-9:storage-1/up/request/0/body/1",)))
 
 
 def test_seeds_draw_other_bits():
     """The same seed draws the same bits, and another seed draws different ones."""
-    assert choose_trials(40, nodes=3, seed=1, served=True) == choose_trials(40, nodes=3, seed=1, served=True)
+    assert choose_trials(40, nodes=3, seed=1, served=True) == choose_trials(
+        40, nodes=3, seed=1, served=True
+    )
     other = choose_trials(40, nodes=3, seed=2, served=True)
     assert choose_trials(40, nodes=3, seed=1, served=True) != other
     assert {spec.setup.seed for spec in other} == {2}
@@ -84,7 +93,10 @@ ENDS = {
 
 
 def compared(**ends):
-    """Trials that ended so on the simulator and on processes; all but the last one without defences."""
+    """Trials that ended so on the simulator and on processes.
+
+    All but the last one without defences.
+    """
     specs = [TrialSpec(id=id_, flips=(f"flip {id_}",), setup=SETUPS[id_ == "a-4"]) for id_ in ends]
     played = {
         backend: {id_: Trial(id=id_, outcome=Outcome(end[at])) for id_, end in ends.items()}
@@ -97,7 +109,12 @@ def test_flips_that_end_alike_are_counted_by_outcome():
     """INVALID trials are left out of the rates, and each disagreement comes with both records."""
     found, played = compared(**ENDS)
     assert (found.backends, found.nodes, found.seed) == (("sim", "process"), 3, 4)
-    assert (found.overall.name, found.overall.flips, found.overall.same, found.share) == ("overall", 4, 3, 0.75)
+    assert (found.overall.name, found.overall.flips, found.overall.same, found.share) == (
+        "overall",
+        4,
+        3,
+        0.75,
+    )
     assert found.overall.low < 0.75 < found.overall.high
     assert [(row.name, row.flips, row.same) for row in found.rows] == [
         ("SPREAD", 2, 1),
@@ -105,13 +122,22 @@ def test_flips_that_end_alike_are_counted_by_outcome():
         ("MASKED", 1, 1),
     ]
     assert (found.undefended, found.invalid, found.lopsided) == (3, 1, "")
-    assert [(each.flip, each.defences) for each in found.differing] == [("flip a-1", ()), ("flip a-3", ())]
-    assert found.differing[0].trials == {backend: trials["a-1"] for backend, trials in played.items()}
+    assert [(each.flip, each.defences) for each in found.differing] == [
+        ("flip a-1", ()),
+        ("flip a-3", ()),
+    ]
+    assert found.differing[0].trials == {
+        backend: trials["a-1"] for backend, trials in played.items()
+    }
 
 
 def test_flips_that_all_end_alike_prove_little():
-    """A result is lopsided if over 60% of flips have one outcome, and agreement is 0 if no flip counts."""
-    five = {f"a-{n}": ("MASKED", "MASKED") for n in range(3)} | {f"a-{n}": ("SPREAD", "SPREAD") for n in (3, 4)}
+    """A result is lopsided if over 60% of flips have one outcome,
+    and agreement is 0 if no flip counts.
+    """
+    five = {f"a-{n}": ("MASKED", "MASKED") for n in range(3)} | {
+        f"a-{n}": ("SPREAD", "SPREAD") for n in (3, 4)
+    }
     assert compared(**five)[0].lopsided == ""
     assert compared(**five, b=("MASKED", "MASKED"))[0].lopsided == "4 of 6 flips ended MASKED"
     assert compared(a=("INVALID", "MASKED"))[0].share == 0.0

@@ -27,10 +27,14 @@ def test_load_is_not_compared():
 
 
 @pytest.mark.parametrize(
-    ("field", "value"), [("address", 11), ("status", 3), ("generation", 101), ("generation", 99), ("version", 8)]
+    ("field", "value"),
+    [("address", 11), ("status", 3), ("generation", 101), ("generation", 99), ("version", 8)],
 )
 def test_a_value_never_originated_is_wrong(field, value):
-    """Each compared field is wrong as soon as its owner never announced the value; a version when it is ahead."""
+    """Each compared field is wrong as soon as its owner never announced the value.
+
+    A version when it is ahead.
+    """
     assert wrong(**{field: value}) == (Wrong("a", "b", field, value),)
 
 
@@ -41,15 +45,23 @@ def test_an_owner_that_repeats_a_foreign_value_is_wrong_too():
 
 
 def test_a_member_that_nobody_started_is_wrong():
-    """An unknown member, as created by a flipped owner name, is a wrong value and hides no other."""
+    """An unknown member, as created by a flipped owner name,
+    is a wrong value and hides no other.
+    """
     views = {"a": {"ghost": ENTRY, "b": msgspec.structs.replace(ENTRY, version=8)}}
-    assert wrong_values(views, {"b": TRUTH}) == (Wrong("a", "b", "version", 8), Wrong("a", "ghost", "owner", 0))
+    assert wrong_values(views, {"b": TRUTH}) == (
+        Wrong("a", "b", "version", 8),
+        Wrong("a", "ghost", "owner", 0),
+    )
 
 
 @pytest.mark.parametrize(
     ("wrong", "text"),
     [
-        (Wrong("a", "b", "address", 0x0A010009), "a holds b.address = 10.1.0.9, which b never announced"),
+        (
+            Wrong("a", "b", "address", 0x0A010009),
+            "a holds b.address = 10.1.0.9, which b never announced",
+        ),
         (Wrong("a", "b", "version", 9), "a holds b.version = 9, which b never announced"),
         (Wrong("a", "ghost", "owner", 0), "a holds member ghost = one that does not exist"),
     ],
@@ -60,11 +72,18 @@ def test_a_wrong_value_in_words(wrong, text):
 
 
 def test_what_an_owner_said_earlier_is_outdated_and_not_wrong():
-    """A status applies to its own generation only, so an earlier one is outdated rather than wrong."""
+    """A status applies to its own generation only,
+    so an earlier one is outdated rather than wrong.
+    """
     oracle = Oracle(0.5)
     for said in (Originated(10, 1, 100, 7), Originated(10, 254, 100, 8), Originated(10, 1, 101, 9)):
         oracle.hear("b", said, at=1.0)
-    for generation, status, fields in ((100, 1, []), (100, 254, []), (101, 1, []), (101, 254, ["status"])):
+    for generation, status, fields in (
+        (100, 1, []),
+        (100, 254, []),
+        (101, 1, []),
+        (101, 254, ["status"]),
+    ):
         views = {"a": {"b": Entry(10, status, 0, generation, 9)}}
         assert [each.field for each in wrong_values(views, oracle.said)] == fields
         outdated = wrong_values(views, oracle.said, outdated=True)
@@ -72,7 +91,9 @@ def test_what_an_owner_said_earlier_is_outdated_and_not_wrong():
 
 
 def test_an_owner_that_fell_silent_may_have_counted_on():
-    """A silent owner is allowed one more heartbeat for each interval since it last answered, and no more."""
+    """A silent owner is allowed one more heartbeat for each interval since it last answered,
+    and no more.
+    """
     oracle = Oracle(0.5)
     oracle.hear("b", Originated(10, 1, 100, 7), at=1.0)
     assert oracle.allowing({"b"}, at=2.1)["b"].heartbeats == 7

@@ -1,4 +1,6 @@
-"""Trials of campaigns: on which system each is played, which flip caused the damage, and which message is recorded."""
+"""Trials of campaigns: on which system each is played, which flip caused the damage,
+and which message is recorded.
+"""
 
 from contextlib import closing, contextmanager, nullcontext
 from types import SimpleNamespace
@@ -28,7 +30,10 @@ STATE = "1/gossip-1:gossip-2/up/state/0/"
 
 
 def played(*ends):
-    """Trials that were played one after the other, each for 3 s; a name in capitals is a fault, any other a control."""
+    """Trials that were played one after the other, each for 3 s.
+
+    A name in capitals is a fault, any other a control.
+    """
     return [
         PlayedTrial(
             TrialSpec(id=str(n), flips=()),
@@ -44,7 +49,10 @@ def record(name, end, kind="fault"):
 
 
 def attribute(trials, **alone):
-    """Attribute the last effect; `alone` has the outcome of each trial on a new system, MASKED if not named."""
+    """Attribute the last effect.
+
+    `alone` has the outcome of each trial on a new system, MASKED if not named.
+    """
     repeated = []
 
     def play_alone(spec, watch_s):
@@ -56,7 +64,14 @@ def attribute(trials, **alone):
 
 
 @pytest.mark.parametrize(
-    "ends", [("MASKED", "MASKED"), ("MASKED", "INVALID"), ("masked", "CRASH"), ("DETECTED", "DETECTED"), ("CRASH",)]
+    "ends",
+    [
+        ("MASKED", "MASKED"),
+        ("MASKED", "INVALID"),
+        ("masked", "CRASH"),
+        ("DETECTED", "DETECTED"),
+        ("CRASH",),
+    ],
 )
 def test_what_is_not_in_doubt_is_not_repeated(ends):
     """Nothing is repeated if there was no effect, or no other possible cause."""
@@ -78,14 +93,21 @@ def test_an_effect_that_could_not_be_repeated_stays_with_a_doubt():
 
 
 def test_a_flip_that_was_detected_can_be_to_blame():
-    """A service logs a bad message, and crashes during a later trial. A flip that is only detected again is cleared."""
+    """A service logs a bad message, and crashes during a later trial.
+
+    A flip that is only detected again is cleared.
+    """
     found, _, _ = attribute(played("DETECTED", "DETECTED", "CRASH"), t0="CRASH", t1="DETECTED")
     assert found == [("0", "CRASH"), ("2", "MASKED")]
 
 
 def test_the_last_flip_that_does_the_damage_alone_is_to_blame():
-    """Suspects, excluding controls, are replayed newest first, each up to the time when the damage was seen."""
-    found, repeated, _ = attribute(played("MASKED", "MASKED", "masked", "MASKED", "CRASH"), t0="CRASH", t1="HANG")
+    """Suspects, excluding controls, are replayed newest first,
+    each up to the time when the damage was seen.
+    """
+    found, repeated, _ = attribute(
+        played("MASKED", "MASKED", "masked", "MASKED", "CRASH"), t0="CRASH", t1="HANG"
+    )
     assert found == [("1", "HANG"), ("4", "MASKED")]
     assert repeated == [("4", 0.0), ("3", 6.0), ("1", 12.0)]
 
@@ -94,7 +116,9 @@ def test_damage_that_no_flip_does_alone_is_written_down():
     """The flip that was blamed first is harmless, and its record says what happened."""
     found, _, (last,) = attribute(played("MASKED", "DETECTED"), t0="INVALID")
     assert found == [("1", "MASKED")]
-    assert last.unattributed == ("DETECTED (it was seen), but only on a system that other trials had used",)
+    assert last.unattributed == (
+        "DETECTED (it was seen), but only on a system that other trials had used",
+    )
 
 
 HARMLESS, WRONG, REFUSED_LATER, WRONG_AFTER_RESTART, RAISES = range(5)
@@ -102,7 +126,10 @@ HARMLESS, WRONG, REFUSED_LATER, WRONG_AFTER_RESTART, RAISES = range(5)
 
 
 class Shop(System):
-    """A system on a fake cluster. Its damage shows only in the answers to clients, so it always seems clean."""
+    """A system on a fake cluster.
+
+    Its damage shows only in the answers to clients, so it always seems clean.
+    """
 
     steady_s = 0.0
     found_as = "shop:Shop"
@@ -123,7 +150,13 @@ class Shop(System):
         self.backend.proxy.flow()
         if RAISES in self.flipped():
             raise ConnectionError
-        return [Answer(request="GET /price", wrong="returned 7" if WRONG in self.flipped() else "", noticed_by=refusal)]
+        return [
+            Answer(
+                request="GET /price",
+                wrong="returned 7" if WRONG in self.flipped() else "",
+                noticed_by=refusal,
+            )
+        ]
 
     def go_on(self):
         self.backend.clock.pause(1.0)
@@ -153,7 +186,9 @@ def shops(monkeypatch):
 
     monkeypatch.setattr("straybit.campaign.target_player.find_target", lambda _: Shop)
     monkeypatch.setattr("straybit.campaign.target_player.start_reusable", start)
-    monkeypatch.setattr("straybit.trial.guard.call_guarded", lambda owner, method, call, _: call())  # threads are slow
+    monkeypatch.setattr(
+        "straybit.trial.guard.call_guarded", lambda owner, method, call, _: call()
+    )  # threads are slow
     return shops
 
 
@@ -164,20 +199,30 @@ def flip_of(bit):
 def campaign(*bits, target="shop:Shop", aftershock=False):
     """Play a trial for each bit, and return all records in order."""
     setup = Setup(target=target, aftershock=aftershock)
-    specs = [TrialSpec(id=f"a-{number}", flips=(flip_of(bit),), setup=setup) for number, bit in enumerate(bits)]
+    specs = [
+        TrialSpec(id=f"a-{number}", flips=(flip_of(bit),), setup=setup)
+        for number, bit in enumerate(bits)
+    ]
     with closing(Player()) as player:
         return [record for spec in specs for record in player.attempts("sim", spec)]
 
 
 def test_a_system_is_used_for_ten_trials(shops):
-    """The eleventh and twelfth trials share a new system, and closing the player stops that one too."""
+    """The eleventh and twelfth trials share a new system,
+    and closing the player stops that one too.
+    """
     assert [trial.outcome for trial in campaign(*[HARMLESS] * 12)] == ["MASKED"] * 12
-    assert [(len(shop.flipped()), shop.is_running) for shop in shops.started] == [(10, False), (2, False)]
+    assert [(len(shop.flipped()), shop.is_running) for shop in shops.started] == [
+        (10, False),
+        (2, False),
+    ]
 
 
 @pytest.mark.parametrize(("budgets", "outcome"), [({}, "HANG"), ({"recovered": 20}, "MASKED")])
 def test_a_system_sets_the_budgets_of_its_campaign(shops, monkeypatch, budgets, outcome):
-    """A system that needs 15 s to recover hangs unless it has a longer budget, which the replay command repeats."""
+    """A system that needs 15 s to recover hangs unless it has a longer budget,
+    which the replay command repeats.
+    """
 
     class Slow(Shop):
         trial_budgets = budgets
@@ -206,11 +251,17 @@ def test_a_late_effect_is_traced_on_new_systems(shops):
     """Both trials are repeated, each on a system of its own, and their verdicts are corrected."""
     found = [(trial.id, trial.outcome) for trial in campaign(REFUSED_LATER, HARMLESS)]
     assert found == [("a-0", "MASKED"), ("a-1", "DETECTED"), ("a-0", "DETECTED"), ("a-1", "MASKED")]
-    assert [shop.flipped() for shop in shops.started] == [[REFUSED_LATER, HARMLESS], [HARMLESS], [REFUSED_LATER]]
+    assert [shop.flipped() for shop in shops.started] == [
+        [REFUSED_LATER, HARMLESS],
+        [HARMLESS],
+        [REFUSED_LATER],
+    ]
 
 
 def test_a_verdict_stays_if_no_new_system_starts(shops):
-    """The doubt says why the trial was not repeated, and later trials that cannot start do not repeat it either."""
+    """The doubt says why the trial was not repeated,
+    and later trials that cannot start do not repeat it either.
+    """
     shops.room = 1
     _, first, corrected, *later = campaign(HARMLESS, WRONG, HARMLESS)
     assert (first.outcome, corrected.id, corrected.outcome) == ("SILENT", "a-1", "SILENT")
@@ -229,7 +280,10 @@ def test_a_target_that_never_starts_has_only_invalid_trials(shops):
 def test_a_target_is_restarted_if_the_setup_says_so(aftershock, outcome):
     """Only the aftershock finds latent damage, and the replay line repeats it."""
     (trial,) = campaign(WRONG_AFTER_RESTART, aftershock=aftershock)
-    line = f"straybit replay {flip_of(WRONG_AFTER_RESTART)} --target shop:Shop {'--aftershock ' * aftershock}--backend"
+    line = (
+        f"straybit replay {flip_of(WRONG_AFTER_RESTART)} --target shop:Shop "
+        f"{'--aftershock ' * aftershock}--backend"
+    )
     assert (trial.outcome, trial.replay[: len(line)]) == (outcome, line)
 
 
@@ -238,9 +292,13 @@ def test_a_target_is_restarted_if_the_setup_says_so(aftershock, outcome):
 def test_the_reference_cluster_is_restarted_if_the_setup_says_so(monkeypatch, aftershock, outcome):
     """Only the aftershock finds latent damage from a flip in a request."""
     shop = Shop()
-    monkeypatch.setattr("straybit.targets.reference.clusters.Clusters.cluster", lambda *_: shop.backend)
+    monkeypatch.setattr(
+        "straybit.targets.reference.clusters.Clusters.cluster", lambda *_: shop.backend
+    )
     monkeypatch.setattr("straybit.campaign.reference.player.ClusterSystem", lambda *_, **__: shop)
-    assert [trial.outcome for trial in campaign(WRONG_AFTER_RESTART, target="", aftershock=aftershock)] == [outcome]
+    assert [
+        trial.outcome for trial in campaign(WRONG_AFTER_RESTART, target="", aftershock=aftershock)
+    ] == [outcome]
 
 
 @pytest.mark.parametrize(
@@ -256,13 +314,22 @@ def test_a_stepped_trial_carries_the_message_of_its_setup():
     """The number of nodes, the defences and the seed decide the bytes of the message."""
     setup = Setup(nodes=2, defences=("entry-digest",), seed=5)
     message = record_gossip(MessageSelector.parse("gossip-1:gossip-2/state"), setup)
-    trial = stepped(STATE + "magic/0/control", nodes=2, defences="entry-digest", seed=5, rounds=0, aftershock=False)
+    trial = stepped(
+        STATE + "magic/0/control",
+        nodes=2,
+        defences="entry-digest",
+        seed=5,
+        rounds=0,
+        aftershock=False,
+    )
     assert trial.receipts[0].crc == message.crc
     assert "--gossip-only 2 --defences entry-digest --backend sim --seed 5" in trial.replay
 
 
 class SlowToAcknowledge(CoreMembers):
-    """Members that acknowledge and read a message only while somebody waits, as real processes may."""
+    """Members that acknowledge and read a message only while somebody waits,
+    as real processes may.
+    """
 
     has_waited = False
 
@@ -270,7 +337,8 @@ class SlowToAcknowledge(CoreMembers):
         super().__init__()
         receipts = self.proxy.receipts
         self.proxy.receipts = lambda *link: [
-            one if self.has_waited else msgspec.structs.replace(one, delivered=None) for one in receipts(*link)
+            one if self.has_waited else msgspec.structs.replace(one, delivered=None)
+            for one in receipts(*link)
         ]
 
     def felt(self, receipt):
@@ -283,14 +351,17 @@ class SlowToAcknowledge(CoreMembers):
 
 def test_a_stepped_trial_waits_for_a_late_acknowledgement():
     """A flip that was sent gets its verdict, even if the acknowledgement is not there at once."""
-    spec = TrialSpec(id="a-7", flips=(STATE + "gossip-3.version/62",), setup=Setup(aftershock=False))
+    spec = TrialSpec(
+        id="a-7", flips=(STATE + "gossip-3.version/62",), setup=Setup(aftershock=False)
+    )
     trial = play_steps(SlowToAcknowledge(), spec)
     assert (trial.id, trial.outcome) == ("a-7", "SPREAD")
 
 
 class Talk(System):
-    """A system, its backend and its proxy in one. Each `drive` sends the pieces of one round, up or down the link.
+    """A system, its backend and its proxy in one.
 
+    Each `drive` sends the pieces of one round, up or down the link.
     A connection that was not cut is in the middle of a message.
     """
 
@@ -309,7 +380,9 @@ class Talk(System):
         for way, data in self.rounds.pop(0) if self.rounds else ():
             where = {"proxy": link, "connection": 0, "direction": Direction(way)}
             self.passages.append(
-                TrafficEvent(seq=len(self.passages), t=self.clock.now(), event="data", data=data, **where)
+                TrafficEvent(
+                    seq=len(self.passages), t=self.clock.now(), event="data", data=data, **where
+                )
             )
         return ()
 
@@ -330,20 +403,30 @@ ROUNDS = (
 
 @pytest.mark.parametrize(("ordinal", "body"), [(0, b"19.98"), (1, b"24.50")])
 def test_the_recorded_message_is_the_one_that_will_be_flipped(ordinal, body):
-    """Traffic is sent until the message with that ordinal is complete, and each piece is read once."""
+    """Traffic is sent until the message with that ordinal is complete,
+    and each piece is read once.
+    """
     message = record_message(Talk(*ROUNDS), MessageSelector.parse(f"{LINK}/request/{ordinal}"))
-    assert [bytes.fromhex(field.value) for field in message.fields if field.name == "body"] == [body]
+    assert [bytes.fromhex(field.value) for field in message.fields if field.name == "body"] == [
+        body
+    ]
 
 
 @pytest.mark.parametrize(
     ("rounds", "aim", "came"),
-    [(ROUNDS, "request/2", "request (2)"), (ROUNDS, "down/request", "reply (1)"), ((), "request", "nothing")],
+    [
+        (ROUNDS, "request/2", "request (2)"),
+        (ROUNDS, "down/request", "reply (1)"),
+        ((), "request", "nothing"),
+    ],
 )
 def test_a_recording_says_what_came_instead(rounds, aim, came):
     """The error counts the messages of each kind that came in the same direction."""
     with pytest.raises(NeverCameError) as error:
         record_message(Talk(*rounds), MessageSelector.parse(f"{LINK}/{aim}"))
-    assert str(error.value).endswith(f"never came; what came on that link, in that direction: {came}")
+    assert str(error.value).endswith(
+        f"never came; what came on that link, in that direction: {came}"
+    )
 
 
 def test_a_recording_waits_twice_as_long_as_a_trial():

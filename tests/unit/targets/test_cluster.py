@@ -1,4 +1,6 @@
-"""The behaviour of a reference cluster that does not depend on a backend, tested with fakes or on the simulator."""
+"""The behaviour of a reference cluster that does not depend on a backend,
+tested with fakes or on the simulator.
+"""
 
 import threading
 from collections import Counter
@@ -76,7 +78,9 @@ def make(recorder, tmp_path):
             services=recorder,
             controls={name: recorder.named(name) for name in names},
             endpoints={name: f"http://{name}" for name in names if name.startswith("lb")},
-            observers=SimpleNamespace(catch_up=lambda: recorder.calls.append("read the logs"), gaps=Counter()),
+            observers=SimpleNamespace(
+                catch_up=lambda: recorder.calls.append("read the logs"), gaps=Counter()
+            ),
             **how,
         )
 
@@ -100,7 +104,13 @@ def agreeing(make):
         entries = {m.name: Entry(m.address, 1, 0, 1, 1) for m in SMALL.members()}
         for service in SMALL.services():
             said = Originated(service.address, status=1, generation=1, heartbeats=1)
-            view = View(service.name, 1.0, "running", entries, originated=said if service.name in entries else None)
+            view = View(
+                service.name,
+                1.0,
+                "running",
+                entries,
+                originated=said if service.name in entries else None,
+            )
             control = cluster.control(service.name)
             control.view, control.objects = lambda view=view: view, list
         yield cluster
@@ -138,7 +148,9 @@ def test_a_closed_cluster_has_no_threads(make):
     before = {*threading.enumerate()}
     with make() as cluster:
         cluster.side_by_side(str, ["lb-1", "lb-2"])
-        workers = {thread for thread in threading.enumerate() if thread.name.startswith("straybit-control")} - before
+        workers = {
+            thread for thread in threading.enumerate() if thread.name.startswith("straybit-control")
+        } - before
         assert workers
     assert not [thread for thread in workers if thread.is_alive()]
 
@@ -155,7 +167,11 @@ def test_data_is_kept_on_request(recorder, make, spec, asked, end):
 
 @pytest.mark.parametrize(
     ("run", "known", "left"),
-    [("", "", "processes"), ("a-run", "", "containers of the run a-run"), ("a-run", "a network", "a network")],
+    [
+        ("", "", "processes"),
+        ("a-run", "", "containers of the run a-run"),
+        ("a-run", "a network", "a network"),
+    ],
 )
 def test_a_cluster_that_cannot_be_stopped_says_what_may_be_left(recorder, make, run, known, left):
     """Everything else is closed and removed all the same."""
@@ -168,10 +184,14 @@ def test_a_cluster_that_cannot_be_stopped_says_what_may_be_left(recorder, make, 
 
 
 def test_unknown_names_are_refused_with_those_there_are(make):
-    """Unknown names are refused for control ports and balancers, and the error lists the balancers."""
+    """Unknown names are refused for control ports and balancers,
+    and the error lists the balancers.
+    """
     with make() as cluster:
         assert cluster.endpoint("lb-2") == "http://lb-2"
-        with pytest.raises(ValueError, match=r"'gossip-1' is no balancer of this cluster; it has lb-1, lb-2"):
+        with pytest.raises(
+            ValueError, match=r"'gossip-1' is no balancer of this cluster; it has lb-1, lb-2"
+        ):
             cluster.endpoint("gossip-1")
         for use in (cluster.control, cluster.pid, cluster.pause):
             with pytest.raises(ValueError, match="gossip-9"):
@@ -179,41 +199,61 @@ def test_unknown_names_are_refused_with_those_there_are(make):
 
 
 def test_what_runs_is_asked_of_the_backend(recorder, make):
-    """A paused balancer is out of service, and the proxy has a process although it is not a service."""
+    """A paused balancer is out of service,
+    and the proxy has a process although it is not a service.
+    """
     with make() as cluster:
         recorder.paused = {"lb-1", "gossip-2"}
         assert cluster.endpoints() == {"lb-2": "http://lb-2"}
-        assert {s.name for s in SMALL.services()} - {s.name for s in cluster.services()} == recorder.paused
+        assert {s.name for s in SMALL.services()} - {
+            s.name for s in cluster.services()
+        } == recorder.paused
         assert (cluster.pid("proxy"), cluster.pid("lb-1"), cluster.exits()) == (5, 4, ("an exit",))
         assert (cluster.server("storage-2"), cluster.server("client")) == ("gossip-2", "client")
 
 
 @pytest.mark.parametrize("ends", ["kill", "pause", "terminate"])
 def test_what_a_service_said_before_it_ended_is_remembered(recorder, make, ends):
-    """A service's last announcement is remembered, so it does not count as damage when others repeat it."""
-    last_words = Originated(address=7, status=1, generation=2, heartbeats=3, earlier=frozenset({(2, 1)}))
+    """A service's last announcement is remembered,
+    so it does not count as damage when others repeat it.
+    """
+    last_words = Originated(
+        address=7, status=1, generation=2, heartbeats=3, earlier=frozenset({(2, 1)})
+    )
     cluster = make()
-    cluster.control("gossip-2").view = lambda: View("gossip-2", 1.0, "running", {}, originated=last_words)
+    cluster.control("gossip-2").view = lambda: View(
+        "gossip-2", 1.0, "running", {}, originated=last_words
+    )
     getattr(cluster, ends)("gossip-2")
     assert (dict(cluster.said), recorder.calls) == ({"gossip-2": last_words}, [f"{ends} gossip-2"])
 
 
 def test_a_service_that_is_away_disagrees_unless_that_is_tolerated(recorder, agreeing):
-    """A paused or stopped service counts as a disagreement unless that is tolerated, and its view is ignored."""
+    """A paused or stopped service counts as a disagreement unless that is tolerated,
+    and its view is ignored.
+    """
     assert agreeing.disagreements() == agreeing.away() == ()
     recorder.paused = {"storage-1"}
     change_view(agreeing, "storage-2", state="stopped", entries={})
-    assert agreeing.disagreements() == agreeing.away() == ("storage-1 is not in service", "storage-2 is stopped")
+    assert (
+        agreeing.disagreements()
+        == agreeing.away()
+        == ("storage-1 is not in service", "storage-2 is stopped")
+    )
     others = {service.name for service in SMALL.services()} - {"storage-1", "storage-2"}
     assert agreeing.disagreements(tolerate_away=True) == agreeing.disagreements(others) == ()
 
 
 def test_only_the_named_members_are_expected(agreeing):
-    """A member must have announced itself and be in every view, unless the check is limited to other services."""
+    """A member must have announced itself and be in every view,
+    unless the check is limited to other services.
+    """
     change_view(agreeing, "lb-2", originated=None, entries={})
     own = {"gossip-1": agreeing.control("gossip-1").view().entries["gossip-1"]}
     change_view(agreeing, "gossip-1", entries=own)
-    assert {"lb-2 has not announced itself yet", "gossip-1's view lacks gossip-2"} <= set(agreeing.disagreements())
+    assert {"lb-2 has not announced itself yet", "gossip-1's view lacks gossip-2"} <= set(
+        agreeing.disagreements()
+    )
     assert agreeing.disagreements(["gossip-1"]) == ()
 
 
@@ -244,11 +284,17 @@ def test_gaps_in_a_log_count_as_unwritten_lines(agreeing):
 
 
 def test_what_a_test_left_behind_is_listed(agreeing):
-    """Silent services, changed settings and buckets are traces, except for the buckets of trials and probes."""
+    """Silent services, changed settings and buckets are traces,
+    except for the buckets of trials and probes.
+    """
     assert list(agreeing.traces()) == []
     agreeing.control("lb-1").view = agreeing.control("storage-1").objects = no_answer
     change_view(agreeing, "storage-2", changed=("its disk has 0 bytes free",))
-    stored = [StoredObject(bucket, key, 0, "", 0, 0) for bucket in ("photos", "straybit-trial") for key in ("", "k")]
+    stored = [
+        StoredObject(bucket, key, 0, "", 0, 0)
+        for bucket in ("photos", "straybit-trial")
+        for key in ("", "k")
+    ]
     agreeing.control("storage-3").objects = lambda: stored
     assert list(agreeing.traces()) == [
         "it does not answer",
@@ -259,10 +305,21 @@ def test_what_a_test_left_behind_is_listed(agreeing):
 
 
 def test_a_client_has_the_keys_and_the_deadline_of_its_cluster(make, monkeypatch):
-    """A client signs with the keys that the nodes require, and waits as long as the cluster's rules say."""
-    monkeypatch.setattr("straybit.targets.reference.cluster.S3", lambda url, _, **how: SimpleNamespace(url=url, **how))
-    client = make(Spec(topology=SMALL, rules=Rules(deadline_s=2.0), keys=("access", "secret"))).s3("lb-2")
-    assert (client.url, client.deadline_s, client.keys) == ("http://lb-2", 2.0, ("access", "secret"))
+    """A client signs with the keys that the nodes require,
+    and waits as long as the cluster's rules say.
+    """
+    monkeypatch.setattr(
+        "straybit.targets.reference.cluster.S3",
+        lambda url, _, **how: SimpleNamespace(url=url, **how),
+    )
+    client = make(Spec(topology=SMALL, rules=Rules(deadline_s=2.0), keys=("access", "secret"))).s3(
+        "lb-2"
+    )
+    assert (client.url, client.deadline_s, client.keys) == (
+        "http://lb-2",
+        2.0,
+        ("access", "secret"),
+    )
 
 
 @pytest.fixture
@@ -280,8 +337,13 @@ def test_members_count_heartbeats_by_default(simulated):
 
 
 def test_a_trial_has_seed_0_and_no_aftershock_by_default(simulated):
-    """The replay command of a plain trial names seed 0; a trial with an aftershock would have no such command."""
-    with simulated.trial(BitFlip("gossip-1:gossip-2", message="state", field="version", bit=62, control=True)) as trial:
+    """The replay command of a plain trial names seed 0.
+
+    A trial with an aftershock would have no such command.
+    """
+    with simulated.trial(
+        BitFlip("gossip-1:gossip-2", message="state", field="version", bit=62, control=True)
+    ) as trial:
         pass
     assert " --seed 0" in trial.record.replay
 
@@ -302,7 +364,9 @@ def test_owners_are_asked_once_if_nothing_is_wrong(agreeing):
 
 @pytest.mark.parametrize("answers_again", [True, False])
 def test_an_owner_is_asked_again_before_a_value_counts_as_wrong(make, answers_again):
-    """An owner is asked again, even if it no longer answers, since it may have announced a new value meanwhile."""
+    """An owner is asked again, even if it no longer answers,
+    since it may have announced a new value meanwhile.
+    """
     cluster, asked = make(), Counter()
     owner = cluster.topology.service("gossip-2")
 
@@ -333,7 +397,9 @@ def test_a_service_that_does_not_answer_is_a_reason_to_begin_no_trial(make):
 
 
 def test_a_service_that_was_silent_before_it_was_paused_believed_nothing_wrong(make):
-    """A paused service is judged by its last answer, so one that never answered holds nothing wrong."""
+    """A paused service is judged by its last answer,
+    so one that never answered holds nothing wrong.
+    """
     cluster = make()
     silence(cluster)
     cluster.pause("gossip-1")
@@ -353,26 +419,39 @@ def test_a_proxy_that_does_not_answer_is_a_reason_to_begin_no_trial(make):
 def test_a_stall_is_as_long_as_most_of_a_timeout(make):
     """The stall threshold is 60% of the connect timeout, so it grows with slow motion."""
     with make() as cluster:
-        assert cluster.watch_host().stall_s == pytest.approx(0.6 * cluster.spec.rules.connect_timeout_s)
+        assert cluster.watch_host().stall_s == pytest.approx(
+            0.6 * cluster.spec.rules.connect_timeout_s
+        )
 
 
 def test_a_second_proxy_in_front_is_known(make):
-    """A cluster knows if a second proxy is in front, which hides whether a caller received a reply."""
+    """A cluster knows if a second proxy is in front,
+    which hides whether a caller received a reply.
+    """
     with make() as alone, make(network=SimpleNamespace()) as both:
         assert (alone.fronted, both.fronted) == (False, True)
 
 
-@pytest.mark.parametrize(("bits", "is_rotten"), [([1], True), ([1, 1], False), ([1, 1, 1], True), ([1, 2, 1], True)])
+@pytest.mark.parametrize(
+    ("bits", "is_rotten"), [([1], True), ([1, 1], False), ([1, 1, 1], True), ([1, 2, 1], True)]
+)
 def test_a_bit_that_rots_twice_is_right_again(bits, is_rotten):
     """An object is rotten only if its byte differs from the one that was written."""
-    body, flip = bytearray(b"19.99"), BitFlip("gossip-1:gossip-2", message="state", field="version", bit=62)
+    body, flip = (
+        bytearray(b"19.99"),
+        BitFlip("gossip-1:gossip-2", message="state", field="version", bit=62),
+    )
     with SimBackend() as backend:
         cluster = backend.start(Topology.gossip_only(2))
         cluster.endpoints = lambda: {"lb-1": ""}
-        cluster.s3 = lambda _: SimpleNamespace(get=lambda *_: Reply(True, body=bytes(body)), close=tuple)
+        cluster.s3 = lambda _: SimpleNamespace(
+            get=lambda *_: Reply(True, body=bytes(body)), close=tuple
+        )
         cluster.system.prepare([flip])
         for bit in bits:
             before = body[1]
             body[1] ^= 1 << bit
-            cluster.struck.append(HostReceipt(BitRot("storage-1", "box", "price", 1, bit), 0.0, before, body[1]))
+            cluster.struck.append(
+                HostReceipt(BitRot("storage-1", "box", "price", 1, bit), 0.0, before, body[1])
+            )
         assert any(answer.wrong for answer in cluster.system.reread()) is is_rotten

@@ -17,6 +17,9 @@ from straybit.targets.command import Command
     ],
 )
 def test_the_state_is_read_line_by_line(command, facts):
-    """Only a line feed ends a line: one flipped bit turns it into a vertical tab. A failed command is no answer."""
+    """Only a line feed ends a line: one flipped bit turns it into a vertical tab.
+
+    A failed command is no answer.
+    """
     system = Command(server="server", client="client", state=command).start(Mock())
     assert system.state() == {"server": facts}

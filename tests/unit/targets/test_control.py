@@ -7,7 +7,12 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from straybit.targets.reference.control import Control, ControlError, NodeRefusedError, NodeSilentError
+from straybit.targets.reference.control import (
+    Control,
+    ControlError,
+    NodeRefusedError,
+    NodeSilentError,
+)
 from straybit_nodes.control import BadCommandError as Refusal
 from straybit_nodes.control import ControlServer, control_routes
 from straybit_nodes.gossip.member import member_routes
@@ -88,7 +93,9 @@ def address(node, metrics):
     loop = asyncio.new_event_loop()
     thread = threading.Thread(target=loop.run_forever)
     thread.start()
-    server = ControlServer(TOKEN, metrics, {**control_routes("gossip-1", node), **member_routes(node)})
+    server = ControlServer(
+        TOKEN, metrics, {**control_routes("gossip-1", node), **member_routes(node)}
+    )
     asyncio.run_coroutine_threadsafe(server.listener.open("127.0.0.1", 0), loop).result(5)
     yield "127.0.0.1", server.listener.port
     asyncio.run_coroutine_threadsafe(server.listener.close(), loop).result(5)
@@ -110,7 +117,12 @@ def test_health_and_view_are_typed(control):
     view = control.view()
     assert view.entries["gossip-2"].generation == 7
     assert view.originated.heartbeats == 4
-    assert (view.marked, view.busy, view.queued, view.exchanges) == (("gossip-3",), 1, 2, {"ok": 3, "failed": 4})
+    assert (view.marked, view.busy, view.queued, view.exchanges) == (
+        ("gossip-3",),
+        1,
+        2,
+        {"ok": 3, "failed": 4},
+    )
 
 
 def test_commands_reach_the_node(control, node):
@@ -134,7 +146,9 @@ def test_exchange_says_how_it_ended(control):
 
 def test_refusal_is_one_line_with_its_reason(control):
     """What a node refuses is an error that names node, call, status and reason."""
-    with pytest.raises(NodeRefusedError, match="^gossip-1: POST /clear was refused with 409: stop it first$") as caught:
+    with pytest.raises(
+        NodeRefusedError, match="^gossip-1: POST /clear was refused with 409: stop it first$"
+    ) as caught:
         control.clear()
     assert caught.value.status == 409
     control.stop()
@@ -166,7 +180,9 @@ def test_dead_node_is_silent():
     """A port that refuses is an error at once, in one line."""
     with socket.socket() as taken:
         taken.bind(("127.0.0.1", 0))  # and does not listen
-        with pytest.raises(NodeSilentError, match=r"gossip-1: no answer to GET /healthz: connection refused$"):
+        with pytest.raises(
+            NodeSilentError, match=r"gossip-1: no answer to GET /healthz: connection refused$"
+        ):
             Control("gossip-1", taken.getsockname(), TOKEN).healthz()
 
 
@@ -181,7 +197,12 @@ def test_hung_node_is_silent():
 
 @pytest.mark.parametrize(
     ("body", "reason"),
-    [(b"bad\n gateway", "bad gateway"), (b"", "no reason given"), (b"7", "7"), (b"x" * 201, "x{200}")],
+    [
+        (b"bad\n gateway", "bad gateway"),
+        (b"", "no reason given"),
+        (b"7", "7"),
+        (b"x" * 201, "x{200}"),
+    ],
     ids=["text", "empty", "number", "long"],
 )
 def test_a_refusal_by_something_else_is_quoted(body, reason):
@@ -191,8 +212,12 @@ def test_a_refusal_by_something_else_is_quoted(body, reason):
         connection, _ = server.accept()
         with connection:
             connection.recv(1 << 16)
-            connection.sendall(b"HTTP/1.1 400 Bad Request\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
-            with pytest.raises(NodeRefusedError, match=f"GET /healthz was refused with 400: {reason}$"):
+            connection.sendall(
+                b"HTTP/1.1 400 Bad Request\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body)
+            )
+            with pytest.raises(
+                NodeRefusedError, match=f"GET /healthz was refused with 400: {reason}$"
+            ):
                 asked.result(5)
 
 
@@ -203,13 +228,19 @@ def test_a_node_that_ends_without_an_answer_is_silent():
         connection, _ = server.accept()
         connection.recv(1 << 16)
         connection.close()
-        with pytest.raises(NodeSilentError, match="to GET /healthz: Remote end closed connection without response$"):
+        with pytest.raises(
+            NodeSilentError, match="to GET /healthz: Remote end closed connection without response$"
+        ):
             asked.result(5)
 
 
-@pytest.mark.parametrize("end", [Control.close, lambda control: control.move(("127.0.0.1", 1))], ids=["close", "move"])
+@pytest.mark.parametrize(
+    "end", [Control.close, lambda control: control.move(("127.0.0.1", 1))], ids=["close", "move"]
+)
 def test_closed_connections_are_ended(end):
-    """Closing the client closes its connections, which would otherwise stay open on the node's side."""
+    """Closing the client closes its connections,
+    which would otherwise stay open on the node's side.
+    """
     with socket.create_server(("127.0.0.1", 0)) as server:
         control = Control("gossip-1", server.getsockname(), TOKEN)
         with ThreadPoolExecutor(1) as pool:

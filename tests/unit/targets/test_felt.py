@@ -14,9 +14,23 @@ def receipt(sent=10.0):
     return SimpleNamespace(crc="00000007", sent=sent, proxy="lb-1:storage-2", identity="PUT /b/k")
 
 
-def line(kind="request", source="lb-1", coordinator="storage-2", target="/b/k", t=10.0, status=200, code=""):
+def line(
+    kind="request",
+    source="lb-1",
+    coordinator="storage-2",
+    target="/b/k",
+    t=10.0,
+    status=200,
+    code="",
+):
     """A log line about a request."""
-    fields = {"method": "PUT", "target": target, "coordinator": coordinator, "status": status, "code": code}
+    fields = {
+        "method": "PUT",
+        "target": target,
+        "coordinator": coordinator,
+        "status": status,
+        "code": code,
+    }
     return Observation(t, source, kind, fields)
 
 

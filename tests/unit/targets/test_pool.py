@@ -58,7 +58,9 @@ def test_a_system_that_is_not_clean_is_replaced(two):
 
 
 def test_a_forgotten_system_is_replaced(two):
-    """A forgotten system keeps running until it is next requested, and is then replaced even if it seems clean."""
+    """A forgotten system keeps running until it is next requested,
+    and is then replaced even if it seems clean.
+    """
     old = two.get("a")
     two.pool.forget("a")
     assert two.stopped == []
@@ -74,7 +76,10 @@ def test_a_full_pool_stops_its_oldest_system(two):
 
 
 def test_closing_stops_every_system(two):
-    """The error of one is raised when all have been stopped; then the pool is empty and can be used again."""
+    """The error of one is raised when all have been stopped.
+
+    Then the pool is empty and can be used again.
+    """
     two.get("stubborn")
     old = two.get("a")
     with pytest.raises(RuntimeError, match="stubborn does not stop"):

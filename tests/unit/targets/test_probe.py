@@ -1,4 +1,7 @@
-"""A system is steady after a series of evenly spaced good probes; a bad probe restarts the series."""
+"""A system is steady after a series of evenly spaced good probes.
+
+A bad probe restarts the series.
+"""
 
 import itertools
 from types import SimpleNamespace
@@ -63,7 +66,10 @@ def test_slow_probes_that_find_nothing_wrong_are_steady(probed):
 def test_what_is_missing_is_reported(probed):
     """NotSteadyError gives the budget and what was missing."""
     probed(("a is held", "b is held", "c is held", "d is held"))
-    with pytest.raises(NotSteadyError, match=r"not steady within 0.05 s: a is held; b is held; c is held and 1 more"):
+    with pytest.raises(
+        NotSteadyError,
+        match=r"not steady within 0.05 s: a is held; b is held; c is held and 1 more",
+    ):
         wait_steady(NOBODY, budget_s=0.05, every_s=0.001)
 
 
@@ -97,7 +103,10 @@ class Balancer:
 
 
 def behind(balancer):
-    """As much of a cluster as a probe needs, with one balancer; `asked` is how its views were looked at."""
+    """As much of a cluster as a probe needs, with one balancer.
+
+    `asked` is how its views were looked at.
+    """
     kept, asked = {}, []
     return SimpleNamespace(
         endpoints=lambda: {"lb-1": "http://lb-1"},
@@ -118,12 +127,18 @@ def behind(balancer):
             {"create_bucket": Reply(False, 503, "SlowDown")},
             ("create bucket through lb-1 failed: 503 SlowDown",),
         ),
-        ({"put": Reply(False, 0, "ReadTimeoutError")}, ("put through lb-1 failed: no reply ReadTimeoutError",)),
+        (
+            {"put": Reply(False, 0, "ReadTimeoutError")},
+            ("put through lb-1 failed: no reply ReadTimeoutError",),
+        ),
         (
             {"get": Reply(False, 200, noticed_by="client:checksum")},
             ("get through lb-1 failed: 200 client:checksum",),
         ),
-        ({"get": Reply(True, body=b"other")}, ("a get through lb-1 returned a different body than was written",)),
+        (
+            {"get": Reply(True, body=b"other")},
+            ("a get through lb-1 returned a different body than was written",),
+        ),
     ],
 )
 def test_what_goes_wrong_with_a_request_is_reported(replies, lines):
@@ -132,7 +147,9 @@ def test_what_goes_wrong_with_a_request_is_reported(replies, lines):
 
 
 def test_each_probe_writes_a_new_value_into_one_bucket():
-    """Each probe writes a new value, so stale reads are noticed, and skips balancers that were not asked for."""
+    """Each probe writes a new value, so stale reads are noticed,
+    and skips balancers that were not asked for.
+    """
     balancer = Balancer()
     cluster = behind(balancer)
     assert steady.probe_steady(cluster) == steady.probe_steady(cluster, ["lb-1"]) == ()

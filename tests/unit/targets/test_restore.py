@@ -13,7 +13,9 @@ def named(topology, size):
 
 
 def test_small_region_first_servers_in_pairs_balancers_last():
-    """The small region comes first, a server's two services together, its balancers when its servers are back."""
+    """The small region comes first, a server's two services together,
+    its balancers when its servers are back.
+    """
     assert named(Topology(), 2) == [
         ("eu", ["storage-1", "storage-2", "gossip-1", "gossip-2"]),
         ("eu", ["storage-3", "gossip-3"]),
@@ -33,15 +35,22 @@ def test_size_decides_not_the_order_of_regions():
 
 def test_gossip_alone_has_no_balancers():
     """A gossip-only cluster is restored in batches of gossip nodes."""
-    assert named(Topology.gossip_only(3), 2) == [("eu", ["gossip-1", "gossip-2"]), ("eu", ["gossip-3"])]
+    assert named(Topology.gossip_only(3), 2) == [
+        ("eu", ["gossip-1", "gossip-2"]),
+        ("eu", ["gossip-3"]),
+    ]
 
 
 def test_server_is_restarted_as_a_whole():
-    """A rolling restart takes a storage node together with the gossip node beside it, and balancers one by one."""
+    """A rolling restart takes a storage node together with the gossip node beside it,
+    and balancers one by one.
+    """
     order = [[s.name for s in server] for server in servers(Topology())]
     assert order[:2] == [["storage-1", "gossip-1"], ["storage-2", "gossip-2"]]
     assert order[-2:] == [["lb-2"], ["lb-3"]]
-    assert sorted(name for server in order for name in server) == sorted(s.name for s in Topology().services())
+    assert sorted(name for server in order for name in server) == sorted(
+        s.name for s in Topology().services()
+    )
     assert [s.name for (s,) in servers(Topology.gossip_only(2))] == ["gossip-1", "gossip-2"]
 
 
@@ -52,22 +61,32 @@ def test_unknown_recovery_is_refused():
 
 
 def test_every_stage_has_its_gate_and_the_small_region_comes_first():
-    """Nothing is resumed before all are silent and cleared; each region ends behind a gate of its own."""
+    """Nothing is resumed before all are silent and cleared.
+
+    Each region ends behind a gate of its own.
+    """
     topology = Topology()
     plan = staged_plan(topology, 2)
     assert [step.what for step in plan[:4]] == ["stop", "silence", "clear", "cleared"]
     everybody = tuple(s.name for s in topology.services())
     assert all(step.services == everybody for step in plan[:4])
-    assert sorted(name for step in plan if step.what == "batch" for name in step.services) == sorted(everybody)
+    assert sorted(
+        name for step in plan if step.what == "batch" for name in step.services
+    ) == sorted(everybody)
     regions = [step for step in plan if step.what == "region"]
     assert [step.name for step in regions] == ["region eu", "region us"]
-    assert [{topology.service(name).region for name in step.services} for step in regions] == [{"eu"}, {"us"}]
+    assert [{topology.service(name).region for name in step.services} for step in regions] == [
+        {"eu"},
+        {"us"},
+    ]
     assert sum(len(step.services) for step in regions) == len(everybody)
     assert all(step.gate and step.does for step in plan)
 
 
 def test_each_batch_joins_the_members_that_resumed_before():
-    """Two servers resume at a time by default, and each batch comes to agree with all earlier ones."""
+    """Two servers resume at a time by default,
+    and each batch comes to agree with all earlier ones.
+    """
     with SimBackend() as backend:
         stages = restore(backend.start(Topology.gossip_only(3)), "staged").stages
     assert [(stage.name, stage.note) for stage in stages if stage.name.startswith("start")] == [

@@ -40,7 +40,9 @@ def test_a_line_of_flips_is_read_back(topology):
     """Flips, defences, seed, budgets and sizes all come back as they were played."""
     names = frozenset({"value-bounds", "gossip-crc"})
     budgets = {"detected": 2.0, "recovered": 0.25}
-    line = Settings(defences=names, seed=7, topology=topology, budgets=budgets).replay_command(FLIPS)
+    line = Settings(defences=names, seed=7, topology=topology, budgets=budgets).replay_command(
+        FLIPS
+    )
     read = parsed(line)
     assert read["ids"] == FLIPS
     assert read["defences"] == names
@@ -72,7 +74,11 @@ def test_a_line_is_short_where_nothing_is_unusual():
 def test_a_cluster_that_no_option_stands_for_has_no_line():
     """There is no replay line for a topology that the options cannot express."""
     odd = Topology((Region("mars", 3, 1), Region("us", 5, 2)))
-    assert Settings(topology=odd).replay_command(FLIPS) == Settings(topology=odd).run_command("june-2008") == ""
+    assert (
+        Settings(topology=odd).replay_command(FLIPS)
+        == Settings(topology=odd).run_command("june-2008")
+        == ""
+    )
 
 
 def test_a_group_of_defences_goes_by_its_name():
@@ -91,6 +97,8 @@ def test_the_line_of_a_campaigns_flip_in_a_request_has_its_aftershock(monkeypatc
 
     monkeypatch.setattr(campaigns, "Trial", unplayed)
     with closing(campaigns.Player()) as player:
-        (trial,) = player.attempts("sim", TrialSpec(id="a-7", flips=FLIPS[1:], setup=Setup(aftershock=aftershock)))
+        (trial,) = player.attempts(
+            "sim", TrialSpec(id="a-7", flips=FLIPS[1:], setup=Setup(aftershock=aftershock))
+        )
     assert parsed(trial.replay)["ids"] == FLIPS[1:]
     assert ("--aftershock" in shlex.split(trial.replay)) is aftershock

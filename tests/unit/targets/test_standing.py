@@ -13,7 +13,12 @@ from straybit.backends import BackendError
 from straybit.targets.reference.control import Control
 from straybit.targets.reference.settings import Settings
 from straybit.targets.reference.standing import keeper
-from straybit.targets.reference.standing.cluster_file import Card, NoClusterError, read_card, write_card
+from straybit.targets.reference.standing.cluster_file import (
+    Card,
+    NoClusterError,
+    read_card,
+    write_card,
+)
 from straybit.targets.reference.standing.keeper import Door
 from straybit.targets.reference.standing.remote import Remote, ask, end, start
 from straybit.targets.reference.standing.status import read_alarms
@@ -65,18 +70,28 @@ def test_no_cluster_is_reported_in_one_line(tmp_path):
     with socket.socket() as taken:
         taken.bind(("127.0.0.1", 0))  # and does not listen
         card = msgspec.structs.replace(CARD, keeper=taken.getsockname())
-        with pytest.raises(NoClusterError, match="keeper of the cluster is gone .*, and the cluster with it; `stray"):
+        with pytest.raises(
+            NoClusterError,
+            match="keeper of the cluster is gone .*, and the cluster with it; `stray",
+        ):
             ask(card, "exits")
-        with pytest.raises(NoClusterError, match=r"gone .*; `straybit sweep` removes its containers \(straybit-1\); `"):
+        with pytest.raises(
+            NoClusterError,
+            match=r"gone .*; `straybit sweep` removes its containers \(straybit-1\); `",
+        ):
             ask(msgspec.structs.replace(card, run="straybit-1"), "exits")
 
 
 def test_a_card_of_another_straybit_is_refused_and_kept(tmp_path):
-    """A card with another schema is refused and kept by every command, since its cluster may still be running."""
+    """A card with another schema is refused and kept by every command,
+    since its cluster may still be running.
+    """
     old = msgspec.json.encode(msgspec.structs.replace(CARD, schema=1))
     (tmp_path / "cluster.json").write_bytes(old)
     for call in (read_card, end, lambda folder: start(CARD.wanted, folder)):
-        with pytest.raises(BackendError, match="has schema 1, and this straybit reads 2; stop that cluster") as caught:
+        with pytest.raises(
+            BackendError, match="has schema 1, and this straybit reads 2; stop that cluster"
+        ) as caught:
             call(tmp_path)
         assert not isinstance(caught.value, NoClusterError)
     assert (tmp_path / "cluster.json").read_bytes() == old
@@ -105,12 +120,20 @@ def test_services_are_steered_through_the_keeper(door):
     ("line", "why"),
     [
         (b"rubbish\n", "not understood"),
-        (json.dumps({"token": "other", "call": "kill", "names": ["gossip-1"]}).encode() + b"\n", "token is wrong"),
-        (json.dumps({"token": "secret", "call": "close", "names": []}).encode() + b"\n", "there is no call"),
+        (
+            json.dumps({"token": "other", "call": "kill", "names": ["gossip-1"]}).encode() + b"\n",
+            "token is wrong",
+        ),
+        (
+            json.dumps({"token": "secret", "call": "close", "names": []}).encode() + b"\n",
+            "there is no call",
+        ),
     ],
 )
 def test_the_keeper_accepts_only_its_token_and_known_calls(door, line, why):
-    """Rubbish, a wrong token and a call that is not offered are answered with an error, and nothing is done."""
+    """Rubbish, a wrong token and a call that is not offered are answered with an error,
+    and nothing is done.
+    """
     card, calls, made = door
     with socket.create_connection(card.keeper, 5) as caller:
         caller.sendall(line)
@@ -133,21 +156,29 @@ def test_end_is_answered_when_everything_is_gone(door):
 
 
 def test_a_keeper_that_hangs_is_named():
-    """The error for a keeper that hangs gives its process id and the call, so that it can be stopped by hand."""
+    """The error for a keeper that hangs gives its process id and the call,
+    so that it can be stopped by hand.
+    """
     with socket.create_server(("127.0.0.1", 0)) as server:
         card = msgspec.structs.replace(CARD, keeper=server.getsockname(), run="straybit-1")
         with pytest.raises(
-            BackendError, match=r"process 1\) did not answer end within 0.05 s.* by hand; `straybit sweep`"
+            BackendError,
+            match=r"process 1\) did not answer end within 0.05 s.* by hand; `straybit sweep`",
         ):
             ask(card, "end", within_s=0.05)
 
 
 def test_alarms_are_read_from_the_ends_of_logs(tmp_path):
-    """Each alarm is listed once per name and culprit, with its sources and age; other lines are skipped."""
+    """Each alarm is listed once per name and culprit, with its sources and age.
+
+    Other lines are skipped.
+    """
     alarm = {"service": "x", "event": "alarm", "defence": "gossip-alarm", "culprit": "gossip-3"}
     for name, times in (("gossip-1", (5.0, 8.0)), ("gossip-2", (6.0,))):
         lines = [json.dumps({**alarm, "t": t}) for t in times]
-        (tmp_path / f"{name}.ndjson").write_text("\n".join(['half"}', *lines, '{"event": "state"}', ""]))
+        (tmp_path / f"{name}.ndjson").write_text(
+            "\n".join(['half"}', *lines, '{"event": "state"}', ""])
+        )
     (found,) = read_alarms(tmp_path, ["gossip-1", "gossip-2", "gossip-9"], 10.0)
     assert (found.name, found.culprit, found.by, found.ago_s) == (
         "gossip-alarm",
@@ -158,7 +189,9 @@ def test_alarms_are_read_from_the_ends_of_logs(tmp_path):
 
 
 def test_a_keeper_says_where_all_is_and_what_it_could_not_end(tmp_path, monkeypatch):
-    """A keeper publishes Toxiproxy, the run and the control ports, and reports what it could not remove."""
+    """A keeper publishes Toxiproxy, the run and the control ports,
+    and reports what it could not remove.
+    """
     cluster = SimpleNamespace(
         topology=Topology.gossip_only(2),
         control=lambda _: SimpleNamespace(token="secret", address=("127.0.0.1", 3)),

@@ -1,4 +1,6 @@
-"""One stepped trial: the same twice, judged as the outcomes say, shrunk, and played against itself."""
+"""One stepped trial: the same twice, judged as the outcomes say, shrunk,
+and played against itself.
+"""
 
 import pytest
 from weak_nodes import WrittenUnread, planted
@@ -30,7 +32,9 @@ STATE = "1/gossip-1:gossip-2/up/state/0/"
 
 
 def test_a_trial_is_the_same_twice_to_the_last_key():
-    """A repeated trial has an identical record, including times and crc, even after another trial."""
+    """A repeated trial has an identical record,
+    including times and crc, even after another trial.
+    """
     flip = STATE + "gossip-3.address/20"
     first = stepped(flip)
     stepped(STATE + "gossip-1.version/63")
@@ -52,7 +56,9 @@ def test_a_trial_is_the_same_twice_to_the_last_key():
     ],
 )
 def test_the_outcome_depends_on_the_defences(flip, defences, outcome, by):
-    """The outcome differs without defences, with the 2008 checksum, past it, and with the owner's digest."""
+    """The outcome differs without defences, with the 2008 checksum, past it,
+    and with the owner's digest.
+    """
     trial = stepped(STATE + flip, defences=defences)
     assert (trial.outcome, trial.detected_by) == (outcome, by)
 
@@ -61,7 +67,9 @@ AGAIN = "--stepped --gossip-only 3 --defences {} --backend sim --seed 0 --rounds
 
 
 def test_the_record_is_whole():
-    """The records of a trial that spread and of one that was refused have every key that the journal needs."""
+    """The records of a trial that spread and of one that was refused have every key
+    that the journal needs.
+    """
     flip = STATE + "gossip-3.address/20"
     trial = stepped(flip)
     assert trial == Trial(
@@ -88,11 +96,20 @@ def test_the_record_is_whole():
     assert [*trial.believed_s] == ["gossip-2", "gossip-1", "gossip-3"]
     (receipt,) = trial.receipts
     assert (receipt.sent, receipt.delivered, receipt.felt) == (0.004, 0.005, 0.005)
-    assert (receipt.flip, receipt.field, receipt.before, receipt.after) == (flip, "gossip-3.address", 1, 17)
+    assert (receipt.flip, receipt.field, receipt.before, receipt.after) == (
+        flip,
+        "gossip-3.address",
+        1,
+        17,
+    )
     flip = STATE + "gossip-3.version/62"
     trial = stepped(flip, defences="2008")
     noticed = Detection(
-        by="gossip-crc", service="gossip-2", at_s=0.005, detail=f"crc {trial.receipts[0].crc}", algorithm="crc32c"
+        by="gossip-crc",
+        service="gossip-2",
+        at_s=0.005,
+        detail=f"crc {trial.receipts[0].crc}",
+        algorithm="crc32c",
     )
     assert trial == Trial(
         id="t1",
@@ -103,7 +120,9 @@ def test_the_record_is_whole():
         receipts=trial.receipts,
         detected_by=("gossip-crc",),
         detections=(noticed,),
-        phases=TrialPhases(felt_s=0.001, detected_s=0.001, reverted_s=trial.phases.reverted_s, recovered_s=0.0),
+        phases=TrialPhases(
+            felt_s=0.001, detected_s=0.001, reverted_s=trial.phases.reverted_s, recovered_s=0.0
+        ),
         budgets=BUDGETS,
         local=Local.REFUSED,
         requests=6,
@@ -112,7 +131,9 @@ def test_the_record_is_whole():
 
 
 def test_spread_is_reported_with_depth_reach_and_whether_it_sticks():
-    """A flipped version spreads to both other nodes, survives a restart of all nodes, and has no half-life."""
+    """A flipped version spreads to both other nodes, survives a restart of all nodes,
+    and has no half-life.
+    """
     trial = stepped(STATE + "gossip-3.version/62")
     assert (trial.sticky, trial.survives_restart, trial.half_life) == (True, True, None)
     assert trial.blast_radius == len(trial.reached) == 2
@@ -122,7 +143,9 @@ def test_spread_is_reported_with_depth_reach_and_whether_it_sticks():
 
 
 def test_damage_that_waits_on_a_disk_is_latent():
-    """A node that writes down what it refused and reads it when it starts: only the aftershock brings that out."""
+    """A node that writes down what it refused and reads it when it starts:
+    only the aftershock brings that out.
+    """
     ends = []
     for aftershock in (True, False):
         setup = Setup(defences=("entry-digest", "gossip-crc"), rounds=1, aftershock=aftershock)
@@ -134,12 +157,16 @@ def test_damage_that_waits_on_a_disk_is_latent():
 
 @pytest.mark.parametrize(("rounds", "outcome"), [(0, "SILENT"), (3, "SPREAD")])
 def test_damage_has_as_many_rounds_as_asked_to_spread(rounds, outcome):
-    """With zero rounds, the owner's next heartbeat replaces the wrong address before it can spread."""
+    """With zero rounds, the owner's next heartbeat replaces the wrong address before
+    it can spread.
+    """
     assert stepped(STATE + "gossip-1.address/3", nodes=5, rounds=rounds).outcome == outcome
 
 
 def test_what_heals_has_a_half_life():
-    """An address bit flipped from 1 to 0 loses the tie to the owner's value, so the damage heals."""
+    """An address bit flipped from 1 to 0 loses the tie to the owner's value,
+    so the damage heals.
+    """
     trial = stepped(STATE + "gossip-1.address/0")
     assert trial.outcome in DANGEROUS
     assert not trial.sticky
@@ -167,7 +194,9 @@ def test_flips_that_undo_each_other_prove_nothing():
 
 
 def test_a_message_that_never_came_is_invalid_and_says_what_did():
-    """A flip whose message never comes is INVALID on every attempt, and the reason says what came."""
+    """A flip whose message never comes is INVALID on every attempt,
+    and the reason says what came.
+    """
     spec = TrialSpec(id="t1", flips=("1/gossip-1:gossip-2/up/state/3/gossip-3.version/62",))
     attempts = play_until_valid(spec, lambda _: play_steps(CoreMembers(), spec))
     assert [trial.outcome for trial in attempts] == [Outcome.INVALID] * ATTEMPTS
@@ -187,16 +216,27 @@ class Failing(CoreMembers):
 
 
 def test_a_cluster_without_timers_plays_like_its_model(monkeypatch):
-    """It has as many nodes, those defences and that seed. What a node read is known, although it restarts later."""
+    """It has as many nodes, those defences and that seed.
+
+    What a node read is known, although it restarts later.
+    """
     setup = Setup(nodes=4, defences=("value-bounds",), seed=5)
     spec = TrialSpec(id="t1", flips=(STATE + "gossip-3.version/62",), setup=setup)
     asked, player = [], Player()
     with SimBackend() as backend:
-        monkeypatch.setattr(player.clusters, "launch", lambda wanted: asked.append(wanted) or backend.launch(wanted[1]))
+        monkeypatch.setattr(
+            player.clusters,
+            "launch",
+            lambda wanted: asked.append(wanted) or backend.launch(wanted[1]),
+        )
         (real,) = player.attempts("process", spec)
         player.close()
     wanted = Spec(
-        topology=Topology.gossip_only(4), defences=frozenset({"value-bounds"}), rules=STEPPED, seed=5, ticks=False
+        topology=Topology.gossip_only(4),
+        defences=frozenset({"value-bounds"}),
+        rules=STEPPED,
+        seed=5,
+        ticks=False,
     )
     assert asked == [("process", wanted)]
     model = stepped(*spec.flips, nodes=4, defences="value-bounds", seed=5)
@@ -205,9 +245,21 @@ def test_a_cluster_without_timers_plays_like_its_model(monkeypatch):
 
 @pytest.mark.slow
 def test_cores_and_whole_node_programs_agree(monkeypatch):
-    """Campaigns leave out the programs around the cores. That changes no outcome, also of toxics that flip no bit."""
-    specs = [*census(record_message(MessageSelector.parse("gossip-1:gossip-2/state"), Setup()), Setup()).trials()[::97]]
-    for toxic in ("latency/latency=20", "limit_data/bytes=30", "reset_peer/timeout=0", "slicer/average_size=9"):
+    """Campaigns leave out the programs around the cores.
+
+    That changes no outcome, also of toxics that flip no bit.
+    """
+    specs = [
+        *census(
+            record_message(MessageSelector.parse("gossip-1:gossip-2/state"), Setup()), Setup()
+        ).trials()[::97]
+    ]
+    for toxic in (
+        "latency/latency=20",
+        "limit_data/bytes=30",
+        "reset_peer/timeout=0",
+        "slicer/average_size=9",
+    ):
         specs.append(TrialSpec(id="t1", flips=(f"3/gossip-1:gossip-2/up/toxic/{toxic}",)))
     player = Player()
     with SimBackend() as backend:
@@ -222,7 +274,9 @@ def test_the_seed_decides_who_talks_to_whom():
     """The seed decides which nodes talk to each other, and in which order."""
     stages = [Told(4), Told(4)]
     for seed, stage in enumerate(stages):
-        play_steps(stage, TrialSpec(id="t1", flips=(STATE + "load/3",), setup=Setup(nodes=4, seed=seed)))
+        play_steps(
+            stage, TrialSpec(id="t1", flips=(STATE + "load/3",), setup=Setup(nodes=4, seed=seed))
+        )
     assert stages[0].calls != stages[1].calls
 
 
@@ -236,20 +290,31 @@ def test_a_flip_on_another_target_is_played_there(monkeypatch):
     """A flip on another target is played there, without the reference cluster."""
     player, record = Player(), Trial(id="t1", outcome=Outcome.MASKED)
     monkeypatch.setattr(player._on_targets, "play", lambda _: record)
-    spec = TrialSpec(id="t1", flips=("1/client:till/up/request/0/body/1",), setup=Setup(target="shop:Shop"))
+    spec = TrialSpec(
+        id="t1", flips=("1/client:till/up/request/0/body/1",), setup=Setup(target="shop:Shop")
+    )
     assert player.attempts("process", spec) == (record,)
 
 
 def test_the_replay_line_of_a_trial_without_aftershock_says_so():
-    """The replay line keeps `--no-aftershock`, so it does not find damage that the trial never looked for."""
+    """The replay line keeps `--no-aftershock`,
+    so it does not find damage that the trial never looked for.
+    """
     flip = STATE + "gossip-1.load/3"
-    assert [stepped(flip, aftershock=on).replay.endswith(" --no-aftershock") for on in (True, False)] == [False, True]
+    assert [
+        stepped(flip, aftershock=on).replay.endswith(" --no-aftershock") for on in (True, False)
+    ] == [False, True]
 
 
 def test_a_trial_that_the_host_failed_is_played_again_at_most_twice():
-    """A trial that the host failed is retried at most twice; all attempts are returned, and the last counts."""
+    """A trial that the host failed is retried at most twice.
+
+    All attempts are returned, and the last counts.
+    """
     spec = TrialSpec(id="t1", flips=(STATE + "gossip-3.version/62",))
-    attempts = play_until_valid(spec, lambda number: play_steps(Failing() if number < 2 else CoreMembers(), spec))
+    attempts = play_until_valid(
+        spec, lambda number: play_steps(Failing() if number < 2 else CoreMembers(), spec)
+    )
     assert [str(trial.outcome) for trial in attempts] == ["INVALID", "INVALID", "SPREAD"]
     assert (attempts[0].why, attempts[0].flips) == ("the host failed: out of memory", spec.flips)
     attempts = play_until_valid(spec, lambda _: play_steps(Failing(), spec))
@@ -272,9 +337,13 @@ def test_a_trial_that_the_host_failed_is_played_again_at_most_twice():
     ],
 )
 def test_what_becomes_of_the_nodes_is_the_outcome(monkeypatch, method, answer, outcome, local, why):
-    """A node that hangs, dies or marks a healthy node as failed decides the outcome, even without wrong values."""
+    """A node that hangs, dies or marks a healthy node as failed decides the outcome,
+    even without wrong values.
+    """
     usual = getattr(CoreMembers, method)
-    monkeypatch.setattr(CoreMembers, method, lambda self: answer if self.proxy.receipts() else usual(self))
+    monkeypatch.setattr(
+        CoreMembers, method, lambda self: answer if self.proxy.receipts() else usual(self)
+    )
     trial = stepped(STATE + "gossip-1.load/3")
     assert (trial.outcome, trial.local, trial.why) == (outcome, local, why)
 
@@ -296,9 +365,13 @@ class Deaf(CoreMembers):
 
 
 def test_an_exchange_that_carried_nothing_is_the_hosts_failure():
-    """An exchange that carried no message cannot have been stopped by the flip, so the trial is retried."""
+    """An exchange that carried no message cannot have been stopped by the flip,
+    so the trial is retried.
+    """
     spec = TrialSpec(id="t1", flips=(STATE + "gossip-3.version/62",))
-    attempts = play_until_valid(spec, lambda number: play_steps(CoreMembers() if number else Deaf(), spec))
+    attempts = play_until_valid(
+        spec, lambda number: play_steps(CoreMembers() if number else Deaf(), spec)
+    )
     assert [str(trial.outcome) for trial in attempts] == ["INVALID", "SPREAD"]
     assert attempts[0].why.endswith("what came: nothing")
 
@@ -338,14 +411,23 @@ SCRIPT = """
     1>3 3>2 2>4 4>1 3>1 1>4 4>2 2>3 beat1 beat2 beat3 beat4 1>4 4>3 3>2 2>1
     3>2 4>2 4>3 1>3 1>4 2>4 2>1 3>1
 """
-"""Introductions, first heartbeats, the bystanders' news, the flip, its quiet time, and what requests would need."""
-BAD_DAY = "kill2 1>3 3>4 start2 2>1 kill1 start1 1>2 1>3 kill3 start3 3>4 3>1 kill4 start4 4>1 4>2 4>3 3>2 2>1 1>4"
+"""Introductions, first heartbeats, the bystanders' news, the flip, its quiet time,
+and what requests would need.
+"""
+BAD_DAY = (
+    "kill2 1>3 3>4 start2 2>1 kill1 start1 1>2 1>3 kill3 start3 3>4 3>1 kill4 start4 4>1 4>2 4>3 "
+    "3>2 2>1 1>4"
+)
 RESTART = "kill1 start1 1>2 1>3 kill2 start2 2>3 2>4 kill3 start3 3>4 3>1 kill4 start4 4>1 4>2"
 
 
-@pytest.mark.parametrize(("flip", "end"), [("gossip-1.load/3", BAD_DAY), ("gossip-3.version/62", RESTART)])
+@pytest.mark.parametrize(
+    ("flip", "end"), [("gossip-1.load/3", BAD_DAY), ("gossip-3.version/62", RESTART)]
+)
 def test_every_trial_plays_the_same_steps(flip, end):
-    """Trials follow the steps in docs/campaigns.md: a bad day if nothing was seen, a restart if damage sticks."""
+    """Trials follow the steps in docs/campaigns.md:
+    a bad day if nothing was seen, a restart if damage sticks.
+    """
     stage = Told(4)
     play_steps(stage, TrialSpec(id="t1", flips=(STATE + flip,), setup=Setup(nodes=4)))
     assert stage.calls == f"{SCRIPT} {end}".split()
@@ -354,13 +436,19 @@ def test_every_trial_plays_the_same_steps(flip, end):
 def test_a_recording_is_what_a_trial_carries():
     """The same bytes: a control's receipt has the recording's crc."""
     message = record_message(MessageSelector.parse("gossip-1:gossip-2/state"), Setup())
-    assert {field.name for field in message.fields if field.name.startswith("gossip-")} >= {"gossip-1.version"}
+    assert {field.name for field in message.fields if field.name.startswith("gossip-")} >= {
+        "gossip-1.version"
+    }
     assert stepped(STATE + "magic/0/control").receipts[0].crc == message.crc
 
 
 def test_a_recording_of_what_never_comes_says_what_does():
-    """Recording a message that never comes fails before the campaign starts, and lists what does come."""
-    with pytest.raises(NeverCameError, match="what came on that link, in that direction: digest/0, state/0"):
+    """Recording a message that never comes fails before the campaign starts,
+    and lists what does come.
+    """
+    with pytest.raises(
+        NeverCameError, match="what came on that link, in that direction: digest/0, state/0"
+    ):
         record_message(MessageSelector.parse("gossip-1:gossip-2/place"), Setup())
     with pytest.raises(FlipIdError, match="there is no link gossip-1:gossip-9"):
         record_message(MessageSelector.parse("gossip-1:gossip-9/state"), Setup())
@@ -371,7 +459,9 @@ def test_a_golden_run_that_is_not_steady_stops_a_campaign(monkeypatch):
     message = record_message(MessageSelector.parse("gossip-1:gossip-2/state"), Setup())
     plan = census(message, Setup(), fields=("load",))
     play_golden_runs(plan, Here(Player), "sim")
-    other = type(message)(aimed=message.aimed, length=message.length, fields=message.fields, crc="00000000")
+    other = type(message)(
+        aimed=message.aimed, length=message.length, fields=message.fields, crc="00000000"
+    )
     with pytest.raises(BackendError, match="carried another message"):
         play_golden_runs(census(other, Setup(), fields=("load",)), Here(Player), "sim")
 
@@ -397,11 +487,19 @@ def test_the_script_leaves_nobody_out(nodes):
 
 
 def test_a_trial_shrinks_to_the_least_that_ends_the_same():
-    """Six nodes, three bits and four rounds become two nodes, one bit and none: its owner believes it second-hand."""
+    """Six nodes, three bits and four rounds become two nodes, one bit and none:
+    its owner believes it second-hand.
+    """
     setup = Setup(nodes=6, rounds=4)
-    spec = TrialSpec(id="t1", flips=("1/gossip-5:gossip-4/up/state/0/gossip-5.version/1+60+61",), setup=setup)
+    spec = TrialSpec(
+        id="t1", flips=("1/gossip-5:gossip-4/up/state/0/gossip-5.version/1+60+61",), setup=setup
+    )
     found = shrink(spec, lambda one: play_steps(CoreMembers(one.setup.nodes), one))
-    assert (found.spec.setup.nodes, found.spec.setup.rounds, found.spec.setup.aftershock) == (2, 0, False)
+    assert (found.spec.setup.nodes, found.spec.setup.rounds, found.spec.setup.aftershock) == (
+        2,
+        0,
+        False,
+    )
     (flip,) = map(Flip.parse, found.spec.flips)
     assert str(flip.link) == "gossip-1:gossip-2"
     assert len(flip.aim.bits) == 1
@@ -410,7 +508,9 @@ def test_a_trial_shrinks_to_the_least_that_ends_the_same():
 
 def test_a_minimal_trial_is_not_shrunk():
     """A trial that cannot be made smaller is returned unchanged."""
-    spec = TrialSpec(id="t1", flips=(STATE + "magic/0",), setup=Setup(nodes=2, rounds=0, aftershock=False))
+    spec = TrialSpec(
+        id="t1", flips=(STATE + "magic/0",), setup=Setup(nodes=2, rounds=0, aftershock=False)
+    )
     found = shrink(spec, lambda one: play_steps(CoreMembers(one.setup.nodes), one))
     assert found.spec == spec
 
@@ -423,15 +523,23 @@ def test_an_invalid_trial_is_not_shrunk():
 
 
 @pytest.mark.parametrize(
-    ("flip", "defences", "fails"), [("gossip-3.version/62", "none", True), ("magic/0", "2008", False)]
+    ("flip", "defences", "fails"),
+    [("gossip-3.version/62", "none", True), ("magic/0", "2008", False)],
 )
 def test_the_test_it_prints_runs_as_it_is(flip, defences, fails, pytester):
-    """The printed test has at most 15 lines, fails for a dangerous outcome, and passes for a good one."""
+    """The printed test has at most 15 lines, fails for a dangerous outcome,
+    and passes for a good one.
+    """
     names = () if defences == "none" else ("gossip-crc",)
     spec = TrialSpec(id="t1", flips=(STATE + flip,), setup=Setup(defences=names))
-    text = paste(shrink(spec, lambda one: play_steps(CoreMembers(one.setup.nodes, defences=names), one)))
+    text = paste(
+        shrink(spec, lambda one: play_steps(CoreMembers(one.setup.nodes, defences=names), one))
+    )
     assert len(text.splitlines()) <= 15
-    assert f'"""It ended {"SPREAD: gossip-" if fails else "DETECTED: noticed by gossip-crc, and"}' in text
+    assert (
+        f'"""It ended {"SPREAD: gossip-" if fails else "DETECTED: noticed by gossip-crc, and"}'
+        in text
+    )
     pytester.makepyfile(text)
     done = pytester.runpytest_inprocess("-p", "no:cacheprovider")
     done.assert_outcomes(failed=int(fails), passed=int(not fails))
@@ -441,7 +549,9 @@ def test_the_test_it_prints_runs_as_it_is(flip, defences, fails, pytester):
 
 
 def test_the_flips_of_an_agreement_are_spread_as_the_rules_ask():
-    """The sample has the requested size, is half undefended, has no outcome above 60%, and is reproducible."""
+    """The sample has the requested size, is half undefended, has no outcome above 60%,
+    and is reproducible.
+    """
     specs = choose_trials(60, nodes=3, seed=0)
     assert len(specs) == len({(spec.flips, spec.setup) for spec in specs}) == 60
     assert sum(not spec.setup.defences for spec in specs) == 30
@@ -459,7 +569,9 @@ def _played(specs):
 
 
 def test_a_disagreement_is_listed_with_both_records(samples_of_two):
-    """A disagreement is listed with both records, and two INVALID trials do not count as agreement."""
+    """A disagreement is listed with both records,
+    and two INVALID trials do not count as agreement.
+    """
     specs, first, second = samples_of_two
     found = agreement(specs, {"sim": first, "process": second})
     assert (found.overall.flips, found.overall.same, found.invalid) == (3, 2, 1)

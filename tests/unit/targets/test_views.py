@@ -45,7 +45,9 @@ def test_a_version_from_the_future_is_named():
 
 
 def test_what_an_owner_no_longer_says_is_named():
-    """A view is compared with the owner's current values, so earlier ones are reported as outdated."""
+    """A view is compared with the owner's current values,
+    so earlier ones are reported as outdated.
+    """
     returned = {**TRUTH, "gossip-2": Originated(2, 1, 8, 4, frozenset({(7, 1), (7, 254)}))}
     (line,) = disagreements("gossip-1", view(), returned)
     assert "gossip-2.generation = 7" in line

@@ -1,4 +1,6 @@
-"""Wiring: every port is used once, every dial leads to the caller's own proxy, every proxy to its callee."""
+"""Wiring: every port is used once, every dial leads to the caller's own proxy,
+every proxy to its callee.
+"""
 
 from pathlib import Path
 
@@ -13,7 +15,9 @@ SIZES = [Topology(), Topology.gossip_only(3), Topology.sized((3, 1), (4, 1))]
 
 def wired(topology):
     wiring = share_out(topology, range(1000, 1000 + ports_needed(topology)))
-    return wiring, configs(Spec(topology=topology), wiring, token="t", data=Path("/f/data"), logs=Path("/f/logs"))
+    return wiring, configs(
+        Spec(topology=topology), wiring, token="t", data=Path("/f/data"), logs=Path("/f/logs")
+    )
 
 
 @pytest.mark.parametrize("topology", SIZES)
@@ -22,15 +26,23 @@ def test_no_port_is_shared(topology):
     wiring, nodes = wired(topology)
     used = [*wiring.links.values()]
     for node in nodes.values():
-        used += [node.listen[1], node.control[1], *([node.gossip_listen[1]] if node.gossip_listen else [])]
+        used += [
+            node.listen[1],
+            node.control[1],
+            *([node.gossip_listen[1]] if node.gossip_listen else []),
+        ]
     assert sorted(used) == list(range(1000, 1000 + ports_needed(topology)))
 
 
 @pytest.mark.parametrize("topology", SIZES)
 def test_every_dial_leads_through_a_proxy_of_the_callers_own_link(topology):
-    """A node knows no port but the listeners of its own links, and each of these leads to the right callee."""
+    """A node knows no port but the listeners of its own links,
+    and each of these leads to the right callee.
+    """
     wiring, nodes = wired(topology)
-    upstreams = {name: int(upstream.rpartition(":")[2]) for name, _, upstream, _ in wiring.proxies()}
+    upstreams = {
+        name: int(upstream.rpartition(":")[2]) for name, _, upstream, _ in wiring.proxies()
+    }
     links = {port: name for name, port in wiring.links.items()}
     dialled = set()
     for name, node in nodes.items():
@@ -40,7 +52,10 @@ def test_every_dial_leads_through_a_proxy_of_the_callers_own_link(topology):
             assert topology.service(callee).address == dial.address
             target = nodes[callee]
             gossip = dial.role is ServiceKind.GOSSIP and target.gossip_listen is not None
-            assert upstreams[links[dial.port]] == (target.gossip_listen if gossip else target.listen)[1]
+            assert (
+                upstreams[links[dial.port]]
+                == (target.gossip_listen if gossip else target.listen)[1]
+            )
             dialled.add(links[dial.port])
     assert dialled == {link.name for link in topology.links() if link.caller != "client"}
 
@@ -57,4 +72,6 @@ def test_nodes_start_silent_with_their_own_folders():
     """Every node starts held, with its own log and data folder."""
     _, nodes = wired(Topology())
     assert all(node.held for node in nodes.values())
-    assert len({node.log for node in nodes.values()} | {node.data_dir for node in nodes.values()}) == 2 * len(nodes)
+    assert len(
+        {node.log for node in nodes.values()} | {node.data_dir for node in nodes.values()}
+    ) == 2 * len(nodes)

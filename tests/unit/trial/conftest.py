@@ -9,7 +9,15 @@ from straybit.backends.clock import Clock
 from straybit.backends.observers import Observation
 from straybit.backends.stalls import HostWatch
 from straybit.targets.reference.beliefs import wrong_values
-from straybit.targets.reference.control import Entry, Frame, Health, NodeSilentError, Originated, ReceivedFrames, View
+from straybit.targets.reference.control import (
+    Entry,
+    Frame,
+    Health,
+    NodeSilentError,
+    Originated,
+    ReceivedFrames,
+    View,
+)
 from straybit_faults.client import ProxyError
 from straybit_faults.receipt import Receipt
 from straybit_nodes.topology import Topology
@@ -20,8 +28,24 @@ CRC = 0x1234ABCD
 def receipt_of(seq=0, **changed):
     """Return a receipt for a changed message from a to b, sent at 12 and acknowledged at 12.1."""
     unknown = dict.fromkeys(("identity", "field", "field_bit"))
-    facts = {"seq": seq, "toxic": "t", "proxy": "a:b", "link": "a:b", "direction": "up", "connection": 0, "offset": 9}
-    facts |= {"message": "state", "ordinal": 0, "field_bits": (), "byte_bit": 0, "before": 0, "after": 1, "bytes": ()}
+    facts = {
+        "seq": seq,
+        "toxic": "t",
+        "proxy": "a:b",
+        "link": "a:b",
+        "direction": "up",
+        "connection": 0,
+        "offset": 9,
+    }
+    facts |= {
+        "message": "state",
+        "ordinal": 0,
+        "field_bits": (),
+        "byte_bit": 0,
+        "before": 0,
+        "after": 1,
+        "bytes": (),
+    }
     facts |= {"control": False, "flip": "1/a:b", "sent": 12.0, "delivered": 12.1}
     return Receipt(**unknown | facts | changed)
 
@@ -40,7 +64,9 @@ class FakeClock(Clock):
 
 
 class FakeProxy:
-    """Flips whatever is armed as soon as traffic flows, and keeps the receipts, as the real one does."""
+    """Flips whatever is armed as soon as traffic flows, and keeps the receipts,
+    as the real one does.
+    """
 
     def __init__(self, clock):
         self.clock = clock
@@ -63,7 +89,10 @@ class FakeProxy:
         return [r for r in self.book if link in (None, r.proxy)]
 
     def proxies(self):
-        toxics = [SimpleNamespace(name=name, link=armed[0], unread=self.unread) for name, armed in self.armed.items()]
+        toxics = [
+            SimpleNamespace(name=name, link=armed[0], unread=self.unread)
+            for name, armed in self.armed.items()
+        ]
         return {armed[0]: SimpleNamespace(toxics=toxics) for armed in self.armed.values()}
 
     def missed(self, toxic):
@@ -126,12 +155,18 @@ class FakeControl:
         seen = [
             r
             for r in self.cluster.proxy.book
-            if r.seq >= min(since, 1 << 30) and r.delivered and r.sent + self.cluster.travel_s <= now
+            if r.seq >= min(since, 1 << 30)
+            and r.delivered
+            and r.sent + self.cluster.travel_s <= now
         ]
         seen = [] if self.cluster.deaf else seen
         frames = [
             Frame(
-                seq=r.seq, t=r.sent + self.cluster.travel_s, sender="gossip-1", kind="state", crc=int(r.crc or "0", 16)
+                seq=r.seq,
+                t=r.sent + self.cluster.travel_s,
+                sender="gossip-1",
+                kind="state",
+                crc=int(r.crc or "0", 16),
             )
             for r in seen
         ]
@@ -169,14 +204,18 @@ class FakeCluster:
         self.unwritten = 0
         self.beliefs = {}
         self.after_flow = lambda: None
-        self.observers = SimpleNamespace(mark=lambda: len(self.lines), seen=self.seen, catch_up=lambda: None)
+        self.observers = SimpleNamespace(
+            mark=lambda: len(self.lines), seen=self.seen, catch_up=lambda: None
+        )
 
     def seen(self, kind=None, since=0):
         return [line for line in self.lines[since:] if kind in (None, line.kind)]
 
     def log(self, kind, **fields):
         """A node writes a line."""
-        self.lines.append(Observation(t=self.clock.now(), source="gossip-2", kind=kind, fields=fields))
+        self.lines.append(
+            Observation(t=self.clock.now(), source="gossip-2", kind=kind, fields=fields)
+        )
 
     def control(self, name):
         return FakeControl(self, name)
@@ -188,7 +227,9 @@ class FakeCluster:
         return self.doubt
 
     def watch_host(self):
-        """A machine that stands still for `late_s`, is full for `full_s`, and of which others take `taken`."""
+        """A machine that stands still for `late_s`, is full for `full_s`,
+        and of which others take `taken`.
+        """
         naps = iter((self.late_s,))
         clock = SimpleNamespace(now=0.0)
 
@@ -232,7 +273,9 @@ class FakeCluster:
     def wrong(self, seen=None):
         said = {m.name: Originated(m.address, 1, 100, 7) for m in self.topology.members()}
         seen = self.views() if seen is None else seen
-        return wrong_values({name: view.entries for name, view in seen.items() if isinstance(view, View)}, said)
+        return wrong_values(
+            {name: view.entries for name, view in seen.items() if isinstance(view, View)}, said
+        )
 
     def views(self):
         truth = {m.name: Entry(m.address, 1, 0, 100, 7) for m in self.topology.members()}

@@ -1,4 +1,6 @@
-"""Which notice belongs to which flip: by name, or because nothing else explains it; never from before it was sent."""
+"""Which notice belongs to which flip: by name, or because nothing else explains it;
+never from before it was sent.
+"""
 
 from types import SimpleNamespace
 
@@ -14,7 +16,9 @@ from straybit_faults.wire import Direction
 
 def receipt(seq=0, *, crc="00000007", identity=None, sent=10.0, link="a:b", direction=Direction.UP):
     """Return a receipt with only the fields that matter here."""
-    return SimpleNamespace(seq=seq, crc=crc, identity=identity, sent=sent, proxy=link, direction=direction)
+    return SimpleNamespace(
+        seq=seq, crc=crc, identity=identity, sent=sent, proxy=link, direction=direction
+    )
 
 
 def notice(name, at=10.5, by="gossip-crc", service="b"):
@@ -25,7 +29,9 @@ def notice(name, at=10.5, by="gossip-crc", service="b"):
 def found(receipts, notices, *, known=(), whole=()):
     """Who noticed each receipt's message."""
     names = {r.seq: names_of(r) for r in receipts}
-    return attribute(names, receipts, notices, known=frozenset(known).union(*names.values()), whole=whole)
+    return attribute(
+        names, receipts, notices, known=frozenset(known).union(*names.values()), whole=whole
+    )
 
 
 def test_a_notice_belongs_to_the_message_it_names():
@@ -57,7 +63,12 @@ def test_a_notice_that_no_receipt_explains_belongs_to_the_flip_without_one(crc):
         ({}, {"known": ["crc 00000001"]}),
         ({}, {"whole": [0]}),
     ],
-    ids=["elsewhere", "a value, not bytes", "explained by another receipt", "the message was read under its name"],
+    ids=[
+        "elsewhere",
+        "a value, not bytes",
+        "explained by another receipt",
+        "the message was read under its name",
+    ],
 )
 def test_a_notice_with_another_explanation_is_not_taken(changed, how):
     """Only the receiver's refusal of changed bytes that nothing else accounts for is proof."""
@@ -81,7 +92,9 @@ def test_the_receiver_of_a_reply_is_the_caller():
     """Only the caller's notice counts for a flipped reply."""
     down = receipt(crc=None, direction=Direction.DOWN)
     assert found([down], [notice("crc 00000001")]) == {0: []}
-    assert found([down], [notice("crc 00000001", service="a")]) == {0: [notice("crc 00000001", service="a")]}
+    assert found([down], [notice("crc 00000001", service="a")]) == {
+        0: [notice("crc 00000001", service="a")]
+    }
 
 
 def test_one_notice_is_given_to_one_flip():
@@ -98,14 +111,22 @@ def test_what_nothing_else_can_have_caused_needs_no_name():
 
 def test_requests_are_named_by_their_target():
     """A refusal of the GET of a damaged object is about the PUT that was damaged."""
-    line = Observation(1.0, "storage-1", "refused", {"defence": "read-verify", "method": "GET", "target": "/b/k"})
+    line = Observation(
+        1.0, "storage-1", "refused", {"defence": "read-verify", "method": "GET", "target": "/b/k"}
+    )
     assert {notice_of(line).about} == names_of(receipt(identity="PUT /b/k", crc=None)) == {"/b/k"}
-    assert notice_of(Observation(1.0, "lb-1", "request", {"method": "GET", "target": "/b/k"})) is None
+    assert (
+        notice_of(Observation(1.0, "lb-1", "request", {"method": "GET", "target": "/b/k"})) is None
+    )
     assert names_of(receipt(crc=None)) == frozenset()
 
 
 def test_frames_are_named_by_their_checksum():
-    """Refusals and parse errors name the frame by its checksum, as receipts do, along with the defence."""
+    """Refusals and parse errors name the frame by its checksum,
+    as receipts do, along with the defence.
+    """
     refused = notice_of(Observation(10.5, "b", "refused", {"defence": "gossip-crc", "crc": 7}))
     assert refused == msgspec.structs.replace(notice(*names_of(receipt())), algorithm="crc32c")
-    assert notice_of(Observation(10.5, "b", "parse-error", {"crc": 7})) == notice("crc 00000007", by="parse")
+    assert notice_of(Observation(10.5, "b", "parse-error", {"crc": 7})) == notice(
+        "crc 00000007", by="parse"
+    )

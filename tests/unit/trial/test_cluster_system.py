@@ -54,11 +54,15 @@ def test_a_notice_is_reported_once(cluster, system):
     assert isinstance(told[0], Notice)
     assert [*system.notices()] == []
     cluster.log("refused", defence="gossip-crc", crc=9)
-    assert [notice.by for notice in system.notices()] == ["gossip-crc"]  # a line that was just written counts
+    assert [notice.by for notice in system.notices()] == [
+        "gossip-crc"
+    ]  # a line that was just written counts
 
 
 def test_notices_of_an_earlier_trial_are_not_repeated(cluster, system):
-    """Each trial has its own copy of the system, which only reads log lines written after it began."""
+    """Each trial has its own copy of the system,
+    which only reads log lines written after it began.
+    """
     for crc in (7, 8):
         trial = system.apart()
         trial.prepare([FLIP])
@@ -68,7 +72,10 @@ def test_notices_of_an_earlier_trial_are_not_repeated(cluster, system):
 
 @pytest.mark.parametrize(("direction", "receiver"), [("up", "gossip-2"), ("down", "gossip-1")])
 def test_a_member_shows_which_frames_it_read(cluster, system, direction, receiver):
-    """A member shows when it read a frame; one that has not read it or does not answer shows nothing."""
+    """A member shows when it read a frame.
+
+    One that has not read it or does not answer shows nothing.
+    """
     receipt = receipt_of(proxy=LINK, crc=f"{CRC:08x}", direction=direction)
     assert system.felt(receipt) == math.inf
     cluster.proxy.book.append(receipt)
@@ -110,7 +117,9 @@ def test_lines_that_were_lost_before_are_no_gap(cluster):
 
 
 def test_lines_of_a_node_that_did_not_answer_before_are_a_gap(cluster):
-    """Lost log lines are a gap if the node did not answer before the trial, since their time is unknown."""
+    """Lost log lines are a gap if the node did not answer before the trial,
+    since their time is unknown.
+    """
     system, cluster.dead = ClusterSystem(cluster), {"gossip-1"}
     system.prepare([FLIP])
     cluster.dead, cluster.unwritten = set(), 1
@@ -121,16 +130,27 @@ def test_the_aftershock_restarts_everybody(cluster, system):
     """The aftershock restarts all nodes one at a time, with a look after each."""
     restarted = []
     cluster.restart = restarted.append
-    assert [(step, len(restarted)) for step in system.aftershock()] == [(None, 1), (None, 2), (None, 3)]
+    assert [(step, len(restarted)) for step in system.aftershock()] == [
+        (None, 1),
+        (None, 2),
+        (None, 3),
+    ]
     assert restarted == ["gossip-1", "gossip-2", "gossip-3"]
 
 
 def test_a_trial_with_traffic_of_its_own_cannot_be_replayed(cluster, system):
-    """A trial with custom traffic or a custom probe has no replay command, and other trials have one."""
+    """A trial with custom traffic or a custom probe has no replay command,
+    and other trials have one.
+    """
     cluster.backend = "sim"
-    cluster.spec = SimpleNamespace(defences=frozenset({"gossip-crc"}), seed=4, topology=cluster.topology)
+    cluster.spec = SimpleNamespace(
+        defences=frozenset({"gossip-crc"}), seed=4, topology=cluster.topology
+    )
     line = f"straybit replay {FLIP} --defences gossip-crc --backend sim --seed 4"
-    assert system.replay_command([FLIP], {"recovered": 1.5}) == f"{line} --budget recovered=1.5s --gossip-only 3"
+    assert (
+        system.replay_command([FLIP], {"recovered": 1.5})
+        == f"{line} --budget recovered=1.5s --gossip-only 3"
+    )
     for own in ({"traffic": SimpleNamespace()}, {"steady": lambda _: ()}):
         assert ClusterSystem(cluster, **own).replay_command([FLIP], {}) == ""
 
@@ -138,7 +158,9 @@ def test_a_trial_with_traffic_of_its_own_cannot_be_replayed(cluster, system):
 def test_trials_on_one_cluster_may_overlap(system):
     """A second trial can begin and end while the first one runs."""
     other = BitFlip("gossip-1:gossip-3", message="state", field="version", bit=62)
-    system.backend.spec = SimpleNamespace(defences=frozenset(), seed=0, topology=system.backend.topology)
+    system.backend.spec = SimpleNamespace(
+        defences=frozenset(), seed=0, topology=system.backend.topology
+    )
     system.backend.backend = "sim"
     with system.trial(FLIP) as first, system.trial(other) as second:
         pass
@@ -157,7 +179,9 @@ def test_a_probe_of_the_test_decides_whether_a_trial_can_begin(cluster):
 
 def test_a_service_that_a_test_stopped_does_not_prevent_recovery(cluster, system):
     """The cluster is steady if nothing is wrong with the services that still run."""
-    cluster.disagreements = lambda _, *, tolerate_away: () if tolerate_away else ("gossip-3 is not in service",)
+    cluster.disagreements = lambda _, *, tolerate_away: (
+        () if tolerate_away else ("gossip-3 is not in service",)
+    )
     assert [*system.steady()] == []
 
 
@@ -193,7 +217,9 @@ def objects(cluster):
 
 
 def prepared(cluster, **options):
-    """Return the system of a trial on a link between storage nodes, and the answers to its first requests."""
+    """Return the system of a trial on a link between storage nodes,
+    and the answers to its first requests.
+    """
     system = ClusterSystem(cluster, **options)
     system.prepare([BitFlip("storage-1:storage-2", message="request", field="body", bit=0)])
     return system, [*system.drive("storage-1:storage-2")]
@@ -202,7 +228,9 @@ def prepared(cluster, **options):
 def test_each_trial_writes_keys_of_its_own(cluster, objects):
     """Keys have a new prefix in each trial, unless the caller names one."""
     answers = [answer for keys in ("", "", "mine") for answer in prepared(cluster, keys=keys)[1]]
-    assert [(answer.wrong, answer.noticed_by, answer.lost) for answer in answers] == [("", "", False)] * 6
+    assert [(answer.wrong, answer.noticed_by, answer.lost) for answer in answers] == [
+        ("", "", False)
+    ] * 6
     assert [*objects["straybit-trial"]] == ["t00000/0", "t00001/0", "mine/0"]
 
 
@@ -211,12 +239,18 @@ def test_what_a_trial_wrote_is_read_again_through_every_balancer(cluster, object
     system, _ = prepared(cluster, keys="mine")
     objects["straybit-trial"]["mine/0"] = b"other"
     assert [(answer.link, answer.request, answer.wrong) for answer in system.reread()] == [
-        (f"client:{balancer}", "GET /straybit-trial/mine/0", "was answered with other bytes than were written")
+        (
+            f"client:{balancer}",
+            "GET /straybit-trial/mine/0",
+            "was answered with other bytes than were written",
+        )
         for balancer in ("lb-1", "lb-2")
     ]
 
 
-ROT = HostReceipt(BitRot("storage-1", "box", "price", offset=1, bit=1), at=0.0, before=ord("9"), after=ord(";"))
+ROT = HostReceipt(
+    BitRot("storage-1", "box", "price", offset=1, bit=1), at=0.0, before=ord("9"), after=ord(";")
+)
 
 
 @pytest.mark.parametrize(
@@ -228,13 +262,21 @@ ROT = HostReceipt(BitRot("storage-1", "box", "price", offset=1, bit=1), at=0.0, 
     ],
 )
 @pytest.mark.usefixtures("objects")
-def test_an_object_is_rotten_only_if_a_client_accepts_the_rotten_byte(cluster, reply, wrong, noticed_by):
-    """Each balancer is asked for the object; rot from before the trial and other faults are ignored."""
-    cluster.s3 = lambda _: SimpleNamespace(get=lambda bucket, key: {("box", "price"): reply}[bucket, key])
+def test_an_object_is_rotten_only_if_a_client_accepts_the_rotten_byte(
+    cluster, reply, wrong, noticed_by
+):
+    """Each balancer is asked for the object;
+    rot from before the trial and other faults are ignored.
+    """
+    cluster.s3 = lambda _: SimpleNamespace(
+        get=lambda bucket, key: {("box", "price"): reply}[bucket, key]
+    )
     system = ClusterSystem(cluster)
     cluster.struck.append(ROT)
     system.prepare([FLIP])
     cluster.struck += [HostReceipt(Kill("storage-2"), at=0.0, before=None, after=None), ROT]
-    assert [(answer.link, answer.request, answer.wrong, answer.noticed_by) for answer in system.reread()] == [
+    assert [
+        (answer.link, answer.request, answer.wrong, answer.noticed_by) for answer in system.reread()
+    ] == [
         (f"client:{balancer}", "GET /box/price", wrong, noticed_by) for balancer in ("lb-1", "lb-2")
     ]

@@ -31,7 +31,9 @@ class Shop(System):
         self.backend = Backend(
             clock=SimpleNamespace(now=lambda: self.now),
             exits=lambda: tuple(self.ended),
-            proxy=SimpleNamespace(receipts=lambda link=None: [r for r in self.book if link in (None, r.proxy)]),
+            proxy=SimpleNamespace(
+                receipts=lambda link=None: [r for r in self.book if link in (None, r.proxy)]
+            ),
             links=SimpleNamespace(wires=lambda: {"a:b": wire, "a:c": wire}),
             fronted=False,
             server=str,
@@ -105,12 +107,16 @@ def test_damage_elsewhere_explains_a_notice_of_damage(shop):
     found = begun(shop)
     shop.book.append(receipt_of(2, toxic="other", proxy="a:c", crc="00000009"))
     about = ("crc 00000007", "crc 00000009")
-    shop.told = [Notice(by="gossip-crc", service="b", at=12.5, about=each, is_damage=True) for each in about]
+    shop.told = [
+        Notice(by="gossip-crc", service="b", at=12.5, about=each, is_damage=True) for each in about
+    ]
     assert [d.detail for d in found.detections()] == ["crc 00000007"]
 
 
 def test_what_was_read_was_delivered(shop):
-    """A message that was read counts as delivered without an acknowledgement, but every message must be."""
+    """A message that was read counts as delivered without an acknowledgement,
+    but every message must be.
+    """
     shop.book = [receipt_of(delivered=None), receipt_of(1, delivered=12.2)]
     found = begun(shop)
     assert not found.delivered
@@ -125,7 +131,9 @@ def test_what_was_read_was_delivered(shop):
     [(12.3, {0: 12.3}, (), set()), (None, {}, ("b",), set()), (math.inf, {}, ("b",), {"b"})],
 )
 def test_whether_a_receiver_read_the_message(shop, read_at, felt, unread, deaf):
-    """A receiver shows when it read the message, cannot show it, or could have shown it and did not."""
+    """A receiver shows when it read the message, cannot show it,
+    or could have shown it and did not.
+    """
     shop.read_at = read_at
     found = begun(shop)
     assert found.all_felt() is bool(felt)
@@ -133,7 +141,9 @@ def test_whether_a_receiver_read_the_message(shop, read_at, felt, unread, deaf):
 
 
 def test_a_refusal_by_the_receiver_shows_that_it_read(shop):
-    """The receiver's first refusal shows that it read the message, and another service's refusal does not."""
+    """The receiver's first refusal shows that it read the message,
+    and another service's refusal does not.
+    """
     found = begun(shop)
     shop.told = [Notice(by="entry-digest", service="c", at=12.2, about="crc 00000007")]
     assert not found.all_felt()
@@ -143,7 +153,9 @@ def test_a_refusal_by_the_receiver_shows_that_it_read(shop):
 
 
 def test_a_reply_shows_that_its_request_was_read():
-    """An answer to the client's own request on the flipped link, after the change, shows that it was read."""
+    """An answer to the client's own request on the flipped link,
+    after the change, shows that it was read.
+    """
     shop = Shop("http1")
     shop.book = [receipt_of(identity="GET /k")]
     found = begun(shop)
@@ -176,7 +188,10 @@ def test_a_request_without_an_answer_may_not_have_arrived():
 
 @pytest.mark.parametrize(("changed", "delivered"), [(((9, 0, 1),), False), ((), True)])
 def test_no_answer_proves_delivery_of_bytes_that_were_not_sent(shop, changed, delivered):
-    """The answer belongs to another request of that name. Only a message that was dropped is never sent."""
+    """The answer belongs to another request of that name.
+
+    Only a message that was dropped is never sent.
+    """
     shop.book = [receipt_of(identity="GET /k", bytes=changed, sent=None, delivered=None)]
     shop.answers = [Answer(request="GET /k", at=0.5)]
     found = begun(shop)
@@ -188,7 +203,10 @@ def test_no_answer_proves_delivery_of_bytes_that_were_not_sent(shop, changed, de
 def test_damage_counts_whatever_the_answer_calls_it(shop):
     """An order that was sent to one URL is read at another."""
     shop.answers = [Answer(request="POST /orders")]
-    shop.again = [Answer(request="GET /orders/1", wrong="was another"), Answer(request="the stock", noticed_by="audit")]
+    shop.again = [
+        Answer(request="GET /orders/1", wrong="was another"),
+        Answer(request="the stock", noticed_by="audit"),
+    ]
     found = begun(shop)
     found.drive("a:b")
     assert found.read_again() == found.reread
@@ -197,7 +215,10 @@ def test_damage_counts_whatever_the_answer_calls_it(shop):
 
 
 def test_damage_that_an_earlier_trial_left_is_set_aside(shop):
-    """The record names it. It is only a reason for doubt if this trial may have caused the same again."""
+    """The record names it.
+
+    It is only a reason for doubt if this trial may have caused the same again.
+    """
 
     def play(written, *damaged):
         shop.answers = [Answer(request=f"PUT {written}")]
@@ -222,9 +243,15 @@ def test_notices_count_from_the_beginning_to_the_end(shop):
     shop.told = [REFUSED]
     found = begun(shop)
     assert found.detections() == ()
-    shop.told = [REFUSED, Notice(by="gossip-alarm", service="a", at=13.0, about="gossip-3", is_sure=True)]
+    shop.told = [
+        REFUSED,
+        Notice(by="gossip-alarm", service="a", at=13.0, about="gossip-3", is_sure=True),
+    ]
     assert found.noticed_after() == (0.5,)
-    assert (found.noticed_after("gossip-alarm"), found.noticed_after("client:etag")) == ((1.0,), (None,))
+    assert (found.noticed_after("gossip-alarm"), found.noticed_after("client:etag")) == (
+        (1.0,),
+        (None,),
+    )
     shop.now = 12.6
     found.end()
     shop.told = [Notice(by="late", service="b", at=12.1, about="crc 00000007")]
@@ -243,20 +270,28 @@ def test_a_notice_that_another_trials_receipt_explains_is_not_ours(shop):
     assert len(found.detections()) == 1
 
 
-@pytest.mark.parametrize(("wire", "about"), [("http1", "/k"), ("http1", "/other"), ("resp", "/other")])
+@pytest.mark.parametrize(
+    ("wire", "about"), [("http1", "/k"), ("http1", "/other"), ("resp", "/other")]
+)
 def test_what_a_client_notices(wire, about):
     """A client's notice counts as a detection, whatever the client calls the request."""
     shop = Shop(wire)
     shop.book = [receipt_of(identity="PUT /k")]
     found = begun(shop)
-    shop.answers = [Answer(request=f"GET {about}", noticed_by="client:etag", link="client:a"), Answer(request="GET /k")]
+    shop.answers = [
+        Answer(request=f"GET {about}", noticed_by="client:etag", link="client:a"),
+        Answer(request="GET /k"),
+    ]
     found.drive("a:b")
     assert [(d.by, d.service) for d in found.detections()] == [("client:etag", "client")]
 
 
 @pytest.mark.parametrize(("is_own", "found"), [(False, ["audit"]), (True, [])])
 def test_a_system_that_runs_one_trial_at_a_time_notices_nothing_else(shop, is_own, found):
-    """On a cluster with other traffic, a notice has to name the changed message; the record keeps it in any case."""
+    """On a cluster with other traffic, a notice has to name the changed message.
+
+    The record keeps it in any case.
+    """
     shop.is_own = is_own
     seen = begun(shop)
     shop.told = [Notice(by="audit", service="b", at=12.5, about="order 7")]
@@ -275,7 +310,10 @@ def test_a_notice_from_before_the_flip_is_not_about_it(shop):
 
 @pytest.mark.parametrize(("sent", "noticed"), [(11.0, ["client:etag"]), (12.0, []), (12.3, [])])
 def test_a_message_that_another_trial_changed_explains_what_a_client_noticed(shop, sent, noticed):
-    """If both run at the same time; an earlier trial may have changed a message of the same name."""
+    """If both run at the same time.
+
+    An earlier trial may have changed a message of the same name.
+    """
     shop.book = [receipt_of(), receipt_of(1, toxic="other", identity="GET /theirs", sent=sent)]
     found = begun(shop)
     shop.answers = [Answer(request="GET /theirs", noticed_by="client:etag", at=12.5)]
@@ -304,7 +342,9 @@ def test_a_clock_may_start_at_zero(shop):
 
 
 def test_the_receipt_names_the_receiver_on_a_shared_link(shop):
-    """Damage at the caller that got the flipped reply has not spread, although the flip only says `any`."""
+    """Damage at the caller that got the flipped reply has not spread,
+    although the flip only says `any`.
+    """
     shop.state = lambda: {"a": {"price": 5}, "c": {"price": 5}}
     shop.book = [receipt_of(direction="down")]
     shop.backend.proxy.receipts = lambda link=None: shop.book
@@ -327,7 +367,9 @@ def test_the_receipt_names_the_receiver_on_a_shared_link(shop):
     ],
     ids=["unnoticed", "noticed", "a system of straybit", "a control", "no message changed"],
 )
-def test_only_an_unnoticed_change_is_a_suspect_in_later_trials(shop, changed, told, is_own, suspects):
+def test_only_an_unnoticed_change_is_a_suspect_in_later_trials(
+    shop, changed, told, is_own, suspects
+):
     """A changed message that nobody noticed may still do damage in a user's system."""
     shop.is_own, shop.book = is_own, [receipt_of(crc="00000007", **changed)]
     first = begun(shop)
@@ -337,7 +379,9 @@ def test_only_an_unnoticed_change_is_a_suspect_in_later_trials(shop, changed, to
 
 
 def test_an_error_in_a_log_is_a_detection(shop, tmp_path):
-    """A system without `notices` of its own reports the errors that its services log during the trial."""
+    """A system without `notices` of its own reports the errors
+    that its services log during the trial.
+    """
     log = tmp_path / "b.err"
     log.write_text("ERROR no cache\n")
     shop.backend.error_log = ErrorLog()
@@ -346,7 +390,9 @@ def test_an_error_in_a_log_is_a_detection(shop, tmp_path):
     found = begun(shop)
     log.write_text("ERROR no cache\nERROR bad frame\n")
     shop.now = 12.5
-    assert found.detections() == (Detection(by="log", service="b", at_s=12.5, detail="ERROR bad frame"),)
+    assert found.detections() == (
+        Detection(by="log", service="b", at_s=12.5, detail="ERROR bad frame"),
+    )
 
 
 @pytest.mark.parametrize("wire", ["http1", "resp"])
@@ -355,7 +401,10 @@ def test_what_a_client_notices_of_one_request_is_not_about_another(wire):
     shop = Shop(wire)
     shop.book = [receipt_of(identity="GET k"), receipt_of(1, identity="GET other", crc="00000008")]
     found = begun(shop)
-    shop.answers = [Answer(request="GET k", noticed_by="client:sum", at=12.5), Answer(request="GET other")]
+    shop.answers = [
+        Answer(request="GET k", noticed_by="client:sum", at=12.5),
+        Answer(request="GET other"),
+    ]
     found.drive("a:b")
     assert found.noticed_after("client:sum") == (0.5, None)
 
@@ -366,11 +415,17 @@ def test_services_that_ended(shop):
     found = begun(shop)
     shop.ended += [Exit(12.1, "b", 1), Exit(12.2, "c", -9, "killed for memory")]
     shop.gaps = ("2 lines lost",)
-    assert (found.crashed(), found.host_troubles()) == (("b",), ("c: killed for memory", "2 lines lost"))
+    assert (found.crashed(), found.host_troubles()) == (
+        ("b",),
+        ("c: killed for memory", "2 lines lost"),
+    )
     found.end()
     shop.ended.append(Exit(13.0, "a", 1))
     shop.gaps = ()
-    assert (found.crashed(), found.host_troubles()) == (("b",), ("c: killed for memory", "2 lines lost"))
+    assert (found.crashed(), found.host_troubles()) == (
+        ("b",),
+        ("c: killed for memory", "2 lines lost"),
+    )
 
 
 def test_the_last_words_are_those_of_the_first_service_that_has_any(shop):

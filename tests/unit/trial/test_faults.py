@@ -48,13 +48,22 @@ def test_valid_flips_are_accepted(text):
             "1/gossip-1:gossip-2/up/stat/0/version/1",
             "gossip has no message 'stat'; did you mean 'state'? It has digest, state",
         ),
-        ("1/gossip-1:gossip-2/up/state/0/colour/1", "message state of gossip has no field 'colour'; it has magic"),
+        (
+            "1/gossip-1:gossip-2/up/state/0/colour/1",
+            "message state of gossip has no field 'colour'; it has magic",
+        ),
         (
             "1/gossip-1:gossip-2/up/state/0/versoin/1",
             "message state of gossip has no field 'versoin'; did you mean 'version'?",
         ),
-        ("1/gossip-1:gossip-2/up/ok/0/flags/1", "gossip sends 'ok' downstream only; upstream it has digest, state"),
-        ("2/gossip-1:gossip-2/up/state=x/0/version/1", "messages of gossip have no identity; aim by ordinal"),
+        (
+            "1/gossip-1:gossip-2/up/ok/0/flags/1",
+            "gossip sends 'ok' downstream only; upstream it has digest, state",
+        ),
+        (
+            "2/gossip-1:gossip-2/up/state=x/0/version/1",
+            "messages of gossip have no identity; aim by ordinal",
+        ),
         (
             "1/gossip-1:gossip-2/up/state/0/gossip-9.version/1",
             "message state of gossip has no field 'gossip-9.version'",
@@ -65,15 +74,30 @@ def test_valid_flips_are_accepted(text):
             "1/gossip-1:gossip-2/up/state/0/swap",
             "swap is a fault of requests and replies; gossip-1:gossip-2 carries",
         ),
-        ("1/lb-1:storage-2/up/request/0/body/1/repair", "message request of http1 has no checksum of its own"),
-        ("3/client:lb-1/up/toxic/latncy/latency=9", "there is no toxic 'latncy'; did you mean 'latency'? There are"),
+        (
+            "1/lb-1:storage-2/up/request/0/body/1/repair",
+            "message request of http1 has no checksum of its own",
+        ),
+        (
+            "3/client:lb-1/up/toxic/latncy/latency=9",
+            "there is no toxic 'latncy'; did you mean 'latency'? There are",
+        ),
         (
             "3/client:lb-1/up/toxic/latency/latncy=9",
-            "toxic latency has no attribute 'latncy'; did you mean 'latency'? It has latency, jitter",
+            (
+                "toxic latency has no attribute 'latncy'; "
+                "did you mean 'latency'? It has latency, jitter"
+            ),
         ),
-        ("3/client:lb-1/up/toxic/latency/latency=long", "toxic latency: Expected `int`, got `str` - at `$.latency`"),
+        (
+            "3/client:lb-1/up/toxic/latency/latency=long",
+            "toxic latency: Expected `int`, got `str` - at `$.latency`",
+        ),
         ("3/client:lb-1/up/toxic/latency/latency=9/control", "toxic latency cannot be a control"),
-        ("3/client:lb-1/up/toxic/setbyte/value=9", "toxic setbyte: aim by offset, by wire and message, or by content"),
+        (
+            "3/client:lb-1/up/toxic/setbyte/value=9",
+            "toxic setbyte: aim by offset, by wire and message, or by content",
+        ),
     ],
 )
 def test_invalid_flips_are_refused_with_the_valid_choices(text, says):
@@ -91,11 +115,26 @@ def test_a_bit_flip_is_of_the_first_message_unless_it_says_otherwise():
 
 def test_a_toxic_is_sent_to_the_proxy_with_its_attributes():
     """A toxic is sent with numeric attributes as numbers, and with the wire of its link."""
-    fault = Toxic("setbyte", "lb-1:storage-2", message="request", identity="PUT /a b/*", field="body", byte=1, value=7)
+    fault = Toxic(
+        "setbyte",
+        "lb-1:storage-2",
+        message="request",
+        identity="PUT /a b/*",
+        field="body",
+        byte=1,
+        value=7,
+    )
     assert Flip.parse(str(fault)) == fault
     request = toxic_of(fault, TOPOLOGY)
     assert (request.kind, request.link, request.stream) == ("setbyte", "lb-1:storage-2", "upstream")
-    aim = {"message": "request", "identity": "PUT /a b/*", "field": "body", "byte": 1, "value": 7, "wire": "http1"}
+    aim = {
+        "message": "request",
+        "identity": "PUT /a b/*",
+        "field": "body",
+        "byte": 1,
+        "value": 7,
+        "wire": "http1",
+    }
     assert request.attributes == aim
 
 
@@ -110,7 +149,15 @@ def test_a_flip_is_sent_to_the_proxy_as_it_was_aimed():
 
 def test_a_bit_flip_is_a_flip():
     """A BitFlip equals the Flip that is parsed from its id."""
-    flip = BitFlip("a:b", message="state", field="version", bit=[3, 4], ordinal=2, direction="down", repair=True)
+    flip = BitFlip(
+        "a:b",
+        message="state",
+        field="version",
+        bit=[3, 4],
+        ordinal=2,
+        direction="down",
+        repair=True,
+    )
     assert str(flip) == "1/a:b/down/state/2/version/3+4/repair"
     assert flip == Flip.parse(str(flip))
 
@@ -125,7 +172,10 @@ def test_a_bit_flip_is_a_flip():
         ({"bit": -1}, "not a number"),
         ({"ordinal": -1}, "not a number"),
         ({"message": "a b"}, "not a name"),
-        *(({name: None}, "a flip needs message=, field= and bit=") for name in ("message", "field", "bit")),
+        *(
+            ({name: None}, "a flip needs message=, field= and bit=")
+            for name in ("message", "field", "bit")
+        ),
     ],
 )
 def test_a_bit_flip_that_cannot_be_written_is_refused(changes, says):
@@ -147,7 +197,10 @@ def test_a_bit_flip_that_cannot_be_written_is_refused(changes, says):
     ],
 )
 def test_a_flip_by_value_leaves_a_plausible_value(value, flipped):
-    """The first digit or letter becomes another one, never 0; in a text without any, the first bit is flipped."""
+    """The first digit or letter becomes another one, never 0.
+
+    In a text without any, the first bit is flipped.
+    """
     attributes = toxic_of(BitFlip("lb-1:storage-2", value=value), TOPOLOGY).attributes
     assert attributes.keys() == {"bit", "text"}
     text, (at, bit) = bytearray(attributes["text"].encode()), divmod(attributes["bit"], 8)
@@ -158,7 +211,12 @@ def test_a_flip_by_value_leaves_a_plausible_value(value, flipped):
 def test_a_flip_by_value_can_name_its_bit_and_place():
     """`bit`, `ordinal` and `control` reach the proxy as they were given."""
     flip = BitFlip("lb-1:storage-2", value="19.99", bit=0, ordinal=2, control=True)
-    assert toxic_of(flip, TOPOLOGY).attributes == {"text": "19.99", "bit": 0, "ordinal": 2, "control": True}
+    assert toxic_of(flip, TOPOLOGY).attributes == {
+        "text": "19.99",
+        "bit": 0,
+        "ordinal": 2,
+        "control": True,
+    }
 
 
 @pytest.mark.parametrize(
@@ -181,7 +239,9 @@ def test_a_flip_by_value_takes_one_text_and_no_other_aim(changes, says):
 
 def test_a_number_of_thousands_of_digits_is_refused():
     """A huge number in a flip id is refused in one short line that does not repeat it."""
-    with pytest.raises(FlipIdError, match="a number of 5000 digits in a flip id is too long: at most 20") as refused:
+    with pytest.raises(
+        FlipIdError, match="a number of 5000 digits in a flip id is too long: at most 20"
+    ) as refused:
         Flip.parse(f"1/gossip-1:gossip-2/up/state/0/version/{'9' * 5000}")
     assert len(str(refused.value)) < 100
 
@@ -193,7 +253,14 @@ def test_a_number_of_thousands_of_digits_is_refused():
             "1/gossip-1:gossip-2/up/state/1/version/62/repair",
             "bitflip",
             "upstream",
-            {"wire": "gossip", "message": "state", "ordinal": 1, "field": "version", "bits": [62], "repair": True},
+            {
+                "wire": "gossip",
+                "message": "state",
+                "ordinal": 1,
+                "field": "version",
+                "bits": [62],
+                "repair": True,
+            },
         ),
         (
             "1/lb-1:storage-2/down/at/3/44/7/control",

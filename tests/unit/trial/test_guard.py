@@ -20,7 +20,11 @@ class Shop(System):
         ("steady", lambda: {}["till"], "raised KeyError: 'till'"),
         ("steady", lambda: "closed", "returned 'closed'; return a list of str"),
         ("steady", lambda: None, "returned None; return a list of str"),
-        ("reread", lambda: [Answer(request="GET /k"), "ok"], r"returned \[.*, 'ok'\]; return a list of Answer"),
+        (
+            "reread",
+            lambda: [Answer(request="GET /k"), "ok"],
+            r"returned \[.*, 'ok'\]; return a list of Answer",
+        ),
         ("state", lambda: ["till"], r"returned \['till'\]; return {service: {fact: value}}"),
         ("state", lambda: {"stock": {}, "till": 5}, "returned .*; return {service: {fact: value}}"),
     ],
@@ -42,7 +46,9 @@ def test_a_method_that_does_not_return(cluster):
     release, shop = threading.Event(), Shop()
     shop.backend, shop.call_within_s, shop.came = cluster, 0.001, lambda _: release.wait(5)
     try:
-        with pytest.raises(TargetError, match="^Shop.came did not return within 0.001 s; put a timeout on"):
+        with pytest.raises(
+            TargetError, match="^Shop.came did not return within 0.001 s; put a timeout on"
+        ):
             Guard(shop).came("client:shop")
     finally:
         release.set()
@@ -50,7 +56,9 @@ def test_a_method_that_does_not_return(cluster):
 
 @pytest.mark.parametrize(("limits", "waited_s"), [({}, 5), ({"sent_within_s": 1.0}, 1)])
 def test_a_trial_waits_for_its_message_as_long_as_the_system_says(cluster, limits, waited_s):
-    """If no message comes, the trial stops waiting after the system's `sent_within_s`, by default five seconds."""
+    """If no message comes, the trial stops waiting after the system's `sent_within_s`,
+    by default five seconds.
+    """
     shop = Shop()
     vars(shop).update(limits, backend=cluster, steady=list, drive=lambda _: ())
     trial = Trial(shop, Flip.parse("1/gossip-1:gossip-2/up/state/0/magic/0"))

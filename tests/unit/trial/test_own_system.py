@@ -53,13 +53,17 @@ def after_the_flip(shop, before, after):
 def test_a_service_that_is_late_holds_nothing_wrong(shop, looks, outcome):
     """A service that lags holds nothing wrong, but the trial is HANG if it never catches up."""
     count = itertools.count()
-    shop.state = lambda: {"till": Late() if shop.backend.proxy.book and next(count) < looks else {"price": 5}}
+    shop.state = lambda: {
+        "till": Late() if shop.backend.proxy.book and next(count) < looks else {"price": 5}
+    }
     with trial(shop) as one:
         one.expect_outcome(outcome)
     assert (one.record.why == "till fell behind and did not catch up") == (outcome == "HANG")
 
 
-@pytest.mark.parametrize(("replicas", "outcome"), [(None, "SPREAD"), ((), "SILENT"), (("till",), "SPREAD")])
+@pytest.mark.parametrize(
+    ("replicas", "outcome"), [(None, "SPREAD"), ((), "SILENT"), (("till",), "SPREAD")]
+)
 def test_in_an_application_damage_spreads_only_to_replicas(shop, replicas, outcome):
     """A database that stores what the receiver passed on belongs to the receiver."""
     shop.application_replicas = replicas
@@ -72,7 +76,10 @@ def test_in_an_application_damage_spreads_only_to_replicas(shop, replicas, outco
 def test_traffic_after_the_flip_shows_what_the_next_client_gets(shop, drives, outcome):
     """The flipped request itself was answered correctly."""
     wrong = [Answer(request="GET /price", wrong="returned 7")]
-    shop.drives_after, shop.drive = drives, lambda link: wrong if shop.backend.proxy.book else Shop.drive(shop, link)
+    shop.drives_after, shop.drive = (
+        drives,
+        lambda link: wrong if shop.backend.proxy.book else Shop.drive(shop, link),
+    )
     with trial(shop) as one:
         one.expect_outcome(outcome)
 
@@ -86,7 +93,11 @@ def test_damage_that_later_traffic_overwrites_counts(shop):
         prices.append(5 if shop.backend.proxy.book else 7)
         return Shop.drive(shop, link)
 
-    shop.drives_after, shop.drive, shop.state = 1, drive, lambda: {"gossip-2": {"price": prices[-1]}}
+    shop.drives_after, shop.drive, shop.state = (
+        1,
+        drive,
+        lambda: {"gossip-2": {"price": prices[-1]}},
+    )
     with trial(shop) as one:
         one.expect_outcome("SILENT")
     assert prices == [5, 7, 5]
@@ -102,10 +113,15 @@ def test_damage_proves_that_the_message_was_read(shop):
 
 
 def test_an_error_in_a_log_does_not_rule_out_latent_damage(shop):
-    """An error in a log does not rule out latent damage, since the service may still have used the message."""
+    """An error in a log does not rule out latent damage,
+    since the service may still have used the message.
+    """
     prices = [5]
     shop.notices = lambda: [Notice(by="log", service="till", at=shop.backend.clock.now())]
-    shop.state, shop.aftershock = lambda: {"till": {"price": prices[-1]}}, lambda: iter([prices.append(7)])
+    shop.state, shop.aftershock = (
+        lambda: {"till": {"price": prices[-1]}},
+        lambda: iter([prices.append(7)]),
+    )
     with trial(shop, aftershock=True) as one:
         one.expect_outcome("LATENT")
 
@@ -113,20 +129,29 @@ def test_an_error_in_a_log_does_not_rule_out_latent_damage(shop):
 def test_a_service_that_was_silent_before_the_flip_proves_nothing(shop):
     """Its state cannot be compared, so damage to it would go unseen."""
     shop.state = lambda: {"till": None, "stock": {"apples": 3}}
-    with pytest.raises(InvalidTrial, match="not steady before the flip: the state of till is not known"), trial(shop):
+    with (
+        pytest.raises(
+            InvalidTrial, match="not steady before the flip: the state of till is not known"
+        ),
+        trial(shop),
+    ):
         pass
 
 
 @pytest.mark.parametrize("after", [{"till": None}, {}])
 def test_a_service_that_falls_silent_hangs(shop, after):
-    """A service that stops answering makes the trial HANG, even if `steady` only asks other services."""
+    """A service that stops answering makes the trial HANG,
+    even if `steady` only asks other services.
+    """
     shop.state = after_the_flip(shop, {"till": {"price": 5}}, after)
     with trial(shop) as one:
         one.expect_outcome("HANG")
     assert one.record.why == "ended: none; silent: till"
 
 
-@pytest.mark.parametrize(("steady", "silent_s", "outcome"), [(True, 0.15, "DEGRADED"), (False, 0.3, "HANG")])
+@pytest.mark.parametrize(
+    ("steady", "silent_s", "outcome"), [(True, 0.15, "DEGRADED"), (False, 0.3, "HANG")]
+)
 def test_a_service_has_a_limited_time_to_answer_again(shop, steady, silent_s, outcome):
     """More than the budget of 0.1 s is slow, and more than twice as long is a hang."""
     clock, book = shop.backend.clock, shop.backend.proxy.book
@@ -151,7 +176,9 @@ def test_a_service_has_a_limited_time_to_answer_again(shop, steady, silent_s, ou
     ],
 )
 def test_a_service_that_a_test_paused_does_not_hang(shop, after, outcome, why, amiss):
-    """A service that the test paused is not a hang and hides no other damage, but its state is unknown."""
+    """A service that the test paused is not a hang and hides no other damage,
+    but its state is unknown.
+    """
     shop.backend.gone = ("till is not in service",)
     fine = {"till": {"price": 5}, "stock": {"apples": 3}}
     shop.state = after_the_flip(shop, fine, fine | after)
@@ -160,11 +187,15 @@ def test_a_service_that_a_test_paused_does_not_hang(shop, after, outcome, why, a
         one.expect_outcome(outcome)
     assert one.record.why.startswith(why)
     if outcome == "HANG":
-        with pytest.raises(TrialFailed, match="nobody knows whether the damage spread: stock does not answer"):
+        with pytest.raises(
+            TrialFailed, match="nobody knows whether the damage spread: stock does not answer"
+        ):
             one.expect_contained()
 
 
-@pytest.mark.parametrize(("wrong", "ended", "outcome"), [("returned 7", [], "SILENT"), ("", ["stock"], "CRASH")])
+@pytest.mark.parametrize(
+    ("wrong", "ended", "outcome"), [("returned 7", [], "SILENT"), ("", ["stock"], "CRASH")]
+)
 def test_a_paused_service_does_not_hide_a_wrong_answer_or_a_crash(shop, wrong, ended, outcome):
     """Either one is a verdict, whatever the paused service holds."""
     shop.steady_s = 0.0
@@ -182,19 +213,31 @@ def test_a_paused_service_does_not_hide_a_wrong_answer_or_a_crash(shop, wrong, e
 
 @pytest.mark.parametrize("first", [0, 1])
 def test_a_service_that_is_killed_during_the_last_look_is_looked_at_again(shop, first):
-    """It cannot answer while it dies; a moment later the system knows that it is gone, and what it held."""
+    """It cannot answer while it dies.
+
+    A moment later the system knows that it is gone, and what it held.
+    """
     looks = itertools.count(first)
     shop.backend.gone = ("till is not in service",)
-    shop.state = lambda: {"till": None if shop.backend.proxy.book and next(looks) % 2 else {"price": 5}}
+    shop.state = lambda: {
+        "till": None if shop.backend.proxy.book and next(looks) % 2 else {"price": 5}
+    }
     with trial(shop) as one:
         one.expect_outcome("MASKED")
 
 
 def test_a_system_without_a_state_proves_nothing_while_a_service_is_paused(shop):
-    """Without a state, a trial with a paused service is invalid: the flip or the pause may prevent recovery."""
+    """Without a state, a trial with a paused service is invalid:
+    the flip or the pause may prevent recovery.
+    """
     shop.backend.gone = ("till is not in service",)
     shop.steady = after_the_flip(shop, [], ["no price can be read"])
-    with pytest.raises(InvalidTrial, match="nobody knows whether there is damage: till is not in service"), trial(shop):
+    with (
+        pytest.raises(
+            InvalidTrial, match="nobody knows whether there is damage: till is not in service"
+        ),
+        trial(shop),
+    ):
         pass
 
 
@@ -220,9 +263,14 @@ def test_a_slow_probe_is_no_hang(shop):
 
 
 def test_a_system_that_fails_again_and_again_has_not_recovered(shop):
-    """Every other second, it works; the last failure is the reason. It answers at times, so it does not hang."""
+    """Every other second, it works; the last failure is the reason.
+
+    It answers at times, so it does not hang.
+    """
     clock = shop.backend.clock
-    shop.steady = lambda: ["no price can be read"] if shop.backend.proxy.book and int(clock.now()) % 2 == 0 else []
+    shop.steady = lambda: (
+        ["no price can be read"] if shop.backend.proxy.book and int(clock.now()) % 2 == 0 else []
+    )
     with trial(shop) as one:
         one.expect_outcome("DEGRADED")
     with pytest.raises(TrialFailed, match=r"never steady again for 2 s \(no price can be read\)"):
@@ -232,7 +280,9 @@ def test_a_system_that_fails_again_and_again_has_not_recovered(shop):
 def test_a_system_sets_how_long_it_must_be_steady(shop):
     """A system can require a longer steady period, so that failures every ten seconds are seen."""
     clock = shop.backend.clock
-    shop.steady = lambda: ["no price can be read"] if shop.backend.proxy.book and clock.now() % 10 < 1 else []
+    shop.steady = lambda: (
+        ["no price can be read"] if shop.backend.proxy.book and clock.now() % 10 < 1 else []
+    )
     shop.steady_s = 12.0
     with trial(shop) as one:
         one.expect_outcome("DEGRADED")
@@ -240,7 +290,9 @@ def test_a_system_sets_how_long_it_must_be_steady(shop):
 
 @pytest.mark.parametrize("method", ["drive", "reread", "state", "steady"])
 def test_a_client_that_does_not_expect_a_crash_does_not_hide_it(shop, method):
-    """A client's exception does not hide the crash behind it, even if the exit is seen late on a busy machine."""
+    """A client's exception does not hide the crash behind it,
+    even if the exit is seen late on a busy machine.
+    """
     shop.backend.taken, shop.backend.full_s, shop.backend.late_s = 0.9, 9.0, 1.5
 
     def fail(*_):
@@ -300,7 +352,9 @@ def test_latent_damage_may_show_only_in_what_clients_read(shop):
     """The system has no state to compare, and a restart brings back an old price."""
     prices = [5]
     shop.aftershock = lambda: iter([prices.append(7)])
-    shop.reread = lambda: [Answer(request="GET /price", wrong="" if prices[-1] == 5 else "returned 7")]
+    shop.reread = lambda: [
+        Answer(request="GET /price", wrong="" if prices[-1] == 5 else "returned 7")
+    ]
     with trial(shop, aftershock=True) as one:
         one.expect_outcome("LATENT")
     assert one.record.why == "GET /price returned 7"
@@ -316,17 +370,23 @@ def test_a_system_that_does_not_come_back_after_a_restart_hangs(shop):
 
 def test_damage_that_two_trials_may_have_done_is_no_verdict(shop):
     """Clients found it after the first one, and nothing tells whether the second did it again."""
-    shop.reread = lambda: [Answer(request="the total", wrong="is 7")] if shop.backend.proxy.book else []
+    shop.reread = lambda: (
+        [Answer(request="the total", wrong="is 7")] if shop.backend.proxy.book else []
+    )
     with trial(shop) as first:
         first.expect_outcome("SILENT")
-    with pytest.raises(InvalidTrial, match="the total is 7, as after an earlier trial: .* play it on a new system"):
+    with pytest.raises(
+        InvalidTrial, match="the total is 7, as after an earlier trial: .* play it on a new system"
+    ):
         with trial(shop):
             pass
 
 
 def test_a_crash_is_no_doubt_whatever_an_earlier_trial_left(shop):
     """A crash is CRASH even if damage from an earlier trial is still there."""
-    shop.reread = lambda: [Answer(request="the total", wrong="is 7")] if shop.backend.proxy.book else []
+    shop.reread = lambda: (
+        [Answer(request="the total", wrong="is 7")] if shop.backend.proxy.book else []
+    )
     with trial(shop) as first:
         first.expect_outcome("SILENT")
     shop.drive = lambda _: shop.backend.proxy.flow() or shop.backend.ended.append("till") or []
@@ -336,7 +396,9 @@ def test_a_crash_is_no_doubt_whatever_an_earlier_trial_left(shop):
 
 
 def test_a_service_that_crashes_when_it_starts_again_is_not_waited_for(shop):
-    """A service that crashes on its damaged data after a restart ends the trial as CRASH without a wait."""
+    """A service that crashes on its damaged data after a restart ends the trial
+    as CRASH without a wait.
+    """
     clock = shop.backend.clock
 
     def restart():
@@ -351,7 +413,9 @@ def test_a_service_that_crashes_when_it_starts_again_is_not_waited_for(shop):
     assert clock.now() - began[0] < 1
 
 
-@pytest.mark.parametrize(("seconds", "outcome"), [(0.0, "MASKED"), (3.0, "MASKED"), (6.0, "SPREAD")])
+@pytest.mark.parametrize(
+    ("seconds", "outcome"), [(0.0, "MASKED"), (3.0, "MASKED"), (6.0, "SPREAD")]
+)
 def test_a_trial_can_be_watched_for_longer(shop, seconds, outcome):
     """The damage needs 5 s and a second request to show."""
     clock, asked, state = shop.backend.clock, [], {"till": {"price": 5}}
@@ -386,7 +450,9 @@ def test_a_busy_machine_is_no_excuse_if_nothing_was_late(shop):
 
 
 def test_a_trial_that_ended_before_its_flip_left_nothing_behind(shop):
-    """A trial that is driven by hand and stopped before its flip is INVALID, without sticky damage."""
+    """A trial that is driven by hand and stopped before its flip is INVALID,
+    without sticky damage.
+    """
     one = trial(shop)
     one.begin()
     one.revert()
@@ -403,17 +469,25 @@ def test_a_paused_service_needs_no_excuse(shop):
 
 
 def test_damage_may_have_spread_to_a_paused_service(shop):
-    """If the receiver holds a wrong value and another service is paused, containment cannot be confirmed."""
+    """If the receiver holds a wrong value and another service is paused,
+    containment cannot be confirmed.
+    """
     shop.backend.gone = ("till is not in service",)
-    shop.state = after_the_flip(shop, {"till": {}, "gossip-2": {"price": 5}}, {"till": None, "gossip-2": {"price": 7}})
+    shop.state = after_the_flip(
+        shop, {"till": {}, "gossip-2": {"price": 5}}, {"till": None, "gossip-2": {"price": 7}}
+    )
     with trial(shop) as one:
         one.expect_outcome("SILENT")
-    with pytest.raises(TrialFailed, match="nobody knows whether the damage spread: till is not in service"):
+    with pytest.raises(
+        TrialFailed, match="nobody knows whether the damage spread: till is not in service"
+    ):
         one.expect_contained()
 
 
 def test_all_links_with_a_flip_have_traffic_while_a_trial_is_watched(shop):
-    """Every link with a flip gets traffic during `watch`, since damage may need a request to show."""
+    """Every link with a flip gets traffic during `watch`,
+    since damage may need a request to show.
+    """
     links, drive = [], shop.drive
     shop.drive = lambda link: links.append(link) or drive(link)
     other = BitFlip("gossip-1:gossip-3", message="state", field="version", bit=3)
@@ -425,24 +499,34 @@ def test_all_links_with_a_flip_have_traffic_while_a_trial_is_watched(shop):
 
 
 def test_an_earlier_flip_that_nobody_noticed_is_a_suspect(shop):
-    """A failure names an earlier unnoticed flip on the same system, whose damage may have appeared late."""
+    """A failure names an earlier unnoticed flip on the same system,
+    whose damage may have appeared late.
+    """
     with trial(shop):
         pass
     shop.drive = lambda _: shop.backend.proxy.flow() or shop.backend.ended.append("till") or []
-    with pytest.raises(TrialFailed, match=r"\(CRASH\)(.|\n)*may be the cause: nobody noticed 1/gossip-1:gossip-2/up/"):
+    with pytest.raises(
+        TrialFailed,
+        match=r"\(CRASH\)(.|\n)*may be the cause: nobody noticed 1/gossip-1:gossip-2/up/",
+    ):
         with trial(shop):
             pass
 
 
 def test_what_came_instead_of_the_message_is_reported(shop):
-    """If the message never came, the error says what came instead, provided that the system knows."""
+    """If the message never came, the error says what came instead,
+    provided that the system knows.
+    """
     shop.drive, shop.came = lambda link: [], lambda link: f"3 digests over {link}"
     with pytest.raises(InvalidTrial, match="3 digests over gossip-1:gossip-2"), trial(shop):
         pass
 
 
 def test_an_aftershock_reveals_latent_damage(shop):
-    """A restart comes only on request and reads what was stored; the command that repeats the trial causes one too."""
+    """A restart comes only on request and reads what was stored.
+
+    The command that repeats the trial causes one too.
+    """
     state = {"till": {"price": 5}}
 
     def restart():
@@ -453,7 +537,9 @@ def test_an_aftershock_reveals_latent_damage(shop):
     assert trial(shop).play().outcome == "MASKED"
     with trial(shop, aftershock=True) as one:
         one.expect_outcome("LATENT")
-    assert replay_command(shop, [FLIP], {}) == replay_command(shop, [FLIP], {}, aftershock=True) == ""
+    assert (
+        replay_command(shop, [FLIP], {}) == replay_command(shop, [FLIP], {}, aftershock=True) == ""
+    )
     shop.found_as = "shop:Shop"
     assert "--target shop:Shop --aftershock" in replay_command(shop, [FLIP], {}, aftershock=True)
 
@@ -462,7 +548,10 @@ def test_a_gap_in_the_evidence_outlives_a_restart(shop):
     """Lost log lines still invalidate the trial after a restart has reset the service's count."""
     gaps = ["till: 3 log lines could not be written"]
     shop.lost, shop.aftershock = lambda: gaps, lambda: iter([gaps.clear()])
-    with pytest.raises(InvalidTrial, match="3 log lines could not be written"), trial(shop, aftershock=True):
+    with (
+        pytest.raises(InvalidTrial, match="3 log lines could not be written"),
+        trial(shop, aftershock=True),
+    ):
         pass
 
 
@@ -507,12 +596,16 @@ def no_recovery(shop):
 
 
 def detection(shop):
-    shop.notices = lambda: [Notice(by="audit", service="till", at=shop.backend.clock.now(), is_sure=True)]
+    shop.notices = lambda: [
+        Notice(by="audit", service="till", at=shop.backend.clock.now(), is_sure=True)
+    ]
 
 
 @pytest.mark.parametrize("seen", [wrong_value, lost_request, crash, no_recovery, detection])
 def test_latent_damage_is_looked_for_where_nothing_else_was_seen(shop, seen):
-    """There is no aftershock if something was already seen, since a restart would mix up the causes."""
+    """There is no aftershock if something was already seen,
+    since a restart would mix up the causes.
+    """
     restarted = []
     shop.aftershock = lambda: restarted.append(shop) or iter(())
     seen(shop)
@@ -521,7 +614,9 @@ def test_latent_damage_is_looked_for_where_nothing_else_was_seen(shop, seen):
     assert restarted == []
 
 
-@pytest.mark.parametrize(("later", "outcome"), [([{"till": None}, {"till": {"price": 7}}], "LATENT"), ([], "HANG")])
+@pytest.mark.parametrize(
+    ("later", "outcome"), [([{"till": None}, {"till": {"price": 7}}], "LATENT"), ([], "HANG")]
+)
 def test_after_a_restart_a_service_is_compared_once_it_answers(shop, later, outcome):
     """The restart may be over before the service has started; one that never starts again hangs."""
     shop.restart_within_s = 0.5
@@ -568,16 +663,22 @@ def test_a_state_that_is_kept_and_changed_is_compared(shop):
 
 
 def test_a_stall_can_change_the_values_of_an_unknown_system(shop):
-    """Damage during a stall makes the trial invalid, since the stall may have caused it, say by an election."""
+    """Damage during a stall makes the trial invalid,
+    since the stall may have caused it, say by an election.
+    """
     shop.backend.late_s = 1.5
     shop.state = after_the_flip(shop, {"till": {"epoch": 3}}, {"till": {"epoch": 4}})
-    with pytest.raises(InvalidTrial, match=r"stalled for 1\.\d\d s, .* which may have caused the damage"):
+    with pytest.raises(
+        InvalidTrial, match=r"stalled for 1\.\d\d s, .* which may have caused the damage"
+    ):
         with trial(shop):
             pass
 
 
 def test_without_a_state_nobody_knows_whether_damage_spread(shop):
-    """Without `state`, `expect_contained` has no verdict, and the record says what was not compared."""
+    """Without `state`, `expect_contained` has no verdict,
+    and the record says what was not compared.
+    """
     with trial(shop) as one:
         one.expect_outcome("MASKED")
     assert "the system has no state() to compare" in one.record.why
@@ -585,9 +686,13 @@ def test_without_a_state_nobody_knows_whether_damage_spread(shop):
         one.expect_contained()
 
 
-@pytest.mark.parametrize(("silent", "outcome"), [("never", "MASKED"), ("at once", "HANG"), ("later", "HANG")])
+@pytest.mark.parametrize(
+    ("silent", "outcome"), [("never", "MASKED"), ("at once", "HANG"), ("later", "HANG")]
+)
 def test_on_a_stepped_system_nothing_is_waited_for(shop, silent, outcome):
-    """Nothing happens there between two calls, so one look decides, however long the machine stalled."""
+    """Nothing happens there between two calls,
+    so one look decides, however long the machine stalled.
+    """
     state = {"till": {"price": 5}}
 
     def fall_silent():
@@ -627,7 +732,10 @@ def test_a_restart_does_not_excuse_a_service_that_hung(shop):
 def test_a_receiver_that_hung_beside_damage_is_recorded_as_hung(shop, starting):
     """A restart that repairs both does not change that, however soon the receiver answers again."""
     shop.steady_s = 0.0
-    fine, broken = {"gossip-2": {}, "stock": {"apples": 3}}, {"gossip-2": None, "stock": {"apples": 4}}
+    fine, broken = (
+        {"gossip-2": {}, "stock": {"apples": 3}},
+        {"gossip-2": None, "stock": {"apples": 4}},
+    )
 
     def restart():
         states = iter([broken] * starting)
@@ -652,9 +760,14 @@ def test_a_stepped_system_recovers_in_no_time(shop):
 
 
 def test_a_check_that_the_system_does_not_have_is_a_mistake(shop):
-    """If a system lists its checks, a misspelt name raises an error instead of counting as an unnoticed flip."""
+    """If a system lists its checks,
+    a misspelt name raises an error instead of counting as an unnoticed flip.
+    """
     shop.checks = ("audit", "price-crc")
-    with trial(shop) as one, pytest.raises(UnknownCheckError, match="there is no check 'price-crx'.*price-crc"):
+    with (
+        trial(shop) as one,
+        pytest.raises(UnknownCheckError, match="there is no check 'price-crx'.*price-crc"),
+    ):
         one.expect_detected(by="price-crx", within_s=1)
 
 
@@ -683,7 +796,9 @@ def test_a_trial_is_played_once(shop):
 
 
 def test_a_notice_of_another_clock_is_an_error(shop):
-    """A notice with a time from another clock is an error, since the flip would otherwise seem unnoticed."""
+    """A notice with a time from another clock is an error,
+    since the flip would otherwise seem unnoticed.
+    """
     shop.notices = lambda: [Notice(by="audit", service="till", at=time.time())]
     with pytest.raises(InvalidTrial, match="notices: .* is in the future"):
         with trial(shop):
@@ -707,7 +822,9 @@ def test_the_only_client_notices(cluster):
 
 
 def test_every_link_with_a_flip_is_driven(shop):
-    """The links are driven in the order of their flips, since traffic on one would not carry the other flip."""
+    """The links are driven in the order of their flips,
+    since traffic on one would not carry the other flip.
+    """
     proxy = shop.backend.proxy
 
     def drive(link):

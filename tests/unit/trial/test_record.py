@@ -1,4 +1,6 @@
-"""From what was seen of a trial to its record: one outcome, its reason, and every time since the run's start."""
+"""From what was seen of a trial to its record:
+one outcome, its reason, and every time since the run's start.
+"""
 
 from functools import partial
 from types import SimpleNamespace
@@ -21,7 +23,9 @@ NOTICED = Detection(by="gossip-crc", service="b", at_s=12.2)
 
 
 def record(*flips, believes=(), detections=(), course=None, **seen):
-    """The record of a trial in which a sends b a changed message and all goes well, but for what a test changes."""
+    """The record of a trial in which a sends b a changed message and all goes well,
+    but for what a test changes.
+    """
     spread = Spread({"a": {}, "b": {}, "c": {}}, ["b"])
     spread.look({name: {"price": 5} if name in believes else {} for name in "abc"}, at=13.0)
     facts = {
@@ -34,9 +38,21 @@ def record(*flips, believes=(), detections=(), course=None, **seen):
         "lost": (),
         "hung": (),
     }
-    calls = {"unattributed": (), "unread": (), "crashed": (), "host_troubles": (), "detections": detections}
+    calls = {
+        "unattributed": (),
+        "unread": (),
+        "crashed": (),
+        "host_troubles": (),
+        "detections": detections,
+    }
     found = {name: partial(tuple, seen.pop(name, usual)) for name, usual in calls.items()}
-    went = {"budgets": budgets_with(), "start": 10.0, "reverted": 14.0, "recovered_s": 0.5, **(course or {})}
+    went = {
+        "budgets": budgets_with(),
+        "start": 10.0,
+        "reverted": 14.0,
+        "recovered_s": 0.5,
+        **(course or {}),
+    }
     return make_record(
         "t1",
         flips or (FLIP,),
@@ -51,7 +67,11 @@ def record(*flips, believes=(), detections=(), course=None, **seen):
         ({}, ("MASKED", "ignored", "nobody noticed, nothing differs")),
         (
             {"unread": ("b",)},
-            ("MASKED", "ignored", "nobody noticed, nothing differs; acknowledged by b, but possibly not read"),
+            (
+                "MASKED",
+                "ignored",
+                "nobody noticed, nothing differs; acknowledged by b, but possibly not read",
+            ),
         ),
         ({"delivered": False}, ("INVALID", "ignored", "the flip was not delivered")),
         ({"course": {"doubt": "not steady"}}, ("INVALID", "ignored", "not steady")),
@@ -64,17 +84,29 @@ def record(*flips, believes=(), detections=(), course=None, **seen):
         ({"believes": "bc"}, ("SPREAD", "adopted", "c holds price = 5")),
         ({"believes": "c", "course": {"latent": True}}, ("LATENT", "ignored", "c holds price = 5")),
         ({"believes": "b", "detections": (NOTICED,)}, ("NOTICED", "adopted", "b holds price = 5")),
-        ({"answers": [WRONG, Answer(request="GET /l")]}, ("SILENT", "adopted", "GET /k was another")),
-        ({"reread": (WRONG,), "course": {"stored": True}}, ("SILENT", "stored", "GET /k was another")),
+        (
+            {"answers": [WRONG, Answer(request="GET /l")]},
+            ("SILENT", "adopted", "GET /k was another"),
+        ),
+        (
+            {"reread": (WRONG,), "course": {"stored": True}},
+            ("SILENT", "stored", "GET /k was another"),
+        ),
         (
             {"answers": [Answer(request="GET /k", wrong="was another", noticed_by="client:etag")]},
             ("MASKED", "ignored", "nobody noticed, nothing differs"),
         ),
         (
-            {"course": {"stored": True, "missing": ("GET /k is refused by client:etag",)}, "detections": (NOTICED,)},
+            {
+                "course": {"stored": True, "missing": ("GET /k is refused by client:etag",)},
+                "detections": (NOTICED,),
+            },
             ("NOTICED", "stored", "GET /k is refused by client:etag"),
         ),
-        ({"hung": (WRONG,)}, ("HANG", "ignored", "GET /k waited for an answer until it was killed")),
+        (
+            {"hung": (WRONG,)},
+            ("HANG", "ignored", "GET /k waited for an answer until it was killed"),
+        ),
         ({"lost": (WRONG,)}, ("DEGRADED", "ignored", "GET /k got no answer")),
         (
             {"lost": (WRONG,), "detections": (NOTICED,)},
@@ -88,7 +120,10 @@ def record(*flips, believes=(), detections=(), course=None, **seen):
             {"course": {"recovered_s": 5.1}},
             ("DEGRADED", "ignored", "steady again after 5.10 s, over the budget of 5 s"),
         ),
-        ({"course": {"recovered_s": 5.0}}, ("MASKED", "ignored", "nobody noticed, nothing differs")),
+        (
+            {"course": {"recovered_s": 5.0}},
+            ("MASKED", "ignored", "nobody noticed, nothing differs"),
+        ),
         (
             {"course": {"recovered_s": 9.0, "recovery": "staged"}},
             ("MASKED", "ignored", "nobody noticed, nothing differs"),
@@ -101,7 +136,10 @@ def record(*flips, believes=(), detections=(), course=None, **seen):
             {"course": {"recovered_s": None, "away": ("c is paused",)}},
             ("MASKED", "ignored", "nobody noticed, nothing differs"),
         ),
-        ({"detections": (NOTICED,)}, ("DETECTED", "refused", "noticed by gossip-crc, and no wrong value was accepted")),
+        (
+            {"detections": (NOTICED,)},
+            ("DETECTED", "refused", "noticed by gossip-crc, and no wrong value was accepted"),
+        ),
     ],
 )
 def test_an_outcome_where_the_damage_ended_and_why(changed, ends):
@@ -115,11 +153,16 @@ def test_times_count_from_the_run_and_phases_from_the_flip():
     later = Detection(by="value-bounds", service="b", at_s=12.7)
     unknown = Detection(by="client:etag", service="client")
     found = record(
-        receipts=(receipt_of(), receipt_of(1)), felt={0: 12.5, 1: 12.6}, detections=(NOTICED, later, unknown)
+        receipts=(receipt_of(), receipt_of(1)),
+        felt={0: 12.5, 1: 12.6},
+        detections=(NOTICED, later, unknown),
     )
     assert found.at_s == 2.0
     assert found.phases == TrialPhases(felt_s=0.6, detected_s=0.2, reverted_s=2.0, recovered_s=0.5)
-    assert [(r.sent, r.delivered, r.felt) for r in found.receipts] == [(2.0, 2.1, 2.5), (2.0, 2.1, 2.6)]
+    assert [(r.sent, r.delivered, r.felt) for r in found.receipts] == [
+        (2.0, 2.1, 2.5),
+        (2.0, 2.1, 2.6),
+    ]
     assert [d.at_s for d in found.detections] == [2.2, 2.7, None]
     assert found.detected_by == ("client:etag", "gossip-crc", "value-bounds")
     assert record(believes="c").believed_s == {"c": 3.0}
@@ -140,9 +183,16 @@ def test_what_never_happened_has_no_time():
 
 
 def test_whom_the_damage_reached():
-    """Damage reaches the servers that hold it and the links that served it, excluding the flipped reply itself."""
+    """Damage reaches the servers that hold it and the links that served it,
+    excluding the flipped reply itself.
+    """
     flipped = Answer(request="GET /flipped", wrong="was another", link="a:b")
-    found = record(receipts=(receipt_of(identity="GET /flipped"),), believes="c", answers=[flipped], reread=(WRONG,))
+    found = record(
+        receipts=(receipt_of(identity="GET /flipped"),),
+        believes="c",
+        answers=[flipped],
+        reread=(WRONG,),
+    )
     assert (found.reached, found.blast_radius) == (("c", "client:a"), 2)
     assert (found.depth, record().depth) == (1, 0)
     lost = record(reread=(Answer(request="GET /k", lost=True), Answer(request="GET /l")))

@@ -1,4 +1,6 @@
-"""Who took a wrong value from whom, and for how long: traced from looks at the state of a system."""
+"""Who took a wrong value from whom, and for how long:
+traced from looks at the state of a system.
+"""
 
 import pytest
 
@@ -32,7 +34,9 @@ def test_each_holder_is_one_hop_further_than_its_source():
 
 
 def test_between_two_looks_the_nearest_holder_is_the_source():
-    """If several exchanges happen between two looks, the path is unknown and the nearest holder is the source."""
+    """If several exchanges happen between two looks,
+    the path is unknown and the nearest holder is the source.
+    """
     found = spread()
     found.look(state(2))
     found.look(state(2, 3, 4))
@@ -56,7 +60,10 @@ def test_a_value_that_changes_while_it_is_wrong_is_no_news():
 
 @pytest.mark.parametrize("between", [(2, 3), ()])
 def test_one_that_was_healed_can_be_infected_again(between):
-    """It gets a new distance, whether or not others held the value throughout. The depth and the first times stay."""
+    """It gets a new distance, whether or not others held the value throughout.
+
+    The depth and the first times stay.
+    """
     found = two_hops()
     found.look(state(*between), at=2)
     found.look(state(2, 3, 4), at=3)
@@ -72,7 +79,9 @@ def test_one_that_is_right_again_may_have_passed_the_value_on():
 
 
 def test_the_half_life_counts_from_the_peak():
-    """Most were wrong at the third step, half of them right two steps later; looks between steps do not count."""
+    """Most were wrong at the third step, half of them right two steps later;
+    looks between steps do not count.
+    """
     found = spread()
     for holders in ((2,), (2, 3), (2, 3, 4, 5), (2, 3, 4), (2, 3), ()):
         found.look(state(*holders), ("gossip-1",))
@@ -91,8 +100,16 @@ def test_services_of_one_machine_are_damaged_as_one():
 @pytest.mark.parametrize(
     ("before", "now", "texts"),
     [
-        ({"db": {"price": 19.99}}, {"db": {"price": 39.99}}, ["db holds price = 39.99 instead of 19.99"]),
-        ({"db": {"a": 1, "price": 5}}, {"db": {"a": 1, "price": 7}}, ["db holds price = 7 instead of 5"]),
+        (
+            {"db": {"price": 19.99}},
+            {"db": {"price": 39.99}},
+            ["db holds price = 39.99 instead of 19.99"],
+        ),
+        (
+            {"db": {"a": 1, "price": 5}},
+            {"db": {"a": 1, "price": 7}},
+            ["db holds price = 7 instead of 5"],
+        ),
         ({"db": {"price": 19.99}}, {"db": {}}, ["db holds price = nothing instead of 19.99"]),
         ({"db": {}}, {"db": {"price": 5}}, ["db holds price = 5"]),
         ({"db": {"price": 5}}, {"db": None}, []),
@@ -100,7 +117,9 @@ def test_services_of_one_machine_are_damaged_as_one():
     ],
 )
 def test_damage_is_what_differs_from_the_golden_state(before, now, texts):
-    """Differences from the golden state are given as text; silent and new services are not compared."""
+    """Differences from the golden state are given as text;
+    silent and new services are not compared.
+    """
     assert [str(one) for one in differences(before, now)] == texts
 
 

@@ -32,7 +32,9 @@ def test_a_system_that_fails_in_between_starts_again():
     assert wait([(1, 2)], budget_s=5, for_s=2)[0] == pytest.approx(2.0, abs=0.11)
 
 
-@pytest.mark.parametrize(("ill", "came_back"), [([(0, 99)], False), ([(0, 1), (2, 3), (4, 99)], True)])
+@pytest.mark.parametrize(
+    ("ill", "came_back"), [([(0, 99)], False), ([(0, 1), (2, 3), (4, 99)], True)]
+)
 def test_the_last_failure_is_reported(ill, came_back):
     """NotSteadyError gives the last failure, and whether the system worked at times."""
     with pytest.raises(NotSteadyError, match="not steady within 3 s: ill after") as error:

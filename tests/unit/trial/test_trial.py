@@ -24,7 +24,9 @@ BUDGETS = {"detected": 0.3, "recovered": 0.3}
 
 def trial(cluster, *flips, **options):
     """A trial with short budgets."""
-    system = ClusterSystem(cluster, traffic=options.pop("traffic", None), steady=options.pop("steady", None))
+    system = ClusterSystem(
+        cluster, traffic=options.pop("traffic", None), steady=options.pop("steady", None)
+    )
     return Trial(system, *(flips or (FLIP,)), **{"budgets": BUDGETS, **options})
 
 
@@ -41,7 +43,9 @@ def refuse(cluster, *crcs, by="gossip-crc"):
 
 
 def test_a_refused_flip_is_detected(cluster):
-    """A flip that a defence refuses, with no damage and a recovery, is DETECTED and has its times recorded."""
+    """A flip that a defence refuses, with no damage and a recovery,
+    is DETECTED and has its times recorded.
+    """
     refuse(cluster)
     with trial(cluster) as one:
         one.expect_detected(by="gossip-crc", within_s=1)
@@ -57,7 +61,10 @@ def test_a_refused_flip_is_detected(cluster):
 
 def test_a_misspelt_outcome_is_one_line(cluster):
     """The error for a misspelt outcome suggests the right one and lists all outcomes."""
-    with pytest.raises(UnknownCheckError, match="^there is no outcome 'DETECTD'; did you mean 'DETECTED'[?] There are"):
+    with pytest.raises(
+        UnknownCheckError,
+        match="^there is no outcome 'DETECTD'; did you mean 'DETECTED'[?] There are",
+    ):
         trial(cluster).expect_outcome("DETECTD")
 
 
@@ -75,7 +82,11 @@ def test_a_flip_nobody_notices_is_masked(cluster):
 
 def test_a_trial_with_a_toxic_speaks_of_faults(cluster):
     """Not every toxic corrupts a message."""
-    with trial(cluster, FLIP, Toxic("bitflip", "gossip-1:gossip-2", message="state", field="version", bit=3)) as one:
+    with trial(
+        cluster,
+        FLIP,
+        Toxic("bitflip", "gossip-1:gossip-2", message="state", field="version", bit=3),
+    ) as one:
         pass
     with pytest.raises(TrialFailed, match=r"^The 2 faults had no effect \(MASKED\)"):
         one.expect_outcome("DETECTED")
@@ -92,7 +103,9 @@ def test_the_receipt_of_an_earlier_trial_is_not_taken_for_this_one(cluster):
 
 
 def test_a_flip_that_is_not_acknowledged_is_invalid(cluster):
-    """A flip that was sent but never acknowledged makes the trial INVALID, without a wait for its effect."""
+    """A flip that was sent but never acknowledged makes the trial INVALID,
+    without a wait for its effect.
+    """
     cluster.proxy.acknowledges, began = False, cluster.clock.now()
     one = trial(cluster, budgets={"detected": 20})
     with pytest.raises(InvalidTrial, match="its receiver never acknowledged it"), one:
@@ -104,12 +117,17 @@ def test_a_flip_that_is_not_acknowledged_is_invalid(cluster):
 def test_the_proxy_says_why_a_flip_was_not_applied(cluster):
     """It knows more than that no message matched."""
     cluster.flows, cluster.proxy.missed = False, "the first state message had no {}".format
-    with pytest.raises(InvalidTrial, match="INVALID: the first state message had no t"), trial(cluster):
+    with (
+        pytest.raises(InvalidTrial, match="INVALID: the first state message had no t"),
+        trial(cluster),
+    ):
         pass
 
 
 def test_a_link_that_speaks_another_protocol_is_the_reason(cluster):
-    """The proxy knows it only as long as the flip is armed, and for each toxic of the link separately."""
+    """The proxy knows it only as long as the flip is armed,
+    and for each toxic of the link separately.
+    """
     cluster.flows, cluster.proxy.unread = False, {"the connection speaks tls": 2}
     proxies = cluster.proxy.proxies
 
@@ -124,7 +142,8 @@ def test_a_link_that_speaks_another_protocol_is_the_reason(cluster):
 
 
 def test_a_flip_that_is_delivered_too_late_is_invalid(cluster):
-    """A flip that happens just before its toxic is removed makes the trial INVALID: its effect is not observed.
+    """A flip that happens just before its toxic is removed makes the trial INVALID:
+    its effect is not observed.
 
     So nothing waits for a detection either.
     """
@@ -145,7 +164,10 @@ def test_a_flip_that_is_delivered_too_late_is_invalid(cluster):
 def test_one_of_two_flips_that_is_not_acknowledged_is_invalid(cluster):
     """Each flip needs an acknowledgement of its own."""
     cluster.after_flow = lambda: setattr(cluster.proxy.book[-1], "delivered", None)
-    with pytest.raises(InvalidTrial, match="its receiver never acknowledged it"), trial(cluster, FLIP, OTHER):
+    with (
+        pytest.raises(InvalidTrial, match="its receiver never acknowledged it"),
+        trial(cluster, FLIP, OTHER),
+    ):
         pass
 
 
@@ -153,13 +175,20 @@ def test_a_flip_that_nobody_read_is_invalid(cluster):
     """A flip that the kernel acknowledged but the member never read makes the trial INVALID."""
     cluster.deaf = True
     one = trial(cluster)
-    with pytest.raises(InvalidTrial, match="gossip-2 acknowledged the flipped message and never read it"), one:
+    with (
+        pytest.raises(
+            InvalidTrial, match="gossip-2 acknowledged the flipped message and never read it"
+        ),
+        one,
+    ):
         pass
     assert (one.record.outcome, one.record.unread) == (Outcome.INVALID, ("gossip-2",))
 
 
 def test_damage_spreads_from_when_the_message_is_read(cluster):
-    """The time for watching damage starts when the message is read, however slow the receiver is."""
+    """The time for watching damage starts when the message is read,
+    however slow the receiver is.
+    """
     cluster.travel_s = 4.0
     with trial(cluster, budgets={"detected": 5}) as one:
         one.expect_outcome("MASKED")
@@ -183,10 +212,14 @@ def test_a_frame_from_before_the_flip_is_not_the_flipped_one(cluster):
 
 
 def test_a_refusal_from_before_the_trial_does_not_count(cluster):
-    """A refusal from before the trial is ignored, even if it is collected late and names the same checksum."""
+    """A refusal from before the trial is ignored,
+    even if it is collected late and names the same checksum.
+    """
 
     def late():
-        line = Observation(t=0.0, source="gossip-2", kind="refused", fields={"defence": "gossip-crc", "crc": CRC})
+        line = Observation(
+            t=0.0, source="gossip-2", kind="refused", fields={"defence": "gossip-crc", "crc": CRC}
+        )
         cluster.lines.append(line)
 
     cluster.after_flow = late
@@ -202,7 +235,9 @@ def test_lost_log_lines_are_lost_evidence(cluster):
 
 
 def test_a_host_that_stood_still_may_have_missed_everything(cluster):
-    """A stalled host makes the trial INVALID, since a wrong value could have come and gone unseen."""
+    """A stalled host makes the trial INVALID,
+    since a wrong value could have come and gone unseen.
+    """
     cluster.late_s = 1.5
     one = trial(cluster)
     with pytest.raises(InvalidTrial, match="in which a wrong value could come and go unseen"), one:
@@ -222,7 +257,9 @@ def test_a_cluster_in_doubt_is_invalid(cluster):
 def test_every_flip_of_a_trial_must_be_noticed(cluster):
     """One of two detections is not enough."""
     refuse(cluster, 0)
-    with pytest.raises(TrialFailed, match="gossip-crc did not notice within 0.1 s; gossip-crc .crc32c. did"):
+    with pytest.raises(
+        TrialFailed, match="gossip-crc did not notice within 0.1 s; gossip-crc .crc32c. did"
+    ):
         with trial(cluster, FLIP, OTHER) as one:
             one.expect_detected(by="gossip-crc", within_s=0.1)
     assert one.noticed_after("gossip-crc")[1] is None
@@ -231,7 +268,9 @@ def test_every_flip_of_a_trial_must_be_noticed(cluster):
 def test_a_detection_by_somebody_else_is_named(cluster):
     """If another check noticed the flip, the failure message names it."""
     refuse(cluster, by="value-bounds")
-    with pytest.raises(TrialFailed, match="gossip-crc did not notice within 0.05 s; value-bounds did"):
+    with pytest.raises(
+        TrialFailed, match="gossip-crc did not notice within 0.05 s; value-bounds did"
+    ):
         with trial(cluster) as one:
             one.expect_detected(by="gossip-crc", within_s=0.05)
 
@@ -240,13 +279,18 @@ def test_a_detection_by_somebody_else_is_named(cluster):
 def test_a_flip_that_nobody_notices_fails_even_on_full_processors(cluster, full_s):
     """Busy processors explain a late detection, but not a missing one."""
     cluster.full_s = full_s
-    with pytest.raises(TrialFailed, match="^nobody noticed a flipped message within 0.05 s\n"), trial(cluster) as one:
+    with (
+        pytest.raises(TrialFailed, match="^nobody noticed a flipped message within 0.05 s\n"),
+        trial(cluster) as one,
+    ):
         one.expect_detected(within_s=0.05)
 
 
 @pytest.mark.parametrize("ask", ["detected", "recovered"])
 def test_what_is_late_while_the_host_stood_still_is_no_verdict(cluster, ask):
-    """After a host stall, a missed deadline has no verdict, but an expectation without a deadline still fails."""
+    """After a host stall, a missed deadline has no verdict,
+    but an expectation without a deadline still fails.
+    """
     cluster.late_s = 1.5
     cluster.missing = ("gossip-3's view is wrong",)
     cluster.believe("gossip-3")
@@ -256,7 +300,9 @@ def test_what_is_late_while_the_host_stood_still_is_no_verdict(cluster, ask):
         "detected": lambda: one.expect_detected(by="gossip-crc", within_s=0),
         "recovered": lambda: one.expect_recovered(within_s=1),
     }
-    with pytest.raises(InvalidTrial, match=r"INVALID: the machine stalled for 1\.\d\d s, as long as a timeout; "):
+    with pytest.raises(
+        InvalidTrial, match=r"INVALID: the machine stalled for 1\.\d\d s, as long as a timeout; "
+    ):
         expect[ask]()
     with pytest.raises(TrialFailed, match="the damage spread to gossip-3"):
         one.expect_contained()
@@ -267,11 +313,17 @@ def test_what_is_late_while_the_host_stood_still_is_no_verdict(cluster, ask):
     [(0.0, TrialFailed, ""), (4.0, InvalidTrial, "INVALID: the processors were .* 4 s; ")],
 )
 def test_a_detection_is_waited_for_and_timed(cluster, full_s, error, reason):
-    """A detection after one second meets that deadline and misses a shorter one, unless the host excuses it."""
+    """A detection after one second meets that deadline and misses a shorter one,
+    unless the host excuses it.
+    """
     cluster.full_s = full_s
 
     def look(kind=None, since=0):
-        if cluster.proxy.book and not cluster.lines and cluster.clock.now() >= cluster.proxy.book[0].sent + 1:
+        if (
+            cluster.proxy.book
+            and not cluster.lines
+            and cluster.clock.now() >= cluster.proxy.book[0].sent + 1
+        ):
             cluster.log("refused", defence="gossip-crc", crc=int(cluster.proxy.book[0].crc, 16))
         return seen(kind, since)
 
@@ -281,7 +333,9 @@ def test_a_detection_is_waited_for_and_timed(cluster, full_s, error, reason):
     (took_s,) = one.noticed_after("gossip-crc")
     assert took_s == pytest.approx(1, abs=0.1)
     one.expect_detected(by="gossip-crc", within_s=took_s)
-    with pytest.raises(error, match=rf"^{reason}gossip-crc noticed after 1\.\d\d s, later than 0.9 s"):
+    with pytest.raises(
+        error, match=rf"^{reason}gossip-crc noticed after 1\.\d\d s, later than 0.9 s"
+    ):
         one.expect_detected(by="gossip-crc", within_s=0.9)
 
 
@@ -295,7 +349,9 @@ def test_the_last_of_several_detections_counts(cluster):
         return seen(kind, since)
 
     seen, cluster.observers.seen = cluster.observers.seen, look
-    with trial(cluster, FLIP, BitFlip("gossip-1:gossip-2", message="state", field="version", bit=3)) as one:
+    with trial(
+        cluster, FLIP, BitFlip("gossip-1:gossip-2", message="state", field="version", bit=3)
+    ) as one:
         one.expect_detected(by="gossip-crc", within_s=2)
     with pytest.raises(TrialFailed, match=r"gossip-crc noticed after 1\.\d\d s, later than 0.5 s"):
         one.expect_detected(by="gossip-crc", within_s=0.5)
@@ -344,15 +400,26 @@ def test_damage_elsewhere_is_spread(cluster):
     with trial(cluster) as one:
         one.expect_outcome("SPREAD")
     assert (one.record.reached, one.record.blast_radius) == (("gossip-3",), 1)
-    assert one.record.at_s < one.record.believed_s["gossip-3"] < one.record.at_s + one.record.phases.reverted_s
-    with pytest.raises(TrialFailed, match="spread to gossip-3: gossip-3 holds gossip-3.address = 0.0.0.99"):
+    assert (
+        one.record.at_s
+        < one.record.believed_s["gossip-3"]
+        < one.record.at_s + one.record.phases.reverted_s
+    )
+    with pytest.raises(
+        TrialFailed, match="spread to gossip-3: gossip-3 holds gossip-3.address = 0.0.0.99"
+    ):
         one.expect_contained()
 
 
 def test_a_dangerous_outcome_fails_unless_it_is_expected(cluster):
-    """A dangerous outcome fails a test that expects nothing, and passes one that expects that outcome."""
+    """A dangerous outcome fails a test that expects nothing,
+    and passes one that expects that outcome.
+    """
     cluster.after_flow = lambda: cluster.believe("gossip-3")
-    with pytest.raises(TrialFailed, match=r'\(SPREAD\).\ngossip-3 holds .*\n.*call trial.expect_outcome\("SPREAD"\)'):
+    with pytest.raises(
+        TrialFailed,
+        match=r'\(SPREAD\).\ngossip-3 holds .*\n.*call trial.expect_outcome\("SPREAD"\)',
+    ):
         with trial(cluster) as one:
             pass
     with pytest.raises(TrialFailed, match=r"\(SPREAD\).\n.*\nExpected: CRASH or SILENT"):
@@ -369,7 +436,10 @@ def test_a_dangerous_outcome_fails_unless_it_is_expected(cluster):
 
 @pytest.mark.parametrize("accepts", [TrialFailed, AssertionError])
 def test_a_trial_that_proved_nothing_is_no_failure(cluster, accepts):
-    """A flip that never arrived does not satisfy an expected failure; only expecting INVALID accepts it."""
+    """A flip that never arrived does not satisfy an expected failure.
+
+    Only expecting INVALID accepts it.
+    """
     cluster.proxy.acknowledges = False
     with pytest.raises(InvalidTrial):
         with pytest.raises(accepts), trial(cluster) as one:
@@ -377,18 +447,24 @@ def test_a_trial_that_proved_nothing_is_no_failure(cluster, accepts):
     with trial(cluster) as one:
         one.expect_outcome("INVALID")
     for ask in (one.expect_contained, lambda: one.expect_recovered(within_s=1)):
-        with pytest.raises(InvalidTrial, match="INVALID: a flip was sent, and its receiver never acknowledged it"):
+        with pytest.raises(
+            InvalidTrial, match="INVALID: a flip was sent, and its receiver never acknowledged it"
+        ):
             ask()
 
 
 def test_a_passing_belief_counts(cluster):
-    """A wrong value that was believed during the quiet time counts, even if it is gone afterwards."""
+    """A wrong value that was believed during the quiet time counts,
+    even if it is gone afterwards.
+    """
     views = cluster.views
     looks = []
 
     def once():
         looks.append(1)
-        cluster.beliefs = {"gossip-3": {"gossip-1": Entry(5, 1, 0, 100, 7)}} if len(looks) == 2 else {}
+        cluster.beliefs = (
+            {"gossip-3": {"gossip-1": Entry(5, 1, 0, 100, 7)}} if len(looks) == 2 else {}
+        )
         return views()
 
     cluster.views = once
@@ -404,13 +480,17 @@ def test_damage_that_stays_is_sticky(cluster):
     with trial(cluster) as one:
         one.expect_outcome("SPREAD")
     assert one.record.sticky
-    with pytest.raises(TrialFailed, match=r"\(gossip-3's view is wrong; another; a third\), expected within 1 s"):
+    with pytest.raises(
+        TrialFailed, match=r"\(gossip-3's view is wrong; another; a third\), expected within 1 s"
+    ):
         one.expect_recovered(within_s=1)
 
 
 @pytest.mark.parametrize("heals", [False, True])
 def test_damage_that_ones_own_probe_does_not_see_is_no_recovery(cluster, heals):
-    """A cluster has recovered when no server holds a wrong value any more, whatever else is steady."""
+    """A cluster has recovered when no server holds a wrong value any more,
+    whatever else is steady.
+    """
 
     def probe(_):
         if heals and cluster.proxy.book and cluster.clock.now() > cluster.proxy.book[0].sent + 1.2:
@@ -424,12 +504,16 @@ def test_damage_that_ones_own_probe_does_not_see_is_no_recovery(cluster, heals):
     if heals:
         one.expect_recovered(within_s=0.3)
     else:
-        with pytest.raises(TrialFailed, match=r"never steady again \(gossip-3 holds gossip-3.address = .*\)"):
+        with pytest.raises(
+            TrialFailed, match=r"never steady again \(gossip-3 holds gossip-3.address = .*\)"
+        ):
             one.expect_recovered(within_s=9)
 
 
 def test_a_receiver_that_dies_is_a_crash(cluster):
-    """A receiver that exits by itself makes the trial CRASH, and its silence is not a harness error."""
+    """A receiver that exits by itself makes the trial CRASH,
+    and its silence is not a harness error.
+    """
 
     def die():
         cluster.dead.add("gossip-2")
@@ -463,7 +547,9 @@ DOWN = BitFlip("gossip-1:gossip-2", message="state", field="version", bit=62, di
 
 @pytest.mark.parametrize("fronted", [False, True])
 def test_behind_toxiproxy_a_reply_is_delivered_when_it_is_felt(cluster, fronted):
-    """Behind Toxiproxy, which acknowledges replies itself, a reply is delivered only once the receiver reads it."""
+    """Behind Toxiproxy, which acknowledges replies itself,
+    a reply is delivered only once the receiver reads it.
+    """
     cluster.fronted = fronted
     with trial(cluster, DOWN) as heard:
         heard.expect_outcome("MASKED")
@@ -514,7 +600,9 @@ def test_a_receiver_that_freezes_is_a_hang(cluster):
     ],
 )
 def test_a_recovery_is_timed(cluster, believes, takes_s, outcome, why):
-    """Recovery is timed from the revert, also beyond a tight budget unless there is damage; over budget is DEGRADED."""
+    """Recovery is timed from the revert, also beyond a tight budget unless there is damage;
+    over budget is DEGRADED.
+    """
     if believes:
         cluster.after_flow = lambda: cluster.believe("gossip-2")
     one = trial(cluster, budgets={"recovered": 1})
@@ -541,15 +629,21 @@ def test_a_recovery_is_timed(cluster, believes, takes_s, outcome, why):
     if takes_s < (1 if believes else 10):
         assert one.record.phases.recovered_s == pytest.approx(takes_s, abs=0.1)
         one.expect_recovered(within_s=one.record.phases.recovered_s)
-        with pytest.raises(TrialFailed, match=r"steady again after \d\.\d\d s, expected within 0.1 s"):
+        with pytest.raises(
+            TrialFailed, match=r"steady again after \d\.\d\d s, expected within 0.1 s"
+        ):
             one.expect_recovered(within_s=0.1)
     else:
-        with pytest.raises(TrialFailed, match=r"never steady again \(not yet.*\), expected within 9 s"):
+        with pytest.raises(
+            TrialFailed, match=r"never steady again \(not yet.*\), expected within 9 s"
+        ):
             one.expect_recovered(within_s=9)
 
 
 def test_a_restore_has_a_budget_of_its_own(cluster):
-    """The caller that restores a system gives the start time, the budget, and whether the damage was sticky."""
+    """The caller that restores a system gives the start time, the budget,
+    and whether the damage was sticky.
+    """
     start = cluster.clock.now() - 5
     one = trial(cluster, start=start, budgets={"recovered": 9, "staged": 3})
     one.begin()
@@ -596,7 +690,9 @@ def test_a_flip_that_cannot_be_armed_leaves_nothing_armed(cluster):
 
 
 def test_a_toxic_whose_proxy_answered_too_late_does_not_stay(cluster):
-    """A toxic is removed even if adding it timed out, since it would damage a message of the next trial."""
+    """A toxic is removed even if adding it timed out,
+    since it would damage a message of the next trial.
+    """
     add = cluster.proxy.add_toxic
 
     def late(*args, **named):
@@ -646,13 +742,18 @@ def test_a_control_is_a_control(cluster):
 
 
 def test_a_trial_needs_valid_flips(cluster):
-    """A trial without a flip, with the same flip twice, or with an unknown link or field raises ValueError."""
+    """A trial without a flip, with the same flip twice,
+    or with an unknown link or field raises ValueError.
+    """
     nowhere = BitFlip("gossip-1:gossip-9", message="state", field="version", bit=62)
     for flips, says in (
         ((), "a trial needs a flip"),
         ((FLIP, FLIP), "two flips .* are the same"),
         ((nowhere,), "gossip-9"),
-        ((BitFlip("gossip-1:gossip-2", message="state", field="colour", bit=1),), "no field 'colour'"),
+        (
+            (BitFlip("gossip-1:gossip-2", message="state", field="colour", bit=1),),
+            "no field 'colour'",
+        ),
     ):
         with pytest.raises(ValueError, match=says):
             Trial(ClusterSystem(cluster), *flips)
@@ -714,7 +815,9 @@ def test_a_client_that_notices_is_a_detection(cluster):
     with trial(cluster, body, traffic=Watchful()) as one:
         one.expect_detected(by="client:checksum", within_s=1)
     one.expect_outcome("DETECTED")
-    assert [(found.by, found.service) for found in one.record.detections] == [("client:checksum", "client")]
+    assert [(found.by, found.service) for found in one.record.detections] == [
+        ("client:checksum", "client")
+    ]
 
 
 def test_what_an_earlier_trial_damaged_is_not_this_ones(cluster):
@@ -726,7 +829,11 @@ def test_what_an_earlier_trial_damaged_is_not_this_ones(cluster):
         def step(self):
             cluster.proxy.flow()
             self.steps += 1
-            return [Answer(request=f"GET /b/{self.steps}", wrong="was another" if self.steps == 1 else "")]
+            return [
+                Answer(
+                    request=f"GET /b/{self.steps}", wrong="was another" if self.steps == 1 else ""
+                )
+            ]
 
         def reread(self):
             return [Answer(request="GET /b/1", wrong="was another")]
@@ -756,7 +863,9 @@ def test_ones_own_probe_is_asked_before_and_afterwards(cluster):
 def test_ones_own_probe_does_not_hide_earlier_damage(cluster):
     """What a node believed before the flip is not the flip's doing."""
     cluster.believe("gossip-3")
-    with pytest.raises(InvalidTrial, match="not steady before the flip: gossip-3 holds gossip-3.address"):
+    with pytest.raises(
+        InvalidTrial, match="not steady before the flip: gossip-3 holds gossip-3.address"
+    ):
         with trial(cluster, steady=lambda _: ()):
             pass
 
@@ -770,7 +879,9 @@ def test_a_node_that_starts_again_has_lost_no_lines(cluster):
 
 
 def test_a_failure_says_how_to_play_it_again(cluster):
-    """The message ends with the flips and the replay line, which the plugin reads from the error as well."""
+    """The message ends with the flips and the replay line,
+    which the plugin reads from the error as well.
+    """
     with trial(cluster, replay="straybit replay X") as one:
         pass
     with pytest.raises(TrialFailed) as failed:
@@ -785,17 +896,23 @@ def test_a_failure_says_how_to_play_it_again(cluster):
 
 
 def test_what_recovers_late_on_a_busy_host_is_no_verdict(cluster):
-    """A late recovery on a busy host has no verdict, since the machine may have caused the delay."""
+    """A late recovery on a busy host has no verdict,
+    since the machine may have caused the delay.
+    """
     cluster.missing = ("put through lb-1 failed: no reply",)
     cluster.taken = 0.6
-    with pytest.raises(InvalidTrial, match="took 60% of the processors, which may have delayed the recovery"):
+    with pytest.raises(
+        InvalidTrial, match="took 60% of the processors, which may have delayed the recovery"
+    ):
         with trial(cluster):
             pass
 
 
 @pytest.mark.parametrize("takes_s", [1.5, 2.3])
 def test_only_what_comes_in_the_end_can_be_late_because_of_full_processors(cluster, takes_s):
-    """Busy processors excuse a late recovery, but not a system that is still down after twice the budget."""
+    """Busy processors excuse a late recovery,
+    but not a system that is still down after twice the budget.
+    """
     cluster.full_s = 4.0
     one = trial(cluster, budgets={"recovered": 1})
     remove = cluster.proxy.remove_toxic
@@ -803,14 +920,19 @@ def test_only_what_comes_in_the_end_can_be_late_because_of_full_processors(clust
     def revert(*args):
         remove(*args)
         steady_at = cluster.clock.now() + takes_s
-        cluster.disagreements = lambda *_, **__: ("not yet",) if cluster.clock.now() < steady_at else ()
+        cluster.disagreements = lambda *_, **__: (
+            ("not yet",) if cluster.clock.now() < steady_at else ()
+        )
 
     cluster.proxy.remove_toxic = revert
     with one:
         one.expect_outcome("INVALID", "DEGRADED")
     if takes_s < 2:
         assert (one.record.outcome, one.record.host) == ("INVALID", True)
-        assert one.record.why == "the processors were fully busy for 4 s, which may have delayed the recovery"
+        assert (
+            one.record.why
+            == "the processors were fully busy for 4 s, which may have delayed the recovery"
+        )
         with pytest.raises(InvalidTrial, match="fully busy for 4 s"):
             one.expect_recovered(within_s=1)
     else:

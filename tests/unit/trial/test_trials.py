@@ -8,7 +8,9 @@ FLIP = BitFlip("gossip-1:gossip-2", message="state", field="version", bit=62)
 
 
 def test_each_trial_of_a_test_is_kept(cluster, monkeypatch):
-    """Each trial of a test is kept, and its command is known before it starts, in case the test is killed."""
+    """Each trial of a test is kept, and its command is known before it starts,
+    in case the test is killed.
+    """
     shocks = []
     monkeypatch.setattr(ClusterSystem, "aftershock", lambda _: shocks.append(trials.made) or ())
     system, told = ClusterSystem(cluster), []
@@ -22,9 +24,16 @@ def test_each_trial_of_a_test_is_kept(cluster, monkeypatch):
     with second:
         pass
     assert shocks == [trials.made]
-    assert (first.record.title, first.record.budgets["recovered"], first.record.replay) == ("test_x", 0.3, told[0])
+    assert (first.record.title, first.record.budgets["recovered"], first.record.replay) == (
+        "test_x",
+        0.3,
+        told[0],
+    )
     assert told == [
-        f"straybit replay {FLIP} --target shop:Shop{shock} --backend process --seed 0 --budget recovered=0.3s"
+        (
+            f"straybit replay {FLIP} --target shop:Shop{shock} --backend process --seed 0 --budget "
+            "recovered=0.3s"
+        )
         for shock in ("", " --aftershock")
     ]
 

@@ -21,7 +21,12 @@ class Store:
 
 @pytest.mark.parametrize(
     ("status", "absent", "there"),
-    [(400, "right", "wrong"), (499, "right", "wrong"), (500, "right", "right"), (0, "right", "right")],
+    [
+        (400, "right", "wrong"),
+        (499, "right", "wrong"),
+        (500, "right", "right"),
+        (0, "right", "right"),
+    ],
 )
 def test_only_a_refused_write_is_certainly_not_there(status, absent, there):
     """After a 5xx or without any reply, the object may have been stored."""

@@ -17,7 +17,9 @@ def acked(ledger, key, data):
 
 
 def test_acknowledged_value_is_right(ledger):
-    """The last acknowledged value is right, any other value is wrong, and a missing object is lost."""
+    """The last acknowledged value is right, any other value is wrong,
+    and a missing object is lost.
+    """
     acked(ledger, "k", b"old")
     acked(ledger, "k", b"new")
     assert ledger.check("k", b"new") is ReadVerdict.RIGHT
@@ -92,7 +94,15 @@ def test_acknowledged_keys_are_those_that_must_be_there(ledger):
     assert ledger.keys() == ("deleted", "perhaps", "refused", "there")
 
 
-@given(st.lists(st.tuples(st.sampled_from("abc"), st.binary(max_size=4), st.sampled_from(["ack", "open", "refuse"]))))
+@given(
+    st.lists(
+        st.tuples(
+            st.sampled_from("abc"),
+            st.binary(max_size=4),
+            st.sampled_from(["ack", "open", "refuse"]),
+        )
+    )
+)
 def test_one_writer_at_a_time_reads_its_last_acknowledged_write(writes):
     """After sequential writes, the last acknowledged value and every unanswered one are valid."""
     ledger = Ledger()
@@ -109,13 +119,18 @@ def test_one_writer_at_a_time_reads_its_last_acknowledged_write(writes):
             unanswered.add(data)
     for key, (last, unanswered) in model.items():
         permitted = {last, *unanswered}
-        assert ledger.expected(key) == {None if value is None else digest(value) for value in permitted}
+        assert ledger.expected(key) == {
+            None if value is None else digest(value) for value in permitted
+        }
 
 
 def test_payload_depends_on_seed_key_and_number_alone():
     """A payload is reproducible, and differs for another seed, key or number."""
     assert payload(1, "k", 1 << 20) == payload(1, "k", 1 << 20)
-    assert len({payload(1, "k", 32), payload(2, "k", 32), payload(1, "l", 32), payload(1, "k", 32, 1)}) == 4
+    assert (
+        len({payload(1, "k", 32), payload(2, "k", 32), payload(1, "l", 32), payload(1, "k", 32, 1)})
+        == 4
+    )
     assert payload(1, "k", 8).hex() == "2038eeda3336dac2"
     assert Ledger(1).payload("k", 8) == payload(1, "k", 8)
     assert Ledger().payload("k", 8, 3) == payload(0, "k", 8, 3)

@@ -22,7 +22,11 @@ def settle(load, count):
 def test_every_region_gets_its_requests():
     """Each region gets its own requests, and success is counted by region and start time."""
     with Load(
-        lambda region, _: region == "eu", rates={"eu": 200, "us": 200}, deadline_s=1, now=time.monotonic, clock=LIVE
+        lambda region, _: region == "eu",
+        rates={"eu": 200, "us": 200},
+        deadline_s=1,
+        now=time.monotonic,
+        clock=LIVE,
     ) as load:
         settle(load, 20)
     now = time.monotonic()
@@ -36,7 +40,13 @@ def test_every_region_gets_its_requests():
 def test_a_slow_cluster_does_not_slow_the_clients():
     """Requests begin on time while earlier ones hang; a request fails if no client is free."""
     release = threading.Event()
-    with Load(lambda *_: release.wait(10), rates={"eu": 500}, deadline_s=0.001, now=time.monotonic, clock=LIVE) as load:
+    with Load(
+        lambda *_: release.wait(10),
+        rates={"eu": 500},
+        deadline_s=0.001,
+        now=time.monotonic,
+        clock=LIVE,
+    ) as load:
         settle(load, 50)
         assert {s.ok for s in load.samples()} == {False}
         release.set()
@@ -58,7 +68,9 @@ class Watched(Clock):
 def test_the_end_waits_for_requests_in_progress():
     """A request that was still running would change the measurements of the run's next phase."""
     clock = Watched()
-    with Load(lambda *_: True, rates={"eu": 200}, deadline_s=1, now=time.monotonic, clock=clock) as load:
+    with Load(
+        lambda *_: True, rates={"eu": 200}, deadline_s=1, now=time.monotonic, clock=clock
+    ) as load:
         settle(load, 1)
     assert clock.closed == ["straybit-pace", "straybit-load"]
 
@@ -79,7 +91,9 @@ class Counted(Load):
 
     def __init__(self):
         self.now_s = 0.0
-        super().__init__(None, rates={"eu": 1.0, "us": 1.0}, deadline_s=1, now=lambda: self.now_s, clock=None)
+        super().__init__(
+            None, rates={"eu": 1.0, "us": 1.0}, deadline_s=1, now=lambda: self.now_s, clock=None
+        )
 
     def begin(self, region, number, at_s):
         self.now_s = at_s
@@ -87,9 +101,14 @@ class Counted(Load):
 
 
 def test_requests_count_by_when_they_began():
-    """A period has the requests that began in it, however they ended; it includes its start but not its end."""
+    """A period has the requests that began in it, however they ended.
+
+    It includes its start but not its end.
+    """
     load = Counted()
-    for number, (region, at_s, ok) in enumerate([("eu", 1.0, True), ("eu", 2.0, False), ("us", 1.5, True)]):
+    for number, (region, at_s, ok) in enumerate(
+        [("eu", 1.0, True), ("eu", 2.0, False), ("us", 1.5, True)]
+    ):
         load.begin(region, number, at_s)
         load._end(region, number, ok)
     assert load.success("eu", 1.0, 2.0) == Success(1, 1)
@@ -120,7 +139,9 @@ def test_a_request_without_a_client_is_not_sent():
     assert load.begin("eu", 5, 1.5)
 
 
-@pytest.mark.parametrize(("rate", "deadline_s", "clients"), [(500, 0.001, 4), (10, 1.0, 40), (2, 3.0, 24)])
+@pytest.mark.parametrize(
+    ("rate", "deadline_s", "clients"), [(500, 0.001, 4), (10, 1.0, 40), (2, 3.0, 24)]
+)
 def test_there_are_clients_enough_for_one_deadline(rate, deadline_s, clients):
     """There are four clients for each request that can be in progress, and at least four."""
     assert width(rate, deadline_s) == clients

@@ -19,7 +19,10 @@ CRC32 = base64.b64encode(zlib.crc32(BODY).to_bytes(4, "big")).decode()
 SHA256 = hashlib.sha256(BODY)
 ERROR = b"<?xml version='1.0'?><Error><Code>%s</Code><Message>no</Message></Error>"
 COVERS = {"content-md5", "x-amz-checksum-crc32", "x-amz-checksum-sha256"}
-"""Headers with a digest of the body. `x-amz-content-sha256` has either a digest or a marker for none."""
+"""Headers with a digest of the body.
+
+`x-amz-content-sha256` has either a digest or a marker for none.
+"""
 
 
 class Server(ThreadingHTTPServer):
@@ -54,7 +57,9 @@ class Handler(BaseHTTPRequestHandler):
         sent = {name.lower(): value for name, value in self.headers.items()}
         self.server.sent.append((self.command, self.path, sent, body))
         self.send_response(self.server.status)
-        for name, value in ({"Content-Length": str(len(self.server.body))} | self.server.headers).items():
+        for name, value in (
+            {"Content-Length": str(len(self.server.body))} | self.server.headers
+        ).items():
             self.send_header(name, value)
         self.send_header("Connection", "keep-alive" if self.server.keeps_alive else "close")
         self.end_headers()
@@ -122,10 +127,14 @@ def test_reply_of_a_put_and_a_get(server, client):
     assert client().put("bucket", "key", BODY) == Reply(True, etag="abc")
 
 
-@pytest.mark.parametrize(("keys", "signer"), [(("mine", "secret"), "mine"), (("mine", ""), "straybit")])
+@pytest.mark.parametrize(
+    ("keys", "signer"), [(("mine", "secret"), "mine"), (("mine", ""), "straybit")]
+)
 def test_requests_are_signed_with_the_given_keys(server, client, monkeypatch, keys, signer):
     """Unless both keys are given, the client signs with placeholders."""
-    loader = client()._client._loader  # a new one would take 0.2 s to read the description of S3 again
+    loader = (
+        client()._client._loader
+    )  # a new one would take 0.2 s to read the description of S3 again
     monkeypatch.setattr("botocore.session.create_loader", lambda *_: loader)
     with closing(S3(f"http://127.0.0.1:{server.server_port}", keys=keys)) as s3:
         s3.get("bucket", "key")
@@ -157,9 +166,13 @@ def test_a_refusal_names_who_noticed(reply, refusal):
     assert reply.refusal == refusal
 
 
-@pytest.mark.parametrize(("status", "code"), [(404, "NoSuchKey"), (400, "BadDigest"), (503, "SlowDown")])
+@pytest.mark.parametrize(
+    ("status", "code"), [(404, "NoSuchKey"), (400, "BadDigest"), (503, "SlowDown")]
+)
 def test_errors_have_their_status_and_code(server, client, status, code):
-    """The client reports the server's error and does not retry, because a retry would hide the fault."""
+    """The client reports the server's error and does not retry,
+    because a retry would hide the fault.
+    """
     server.reply(status, ERROR % code.encode(), Content_Type="application/xml")
     for call in (lambda s3: s3.get("bucket", "key"), lambda s3: s3.put("bucket", "key", BODY)):
         server.sent.clear()
@@ -191,15 +204,22 @@ def test_the_environments_proxy_is_passed_by(server, client, dead_http_proxy):
     assert client().get("bucket", "key").body == BODY
 
 
-@pytest.mark.parametrize(("mode", "noticed"), [("today-default", "client:checksum"), ("2008-plain", "")])
+@pytest.mark.parametrize(
+    ("mode", "noticed"), [("today-default", "client:checksum"), ("2008-plain", "")]
+)
 def test_damaged_body_of_a_get(server, client, mode, noticed):
-    """Today's client checks the body against its checksum and rejects it; a client of 2008 accepts it."""
+    """Today's client checks the body against its checksum and rejects it.
+
+    A client of 2008 accepts it.
+    """
     server.reply(body=b"F" + BODY[1:], x_amz_checksum_crc32=CRC32)
     reply = client(mode).get("bucket", "key")
     assert (reply.ok, reply.status, reply.noticed_by) == (not noticed, 200, noticed)
 
 
-@pytest.mark.parametrize("header", [{"Last_Modified": "Sun, 22 Nov 2x26 05:00:00 GMT"}, {"x_amz_missing_meta": "1x"}])
+@pytest.mark.parametrize(
+    "header", [{"Last_Modified": "Sun, 22 Nov 2x26 05:00:00 GMT"}, {"x_amz_missing_meta": "1x"}]
+)
 def test_unreadable_header_is_noticed_by_luck(server, client, header):
     """An invalid date or number is noticed by luck, and no value is returned."""
     server.reply(body=BODY, **header)
@@ -210,7 +230,9 @@ def test_unreadable_header_is_noticed_by_luck(server, client, header):
 
 @pytest.mark.parametrize(("status", "seen"), [(300, (False, 300, "")), (600, (False, 0, PARSE))])
 def test_status_that_is_none(server, client, status, seen):
-    """One bit turns 200 into a status that S3 never sends: the client returns no value and does not crash."""
+    """One bit turns 200 into a status that S3 never sends:
+    the client returns no value and does not crash.
+    """
     server.reply(status, BODY, x_amz_checksum_crc32=CRC32)
     got = client().get("bucket", "key")
     assert (got.ok, got.status, got.noticed_by) == seen
@@ -225,7 +247,12 @@ def test_reply_that_the_client_gives_up_on_is_noticed_by_luck(server, client, mo
     s3 = client()
     monkeypatch.setattr(RestXMLParser, "_do_parse", give_up)
     got = s3.put("bucket", "key", BODY)
-    assert (got.ok, got.status, got.code, got.noticed_by) == (False, 0, "ResponseParserError", PARSE)
+    assert (got.ok, got.status, got.code, got.noticed_by) == (
+        False,
+        0,
+        "ResponseParserError",
+        PARSE,
+    )
 
 
 @pytest.mark.parametrize("body", [b"<Error><Code>Slow", ERROR.replace(b"</Code>", b"</Kode>")])

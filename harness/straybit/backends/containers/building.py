@@ -24,7 +24,9 @@ def requirements(names: tuple[str, ...]) -> list[str]:
 def package_files(package: str) -> dict[str, bytes]:
     """Return the modules of an installed package, by their paths in a wheel."""
     top = Path(str(files(package)))
-    return {str(path.relative_to(top.parent)): path.read_bytes() for path in sorted(top.rglob("*.py"))}
+    return {
+        str(path.relative_to(top.parent)): path.read_bytes() for path in sorted(top.rglob("*.py"))
+    }
 
 
 def metadata_folder() -> str:
@@ -35,7 +37,10 @@ def metadata_folder() -> str:
 def metadata_files() -> dict[str, bytes]:
     """Return straybit's name, version and wires, by their paths in a wheel."""
     straybit = distribution("straybit")
-    wires = "".join(f"{entry.name} = {entry.value}\n" for entry in straybit.entry_points.select(group="straybit.wires"))
+    wires = "".join(
+        f"{entry.name} = {entry.value}\n"
+        for entry in straybit.entry_points.select(group="straybit.wires")
+    )
     description = f"Metadata-Version: 2.1\nName: straybit\nVersion: {straybit.version}\n"
     return {
         f"{metadata_folder()}/METADATA": description.encode(),
@@ -55,7 +60,12 @@ def pack_context(content: Mapping[str, bytes]) -> bytes:
 
 
 def build_image(
-    engine: Engine, name: str, context: bytes, *, arguments: Mapping[str, str] = {}, network: str | None = None
+    engine: Engine,
+    name: str,
+    context: bytes,
+    *,
+    arguments: Mapping[str, str] = {},
+    network: str | None = None,
 ) -> None:
     """Build the image `name` from a tar archive, with these build arguments. Raises EngineError."""
     what = f"the image {name} cannot be built"
@@ -77,5 +87,7 @@ def build_image(
     errors = [step["error"] for step in steps if "error" in step]
     if errors:
         output = "".join(step.get("stream", "") for step in steps)
-        complaints = [line[line.index("ERROR") :] for line in output.splitlines() if "ERROR" in line]
+        complaints = [
+            line[line.index("ERROR") :] for line in output.splitlines() if "ERROR" in line
+        ]
         raise EngineError("; ".join([f"{what}: {errors[0]}", *complaints[-SHOWN_LINES:]]))

@@ -23,9 +23,14 @@ from straybit.backends import BackendError, clean_up_on_error
 from straybit.backends.threads import HeldBack
 
 OLDEST_COMPOSE = "2.24"
-"""The first version in which `configs` can have their content in the file, and merges leave `networks` unchanged."""
+"""The first version in which `configs` can have their content in the file,
+and merges leave `networks` unchanged.
+"""
 ANSWER_S = 20
-"""Time limit for an answer. The engine serialises much of its work, and twenty containers may be waiting."""
+"""Time limit for an answer.
+
+The engine serialises much of its work, and twenty containers may be waiting.
+"""
 COMPOSE_S = 120.0
 VERSION_S = 20.0
 USUAL = "unix:///var/run/docker.sock"
@@ -33,18 +38,33 @@ USUAL = "unix:///var/run/docker.sock"
 
 _HINTS = (
     ("no such image", "make it with `straybit image`"),
-    ("pull access denied", "make it with `straybit image`, or name one in STRAYBIT_IMAGE or STRAYBIT_TOXIPROXY_IMAGE"),
+    (
+        "pull access denied",
+        "make it with `straybit image`, or name one in STRAYBIT_IMAGE or STRAYBIT_TOXIPROXY_IMAGE",
+    ),
     ("manifest unknown", "name one that exists in STRAYBIT_IMAGE or STRAYBIT_TOXIPROXY_IMAGE"),
-    ("no configuration file provided", "go to the folder of the compose file, or name it with --file"),
+    (
+        "no configuration file provided",
+        "go to the folder of the compose file, or name it with --file",
+    ),
     ("is unhealthy", "see `docker compose logs`"),
     ("port is already allocated", "stop what listens there, or name another port"),
     ("address already in use", "stop what listens there, or name another port"),
     (
         "no space left on device",
-        "the disk is full: make room, for example with `docker system df` and `docker system prune`",
+        (
+            "the disk is full: make room, "
+            "for example with `docker system df` and `docker system prune`"
+        ),
     ),
-    ("could not find an available", "the engine has no address range left: remove networks that nobody uses"),
-    ("cannot restrict inter-container", "load the kernel module br_netfilter (`modprobe br_netfilter`)"),
+    (
+        "could not find an available",
+        "the engine has no address range left: remove networks that nobody uses",
+    ),
+    (
+        "cannot restrict inter-container",
+        "load the kernel module br_netfilter (`modprobe br_netfilter`)",
+    ),
     (
         "permission denied while trying to connect",
         "add yourself to the group that owns the socket, or name another engine in DOCKER_HOST",
@@ -65,7 +85,8 @@ class EngineError(BackendError):
 
 
 class EngineAddress(msgspec.Struct, frozen=True):
-    """The address of an engine, its TLS settings, and the variables that point a docker client to it.
+    """The address of an engine, its TLS settings,
+    and the variables that point a docker client to it.
 
     `env` replaces variables of a child's environment; None removes one.
     """
@@ -93,7 +114,10 @@ class Engine:
 
     def containers(self, label: str) -> list[dict[str, Any]]:
         """Return summaries of the containers with this label (`KEY` or `KEY=VALUE`)."""
-        return self.ask(lambda api: api.containers(all=True, filters={"label": label}), "containers cannot be listed")
+        return self.ask(
+            lambda api: api.containers(all=True, filters={"label": label}),
+            "containers cannot be listed",
+        )
 
     def info(self) -> dict[str, Any]:
         """Return the engine's description of itself."""
@@ -116,7 +140,9 @@ def find_engine(*, any_clock: bool = False) -> Engine:
     place = locate_engine()
     try:
         _check_socket(place.host)
-        client = docker.APIClient(base_url=place.host, tls=place.tls or False, version="auto", timeout=ANSWER_S)
+        client = docker.APIClient(
+            base_url=place.host, tls=place.tls or False, version="auto", timeout=ANSWER_S
+        )
         client.ping()
     except (docker.errors.DockerException, requests.RequestException, OSError) as error:
         raise EngineError(_absent(place.host, _said(error)), _said(error)) from None
@@ -128,15 +154,18 @@ def find_engine(*, any_clock: bool = False) -> Engine:
 
 
 def explain_other_clock(info: Mapping[str, Any]) -> str:
-    """Return why times in an engine's containers cannot be compared with ours, given its `info`; empty if they can.
+    """Return why times in an engine's containers cannot be compared with ours, given its `info`.
 
-    Every kernel counts its monotonic clock from its own boot; an engine that does not name its kernel is accepted.
+    Empty if they can.
+    Every kernel counts its monotonic clock from its own boot;
+    an engine that does not name its kernel is accepted.
     """
     theirs, ours = str(info.get("KernelVersion") or ""), os.uname().release
     if theirs in ("", ours):
         return ""
     return (
-        f"the engine ({info.get('OperatingSystem') or 'of an unknown system'}) runs on the kernel {theirs}, "
+        f"the engine ({info.get('OperatingSystem') or 'of an unknown system'}) runs on the "
+        f"kernel {theirs}, "
         f"straybit on {ours}, and times of two kernels cannot be compared; "
         "use an engine on this machine's own kernel, or --backend process"
     )
@@ -145,13 +174,20 @@ def explain_other_clock(info: Mapping[str, Any]) -> str:
 def explain_no_proxies(engine: Engine) -> str:
     """Return why this engine cannot put proxies into a compose application; empty if it can."""
     if urlsplit(engine.host).hostname not in (None, "localhost", "127.0.0.1", "::1"):
-        return "the engine is on another host, where the proxies cannot be reached; run straybit there"
+        return (
+            "the engine is on another host, where the proxies cannot be reached; run straybit there"
+        )
     is_podman = "podman" in str(engine.version()).lower()
-    return "Podman has no `links`, which lead services to the proxies; use Docker" if is_podman else ""
+    return (
+        "Podman has no `links`, which lead services to the proxies; use Docker" if is_podman else ""
+    )
 
 
 def _check_socket(host: str) -> None:
-    """Raise OSError if nothing listens on a local socket. The SDK would leak its own socket in that case."""
+    """Raise OSError if nothing listens on a local socket.
+
+    The SDK would leak its own socket in that case.
+    """
     if host.startswith("unix://"):
         with socket.socket(socket.AF_UNIX) as door:
             door.settimeout(ANSWER_S)
@@ -161,7 +197,8 @@ def _check_socket(host: str) -> None:
 def locate_engine() -> EngineAddress:
     """Return the address of the engine, chosen as the docker client chooses it. Raises EngineError.
 
-    DOCKER_HOST, with DOCKER_TLS_VERIFY, DOCKER_TLS and DOCKER_CERT_PATH; else the context that DOCKER_CONTEXT names;
+    DOCKER_HOST, with DOCKER_TLS_VERIFY, DOCKER_TLS and DOCKER_CERT_PATH;
+    else the context that DOCKER_CONTEXT names;
     else the client's current one, which is the usual socket unless somebody chose another.
     """
     if host := os.environ.get("DOCKER_HOST"):
@@ -176,67 +213,113 @@ def locate_engine() -> EngineAddress:
     if context is None:
         raise EngineError(f"{what} is not there; {help_}")
     return EngineAddress(
-        str(context.Host or USUAL), context.TLSConfig, {"DOCKER_HOST": None, "DOCKER_CONTEXT": context.Name}
+        str(context.Host or USUAL),
+        context.TLSConfig,
+        {"DOCKER_HOST": None, "DOCKER_CONTEXT": context.Name},
     )
 
 
 def _tls() -> docker.TLSConfig | None:
-    """Return the TLS settings of the environment. Unlike in the SDK, certificates alone do not turn TLS on."""
+    """Return the TLS settings of the environment.
+
+    Unlike in the SDK, certificates alone do not turn TLS on.
+    """
     verify = os.environ.get("DOCKER_TLS_VERIFY")
     if not verify and not os.environ.get("DOCKER_TLS"):
         return None
-    folder = os.environ.get("DOCKER_CERT_PATH") or os.environ.get("DOCKER_CONFIG") or str(Path.home() / ".docker")
+    folder = (
+        os.environ.get("DOCKER_CERT_PATH")
+        or os.environ.get("DOCKER_CONFIG")
+        or str(Path.home() / ".docker")
+    )
     own = f"{folder}/cert.pem", f"{folder}/key.pem"
     try:
         return docker.TLSConfig(client_cert=own, ca_cert=f"{folder}/ca.pem", verify=bool(verify))
     except docker.errors.DockerException as error:
         why = " ".join(str(error).split()).partition(". ")[0]
-        raise EngineError(f"TLS needs ca.pem, cert.pem and key.pem in {folder} (DOCKER_CERT_PATH): {why}") from None
+        raise EngineError(
+            f"TLS needs ca.pem, cert.pem and key.pem in {folder} (DOCKER_CERT_PATH): {why}"
+        ) from None
 
 
 def compose_version() -> str:
-    """Return the compose plugin's version. Raises EngineError, also if it is too old; one without a number passes."""
+    """Return the compose plugin's version.
+
+    Raises EngineError, also if it is too old; one without a number passes.
+    """
     words = ["docker", "compose", "version", "--short"]
     try:
-        found = _run(words, dict(os.environ), VERSION_S, "the compose plugin does not answer").strip()
+        found = _run(
+            words, dict(os.environ), VERSION_S, "the compose plugin does not answer"
+        ).strip()
     except EngineError as error:
         if not error.said:
             raise
-        why = f"no working Docker Compose plugin was found; install it, version {OLDEST_COMPOSE} or newer"
-        raise EngineError(why, error.said) from None  # without the plugin, the client only prints its own help
+        why = (
+            "no working Docker Compose plugin was found; "
+            f"install it, version {OLDEST_COMPOSE} or newer"
+        )
+        raise EngineError(
+            why, error.said
+        ) from None  # without the plugin, the client only prints its own help
     if is_older(found, OLDEST_COMPOSE):
         raise EngineError(
-            f"the compose plugin is version {found}, and {OLDEST_COMPOSE} is the oldest that is supported; "
+            f"the compose plugin is version {found}, "
+            f"and {OLDEST_COMPOSE} is the oldest that is supported; "
             "install that or a newer one"
         )
     return found
 
 
 def is_older(version: str, oldest: str) -> bool:
-    """Return whether a version is older than `oldest`, by their first two numbers. One without numbers is not."""
-    found, needed = ([int(number) for number in re.findall(r"\d+", text)[:2]] for text in (version, oldest))
+    """Return whether a version is older than `oldest`, by their first two numbers.
+
+    One without numbers is not.
+    """
+    found, needed = (
+        [int(number) for number in re.findall(r"\d+", text)[:2]] for text in (version, oldest)
+    )
     return bool(found) and found < needed
 
 
 def ask_docker(
-    arguments: Sequence[str], *, env: Mapping[str, str] = {}, budget_s: float = COMPOSE_S, what: str = ""
+    arguments: Sequence[str],
+    *,
+    env: Mapping[str, str] = {},
+    budget_s: float = COMPOSE_S,
+    what: str = "",
 ) -> str:
-    """Run the docker client on the engine that `find_engine` finds; return its output. Raises EngineError."""
+    """Run the docker client on the engine that `find_engine` finds; return its output.
+
+    Raises EngineError.
+    """
     theirs = {**os.environ, **locate_engine().env, **env}
     known = {name: value for name, value in theirs.items() if value is not None}
-    return _run(["docker", *arguments], known, budget_s, what or f"docker {' '.join(arguments[:2])} failed")
+    return _run(
+        ["docker", *arguments], known, budget_s, what or f"docker {' '.join(arguments[:2])} failed"
+    )
 
 
 def _run(words: Sequence[str], env: dict[str, str], budget_s: float, what: str) -> str:
-    """Run the docker client in a session of its own, out of Ctrl-C's reach, and return its output."""
+    """Run the docker client in a session of its own, out of Ctrl-C's reach,
+    and return its output.
+    """
     if shutil.which(words[0]) is None:
-        raise EngineError("there is no docker client on the path; install Docker, or run with --backend process")
+        raise EngineError(
+            "there is no docker client on the path; install Docker, or run with --backend process"
+        )
     nothing, pipe = subprocess.DEVNULL, subprocess.PIPE
     try:
         with ExitStack() as on_error:
             with HeldBack():  # the client may be running before Popen returns
                 client = subprocess.Popen(
-                    words, env=env, stdin=nothing, stdout=pipe, stderr=pipe, errors="replace", start_new_session=True
+                    words,
+                    env=env,
+                    stdin=nothing,
+                    stdout=pipe,
+                    stderr=pipe,
+                    errors="replace",
+                    start_new_session=True,
                 )
                 on_error.callback(_kill, client)
             out, errors = client.communicate(timeout=budget_s)
@@ -253,18 +336,28 @@ def _run(words: Sequence[str], env: dict[str, str], budget_s: float, what: str) 
 
 def _kill(client: subprocess.Popen[str]) -> None:
     """Kill the client and its plugin, which would go on making containers, and close its pipes."""
-    with client, suppress(ProcessLookupError, PermissionError):  # macOS raises the latter if all have ended
+    with (
+        client,
+        suppress(ProcessLookupError, PermissionError),
+    ):  # macOS raises the latter if all have ended
         os.killpg(client.pid, signal.SIGKILL)
 
 
 def _absent(host: str, said: str) -> str:
     if "Not supported URL scheme http+docker" in said:
-        return "the Python package docker is too old for requests 2.32 and newer; run `pip install 'docker>=7.1'`"
+        return (
+            "the Python package docker is too old for requests 2.32 and newer; "
+            "run `pip install 'docker>=7.1'`"
+        )
     if host.startswith("unix://") and "permission denied" in said.lower():
         why = f"there is a Docker engine at {host}, and this user may not talk to it: "
-        return why + "add yourself to the group that owns the socket (usually `docker`) and log in again"
+        return (
+            why
+            + "add yourself to the group that owns the socket (usually `docker`) and log in again"
+        )
     return (
-        f"no Docker engine answers at {host}; start it, or name another in DOCKER_HOST (`straybit doctor` tells more)"
+        f"no Docker engine answers at {host}; "
+        "start it, or name another in DOCKER_HOST (`straybit doctor` tells more)"
     )
 
 
@@ -275,7 +368,10 @@ def _line(what: str, said: str) -> str:
 
 def _last(text: str) -> str:
     """Return the last line that is not empty, without times, colours and levels."""
-    lines = [re.sub(r"\x1b\[[0-9;]*m|^time=\S+ level=\w+ msg=", "", line).strip() for line in text.splitlines()]
+    lines = [
+        re.sub(r"\x1b\[[0-9;]*m|^time=\S+ level=\w+ msg=", "", line).strip()
+        for line in text.splitlines()
+    ]
     return next((line for line in reversed(lines) if line), "")
 
 

@@ -9,11 +9,14 @@ from pathlib import Path
 from straybit.backends.containers.engine import Engine
 
 LAST_S = 10.0
-"""Time limit for the rest of a container's output to arrive, before its output after a restart is read."""
+"""Time limit for the rest of a container's output to arrive,
+before its output after a restart is read.
+"""
 
 
 class LogFollower:
-    """Writes a container's output to `log` as it arrives, and lines that are not JSON objects to `errors`.
+    """Writes a container's output to `log` as it arrives,
+    and lines that are not JSON objects to `errors`.
 
     After a restart the engine sends the whole log again; what was written already is skipped.
     """
@@ -35,7 +38,10 @@ class LogFollower:
         Call `on_end(why)` when the output ends, whether that is expected or not.
         """
         self._thread = threading.Thread(
-            target=self._follow, args=(self._thread, on_end), name="straybit-container-log", daemon=True
+            target=self._follow,
+            args=(self._thread, on_end),
+            name="straybit-container-log",
+            daemon=True,
         )
         self._thread.start()
 
@@ -57,7 +63,10 @@ class LogFollower:
 
     def _write(self, chunks: Iterable[bytes]) -> None:
         skip = self._taken
-        with self._log.open("ab", buffering=0) as log, self._errors.open("ab", buffering=0) as errors:
+        with (
+            self._log.open("ab", buffering=0) as log,
+            self._errors.open("ab", buffering=0) as errors,
+        ):
             for chunk in chunks:
                 fresh = chunk[skip:]
                 skip = max(0, skip - len(chunk))

@@ -1,6 +1,7 @@
 """The process that starts and changes containers, and undoes its changes when its parent has ended.
 
-It survives Ctrl-C and `kill -9` of its parent: it notices the end of its input, and undoes everything then.
+It survives Ctrl-C and `kill -9` of its parent:
+it notices the end of its input, and undoes everything then.
 The reference cluster and users' applications both run through it.
 """
 
@@ -24,7 +25,10 @@ _LOG = logging.getLogger(__name__)
 
 
 class DockerCall(msgspec.Struct, frozen=True, tag=True):
-    """A call of the docker client, with more variables in `env`. With `may_fail`, its failure is ignored."""
+    """A call of the docker client, with more variables in `env`.
+
+    With `may_fail`, its failure is ignored.
+    """
 
     arguments: tuple[str, ...]
     env: Mapping[str, str] = {}
@@ -32,7 +36,10 @@ class DockerCall(msgspec.Struct, frozen=True, tag=True):
 
 
 class ComposeCall(DockerCall, frozen=True, kw_only=True):
-    """A call of `docker compose`. `options` name the project and its files; `added` is the text of one more file."""
+    """A call of `docker compose`.
+
+    `options` name the project and its files; `added` is the text of one more file.
+    """
 
     options: tuple[str, ...]
     added: str = ""
@@ -61,7 +68,8 @@ _REQUEST, _ERRORS = msgspec.json.Decoder(_Request), msgspec.json.Decoder(list[st
 class Guardian:
     """Performs actions; `close` undoes them, the last one first. Methods raise EngineError.
 
-    It keeps the file descriptors `holds` open until everything is undone, and with them their locks.
+    It keeps the file descriptors `holds` open until everything is undone,
+    and with them their locks.
     """
 
     def __init__(self, holds: Sequence[int] = ()) -> None:
@@ -83,12 +91,16 @@ class Guardian:
 
     def close(self) -> None:
         """Undo everything."""
-        answers, _ = self._process.communicate()  # the first one may be that of an interrupted action
+        answers, _ = (
+            self._process.communicate()
+        )  # the first one may be that of an interrupted action
         _raise_errors(answers.strip().rpartition(b"\n")[2])
 
 
 def _raise_errors(answer: bytes) -> None:
-    """Raise the errors in an answer, except for empty networks that the engine keeps, which only get a warning."""
+    """Raise the errors in an answer, except for empty networks that the engine keeps,
+    which only get a warning.
+    """
     errors = _ERRORS.decode(answer) if answer else ["the process that changes containers has ended"]
     if any(IN_USE not in error for error in errors):
         raise EngineError("; ".join(errors))
@@ -102,7 +114,10 @@ def _perform(action: Action) -> Sequence[str]:
         if isinstance(action, Removal):
             with closing(find_engine(any_clock=True)) as engine:
                 return [
-                    line for left in find_leftovers(engine) if left.run == action.run for line in remove(engine, left)
+                    line
+                    for left in find_leftovers(engine)
+                    if left.run == action.run
+                    for line in remove(engine, left)
                 ]
         if isinstance(action, ComposeCall):
             _compose(action)
@@ -117,7 +132,13 @@ def _compose(call: ComposeCall) -> None:
     with TemporaryDirectory(prefix="straybit-") as folder:
         added = Path(folder, "compose.yaml")
         added.write_text(call.added)
-        words = ["compose", "--progress", "quiet", *call.options, *([f"--file={added}"] if call.added else [])]
+        words = [
+            "compose",
+            "--progress",
+            "quiet",
+            *call.options,
+            *([f"--file={added}"] if call.added else []),
+        ]
         what = f"docker compose {call.arguments[0]} failed"
         ask_docker([*words, *call.arguments], env=call.env, budget_s=call.budget_s, what=what)
 

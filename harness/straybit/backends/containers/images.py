@@ -1,4 +1,6 @@
-"""The images that a cluster in containers is started from: named by variables, checked before anything starts."""
+"""The images that a cluster in containers is started from:
+named by variables, checked before anything starts.
+"""
 
 from __future__ import annotations
 
@@ -21,18 +23,28 @@ def images() -> dict[str, str]:
 
 
 def image_doubts(engine: Engine) -> dict[str, str]:
-    """Return what is wrong with each image: it is missing, or has another version. Raises EngineError."""
+    """Return what is wrong with each image: it is missing, or has another version.
+
+    Raises EngineError.
+    """
     ours, toxiproxy = images().values()
     doubts: dict[str, str] = {}
     labels = _labels(engine, ours)
     if labels is None:
-        doubts[ours] = f"there is no image {ours}: make it with `straybit image`, or name another in STRAYBIT_IMAGE"
+        doubts[ours] = (
+            f"there is no image {ours}: "
+            "make it with `straybit image`, or name another in STRAYBIT_IMAGE"
+        )
     elif labels.get(VERSION_LABEL) != version("straybit"):
         holds = labels.get(VERSION_LABEL, "something else")
-        doubts[ours] = f"the image {ours} holds {holds}, and this is straybit {version('straybit')}: `straybit image`"
+        doubts[ours] = (
+            f"the image {ours} holds {holds}, and this is straybit {version('straybit')}: "
+            "`straybit image`"
+        )
     if _labels(engine, toxiproxy) is None:
         doubts[toxiproxy] = (
-            f"there is no image {toxiproxy}: `docker pull {toxiproxy}`, or name another in STRAYBIT_TOXIPROXY_IMAGE"
+            f"there is no image {toxiproxy}: "
+            f"`docker pull {toxiproxy}`, or name another in STRAYBIT_TOXIPROXY_IMAGE"
         )
     return doubts
 
@@ -45,7 +57,10 @@ def require_images(engine: Engine) -> None:
 
 def _labels(engine: Engine, name: str) -> dict[str, str] | None:
     try:
-        found = engine.ask(lambda api: api.inspect_image(name), f"the image {name} cannot be inspected")  # type: ignore[no-untyped-call]
+        found = engine.ask(
+            lambda api: api.inspect_image(name),
+            f"the image {name} cannot be inspected",  # type: ignore[no-untyped-call]
+        )
     except EngineError as error:
         if error.said == "not found":
             return None

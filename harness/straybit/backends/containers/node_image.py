@@ -1,4 +1,6 @@
-"""The image of the reference cluster's nodes, built from this installation with the Dockerfile of `make image`."""
+"""The image of the reference cluster's nodes,
+built from this installation with the Dockerfile of `make image`.
+"""
 
 from __future__ import annotations
 
@@ -32,10 +34,13 @@ DOWNLOAD_S = 600.0
 """Time limit for downloading the nodes' dependencies, or Toxiproxy's image."""
 
 
-def build_node_image(engine: Engine, name: str, *, base: str = BASE, python: str = BASE_PYTHON) -> None:
+def build_node_image(
+    engine: Engine, name: str, *, base: str = BASE, python: str = BASE_PYTHON
+) -> None:
     """Build the image `name` on `base`, whose Python has the version `python`. Raises BackendError.
 
-    pip downloads the dependencies on this machine, with the user's settings; the build itself has no network.
+    pip downloads the dependencies on this machine, with the user's settings;
+    the build itself has no network.
     """
     content = {"Dockerfile": bundled_path("nodes/Dockerfile").read_bytes()}
     for file, data in _download_dependencies(python).items():
@@ -54,12 +59,24 @@ def node_requirements() -> list[str]:
 def _download_dependencies(python: str) -> dict[str, bytes]:
     """Return the wheels of the nodes' dependencies for that version of Python, by file name."""
     what = "the nodes' dependencies cannot be downloaded"
-    command = [*_find_pip(), "download", "--quiet", "--disable-pip-version-check", "--no-input", "--only-binary=:all:"]
-    command += [f"--python-version={python}", *(f"--platform={tag}_{platform.machine()}" for tag in PLATFORMS)]
+    command = [
+        *_find_pip(),
+        "download",
+        "--quiet",
+        "--disable-pip-version-check",
+        "--no-input",
+        "--only-binary=:all:",
+    ]
+    command += [
+        f"--python-version={python}",
+        *(f"--platform={tag}_{platform.machine()}" for tag in PLATFORMS),
+    ]
     with TemporaryDirectory(prefix="straybit-") as folder:
         command += [f"--dest={folder}", *node_requirements()]
         try:
-            done = subprocess.run(command, capture_output=True, text=True, timeout=DOWNLOAD_S, check=False)
+            done = subprocess.run(
+                command, capture_output=True, text=True, timeout=DOWNLOAD_S, check=False
+            )
         except subprocess.TimeoutExpired:
             raise BackendError(f"{what}: pip did not finish within {DOWNLOAD_S:g} s") from None
         if done.returncode:
@@ -69,19 +86,29 @@ def _download_dependencies(python: str) -> dict[str, bytes]:
 
 
 def _find_pip() -> list[str]:
-    """Return the command that runs pip. Environments made by uv have none, and any other pip can download too."""
+    """Return the command that runs pip.
+
+    Environments made by uv have none, and any other pip can download too.
+    """
     if find_spec("pip") is not None:
         return [sys.executable, "-P", "-m", "pip"]
     program = shutil.which("pip3") or shutil.which("pip")
     if program is None:
-        raise BackendError("pip is needed to download the nodes' dependencies; `uv pip install pip` installs it")
+        raise BackendError(
+            "pip is needed to download the nodes' dependencies; `uv pip install pip` installs it"
+        )
     return [program]
 
 
 def _pack_wheel() -> bytes:
-    """Return a wheel of the installed nodes and proxy; the same installation gives the same bytes."""
+    """Return a wheel of the installed nodes and proxy.
+
+    The same installation gives the same bytes.
+    """
     content = package_files("straybit_faults") | package_files("straybit_nodes") | metadata_files()
-    content[f"{metadata_folder()}/WHEEL"] = b"Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n"
+    content[f"{metadata_folder()}/WHEEL"] = (
+        b"Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n"
+    )
     record = f"{metadata_folder()}/RECORD"
     content[record] = "".join(f"{path},,\n" for path in (*content, record)).encode()
     output = io.BytesIO()

@@ -14,8 +14,14 @@ PROC = Path("/proc")
 
 
 def this_owner(*, proc: Path = PROC) -> str:
-    """Return `HOST/PID/START/BOOT/NAMESPACE` of this process. Without `proc`, the last three are empty."""
-    return f"{socket.gethostname()}/{os.getpid()}/{_state_and_start(os.getpid(), proc)[1]}/{_where(proc)}"
+    """Return `HOST/PID/START/BOOT/NAMESPACE` of this process.
+
+    Without `proc`, the last three are empty.
+    """
+    return (
+        f"{socket.gethostname()}/{os.getpid()}/{_state_and_start(os.getpid(), proc)[1]}/"
+        f"{_where(proc)}"
+    )
 
 
 def is_alive(owner: str, *, proc: Path = PROC) -> bool | None:
@@ -42,7 +48,10 @@ def is_alive(owner: str, *, proc: Path = PROC) -> bool | None:
 
 
 def _where(proc: Path) -> str:
-    """Return `BOOT/NAMESPACE` of this process. In another PID namespace, the same ids stand for other processes."""
+    """Return `BOOT/NAMESPACE` of this process.
+
+    In another PID namespace, the same ids stand for other processes.
+    """
     boot = namespace = ""
     with suppress(OSError):
         boot = (proc / "sys/kernel/random/boot_id").read_text().strip()
@@ -52,7 +61,10 @@ def _where(proc: Path) -> str:
 
 
 def _state_and_start(pid: int, proc: Path) -> tuple[str, str]:
-    """Return the state of a process, and its start in ticks since boot; empty strings if `proc` does not have them."""
+    """Return the state of a process, and its start in ticks since boot.
+
+    Empty strings if `proc` does not have them.
+    """
     try:
         fields = (proc / f"{pid}/stat").read_text().rpartition(")")[2].split()
         return fields[0], fields[19]

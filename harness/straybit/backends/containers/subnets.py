@@ -13,11 +13,16 @@ ATTEMPTS = 5
 """Number of networks to choose: another process may take one before it is created."""
 
 ROUTES = Path("/proc/net/route")
-"""The host's routing table. Networks that the host already reaches, such as a VPN, must stay reachable."""
+"""The host's routing table.
+
+Networks that the host already reaches, such as a VPN, must stay reachable.
+"""
 
 
 def free_nets(engine: Engine, *, table: Path = ROUTES) -> list[str]:
-    """Return free networks of 256 addresses; those that do not overlap the host's routes in `table` come first."""
+    """Return free networks of 256 addresses;
+    those that do not overlap the host's routes in `table` come first.
+    """
     networks = engine.ask(lambda api: api.networks(), "networks cannot be listed")
     taken = [
         ipaddress.IPv4Network(config["Subnet"], strict=False)
@@ -37,9 +42,16 @@ def _overlaps(net: str, others: Iterable[ipaddress.IPv4Network]) -> bool:
 
 
 def _routes(table: str) -> list[ipaddress.IPv4Network]:
-    """Return the networks in /proc/net/route that the host does not reach through its default route."""
+    """Return the networks in /proc/net/route
+    that the host does not reach through its default route.
+    """
     rows = [line.split() for line in table.splitlines()[1:]]
-    words = [(int(row[1], 16).to_bytes(4, "little"), int(row[7], 16).to_bytes(4, "little")) for row in rows]
+    words = [
+        (int(row[1], 16).to_bytes(4, "little"), int(row[7], 16).to_bytes(4, "little"))
+        for row in rows
+    ]
     return [
-        ipaddress.IPv4Network((to, str(ipaddress.IPv4Address(mask))), strict=False) for to, mask in words if any(mask)
+        ipaddress.IPv4Network((to, str(ipaddress.IPv4Address(mask))), strict=False)
+        for to, mask in words
+        if any(mask)
     ]

@@ -1,9 +1,11 @@
 """The real Toxiproxy, driven by toxiproxy-python.
 
 That library keeps the server's address on a class, has no timeouts, and takes a 500 for a success.
-So each server gets a private copy of the library's modules, with its own address and its own way to send requests.
+So each server gets a private copy of the library's modules,
+with its own address and its own way to send requests.
 The modules that `import toxiproxy` returns are never changed:
-several clusters, their threads and a user's own use of the library do not affect each other, and need no lock.
+several clusters, their threads and a user's own use of the library do not affect each other,
+and need no lock.
 """
 
 from __future__ import annotations
@@ -41,13 +43,17 @@ _PROXY = msgspec.json.Decoder(ProxyInfo).decode
 class ToxiproxyServer(ProxyServer):
     """A real Toxiproxy. Every request goes through toxiproxy-python. Usable from several threads.
 
-    The inherited methods use the library's `APIConsumer`, because its higher-level calls fall short there:
-    its list of proxies omits their toxics, it cannot update a toxic or an upstream, and its `populate` replaces
+    The inherited methods use the library's `APIConsumer`,
+    because its higher-level calls fall short there:
+    its list of proxies omits their toxics, it cannot update a toxic or an upstream,
+    and its `populate` replaces
     a proxy whose address is only spelled differently.
     Toxiproxy ignores straybit's own options, such as `wire`, so they are not sent.
     """
 
-    def __init__(self, host: str = "127.0.0.1", port: int = 8474, *, timeout_s: float = TIMEOUT_S) -> None:
+    def __init__(
+        self, host: str = "127.0.0.1", port: int = 8474, *, timeout_s: float = TIMEOUT_S
+    ) -> None:
         super().__init__(host, port)
         self._address = format_address(host.strip("[]"), port)
         self._timeout_s = timeout_s
@@ -59,9 +65,16 @@ class ToxiproxyServer(ProxyServer):
         self._toxiproxy.update_api_consumer(self._address.rpartition(":")[0], port)
 
     def create(
-        self, name: str, upstream: str, *, wire: str | None = None, toxics: Iterable[Mapping[str, Any]] = ()
+        self,
+        name: str,
+        upstream: str,
+        *,
+        wire: str | None = None,
+        toxics: Iterable[Mapping[str, Any]] = (),
     ) -> ProxyInfo:
-        """Create a proxy on a free port of Toxiproxy's container, with `toxics` in place before it listens."""
+        """Create a proxy on a free port of Toxiproxy's container,
+        with `toxics` in place before it listens.
+        """
         with self._translate_errors(f"create {name}"):
             self._toxiproxy.create(upstream, name, listen="", enabled=False)
         try:
@@ -102,11 +115,15 @@ class ToxiproxyServer(ProxyServer):
         name = name or f"{kind}_{stream}"
         with self._translate_errors(f"add the toxic {kind} to {proxy}"):
             link = self._proxy(proxy)
-            link.add_toxic(name=name, type=kind, stream=stream, toxicity=toxicity, attributes=dict(attributes))
+            link.add_toxic(
+                name=name, type=kind, stream=stream, toxicity=toxicity, attributes=dict(attributes)
+            )
             toxic = link.get_toxic(name)
             if toxic is None:
                 raise NotFound("it was removed as soon as it had been added")
-        return ToxicInfo(toxic.name, toxic.type, toxic.stream, float(toxic.toxicity), toxic.attributes)
+        return ToxicInfo(
+            toxic.name, toxic.type, toxic.stream, float(toxic.toxicity), toxic.attributes
+        )
 
     def remove_toxic(self, proxy: str, name: str) -> None:
         """See ProxyServer."""
@@ -119,7 +136,10 @@ class ToxiproxyServer(ProxyServer):
             self._toxiproxy.reset()
 
     def _proxy(self, name: str) -> Any:  # noqa: ANN401 - the library has no types
-        """Return the library's object for a proxy. Its methods only use the name; `get_proxy` would fetch all links."""
+        """Return the library's object for a proxy.
+
+        Its methods only use the name; `get_proxy` would fetch all links.
+        """
         return self._proxy_class(name=quote_name(name), upstream=None, listen=None, enabled=None)
 
     def _call(
@@ -130,7 +150,9 @@ class ToxiproxyServer(ProxyServer):
         **rest: Any,  # noqa: ANN401 - see ProxyServer
     ) -> T:
         with self._translate_errors(f"{method.upper()} {path}"):
-            response = getattr(self._consumer, method)(path, params=rest.get("fields"), json=rest.get("json"))
+            response = getattr(self._consumer, method)(
+                path, params=rest.get("fields"), json=rest.get("json")
+            )
             return answer(response.content) if answer is not None else None  # type: ignore[return-value]
 
     @contextmanager
@@ -141,13 +163,17 @@ class ToxiproxyServer(ProxyServer):
             yield
         except (ProxyExists, NotFound, InvalidToxic) as error:
             reason = error.args[0]
-            raise ProxyError(f"{where}: {error_text(reason) if isinstance(reason, bytes) else reason}") from None
+            raise ProxyError(
+                f"{where}: {error_text(reason) if isinstance(reason, bytes) else reason}"
+            ) from None
         except requests.HTTPError as error:
             raise ProxyError(f"{where}: {error}") from None
         except requests.Timeout as error:
             raise ProxyError(f"{where}: no answer within {self._timeout_s:g} s") from error
         except (requests.JSONDecodeError, msgspec.MsgspecError) as error:
-            raise ProxyError(f"{where}: the answer does not match Toxiproxy's API ({error})") from error
+            raise ProxyError(
+                f"{where}: the answer does not match Toxiproxy's API ({error})"
+            ) from error
         except requests.RequestException as error:
             raise ProxyError(f"{where}: cannot be reached ({error}); is it running?") from error
 
@@ -155,7 +181,8 @@ class ToxiproxyServer(ProxyServer):
 class _Requests:
     """The three functions of `requests` that the library calls, with a time limit.
 
-    They raise HTTPError for a failure that the library would ignore. With `is_direct`, HTTP_PROXY does not apply.
+    They raise HTTPError for a failure that the library would ignore.
+    With `is_direct`, HTTP_PROXY does not apply.
     """
 
     def __init__(self, timeout_s: float, *, is_direct: bool) -> None:
@@ -167,7 +194,9 @@ class _Requests:
             session.trust_env = not self._is_direct
             response = session.request(method, url, timeout=self._timeout_s, **arguments)
         if not response.ok and response.status_code not in REFUSALS:
-            raise requests.HTTPError(f"{response.status_code} {error_text(response.content)}", response=response)
+            raise requests.HTTPError(
+                f"{response.status_code} {error_text(response.content)}", response=response
+            )
         return response
 
     get = partialmethod(_send, "GET")
@@ -176,7 +205,10 @@ class _Requests:
 
 
 def _load_copy(name: str, **replaced: object) -> ModuleType:
-    """Return a new copy of a module, with some of its globals replaced. It is not added to `sys.modules`."""
+    """Return a new copy of a module, with some of its globals replaced.
+
+    It is not added to `sys.modules`.
+    """
     spec = find_spec(name)
     if spec is None or spec.loader is None:
         raise ModuleNotFoundError(f"there is no module {name}; install toxiproxy-python", name=name)

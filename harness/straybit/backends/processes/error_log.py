@@ -17,7 +17,8 @@ _VARYING = re.compile(r"[0-9a-f]*\d[0-9a-f]*", re.IGNORECASE)
 class ErrorLog:
     """Follows the output of services, and reports each kind of error once in a trial.
 
-    Two kinds of errors say nothing about a flip, and are left out: those that a service already wrote before
+    Two kinds of errors say nothing about a flip, and are left out:
+    those that a service already wrote before
     the first trial, and all that follow when a service is stopped on purpose.
     """
 
@@ -46,7 +47,9 @@ class ErrorLog:
         self._is_muted = True
 
     def resume(self, ignore: str = "") -> None:
-        """Report errors again, except those that match `ignore` and the kinds that were written since `mute`."""
+        """Report errors again, except those that match `ignore` and the kinds
+        that were written since `mute`.
+        """
         self._known |= {(service, _kind_of(line)) for service, line in self._read()}
         self._is_muted, self._ignore = False, ignore
 
@@ -59,7 +62,9 @@ class ErrorLog:
     def _collect(self) -> None:
         for service, line in () if self._is_muted else self._read():
             kind = _kind_of(line)
-            is_usual = kind in (self._usual or ()) or (self._ignore and re.search(self._ignore, line))
+            is_usual = kind in (self._usual or ()) or (
+                self._ignore and re.search(self._ignore, line)
+            )
             if not is_usual and (service, kind) not in self._known and len(self._known) < MOST:
                 self._known.add((service, kind))
                 self._new.append((service, line[:LONGEST]))
@@ -75,5 +80,8 @@ class ErrorLog:
 
 
 def _kind_of(line: str) -> str:
-    """Return the beginning of a line without its numbers. It is cut last, since numbers differ in length."""
+    """Return the beginning of a line without its numbers.
+
+    It is cut last, since numbers differ in length.
+    """
     return _VARYING.sub("0", line[: 4 * LONGEST])[:LONGEST]

@@ -4,7 +4,8 @@ Theory of operation.
 A new interpreter imports the programs once, so that each fork takes only milliseconds.
 After that, it only answers calls from its end of a socket pair, with one JSON document per line.
 It has no threads and no event loop, so a fork never copies a lock that is held.
-Its file descriptors are plain numbers. An inherited file object could close a number that the child has reused.
+Its file descriptors are plain numbers.
+An inherited file object could close a number that the child has reused.
 
 To reserve a port, the fork server binds a socket with SO_REUSEADDR and never listens on it.
 Connections to the port are then refused until a service listens there, as if the machine were dead.
@@ -13,11 +14,14 @@ A service that also uses SO_REUSEADDR can bind the port, listen, be killed, and 
 
 It tolerates these events:
 
-- The harness dies, even by SIGKILL. The socket then ends, or the parent's process id changes. Every child gets
+- The harness dies, even by SIGKILL. The socket then ends, or the parent's process id changes.
+  Every child gets
   SIGTERM and, after a grace period, SIGKILL. Temporary folders are removed.
-- SIGKILL ends the fork server itself. On Linux, the kernel then kills the children (PR_SET_PDEATHSIG).
+- SIGKILL ends the fork server itself.
+  On Linux, the kernel then kills the children (PR_SET_PDEATHSIG).
 - Ctrl-C in the terminal. The fork server runs in a session of its own.
-- A service starts other processes. Each service is a process group, which is killed when the service ends.
+- A service starts other processes.
+  Each service is a process group, which is killed when the service ends.
 """
 
 from __future__ import annotations
@@ -41,13 +45,21 @@ from typing import Any, NoReturn
 import msgspec
 
 GRACE_S = 1.0
-"""Time from SIGTERM to SIGKILL after the harness has died. With a longer one, orphans run longer."""
+"""Time from SIGTERM to SIGKILL after the harness has died.
+
+With a longer one, orphans run longer.
+"""
 PARENT_CHECK_S = 1.0
-"""Interval for checking the parent's id, in case a forked child of the harness keeps the socket open."""
+"""Interval for checking the parent's id,
+in case a forked child of the harness keeps the socket open.
+"""
 
 
 class Call(msgspec.Struct, frozen=True):
-    """Call a method of the fork server with plain data. `id` identifies its reply, and the exit of a fork."""
+    """Call a method of the fork server with plain data.
+
+    `id` identifies its reply, and the exit of a fork.
+    """
 
     id: int
     method: str
@@ -55,7 +67,10 @@ class Call(msgspec.Struct, frozen=True):
 
 
 class ForkReply(msgspec.Struct, frozen=True, tag=True):
-    """The result of a call, or why it failed. The first reply, to call 0, means that the fork server is ready."""
+    """The result of a call, or why it failed.
+
+    The first reply, to call 0, means that the fork server is ready.
+    """
 
     id: int
     result: Any = None
@@ -63,7 +78,10 @@ class ForkReply(msgspec.Struct, frozen=True, tag=True):
 
 
 class Exited(msgspec.Struct, frozen=True, tag=True):
-    """The child of fork `id` has ended: its exit code, or minus the signal that killed it. `at` is monotonic time."""
+    """The child of fork `id` has ended: its exit code, or minus the signal that killed it.
+
+    `at` is monotonic time.
+    """
 
     id: int
     status: int
@@ -74,7 +92,10 @@ _CALLS = msgspec.json.Decoder(Call)
 
 
 class ForkLoop:
-    """The state of the fork server. `control` is its end of the socket pair, `parent` the harness's process id."""
+    """The state of the fork server.
+
+    `control` is its end of the socket pair, `parent` the harness's process id.
+    """
 
     def __init__(self, control: int, parent: int) -> None:
         self.control = control
@@ -104,7 +125,9 @@ class ForkLoop:
                 return
 
     def end(self, grace_s: float) -> None:
-        """Stop every child, with SIGKILL `grace_s` after SIGTERM, and remove the harness's temporary folders."""
+        """Stop every child, with SIGKILL `grace_s` after SIGTERM,
+        and remove the harness's temporary folders.
+        """
         for number in (signal.SIGCONT, signal.SIGTERM):
             for pid in self.children:
                 os.kill(pid, number)
@@ -119,7 +142,7 @@ class ForkLoop:
         for folder in self.folders:
             shutil.rmtree(folder, ignore_errors=True)
 
-    # -- calls, by name ----------------------------------------------------------------------------------------------
+    # -- calls, by name ----------------------------------------------------------------------------
 
     def reserve(self, count: int) -> list[int]:
         """Reserve free ports of 127.0.0.1 until they are released, and return them."""
@@ -139,7 +162,10 @@ class ForkLoop:
             os.close(self.ports.pop(port))
 
     def fork(self, id: int, target: str, args: list[Any], log: str) -> int:
-        """Run `target` (`module:function`) with `args` in a child that writes to the file `log`. Return its pid."""
+        """Run `target` (`module:function`) with `args` in a child that writes to the file `log`.
+
+        Return its pid.
+        """
         errors = os.open(log, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
         parent = os.getpid()
         try:
@@ -148,7 +174,9 @@ class ForkLoop:
                 _child(target, args, errors, parent)
         finally:
             os.close(errors)
-        with contextlib.suppress(OSError):  # parent and child both do this, because either may run first
+        with contextlib.suppress(
+            OSError
+        ):  # parent and child both do this, because either may run first
             os.setpgid(pid, pid)
         self.children[pid] = id
         return pid
@@ -163,7 +191,7 @@ class ForkLoop:
         """Remove `folder` if the harness dies without cleaning up."""
         self.folders.add(folder)
 
-    # -- the loop ----------------------------------------------------------------------------------------------------
+    # -- the loop ----------------------------------------------------------------------------------
 
     def _read(self) -> bool:
         """Carry out the calls that have arrived. Return False at the end of the stream."""
@@ -189,18 +217,26 @@ class ForkLoop:
             if gone:
                 with contextlib.suppress(OSError):  # kill processes that the service left behind
                     os.killpg(pid, signal.SIGKILL)
-                self.send(Exited(self.children.pop(pid), os.waitstatus_to_exitcode(status), time.monotonic()))
+                self.send(
+                    Exited(
+                        self.children.pop(pid), os.waitstatus_to_exitcode(status), time.monotonic()
+                    )
+                )
 
     def send(self, message: ForkReply | Exited) -> None:
         """Send a message to the harness."""
         line = memoryview(msgspec.json.encode(message) + b"\n")
-        with contextlib.suppress(ConnectionError):  # the harness has ended: `run` sees that as the end of the stream
+        with contextlib.suppress(
+            ConnectionError
+        ):  # the harness has ended: `run` sees that as the end of the stream
             while line:
                 line = line[os.write(self.control, line) :]
 
 
 def _child(target: str, args: list[Any], errors: int, parent: int) -> NoReturn:
-    """Run the service in this child process, and exit without returning to the fork server's code."""
+    """Run the service in this child process,
+    and exit without returning to the fork server's code.
+    """
     status = 1
     try:
         _leave_fork_server(errors, parent)
@@ -252,7 +288,8 @@ def main(control: int, parent: int, grace_s: float, programs: list[str]) -> None
         loop.send(ForkReply(0, error=f"cannot import {name}: {error!r}"))
         return
     gc.collect()
-    gc.freeze()  # otherwise, a garbage collection in a child copies memory pages that are now shared
+    # otherwise, a garbage collection in a child copies memory pages that are now shared
+    gc.freeze()
     loop.send(ForkReply(0))
     try:
         loop.run()

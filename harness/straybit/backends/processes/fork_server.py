@@ -1,4 +1,6 @@
-"""The harness's side of the fork server: reserve ports, fork services, send signals, receive exits."""
+"""The harness's side of the fork server:
+reserve ports, fork services, send signals, receive exits.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +28,9 @@ START_BUDGET_S = 60.0
 """Time limit for a new interpreter to import everything from a cold disk."""
 ANSWER_BUDGET_S = 10.0
 END_BUDGET_S = 5.0
-"""Time limit for the fork server to stop its children, which it kills after a grace period, and to exit."""
+"""Time limit for the fork server to stop its children,
+which it kills after a grace period, and to exit.
+"""
 
 _LOG = logging.getLogger(__name__)
 _MESSAGES = msgspec.json.Decoder(ForkReply | Exited)
@@ -39,8 +43,9 @@ class ForkServerError(BackendError):
 
 
 class ForkServer:
-    """A process that imports the modules `programs` once and then forks others from them. Usable from any thread.
+    """A process that imports the modules `programs` once and then forks others from them.
 
+    Usable from any thread.
     When it ends, its children get `grace_s` from SIGTERM to SIGKILL.
     """
 
@@ -74,17 +79,30 @@ class ForkServer:
         return self._reader.is_alive() and self._process.poll() is None
 
     def reserve(self, count: int) -> list[int]:
-        """Reserve `count` free ports of 127.0.0.1 for services that bind with SO_REUSEADDR. Raises ForkServerError."""
+        """Reserve `count` free ports of 127.0.0.1 for services that bind with SO_REUSEADDR.
+
+        Raises ForkServerError.
+        """
         return list(self._call("reserve", count))
 
     def release(self, ports: Sequence[int], folders: Sequence[Path] = ()) -> None:
-        """Release reserved ports, and undo `tidy` for folders that the harness has removed or wants to keep."""
+        """Release reserved ports, and undo `tidy` for folders
+        that the harness has removed or wants to keep.
+        """
         self._call("release", ports, [str(folder) for folder in folders])
 
-    def fork(self, target: str, *args: object, errors: Path, on_exit: Callable[[Exited], None] = lambda _: None) -> int:
-        """Run `target` (`module:function`) with `args` (plain data) in a child, and return its process id.
+    def fork(
+        self,
+        target: str,
+        *args: object,
+        errors: Path,
+        on_exit: Callable[[Exited], None] = lambda _: None,
+    ) -> int:
+        """Run `target` (`module:function`) with `args` (plain data) in a child,
+        and return its process id.
 
-        Its standard output and error go to the file `errors`. `on_exit` is called with its exit on a separate thread,
+        Its standard output and error go to the file `errors`.
+        `on_exit` is called with its exit on a separate thread,
         which can happen before this method returns. Raises ForkServerError.
         """
         id = next(self._ids)
@@ -121,7 +139,10 @@ class ForkServer:
             return self._wait(call.id, ANSWER_BUDGET_S)
 
     def _wait(self, id: int, budget_s: float) -> Any:  # noqa: ANN401 - as above
-        """Return the result of a call. Skip replies to earlier calls, which an interrupt or a timeout has ended."""
+        """Return the result of a call.
+
+        Skip replies to earlier calls, which an interrupt or a timeout has ended.
+        """
         try:
             while (reply := self._replies.get(timeout=budget_s)).id not in (id, _GONE.id):
                 pass
@@ -134,7 +155,10 @@ class ForkServer:
         return reply.result
 
     def _read(self) -> None:
-        with contextlib.suppress(OSError, msgspec.DecodeError), self._socket.makefile("rb") as lines:
+        with (
+            contextlib.suppress(OSError, msgspec.DecodeError),
+            self._socket.makefile("rb") as lines,
+        ):
             for line in lines:
                 message = _MESSAGES.decode(line)
                 if isinstance(message, ForkReply):
@@ -142,18 +166,25 @@ class ForkServer:
                 else:
                     self._report_exit(message)
         self._replies.put(_GONE)
-        for id in list(self._listeners):  # children end with the fork server, which cannot report that any more
+        for id in list(
+            self._listeners
+        ):  # children end with the fork server, which cannot report that any more
             self._report_exit(Exited(id, -signal.SIGKILL, time.monotonic()))
 
     def _report_exit(self, exit: Exited) -> None:
         try:
             self._listeners.pop(exit.id)(exit)
-        except Exception:  # an error in a listener must not end this thread, which receives every reply
+        except (
+            Exception
+        ):  # an error in a listener must not end this thread, which receives every reply
             _LOG.exception("a listener failed to handle the exit of a process")
 
 
 class LazyForkServer:
-    """A fork server for `programs` that starts on first use, and again if it has ended. Usable from any thread."""
+    """A fork server for `programs` that starts on first use, and again if it has ended.
+
+    Usable from any thread.
+    """
 
     def __init__(self, programs: Sequence[str]) -> None:
         self._programs = programs

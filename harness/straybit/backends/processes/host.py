@@ -33,9 +33,11 @@ STALL_S = 0.3
 
 
 class ProcessHost(Processes):
-    """The backend on which a target's services run. `wires` are the target's own protocols, as MODULE:ATTR.
+    """The backend on which a target's services run.
 
-    The first of its `ports` is that of the proxy's API. Every service ends with this process, even if it is killed.
+    `wires` are the target's own protocols, as MODULE:ATTR.
+    The first of its `ports` is that of the proxy's API.
+    Every service ends with this process, even if it is killed.
     Raises BackendError if the proxy does not start.
     """
 
@@ -67,13 +69,23 @@ class ProcessHost(Processes):
         self._listens: dict[str, str] = {}
         self._given: set[int] = set()
         with clean_up_on_error(self.close):
-            self.fork(PROXY, "straybit.backends.processes.programs:proxy", HOST, self.ports[0], wires, sys.path)
+            self.fork(
+                PROXY,
+                "straybit.backends.processes.programs:proxy",
+                HOST,
+                self.ports[0],
+                wires,
+                sys.path,
+            )
             await_proxy(self.proxy, PROXY, self, budget_s=START_S)
 
-    # -- for targets ---------------------------------------------------------------------------------------
+    # -- for targets -------------------------------------------------------------------------------
 
     def port(self) -> int:
-        """See Host. No port is returned twice, although the kernel may offer it again until a service listens."""
+        """See Host.
+
+        No port is returned twice, although the kernel may offer it again until a service listens.
+        """
         while True:
             with socket.socket() as free:
                 free.bind((HOST, 0))
@@ -87,9 +99,13 @@ class ProcessHost(Processes):
         Link.parse(name)
         find_wire(wire)
         self._wires[name] = wire
-        if name not in self._listens:  # with port 0, the proxy could take a port that is meant for a service
+        if (
+            name not in self._listens
+        ):  # with port 0, the proxy could take a port that is meant for a service
             self._listens[name] = f"{HOST}:{self.port()}"
-        return self.proxy.populate([NewProxy(name, self._listens[name], f"{to[0]}:{to[1]}", wire)])[name]
+        return self.proxy.populate([NewProxy(name, self._listens[name], f"{to[0]}:{to[1]}", wire)])[
+            name
+        ]
 
     def run(
         self,
@@ -106,7 +122,9 @@ class ProcessHost(Processes):
         """See Host."""
         words = [str(word) for word in command]
         if not words or shutil.which(words[0]) is None:
-            raise BackendError(f"{service}: there is no program {words[0] if words else ''!r}; is it installed?")
+            raise BackendError(
+                f"{service}: there is no program {words[0] if words else ''!r}; is it installed?"
+            )
         self._servers[service], self._stops[service] = server or service, stop
         user = user if os.geteuid() == 0 else ""
         if user:
@@ -130,7 +148,9 @@ class ProcessHost(Processes):
         try:
             account = pwd.getpwnam(user)
         except KeyError:
-            raise BackendError(f"{service} does not run as root, and there is no user {user}; create it") from None
+            raise BackendError(
+                f"{service} does not run as root, and there is no user {user}; create it"
+            ) from None
         os.chown(self.folder, account.pw_uid, account.pw_gid)
         if self.folder.parent in self._temporary:
             self.folder.parent.chmod(0o711)
@@ -148,11 +168,15 @@ class ProcessHost(Processes):
         self.terminate(service)
         self.start(service)
 
-    # -- for trials ----------------------------------------------------------------------------------------
+    # -- for trials --------------------------------------------------------------------------------
 
     def wires(self, caller: str | None = None) -> Mapping[str, str]:
         """See Links."""
-        own = {name: wire for name, wire in self._wires.items() if caller in (None, name.partition(":")[0])}
+        own = {
+            name: wire
+            for name, wire in self._wires.items()
+            if caller in (None, name.partition(":")[0])
+        }
         return own if caller is None else self.proxy.shared_with(caller) | own
 
     def owners(self) -> Sequence[str]:
@@ -170,7 +194,11 @@ class ProcessHost(Processes):
     def doubts(self) -> tuple[str, ...]:
         """See Backend. A service that ended by itself with status 0 has done its work."""
         ended = {name: self.ended(name) for name in self._servers}
-        crashed = (f"{name} ended with status {exit.status}" for name, exit in ended.items() if exit and exit.status)
+        crashed = (
+            f"{name} ended with status {exit.status}"
+            for name, exit in ended.items()
+            if exit and exit.status
+        )
         return (*self.proxy.doubts(), *self.away(), *crashed)
 
     def watch_host(self) -> HostWatch:

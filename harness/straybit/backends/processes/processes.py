@@ -58,8 +58,11 @@ class Processes(ExitTracker):
             self.data = data_folder(self.home, self._tidy, keep=keep)
             self.ports = fork_server.reserve(ports)
 
-    def fork(self, name: str, target: str, *args: object, ready: Callable[[], None] = lambda: None) -> None:
-        """Run `target` (`module:function`) with `args` as the service `name`, without waiting for it.
+    def fork(
+        self, name: str, target: str, *args: object, ready: Callable[[], None] = lambda: None
+    ) -> None:
+        """Run `target` (`module:function`) with `args` as the service `name`,
+        without waiting for it.
 
         After a restart, `ready` is called. It returns when the service works.
         """
@@ -127,7 +130,9 @@ class Processes(ExitTracker):
                 for folder in self._temporary:
                     shutil.rmtree(folder, ignore_errors=True)
         finally:
-            with contextlib.suppress(ForkServerError):  # a fork server that has ended holds no folders or ports
+            with contextlib.suppress(
+                ForkServerError
+            ):  # a fork server that has ended holds no folders or ports
                 self._fork_server.release(self.ports, self._temporary)
                 self.ports = []
 
@@ -158,7 +163,10 @@ class Processes(ExitTracker):
         self._signal(name, signal.SIGCONT)
 
     def _signal(self, name: str, number: signal.Signals) -> None:
-        """Send a signal. Do nothing if the process has ended; it also ends when the fork server does."""
+        """Send a signal.
+
+        Do nothing if the process has ended; it also ends when the fork server does.
+        """
         if self.ended(name) is None:
             with contextlib.suppress(ForkServerError):
                 self._fork_server.signal(self._pids[name], number)

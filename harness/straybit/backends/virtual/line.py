@@ -32,13 +32,19 @@ class SendingEnd(Protocol):
 
 
 class VirtualLine:
-    """Implements `ToxicLine` and `EditorStream`. Its timers belong to no process, since proxies outlive them.
+    """Implements `ToxicLine` and `EditorStream`.
 
+    Its timers belong to no process, since proxies outlive them.
     `random` returns numbers in [0, 1).
     """
 
     def __init__(
-        self, loop: VirtualLoop, sender: SendingEnd, direction: Direction, number: int, random: Callable[[], float]
+        self,
+        loop: VirtualLoop,
+        sender: SendingEnd,
+        direction: Direction,
+        number: int,
+        random: Callable[[], float],
     ) -> None:
         self.direction = direction
         self.number = number

@@ -2,11 +2,14 @@
 
 Theory of operation.
 Time passes only when nothing is left to do at the present moment; then it jumps to the next call.
-Calls due at the same time are made in the order in which they were scheduled, and nothing else affects the order.
+Calls due at the same time are made in the order in which they were scheduled,
+and nothing else affects the order.
 So two runs of a program on this loop do the same things in the same order.
 
-Each start of a service is a `Process`. Whatever it schedules belongs to it, because tasks and callbacks inherit
-their context: the calls of a paused process wait until it resumes, and those of an ended process are dropped.
+Each start of a service is a `Process`.
+Whatever it schedules belongs to it, because tasks and callbacks inherit
+their context: the calls of a paused process wait until it resumes,
+and those of an ended process are dropped.
 """
 
 from __future__ import annotations
@@ -37,7 +40,10 @@ class DeadlockError(RuntimeError):
 
 
 class Process:
-    """One start of a service, whose code runs in `context`. `paused` and `ended` are as after SIGSTOP and SIGKILL."""
+    """One start of a service, whose code runs in `context`.
+
+    `paused` and `ended` are as after SIGSTOP and SIGKILL.
+    """
 
     def __init__(self) -> None:
         self.paused = False
@@ -62,7 +68,10 @@ class Network(Protocol):
 
 
 class ScheduledCall(msgspec.Struct, eq=False):
-    """A callback that is scheduled for a virtual time. It acts as an asyncio.TimerHandle, but is faster to create."""
+    """A callback that is scheduled for a virtual time.
+
+    It acts as an asyncio.TimerHandle, but is faster to create.
+    """
 
     at: float
     callback: Callable[..., object] | None
@@ -84,7 +93,10 @@ class ScheduledCall(msgspec.Struct, eq=False):
 
 
 class VirtualLoop(asyncio.AbstractEventLoop):
-    """The part of an event loop that servers and clients need. Set `network` before they connect or listen."""
+    """The part of an event loop that servers and clients need.
+
+    Set `network` before they connect or listen.
+    """
 
     network: Network
 
@@ -105,18 +117,28 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         self, callback: Callable[[Unpack[Ts]], object], *args: *Ts, context: Context | None = None
     ) -> ScheduledCall:
         """See asyncio."""
-        call = ScheduledCall(self._now, callback, args, copy_context() if context is None else context)
+        call = ScheduledCall(
+            self._now, callback, args, copy_context() if context is None else context
+        )
         self._soon.append(call)
         return call
 
     def call_later(  # type: ignore[override]  # see ScheduledCall
-        self, delay: float, callback: Callable[[Unpack[Ts]], object], *args: *Ts, context: Context | None = None
+        self,
+        delay: float,
+        callback: Callable[[Unpack[Ts]], object],
+        *args: *Ts,
+        context: Context | None = None,
     ) -> ScheduledCall:
         """See asyncio."""
         return self.call_at(self._now + delay, callback, *args, context=context)
 
     def call_at(  # type: ignore[override]  # see ScheduledCall
-        self, when: float, callback: Callable[[Unpack[Ts]], object], *args: *Ts, context: Context | None = None
+        self,
+        when: float,
+        callback: Callable[[Unpack[Ts]], object],
+        *args: *Ts,
+        context: Context | None = None,
     ) -> ScheduledCall:
         """See asyncio."""
         call = ScheduledCall(when, callback, args, copy_context() if context is None else context)
@@ -133,7 +155,10 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         raise DeadlockError("every task waits for something, and nothing is left to happen")
 
     def run_until(self, deadline: float) -> bool:
-        """Make the calls that are due up to `deadline`, and return whether none is left. Time stops at the last one."""
+        """Make the calls that are due up to `deadline`, and return whether none is left.
+
+        Time stops at the last one.
+        """
         soon, later = self._soon, self._later
         while soon or later:
             if not soon and later[0][0] > deadline and later[0][2].callback is not None:
@@ -149,7 +174,9 @@ class VirtualLoop(asyncio.AbstractEventLoop):
                 try:
                     call.context.run(callback, *call.args)
                 except Exception as error:
-                    self.call_exception_handler({"message": f"Exception in callback {callback!r}", "exception": error})
+                    self.call_exception_handler(
+                        {"message": f"Exception in callback {callback!r}", "exception": error}
+                    )
             elif not process.ended:
                 process.held.append(call)
         return True
@@ -163,7 +190,10 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         process.held.clear()
 
     def kill(self, process: Process) -> None:
-        """End a process at once. Its tasks are kept, since throwing them away would run their `finally` blocks."""
+        """End a process at once.
+
+        Its tasks are kept, since throwing them away would run their `finally` blocks.
+        """
         process.ended = True
         process.held.clear()
         self._zombies |= asyncio.all_tasks(self)
@@ -175,12 +205,18 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         return asyncio.Future(loop=self)
 
     def create_task(  # type: ignore[override]  # typeshed has a generator here, which no task has had since 3.12
-        self, coro: Coroutine[Any, Any, T], *, name: str | None = None, context: Context | None = None
+        self,
+        coro: Coroutine[Any, Any, T],
+        *,
+        name: str | None = None,
+        context: Context | None = None,
     ) -> asyncio.Task[T]:
         """See asyncio."""
         return asyncio.Task(coro, loop=self, name=name, context=context)
 
-    def run_in_executor(self, executor: object, func: Callable[[Unpack[Ts]], T], *args: *Ts) -> asyncio.Future[T]:
+    def run_in_executor(
+        self, executor: object, func: Callable[[Unpack[Ts]], T], *args: *Ts
+    ) -> asyncio.Future[T]:
         """Run `func` in a greenlet instead of a thread, so that it can wait on virtual time."""
         future: asyncio.Future[T] = self.create_future()
 

@@ -1,4 +1,7 @@
-"""In-memory connections on virtual time. Bytes arrive delayed and in order, through the toxics of their link."""
+"""In-memory connections on virtual time.
+
+Bytes arrive delayed and in order, through the toxics of their link.
+"""
 
 from __future__ import annotations
 
@@ -39,13 +42,16 @@ class Noise(msgspec.Struct, frozen=True, kw_only=True):
     def __post_init__(self) -> None:
         """Raises ValueError for a negative time, or a loss that is not between 0 and 1."""
         if self.latency_s < 0 or self.jitter_s < 0 or not 0 <= self.loss <= 1:
-            raise ValueError(f"{self} is invalid: times must be 0 or more, and the loss between 0 and 1")
+            raise ValueError(
+                f"{self} is invalid: times must be 0 or more, and the loss between 0 and 1"
+            )
 
 
 FAIR = Noise(jitter_s=0.002)
 """The noise of loopback on one machine.
 
-Without jitter, two nodes that ask a third at the same moment stay in step for ever, and never have news for each other.
+Without jitter, two nodes that ask a third at the same moment stay in step for ever,
+and never have news for each other.
 """
 
 
@@ -55,7 +61,9 @@ class VirtualNetwork:
     `routes` maps each port that a caller can dial to its link.
     """
 
-    def __init__(self, loop: VirtualLoop, routes: Mapping[int, Route], noise: Noise, *, seed: int) -> None:
+    def __init__(
+        self, loop: VirtualLoop, routes: Mapping[int, Route], noise: Noise, *, seed: int
+    ) -> None:
         self.loop = loop
         self.proxies = VirtualProxies(frozenset(name for name, *_ in routes.values()), self.rearm)
         self.listeners: dict[int, VirtualListener] = {}
@@ -73,7 +81,9 @@ class VirtualNetwork:
         listener = self.listeners.get(callee)
         if listener is None:
             raise ConnectionRefusedError(f"nobody listens at {host}:{port}")
-        connection = VirtualConnection(self, self.proxies.links.setdefault(name, VirtualLink(name)), wire)
+        connection = VirtualConnection(
+            self, self.proxies.links.setdefault(name, VirtualLink(name)), wire
+        )
         connection.far.accept(listener.factory, listener.context.copy())
         protocol = factory()
         connection.near.begin(protocol, copy_context())
@@ -93,9 +103,15 @@ class VirtualNetwork:
 
     def cut_off(self, process: Process) -> None:
         """Close the listeners of a killed process, and reset its connections."""
-        self.listeners = {port: one for port, one in self.listeners.items() if one.context.get(PROCESS) is not process}
+        self.listeners = {
+            port: one
+            for port, one in self.listeners.items()
+            if one.context.get(PROCESS) is not process
+        }
         for connection in [*self.connections]:
-            if any(end.context.get(PROCESS) is process for end in (connection.near, connection.far)):
+            if any(
+                end.context.get(PROCESS) is process for end in (connection.near, connection.far)
+            ):
                 connection.reset()
 
     def delay_s(self) -> float:
@@ -111,7 +127,9 @@ class VirtualNetwork:
 class VirtualListener:
     """An open port. It acts both as asyncio's Server and as that server's only socket."""
 
-    def __init__(self, network: VirtualNetwork, factory: ProtocolFactory, address: tuple[str, int]) -> None:
+    def __init__(
+        self, network: VirtualNetwork, factory: ProtocolFactory, address: tuple[str, int]
+    ) -> None:
         self.factory = factory
         self.context = copy_context()
         self.sockets = (self,)
@@ -150,7 +168,9 @@ class VirtualConnection:
         self._conversation = self._conversation or wire.open()
         for end, direction in ((self.near, Direction.UP), (self.far, Direction.DOWN)):
             if end.line is None:
-                end.line = VirtualLine(self.network.loop, end, direction, self._number, self.network.random)
+                end.line = VirtualLine(
+                    self.network.loop, end, direction, self._number, self.network.random
+                )
             self.network.proxies.arm(self.link, end.line, wire, self._conversation)
 
     def reset(self) -> None:
@@ -271,7 +291,10 @@ class VirtualTransport(asyncio.Transport):
         self.connection.reset()
 
     def _segment(self) -> Segment | None:
-        """Return the segment that is sent now, or None if it is lost. After a loss, all later ones are lost too."""
+        """Return the segment that is sent now, or None if it is lost.
+
+        After a loss, all later ones are lost too.
+        """
         connection, now = self.connection, self._loop.time()
         if self._last is not None and self._last.sent == now and not self._last.arrived:
             return self._last

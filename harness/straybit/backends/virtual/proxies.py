@@ -33,10 +33,13 @@ class VirtualLink:
 class VirtualProxies(ProxyServer):
     """The proxies of links in memory, with as much of a proxy server's API as the harness needs.
 
-    `names` are the links that exist; None allows any name. `rearm` is called with each link whose toxics change.
+    `names` are the links that exist; None allows any name.
+    `rearm` is called with each link whose toxics change.
     """
 
-    def __init__(self, names: frozenset[str] | None = None, rearm: Callable[[str], None] = lambda _: None) -> None:
+    def __init__(
+        self, names: frozenset[str] | None = None, rearm: Callable[[str], None] = lambda _: None
+    ) -> None:
         self.host, self.port = "sim", 0
         self.links: dict[str, VirtualLink] = {}
         self._names = names
@@ -51,7 +54,9 @@ class VirtualProxies(ProxyServer):
     def proxies(self) -> dict[str, ProxyInfo]:
         """See ProxyServer. Links without a toxic are left out."""
         shown = {name: [*link.toxics.values()] for name, link in self.links.items() if link.toxics}
-        return {name: ProxyInfo(name, f"sim:{name}", "", True, toxics) for name, toxics in shown.items()}
+        return {
+            name: ProxyInfo(name, f"sim:{name}", "", True, toxics) for name, toxics in shown.items()
+        }
 
     def add_toxic(
         self,
@@ -69,7 +74,10 @@ class VirtualProxies(ProxyServer):
             raise ProxyError(f"there is no link {proxy}")
         flip = str(options.pop("flip", ""))
         if toxicity != 1 or options:
-            raise ProxyError(f"sim has no toxicity and no {', '.join(options) or 'options'}; use --backend process")
+            raise ProxyError(
+                f"sim has no toxicity and no {', '.join(options) or 'options'}; "
+                "use --backend process"
+            )
         if kind not in TOXICS:
             raise ProxyError(f"there is no toxic {kind!r}; choose from {', '.join(TOXICS)}")
         info = ToxicInfo(name or f"{kind}_{stream}", kind, stream, toxicity, dict(attributes))
@@ -81,7 +89,9 @@ class VirtualProxies(ProxyServer):
         if info.name in link.toxics:
             raise ProxyError(f"toxic {info.name} on {proxy} is there already")
         make = Matcher if isinstance(checked, Content) else Armed
-        armed = make(proxy, info.name, kind, DIRECTIONS[stream], checked, since=link.number, flip=flip)
+        armed = make(
+            proxy, info.name, kind, DIRECTIONS[stream], checked, since=link.number, flip=flip
+        )
         if not isinstance(armed, Matcher):
             await_data(armed, self._book)
         link.toxics[info.name], link.armed[info.name] = info, armed
@@ -101,18 +111,32 @@ class VirtualProxies(ProxyServer):
             for name in [*link.toxics]:
                 self.remove_toxic(proxy, name)
 
-    def receipts(self, proxy: str | None = None, *, toxic: str | None = None, since: int = 0) -> list[Receipt]:
+    def receipts(
+        self, proxy: str | None = None, *, toxic: str | None = None, since: int = 0
+    ) -> list[Receipt]:
         """See ProxyServer."""
-        return [one for one in self._book.since(since) if proxy in (None, one.proxy) and toxic in (None, one.toxic)]
+        return [
+            one
+            for one in self._book.since(since)
+            if proxy in (None, one.proxy) and toxic in (None, one.toxic)
+        ]
 
-    def _call(self, method: str, path: str, answer: Callable[[bytes], T] | None, **rest: object) -> T:
+    def _call(
+        self, method: str, path: str, answer: Callable[[bytes], T] | None, **rest: object
+    ) -> T:
         raise ProxyError(f"a simulated proxy has no {method.upper()} {path}; use --backend process")
 
-    def arm(self, link: VirtualLink, line: VirtualLine, wire: Wire, conversation: Conversation) -> None:
-        """Apply the link's current toxics to one direction of a connection, from its next byte on."""
+    def arm(
+        self, link: VirtualLink, line: VirtualLine, wire: Wire, conversation: Conversation
+    ) -> None:
+        """Apply the link's current toxics to one direction of a connection,
+        from its next byte on.
+        """
         if line.editor is None and any(isinstance(armed, Matcher) for armed in link.armed.values()):
             line.editor = Editor(Recorder(line, self._book, self._events, link.name))
-            line.editor.follow(wire, conversation.up if line.direction is Direction.UP else conversation.down)
+            line.editor.follow(
+                wire, conversation.up if line.direction is Direction.UP else conversation.down
+            )
         toxics = [armed for armed in link.armed.values() if armed.direction is line.direction]
         if line.editor is not None:
             line.editor.arm([armed for armed in toxics if isinstance(armed, Matcher)])

@@ -1,6 +1,8 @@
-"""Synchronous code on virtual time: one task runs at a time, and the event loop runs while all of them wait.
+"""Synchronous code on virtual time:
+one task runs at a time, and the event loop runs while all of them wait.
 
-A scenario is plain synchronous code. On threads it would run in an order that the operating system chooses;
+A scenario is plain synchronous code.
+On threads it would run in an order that the operating system chooses;
 as a greenlet it runs until it waits, and only the loop's queue decides what runs next.
 """
 
@@ -37,7 +39,9 @@ class Tasks:
         self._switch_to_loop()
 
     def wait(self, future: asyncio.Future[Any], within_s: float | None = None) -> None:
-        """Suspend the running task until `future` is done, or for at most `within_s` virtual seconds."""
+        """Suspend the running task until `future` is done,
+        or for at most `within_s` virtual seconds.
+        """
         self._check_thread()
         me = getcurrent()
 
@@ -51,8 +55,17 @@ class Tasks:
         if timer is not None:
             timer.cancel()
 
-    def run(self, work: Coroutine[Any, Any, T], *, context: Context | None = None, within_s: float | None = None) -> T:
-        """Run a coroutine on the loop and wait for it, as a task with that context. Raises TimeoutError."""
+    def run(
+        self,
+        work: Coroutine[Any, Any, T],
+        *,
+        context: Context | None = None,
+        within_s: float | None = None,
+    ) -> T:
+        """Run a coroutine on the loop and wait for it, as a task with that context.
+
+        Raises TimeoutError.
+        """
         task = self.loop.create_task(work, context=context)
         self.wait(task, within_s)
         if not task.done():
@@ -65,9 +78,13 @@ class Tasks:
         self.loop.call_soon(self._resume, greenlet(work, self._get_hub()))
 
     def _check_thread(self) -> None:
-        self._thread = self._thread or get_native_id()  # gevent gives each greenlet an ident of its own
+        self._thread = (
+            self._thread or get_native_id()
+        )  # gevent gives each greenlet an ident of its own
         if get_native_id() != self._thread:
-            raise RuntimeError("virtual time has one thread; say run.together(...) where this one was started")
+            raise RuntimeError(
+                "virtual time has one thread; say run.together(...) where this one was started"
+            )
 
     def _resume(self, task: greenlet) -> None:
         """Resume a task. It sees no running loop, so it can run one of its own."""
@@ -78,13 +95,19 @@ class Tasks:
             asyncio._set_running_loop(self.loop)
 
     def _get_hub(self) -> greenlet:
-        """Return the greenlet that runs the loop. Create a new one if an exception has ended the last."""
+        """Return the greenlet that runs the loop.
+
+        Create a new one if an exception has ended the last.
+        """
         if self._hub is None or self._hub.dead:
             self._hub = greenlet(self.loop.run_forever)
         return self._hub
 
     def _switch_to_loop(self) -> None:
-        """Switch to the loop. Afterwards, restore the task's own running loop, such as that of an async test."""
+        """Switch to the loop.
+
+        Afterwards, restore the task's own running loop, such as that of an async test.
+        """
         outside = asyncio._get_running_loop()
         try:
             self._get_hub().switch()

@@ -18,11 +18,16 @@ from straybit_faults.flip import Flip
 from straybit_nodes.defences import GROUPS
 
 SAME_OUTCOME_MAX = 0.6
-"""Largest share of flips that may have the same outcome; with more, agreement would prove little."""
+"""Largest share of flips that may have the same outcome.
+
+With more, agreement would prove little.
+"""
 
 
 class FlipGroup(msgspec.Struct, frozen=True, kw_only=True):
-    """A group of flips: the targeted message, the defences that are on, and the group's share of all flips."""
+    """A group of flips: the targeted message, the defences that are on,
+    and the group's share of all flips.
+    """
 
     aimed: str
     defences: frozenset[str]
@@ -38,26 +43,37 @@ MIX = (
     FlipGroup(aimed="gossip-1:gossip-2/state", defences=GROUPS["2008"], share=0.40, repair=True),
     FlipGroup(aimed="gossip-2:gossip-3/state", defences=GROUPS["all"], share=0.05, repair=True),
 )
-"""Half of the flips face no defences, the rest those of 2008 or all. Repaired flips pass checksums, for variety."""
+"""Half of the flips face no defences, the rest those of 2008 or all.
+
+Repaired flips pass checksums, for variety.
+"""
 
 
 _WRITE = {"method": 24, "target": 200, "header.x-amz-checksum-crc32": 64, "body": 4096}
 _READ = {"status": 24, "header.etag": 272, "body": 4096}
 SERVED_MIX = tuple(
     (f"1/{message}/{field}", bits, GROUPS[defended])
-    for message, fields in (("lb-1:storage-1/up/request/0", _WRITE), ("lb-1:storage-2/down/reply/1", _READ))
+    for message, fields in (
+        ("lb-1:storage-1/up/request/0", _WRITE),
+        ("lb-1:storage-2/down/reply/1", _READ),
+    )
     for field, bits in fields.items()
     for defended in ("none", "all")
 )
-"""Flips in what clients write and read, but not in framing: flip id without the bit, number of bits, defences.
+"""Flips in what clients write and read, but not in framing:
+flip id without the bit, number of bits, defences.
 
-The messages are a write on its way to the coordinator, and the coordinator's reply to the read that follows.
+The messages are a write on its way to the coordinator,
+and the coordinator's reply to the read that follows.
 """
 
 
-def choose_trials(size: int, *, nodes: int, seed: int, served: bool = False) -> tuple[TrialSpec, ...]:
-    """Return `size` flips from `MIX`, stratified by field; small samples get a few more. Ids are `a-0`, ...
+def choose_trials(
+    size: int, *, nodes: int, seed: int, served: bool = False
+) -> tuple[TrialSpec, ...]:
+    """Return `size` flips from `MIX`, stratified by field; small samples get a few more.
 
+    Ids are `a-0`, ...
     With `served`, half of them come from `SERVED_MIX` instead.
     Raises ValueError if there are fewer flips than groups.
     """
@@ -65,19 +81,29 @@ def choose_trials(size: int, *, nodes: int, seed: int, served: bool = False) -> 
     if gossip < len(MIX):
         raise ValueError(f"a sample of {size} cannot cover {len(MIX)} groups of flips; take more")
     flips = [*_gossip(gossip, nodes, seed), *_served(size - gossip, nodes, seed)]
-    return tuple(TrialSpec(id=f"a-{n}", flips=(flip,), setup=setup) for n, (flip, setup) in enumerate(flips))
+    return tuple(
+        TrialSpec(id=f"a-{n}", flips=(flip,), setup=setup) for n, (flip, setup) in enumerate(flips)
+    )
 
 
 def _served(size: int, nodes: int, seed: int) -> Iterator[tuple[str, Setup]]:
-    """Yield flips for each field in turn, with and without defences; the seed determines the bits."""
+    """Yield flips for each field in turn, with and without defences.
+
+    The seed determines the bits.
+    """
     rng = Random(f"{seed}/served")
     for number in range(size):
         aim, bits, defences = SERVED_MIX[number % len(SERVED_MIX)]
-        yield f"{aim}/{rng.randrange(bits)}", Setup(nodes=nodes, defences=tuple(sorted(defences)), seed=seed)
+        yield (
+            f"{aim}/{rng.randrange(bits)}",
+            Setup(nodes=nodes, defences=tuple(sorted(defences)), seed=seed),
+        )
 
 
 def _gossip(size: int, nodes: int, seed: int) -> Iterator[tuple[str, Setup]]:
-    sizes = allocate({str(number): round(1_000_000 * group.share) for number, group in enumerate(MIX)}, size)
+    sizes = allocate(
+        {str(number): round(1_000_000 * group.share) for number, group in enumerate(MIX)}, size
+    )
     for number, group in enumerate(MIX):
         setup = Setup(nodes=nodes, defences=tuple(sorted(group.defences)), seed=seed)
         message = record_message(MessageSelector.parse(group.aimed), setup)
@@ -87,7 +113,9 @@ def _gossip(size: int, nodes: int, seed: int) -> Iterator[tuple[str, Setup]]:
 
 
 class GroupAgreement(msgspec.Struct, frozen=True, kw_only=True):
-    """How many flips had one outcome, and how many of them had it on all backends, with a 95% Wilson interval."""
+    """How many flips had one outcome,
+    and how many of them had it on all backends, with a 95% Wilson interval.
+    """
 
     name: str
     flips: int
@@ -105,7 +133,10 @@ class Differing(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Agreement(msgspec.Struct, frozen=True, kw_only=True):
-    """The result of the comparison. A flip that was INVALID on any backend is in `invalid` and `differing` only."""
+    """The result of the comparison.
+
+    A flip that was INVALID on any backend is in `invalid` and `differing` only.
+    """
 
     backends: tuple[str, ...]
     nodes: int
@@ -134,7 +165,9 @@ def agreement(specs: Sequence[TrialSpec], played: dict[str, dict[str, Trial]]) -
     """Compare the trials in `played`, given by backend and id, with those of the first backend."""
     backends = tuple(played)
     first = played[backends[0]]
-    valid = [s for s in specs if all(played[b][s.id].outcome is not Outcome.INVALID for b in backends)]
+    valid = [
+        s for s in specs if all(played[b][s.id].outcome is not Outcome.INVALID for b in backends)
+    ]
     same = [s for s in valid if len({played[b][s.id].outcome for b in backends}) == 1]
     ended, alike = (Counter(first[spec.id].outcome for spec in group) for group in (valid, same))
     agreed = {spec.id for spec in same}
@@ -147,7 +180,11 @@ def agreement(specs: Sequence[TrialSpec], played: dict[str, dict[str, Trial]]) -
         undefended=sum(not spec.setup.defences for spec in valid),
         invalid=len(specs) - len(valid),
         differing=tuple(
-            Differing(flip=s.flips[0], defences=s.setup.defences, trials={b: played[b][s.id] for b in backends})
+            Differing(
+                flip=s.flips[0],
+                defences=s.setup.defences,
+                trials={b: played[b][s.id] for b in backends},
+            )
             for s in specs
             if s.id not in agreed
         ),

@@ -34,7 +34,10 @@ from straybit_nodes.topology import Topology
 ATTEMPTS = 3
 """Maximum number of times that a trial is played if it keeps ending INVALID."""
 PATIENCE = 4.0
-"""Factor for all timeouts. No outcome here depends on them, but a late replica would be replaced by another."""
+"""Factor for all timeouts.
+
+No outcome here depends on them, but a late replica would be replaced by another.
+"""
 DELIVERED_S = 2.0
 KEPT = 8
 """Maximum number of clusters that keep running: one for each kind that a campaign uses in turn."""
@@ -54,23 +57,31 @@ class Player:
     def attempts(self, backend: str, spec: TrialSpec) -> tuple[Record, ...]:
         """Play a trial, and repeat it at most twice while it is INVALID; the last try counts.
 
-        On a target, the answer may include a new verdict of an earlier trial, if damage showed up late.
+        On a target, the answer may include a new verdict of an earlier trial,
+        if damage showed up late.
         Raises FlipIdError, and BackendError for a backend that does not exist or cannot start.
         """
         if spec.setup.target:
             tries = play_until_valid(spec, lambda _: self._on_targets.play(spec))
             return (*tries, *self._on_targets.attribute(spec))
         if backend not in BACKENDS:
-            raise BackendError(f"there is no backend {backend!r}; choose from {', '.join(BACKENDS)}")
+            raise BackendError(
+                f"there is no backend {backend!r}; choose from {', '.join(BACKENDS)}"
+            )
         play = self._play_served if is_served(spec) else self._play_stepped
         return play_until_valid(spec, lambda number: play(backend, spec, number))
 
     def _play_stepped(self, backend: str, spec: TrialSpec, _: int) -> Record:
         setup = spec.setup
         if backend == "sim":
-            return play_steps(CoreMembers(setup.nodes, defences=setup.defences, seed=setup.seed), spec)
+            return play_steps(
+                CoreMembers(setup.nodes, defences=setup.defences, seed=setup.seed), spec
+            )
         topology, defences = Topology.gossip_only(setup.nodes), frozenset(setup.defences)
-        wanted = backend, Spec(topology=topology, defences=defences, rules=STEPPED, seed=setup.seed, ticks=False)
+        wanted = (
+            backend,
+            Spec(topology=topology, defences=defences, rules=STEPPED, seed=setup.seed, ticks=False),
+        )
         return play_steps(self.clusters.get(wanted, lambda: self._members(wanted)), spec, backend)
 
     @contextmanager
@@ -81,20 +92,29 @@ class Player:
     def _play_served(self, backend: str, spec: TrialSpec, number: int) -> Record:
         """Play a flip in a request or reply of a client, on a small cluster.
 
-        Each trial has its own keys, and the seed determines the bytes, so a message is the same on every backend.
+        Each trial has its own keys, and the seed determines the bytes,
+        so a message is the same on every backend.
         """
         setup = spec.setup
         rules = Rules().patient(PATIENCE)
-        wanted = backend, Spec(topology=SERVED, defences=frozenset(setup.defences), rules=rules, seed=setup.seed)
+        wanted = (
+            backend,
+            Spec(topology=SERVED, defences=frozenset(setup.defences), rules=rules, seed=setup.seed),
+        )
         cluster, keys = self.clusters.cluster(wanted), f"{spec.id.rpartition('-')[2]:0>6}-{number}"
-        if (cluster.folder, keys) in self._written:  # a repeated trial would read its own old objects
+        if (
+            cluster.folder,
+            keys,
+        ) in self._written:  # a repeated trial would read its own old objects
             self.clusters.forget(wanted)
             cluster = self.clusters.cluster(wanted)
         self._written.add((cluster.folder, keys))
         system = ClusterSystem(cluster, keys=keys)
         flips = spec.parsed()
         replay = system.replay_command(flips, {}) + (" --aftershock" if setup.aftershock else "")
-        return Trial(system, *flips, id=spec.id, replay=replay, aftershock=setup.aftershock, raises=False).play()
+        return Trial(
+            system, *flips, id=spec.id, replay=replay, aftershock=setup.aftershock, raises=False
+        ).play()
 
     def close(self) -> None:
         """Stop every system."""
@@ -118,13 +138,20 @@ def play_until_valid(spec: TrialSpec, play: Callable[[int], Record]) -> tuple[Re
 
 
 def play_steps(members: Members, spec: TrialSpec, backend: str = "sim") -> Record:
-    """Play a stepped trial on members that are as good as new. Raises FlipIdError for an impossible flip."""
+    """Play a stepped trial on members that are as good as new.
+
+    Raises FlipIdError for an impossible flip.
+    """
     flips, setup = spec.parsed(), spec.setup
-    system = SteppedSystem(members, seed=setup.seed, rounds=setup.rounds, aftershock=setup.aftershock)
+    system = SteppedSystem(
+        members, seed=setup.seed, rounds=setup.rounds, aftershock=setup.aftershock
+    )
     trial = Trial(system, *flips, id=spec.id, replay=stepped_command(spec, backend))
     with trial.phases():
         trial.begin()
-        arrived = trial.wait_delivered(0.0) or (not trial.unsent() and trial.wait_delivered(DELIVERED_S))
+        arrived = trial.wait_delivered(0.0) or (
+            not trial.unsent() and trial.wait_delivered(DELIVERED_S)
+        )
         trial.revert()
         if arrived:
             trial.go_on()
@@ -145,10 +172,15 @@ def stepped(
     """Run a trial on gossip nodes without timers, as a campaign does, and return its record.
 
     With the backend `sim`, this takes milliseconds.
-    Raises ValueError for an unknown defence or an impossible flip, and BackendError for an unknown backend.
+    Raises ValueError for an unknown defence or an impossible flip,
+    and BackendError for an unknown backend.
     """
     setup = Setup(
-        nodes=nodes, defences=tuple(sorted(parse_defences(defences))), seed=seed, rounds=rounds, aftershock=aftershock
+        nodes=nodes,
+        defences=tuple(sorted(parse_defences(defences))),
+        seed=seed,
+        rounds=rounds,
+        aftershock=aftershock,
     )
     spec = TrialSpec(id="t1", flips=tuple(map(str, flips)), setup=setup)
     with closing(Player()) as player:
@@ -167,6 +199,13 @@ def stepped_command(spec: TrialSpec, backend: str) -> str:
     """Return the complete command that replays this trial."""
     setup = spec.setup
     words = ["straybit", "replay", *spec.flips, "--stepped", "--gossip-only", str(setup.nodes)]
-    words += ["--defences", defences_word(setup.defences), "--backend", backend, "--seed", str(setup.seed)]
+    words += [
+        "--defences",
+        defences_word(setup.defences),
+        "--backend",
+        backend,
+        "--seed",
+        str(setup.seed),
+    ]
     words += ["--rounds", str(setup.rounds), *([] if setup.aftershock else ["--no-aftershock"])]
     return shlex.join(words)

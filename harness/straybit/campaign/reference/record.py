@@ -1,4 +1,6 @@
-"""Record the message of a campaign: play the stepped script up to the flip, once, in the simulator."""
+"""Record the message of a campaign:
+play the stepped script up to the flip, once, in the simulator.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +18,10 @@ from straybit_nodes.topology import Topology
 
 
 def record_message(aimed: MessageSelector, setup: Setup) -> Recorded:
-    """Return the message that a flip of `aimed` would hit. Raises NeverCameError, FlipIdError for an unknown link."""
+    """Return the message that a flip of `aimed` would hit.
+
+    Raises NeverCameError, FlipIdError for an unknown link.
+    """
     flip = Flip(Link.parse(aimed.link), aimed.direction, OffsetAim(0, 0, 0))
     check_link(flip.link, Topology.gossip_only(setup.nodes))
     members = CoreMembers(setup.nodes, defences=setup.defences, seed=setup.seed)
@@ -28,8 +33,13 @@ def record_message(aimed: MessageSelector, setup: Setup) -> Recorded:
     if aimed.ordinal < len(frames):
         frame = frames[aimed.ordinal]
         return describe_message(aimed, _read(frame), frame, f"{google_crc32c.value(frame):08x}")
-    there = ", ".join(f"{kind}/{n}" for kind, count in members.came().items() for n in range(count)) or "nothing"
-    raise NeverCameError(f"message {aimed} never came; what came on that link, in that direction: {there}")
+    there = (
+        ", ".join(f"{kind}/{n}" for kind, count in members.came().items() for n in range(count))
+        or "nothing"
+    )
+    raise NeverCameError(
+        f"message {aimed} never came; what came on that link, in that direction: {there}"
+    )
 
 
 def _read(frame: bytes) -> Message:

@@ -1,6 +1,8 @@
-"""Shrink a trial: the fewest nodes and bits, the earliest message and the shortest run with the same outcome.
+"""Shrink a trial: the fewest nodes and bits,
+the earliest message and the shortest run with the same outcome.
 
-Try one dimension after another, the largest reduction first, until no smaller trial has the same outcome.
+Try one dimension after another, the largest reduction first,
+until no smaller trial has the same outcome.
 """
 
 from __future__ import annotations
@@ -19,7 +21,9 @@ from straybit_faults.flip import FieldAim, Flip, Link
 TRIALS_MAX = 500
 """Maximum number of candidates to play."""
 BITS_MAX = 3
-"""Candidates have at most this many of a flip's bits: larger combinations are rarely worse or needed."""
+"""Candidates have at most this many of a flip's bits:
+larger combinations are rarely worse or needed.
+"""
 _MEMBER = "gossip-"
 
 
@@ -32,7 +36,10 @@ class Shrunk(msgspec.Struct, frozen=True):
 
 
 def shrink(spec: TrialSpec, play: Callable[[TrialSpec], Trial]) -> Shrunk:
-    """Return the smallest trial with the same outcome as `spec`. Raises ValueError if `spec` is INVALID."""
+    """Return the smallest trial with the same outcome as `spec`.
+
+    Raises ValueError if `spec` is INVALID.
+    """
     first = play(spec)
     if first.outcome is Outcome.INVALID:
         raise ValueError(f"the trial is INVALID, and shrinking it proves nothing: {first.why}")
@@ -65,7 +72,10 @@ def _replace_setup(spec: TrialSpec, **changes: object) -> TrialSpec:
 
 
 def _smaller_clusters(spec: TrialSpec) -> Iterator[TrialSpec]:
-    """Yield the same flips on fewer members, the fewest first. The members that they name are numbered from 1."""
+    """Yield the same flips on fewer members, the fewest first.
+
+    The members that they name are numbered from 1.
+    """
     flips = spec.parsed()
     names: dict[str, str] = {}
     for flip in flips:
@@ -88,8 +98,14 @@ def _rename_flip(flip: Flip, names: dict[str, str]) -> Flip:
 
 
 def _smaller_aims(spec: TrialSpec) -> Iterator[tuple[str, ...]]:
-    """Yield the flips with one of them aimed at an earlier message of its kind, then with one of them at fewer bits."""
-    aimed = [(place, flip, flip.aim) for place, flip in enumerate(spec.parsed()) if isinstance(flip.aim, FieldAim)]
+    """Yield the flips with one of them aimed at an earlier message of its kind,
+    then with one of them at fewer bits.
+    """
+    aimed = [
+        (place, flip, flip.aim)
+        for place, flip in enumerate(spec.parsed())
+        if isinstance(flip.aim, FieldAim)
+    ]
     for place, flip, aim in aimed:
         for ordinal in range(aim.ordinal):
             yield _replace_aim(spec, place, flip, ordinal=ordinal)
@@ -105,7 +121,9 @@ def _replace_aim(spec: TrialSpec, place: int, flip: Flip, **changes: object) -> 
 
 
 def paste(shrunk: Shrunk) -> str:
-    """Return a test of at most 15 lines that fails while the outcome is dangerous, or once a harmless one changes."""
+    """Return a test of at most 15 lines that fails while the outcome is dangerous,
+    or once a harmless one changes.
+    """
     spec, trial = shrunk.spec, shrunk.trial
     setup, name = spec.setup, _test_name(spec)
     docstring = f'    """It ended {trial.outcome}: {_shorten(trial.why)}"""\n'
@@ -118,7 +136,9 @@ def paste(shrunk: Shrunk) -> str:
             "        pass\n"
         )
     options = [f"nodes={setup.nodes}", f'defences="{defences_word(setup.defences)}"']
-    options += [f"seed={setup.seed}", f"rounds={setup.rounds}"] + ([] if setup.aftershock else ["aftershock=False"])
+    options += [f"seed={setup.seed}", f"rounds={setup.rounds}"] + (
+        [] if setup.aftershock else ["aftershock=False"]
+    )
     flips = "".join(f'        "{flip}",\n' for flip in spec.flips)
     dangerous = trial.outcome in DANGEROUS
     check = "trial.outcome not in DANGEROUS" if dangerous else f'trial.outcome == "{trial.outcome}"'
@@ -133,7 +153,11 @@ def paste(shrunk: Shrunk) -> str:
 
 def _test_name(spec: TrialSpec) -> str:
     aim = spec.parsed()[0].aim
-    words = (aim.kind, aim.field.rpartition(".")[2], *map(str, aim.bits)) if isinstance(aim, FieldAim) else ("flip",)
+    words = (
+        (aim.kind, aim.field.rpartition(".")[2], *map(str, aim.bits))
+        if isinstance(aim, FieldAim)
+        else ("flip",)
+    )
     return "_".join(word.replace("-", "_").replace(".", "_") for word in words)
 
 

@@ -19,7 +19,9 @@ def suggest_patterns(one: str, other: str) -> tuple[str, ...]:
     """
     was, now = one.split("\n"), other.split("\n")
     patterns: list[str] = []
-    for kind, start, stop, begin, end in SequenceMatcher(None, was, now, autojunk=False).get_opcodes():
+    for kind, start, stop, begin, end in SequenceMatcher(
+        None, was, now, autojunk=False
+    ).get_opcodes():
         if kind == "replace" and stop - start == end - begin:
             patterns += map(_words, was[start:stop], now[begin:end])
         elif kind != "equal":
@@ -39,11 +41,14 @@ def _words(was: str, now: str) -> str:
 def _either(one: str, other: str) -> str:
     """Return a pattern that matches both words, or both spaces."""
     general = [_general(word) for word in (one, other)]
-    return general[0] if general[0] == general[1] else r"\s*" if (one or other).isspace() else r"\S*"
+    return (
+        general[0] if general[0] == general[1] else r"\s*" if (one or other).isspace() else r"\S*"
+    )
 
 
 def _general(text: str) -> str:
-    """Return a pattern: any number for a number, any spacing for spacing, a run of any length for repeated signs.
+    """Return a pattern: any number for a number, any spacing for spacing,
+    a run of any length for repeated signs.
 
     A terminal shows a tab as spaces, so the pattern has neither.
     """

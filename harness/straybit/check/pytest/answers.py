@@ -3,8 +3,10 @@
 Nothing tells where a login ends, but a server gives the same answers to the logins of all tests.
 So everything is left alone until the first answer that depends on the test:
 it is always the same in one test, and always another one in a second test.
-All tests run once before any of them is repeated, so a time or a counter in the answer does not look like that:
-if it is the same whenever the first test runs, it is the same for a second test that ran in between.
+All tests run once before any of them is repeated,
+so a time or a counter in the answer does not look like that:
+if it is the same whenever the first test runs,
+it is the same for a second test that ran in between.
 """
 
 from __future__ import annotations
@@ -28,12 +30,18 @@ Answers = Mapping[ConnectionKey, Sequence[bytes]]
 def answers_in(exchange: Capture) -> Answers:
     """Return digests of the answers in each conversation whose protocol is unknown."""
     return {
-        key: [blake2b(one.data, digest_size=16).digest() for one in messages if one.direction is Direction.DOWN]
+        key: [
+            blake2b(one.data, digest_size=16).digest()
+            for one in messages
+            if one.direction is Direction.DOWN
+        ]
         for key, messages in connections_in(exchange).items()
     }
 
 
-def without_logins(recordings: Mapping[str, Recording], earlier: Mapping[str, Answers]) -> dict[str, Recording]:
+def without_logins(
+    recordings: Mapping[str, Recording], earlier: Mapping[str, Answers]
+) -> dict[str, Recording]:
     """Return the recordings without targets that may belong to a login.
 
     `earlier` has the answers that each test got before any test was recorded.
@@ -47,17 +55,24 @@ def without_logins(recordings: Mapping[str, Recording], earlier: Mapping[str, An
         for (link, _), digests in answers.items():
             for place, digest in digests.items():
                 given[link, place].add(digest)
-    return {test: _remove_logins(recording, usual[test], given) for test, recording in recordings.items()}
+    return {
+        test: _remove_logins(recording, usual[test], given)
+        for test, recording in recordings.items()
+    }
 
 
 def _constant(runs: Sequence[Answers]) -> dict[ConnectionKey, dict[int, bytes]]:
-    """Return the answers that are the same in all runs of a test, by their number in the conversation."""
+    """Return the answers that are the same in all runs of a test,
+    by their number in the conversation.
+    """
     first, *others = runs
     return {
         key: {
             place: digest
             for place, digest in enumerate(digests)
-            if all(place < len(other.get(key, ())) and other[key][place] == digest for other in others)
+            if all(
+                place < len(other.get(key, ())) and other[key][place] == digest for other in others
+            )
         }
         for key, digests in first.items()
     }
@@ -74,13 +89,26 @@ def _remove_logins(
         for key, answers in usual.items()
     }
     free = set.intersection(*(_places_after(exchange, first) for exchange in recording.exchanges))
-    kept = tuple(one for one in recording.targets if one.sent.wire != UNKNOWN or _place(one) in free)
-    lost = {f"{one.kind} ({display_name(one.sent.link)})" for one in recording.targets if one not in kept}
-    return msgspec.structs.replace(recording, targets=kept, not_reached=tuple(sorted({*recording.not_reached, *lost})))
+    kept = tuple(
+        one for one in recording.targets if one.sent.wire != UNKNOWN or _place(one) in free
+    )
+    lost = {
+        f"{one.kind} ({display_name(one.sent.link)})"
+        for one in recording.targets
+        if one not in kept
+    }
+    return msgspec.structs.replace(
+        recording, targets=kept, not_reached=tuple(sorted({*recording.not_reached, *lost}))
+    )
 
 
-def _places_after(exchange: Capture, first: Mapping[ConnectionKey, int | None]) -> set[tuple[str, Direction, int]]:
-    """Return the places of messages that do not precede that answer; `first` has its number in each conversation."""
+def _places_after(
+    exchange: Capture, first: Mapping[ConnectionKey, int | None]
+) -> set[tuple[str, Direction, int]]:
+    """Return the places of messages that do not precede that answer.
+
+    `first` has its number in each conversation.
+    """
     free: set[int] = set()
     for key, messages in connections_in(exchange).items():
         answers = [place for place, sent in enumerate(messages) if sent.direction is Direction.DOWN]

@@ -29,24 +29,34 @@ SHOWN = 5
 
 
 class OwnLink:
-    """A link to `server`, which is HOST:PORT or a URL. Pass `url`, or `host` and `port`, to the code under test."""
+    """A link to `server`, which is HOST:PORT or a URL.
 
-    def __init__(self, links: ProxyLinks, server: str, flipped: list[str], *, wire: str | None, seed: int) -> None:
+    Pass `url`, or `host` and `port`, to the code under test.
+    """
+
+    def __init__(
+        self, links: ProxyLinks, server: str, flipped: list[str], *, wire: str | None, seed: int
+    ) -> None:
         __tracebackhide__ = True
         self._links = links
         self._flipped = flipped
         self._seed = seed
         address = address_in(server)
-        scheme = server.partition("://")[0].partition("+")[0] if "://" in server else _scheme(address[1])
+        scheme = (
+            server.partition("://")[0].partition("+")[0] if "://" in server else _scheme(address[1])
+        )
         known = sorted(known_schemes())
         if scheme not in (*known, "tcp"):
             raise ValueError(
-                f"unknown scheme {scheme!r}; {suggest_alternatives(scheme, known, 'there are')}, and HOST:PORT"
+                f"unknown scheme {scheme!r}; "
+                f"{suggest_alternatives(scheme, known, 'there are')}, and HOST:PORT"
             )
         if is_down(*address):
             raise ConnectionRefusedError(f"nothing listens on {format_address(*address)}")
         self.host, self.port = links.through(*address)
-        self.url = with_address(server if "://" in server else f"{scheme}://{server}", (self.host, self.port))
+        self.url = with_address(
+            server if "://" in server else f"{scheme}://{server}", (self.host, self.port)
+        )
         self.wire = wire or _wire_of(scheme)
         (self.name,) = links.names([address])
         links.wires[self.name] = self.wire
@@ -63,16 +73,23 @@ class OwnLink:
     ) -> Flipping:
         """Flip one bit of a message that is sent inside the `with` block.
 
-        `identity` names the message, such as `SET order:*` or `PUT /bucket/*`; `*` stands for any text.
+        `identity` names the message, such as `SET order:*` or `PUT /bucket/*`;
+        `*` stands for any text.
         `ordinal` counts those messages from 0. `reply` flips in the reply instead of the request.
         `message` is the wire's kind of message (docs/wires.md), if you don't mean the usual one.
         Without `field` and `bit`, the seed decides.
-        Raises FlipIdError for an impossible flip, and InvalidTrial at the end of the block if it was not delivered.
+        Raises FlipIdError for an impossible flip,
+        and InvalidTrial at the end of the block if it was not delivered.
         """
         __tracebackhide__ = True
         direction = Direction.DOWN if reply else Direction.UP
         message = message or _usual(self.wire, direction)
-        which_message = {"wire": self.wire, "message": message, "identity": identity, "ordinal": ordinal}
+        which_message = {
+            "wire": self.wire,
+            "message": message,
+            "identity": identity,
+            "ordinal": ordinal,
+        }
         which_bit = {"field": field, "bit": bit, "seed": self._seed}
         given = {name: one for name, one in (which_message | which_bit).items() if one is not None}
         try:
@@ -81,9 +98,16 @@ class OwnLink:
             raise FlipIdError(str(error)) from None
         return Flipping(self._links, self.name, direction, given, self._flipped)
 
-    def census(self, identity: str | None = None, *, field: str | None = None, **which: Any) -> Iterator[Flipping]:  # noqa: ANN401 - as flip
-        """Yield one `flip` for every bit of that message, or of its `field`; use each in a `with` block.
+    def census(
+        self,
+        identity: str | None = None,
+        *,
+        field: str | None = None,
+        **which: Any,  # noqa: ANN401 - as flip
+    ) -> Iterator[Flipping]:
+        """Yield one `flip` for every bit of that message, or of its `field`.
 
+        Use each in a `with` block.
         The first one changes nothing; it is needed to learn the size of the message.
         """
         control = self.flip(identity, field=field, **which)
@@ -98,8 +122,9 @@ class OwnLink:
 
 @dataclass(eq=False, repr=False)  # a message may have passwords
 class Flipping:
-    """One flip, while its `with` block runs. Afterwards, `sent` is the message as its sender sent it.
+    """One flip, while its `with` block runs.
 
+    Afterwards, `sent` is the message as its sender sent it.
     A description of what was flipped is added to `flipped`.
     """
 
@@ -116,9 +141,17 @@ class Flipping:
 
     def __exit__(self, kind: object, error: BaseException | None, trace: object) -> None:
         __tracebackhide__ = True
-        carried = [sent for sent in self.links.exchange(self._began).messages if sent.link == self.link]
-        messages = [sent for sent in carried if (sent.direction, sent.kind) == (self.direction, self.aim["message"])]
-        equals = [sent for sent in messages if matches(self.aim.get("identity", "*"), sent.identity)]
+        carried = [
+            sent for sent in self.links.exchange(self._began).messages if sent.link == self.link
+        ]
+        messages = [
+            sent
+            for sent in carried
+            if (sent.direction, sent.kind) == (self.direction, self.aim["message"])
+        ]
+        equals = [
+            sent for sent in messages if matches(self.aim.get("identity", "*"), sent.identity)
+        ]
         self.sent = next(iter(equals[self.aim["ordinal"] :]), None)
         receipt = self.links.receipt()
         if receipt is not None and not receipt.control:
@@ -143,14 +176,20 @@ def _scheme(port: int) -> str:
 
 
 def _wire_of(scheme: str) -> str:
-    """Return the wire for connections to a URL with this scheme; `turns` if it is unknown or uses TLS."""
+    """Return the wire for connections to a URL with this scheme.
+
+    `turns` if it is unknown or uses TLS.
+    """
     known = known_schemes()
     uses_tls = scheme.endswith("s") and scheme.removesuffix("s") in known
     return "turns" if uses_tls or scheme not in known else known[scheme][0]
 
 
 def _usual(wire: str, direction: Direction) -> str:
-    """Return the usual kind of requests, or of replies; the first kind if the wire has no usual one."""
+    """Return the usual kind of requests, or of replies.
+
+    The first kind if the wire has no usual one.
+    """
     usual = about_wire(wire).usual
     if usual is not None:
         return usual[direction is Direction.DOWN]
@@ -164,12 +203,18 @@ def _describe(receipt: Receipt, sent: CapturedMessage | None) -> str:
     assert change is not None, "only a control changes nothing"
     reply = "the reply to " if receipt.direction is Direction.DOWN else ""
     about = receipt.identity or receipt.message
-    return f"{receipt.field} of {reply}{about}, bit {receipt.field_bit}: {change.before} -> {change.after}"
+    return (
+        f"{receipt.field} of {reply}{about}, bit {receipt.field_bit}: "
+        f"{change.before} -> {change.after}"
+    )
 
 
 def _describe_sent(messages: list[CapturedMessage]) -> str:
     """Return what was sent instead."""
     names = list(dict.fromkeys(sent.identity for sent in messages))
     if not names:
-        return "no such message passed this link. Does the code under test use the link's url, or its host and port?"
+        return (
+            "no such message passed this link. "
+            "Does the code under test use the link's url, or its host and port?"
+        )
     return f"these were: {', '.join(names[:SHOWN])}{', ...' if len(names) > SHOWN else ''}"

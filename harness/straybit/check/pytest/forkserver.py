@@ -1,11 +1,14 @@
-"""A process from which test processes are forked. Each of them starts pytest anew, and then repeats tests.
+"""A process from which test processes are forked.
 
+Each of them starts pytest anew, and then repeats tests.
 Theory of operation.
 Pytest's process is copied before it loads the first conftest.py, and the copy waits.
-Each test process is forked from the copy, and loads the tests again. So it has its own connections, threads and event
+Each test process is forked from the copy, and loads the tests again.
+So it has its own connections, threads and event
 loops: what it does to them affects neither pytest's own process nor the next test process.
 
-`start` returns in several processes, like `os.fork`: in pytest's own process, and again in each test process.
+`start` returns in several processes, like `os.fork`:
+in pytest's own process, and again in each test process.
 """
 
 from __future__ import annotations
@@ -31,7 +34,10 @@ class PytestForkServer:
         self._pid = pid
 
     def fork(self) -> tuple[Connection, int]:
-        """Start a test process; return the connection to it, and its pid. Raises OSError if the copy has ended."""
+        """Start a test process; return the connection to it, and its pid.
+
+        Raises OSError if the copy has ended.
+        """
         ours, theirs = pipe()
         socket.send_fds(self._control, [b"+"], [theirs.fileno()])
         theirs.close()
@@ -52,14 +58,19 @@ class PytestForkServer:
     def close(self) -> None:
         """End the copy. Its test process has to be gone."""
         with suppress(OSError):
-            self._control.shutdown(socket.SHUT_RDWR)  # `close` is not enough if a test left processes behind
+            self._control.shutdown(
+                socket.SHUT_RDWR
+            )  # `close` is not enough if a test left processes behind
         self._control.close()
         with suppress(ChildProcessError):
             os.waitpid(self._pid, 0)
 
 
 def pipe() -> tuple[Connection, Connection]:
-    """Return both ends of a connection between processes. Unlike that of `multiprocessing`, it also works in gevent."""
+    """Return both ends of a connection between processes.
+
+    Unlike that of `multiprocessing`, it also works in gevent.
+    """
     ends = socket.socketpair()
     for end in ends:
         os.set_blocking(end.fileno(), True)
@@ -68,7 +79,9 @@ def pipe() -> tuple[Connection, Connection]:
 
 
 def fork() -> int:
-    """Call `os.fork` without its warning about threads, which xdist's workers and some tests have."""
+    """Call `os.fork` without its warning about threads,
+    which xdist's workers and some tests have.
+    """
     with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
         return os.fork()
 
@@ -91,7 +104,10 @@ def start(enter: Callable[[], None]) -> PytestForkServer | Connection:
 
 
 def _serve(control: socket.socket) -> Connection:
-    """Fork a test process for each request, and return only there. Exit together with pytest's own process."""
+    """Fork a test process for each request, and return only there.
+
+    Exit together with pytest's own process.
+    """
     with suppress(OSError):
         while True:
             data, descriptors, _, _ = socket.recv_fds(control, 1, 1)
@@ -105,7 +121,9 @@ def _serve(control: socket.socket) -> Connection:
             os.close(descriptors[0])
             control.sendall(_PID.pack(pid))
             if not control.recv(1):
-                os.killpg(pid, signal.SIGKILL)  # pytest's own process was killed, and a test may wait for ever
+                os.killpg(
+                    pid, signal.SIGKILL
+                )  # pytest's own process was killed, and a test may wait for ever
                 break
             os.waitpid(pid, 0)
             control.sendall(_PID.pack(pid))

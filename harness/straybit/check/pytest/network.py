@@ -1,4 +1,6 @@
-"""The network of a test run: all TCP connections go through links, and bits are flipped only where that is allowed."""
+"""The network of a test run:
+all TCP connections go through links, and bits are flipped only where that is allowed.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +27,8 @@ NETWORK: pytest.StashKey[RedirectedNetwork] = pytest.StashKey()
 class RedirectedNetwork:
     """Redirects the connections of this process, and of its forked children, through a proxy.
 
-    `through` names environment variables that contain a server's address, which is replaced by the address of a link.
+    `through` names environment variables that contain a server's address,
+    which is replaced by the address of a link.
     This is for clients that are not written in Python, and for other processes.
     Raises ValueError if a variable has no address, and ProxyError if the proxy does not start.
     """
@@ -52,30 +55,39 @@ class RedirectedNetwork:
         digests.install()
         self.redirect.install()
 
-    # -- hooks of pytest -----------------------------------------------------------------------------------------
+    # -- hooks of pytest ---------------------------------------------------------------------------
 
     def pytest_collectstart(self) -> None:
-        """Redirect connections that a module makes when it is imported, even if a conftest.py has loaded gevent."""
+        """Redirect connections that a module makes when it is imported,
+        even if a conftest.py has loaded gevent.
+        """
         self.redirect.install()
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_fixture_setup(self) -> None:
-        """Redirect connections that a fixture makes, even if a plugin has restored the original methods."""
+        """Redirect connections that a fixture makes,
+        even if a plugin has restored the original methods.
+        """
         self.redirect.install()
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_runtest_call(self, item: pytest.Item) -> Generator[None, object, object]:
-        """Redirect connections that a test makes, and remember tests that replace the redirection themselves."""
+        """Redirect connections that a test makes,
+        and remember tests that replace the redirection themselves.
+        """
         self.redirect.install()
         answer = yield
         if not self.redirect.is_installed:
             self.replaced.add(item.nodeid)
         return answer
 
-    # -- connections ---------------------------------------------------------------------------------------------
+    # -- connections -------------------------------------------------------------------------------
 
     def route(self, host: str, port: int) -> Address | None:
-        """Return where a connection to `host`:`port` must go; None to leave it alone. Raises ConnectionRefusedError."""
+        """Return where a connection to `host`:`port` must go; None to leave it alone.
+
+        Raises ConnectionRefusedError.
+        """
         if self.links.leads_here(host, port) or is_down(host, port):
             return None  # refused by the system, as without a proxy
         if self._in_child and not self._may(host, port):
@@ -84,7 +96,9 @@ class RedirectedNetwork:
         return self._link(host, port)
 
     def _may(self, host: str, port: int) -> bool:
-        """Return whether a repeated test may connect: only to permitted servers that unharmed runs used too."""
+        """Return whether a repeated test may connect:
+        only to permitted servers that unharmed runs used too.
+        """
         return self.permit.allows(host) and (not self._sealed.value or self.links.has(host, port))
 
     def _link(self, host: str, port: int) -> Address:
@@ -93,10 +107,12 @@ class RedirectedNetwork:
             self.forbidden[f"{host}:{port}"] = listen
         return listen
 
-    # -- stages --------------------------------------------------------------------------------------------------
+    # -- stages ------------------------------------------------------------------------------------
 
     def forbid(self) -> None:
-        """Close the links to servers on which tests may not be repeated, since children inherit their connections."""
+        """Close the links to servers on which tests may not be repeated,
+        since children inherit their connections.
+        """
         self.links.close(self.forbidden.values())
 
     def seal(self) -> None:
@@ -104,7 +120,9 @@ class RedirectedNetwork:
         self._sealed.value = True
 
     def enter_child(self) -> None:
-        """In a forked child, use separate connections to the proxy, and leave the proxy itself to the parent."""
+        """In a forked child, use separate connections to the proxy,
+        and leave the proxy itself to the parent.
+        """
         self._in_child = True
         self.links = ProxyLinks(self.links.api)
         self._proxy.disown()

@@ -66,7 +66,8 @@ def _as_usage_error() -> Iterator[None]:
 
 
 def start_check(config: pytest.Config) -> None:
-    """Redirect all connections through a proxy and start the fork server, except in xdist's controller.
+    """Redirect all connections through a proxy and start the fork server,
+    except in xdist's controller.
 
     This returns again in each test process. Raises UsageError.
     """
@@ -75,7 +76,9 @@ def start_check(config: pytest.Config) -> None:
         return
     with _as_usage_error():
         permit = HostAllowlist(words(setting(config, "may-damage")))
-        network = config.stash[NETWORK] = RedirectedNetwork(permit, words(setting(config, "through")))
+        network = config.stash[NETWORK] = RedirectedNetwork(
+            permit, words(setting(config, "through"))
+        )
     config.pluginmanager.register(network, "straybit-network")
     found = forkserver.start(network.enter_child)
     if isinstance(found, forkserver.PytestForkServer):
@@ -85,7 +88,9 @@ def start_check(config: pytest.Config) -> None:
 
 
 def plugin_for(config: pytest.Config) -> CheckPlugin | ChildPlugin:
-    """Return the plugin of this process, which checks tests, or repeats them for another process."""
+    """Return the plugin of this process, which checks tests,
+    or repeats them for another process.
+    """
     if _CHILD not in config.stash:
         return CheckPlugin(config)
     config.stash[_CHILD].configure(config)
@@ -112,14 +117,17 @@ class CheckPlugin:
         self.trouble = ""
         """The reason for having no verdict."""
         self.idle = ""
-        """The reason for having nothing to flip. It only counts if no other worker had something."""
+        """The reason for having nothing to flip.
+
+        It only counts if no other worker had something.
+        """
         self.gates: tuple[Expectation, ...] = ()
         self.reported: Result | None = None
         """The sum of all results, if any flip was delivered."""
         self.is_interrupted = False
         self.network = config.stash.get(NETWORK, None)
 
-    # -- the tests as usual --------------------------------------------------------------------------------------
+    # -- the tests as usual ------------------------------------------------------------------------
 
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_call(self, item: pytest.Item) -> Generator[None, object, object]:
@@ -142,7 +150,7 @@ class CheckPlugin:
             self._check(session, self.network)
         return answer
 
-    # -- the check -----------------------------------------------------------------------------------------------
+    # -- the check ---------------------------------------------------------------------------------
 
     def _check(self, session: pytest.Session, network: RedirectedNetwork) -> None:
         network.forbid()
@@ -155,25 +163,35 @@ class CheckPlugin:
             self.idle = str(error)
             return
         self.deadline = time.monotonic() + self.settings.time_s
-        own = {item.nodeid for item in session.items if "straybit_link" in getattr(item, "fixturenames", ())}
+        own = {
+            item.nodeid
+            for item in session.items
+            if "straybit_link" in getattr(item, "fixturenames", ())
+        }
         found = {test: took_s for test, took_s in self.networked.items() if test not in own}
         tests = affordable(found, self.settings.time_s)
         runner = TestRunner(session, tests, self.deadline)
         seed, control = self.settings.seed, self.settings.control
-        check = CheckSession(network.links, runner, inside=runner, seed=seed, only=only, control=control)
+        check = CheckSession(
+            network.links, runner, inside=runner, seed=seed, only=only, control=control
+        )
         try:
             why = "flips bits itself, with straybit_link"
             check.skipped.extend(Skipped(test, why) for test in self.networked if test in own)
             self._announce_tests(len(tests))
             tried: list[str] = []
             check.record(self._in_time(runner, tests, tried))
-            if self.settings.repeat is None:  # otherwise the flip is given, and a single test would have none
+            if (
+                self.settings.repeat is None
+            ):  # otherwise the flip is given, and a single test would have none
                 check.driver.recordings = without_logins(check.recordings, self.answers)
             if len(tried) < len(found):
                 why = f"there was no time to repeat them; {MORE_TIME}"
                 check.skipped.append(Skipped(f"{len(found) - len(tried)} slow tests", why))
             network.seal()
-            self.idle = _explain_only_logins(check) if check.recordings else _explain_forbidden(network)
+            self.idle = (
+                _explain_only_logins(check) if check.recordings else _explain_forbidden(network)
+            )
             self._announce_targets(check)
             self._flip(check)
         except OutOfTimeError:
@@ -188,7 +206,8 @@ class CheckPlugin:
     def _in_time(self, runner: TestRunner, tests: Sequence[str], tried: list[str]) -> Iterator[str]:
         """Yield tests to record, and add them to `tried`, until only the time for flips is left.
 
-        Limit the time for each test, in case it hangs. The first one is exempt, because it may start servers.
+        Limit the time for each test, in case it hangs.
+        The first one is exempt, because it may start servers.
         """
         until = self.deadline - FLIPPING * self.settings.time_s
         with self._progress("recording tests", len(tests)) as advance:
@@ -198,7 +217,8 @@ class CheckPlugin:
                     if began > until:
                         break
                     runner.deadline = min(
-                        until, began + WAITING * self.settings.time_s + HANG_FACTOR * self.networked[test]
+                        until,
+                        began + WAITING * self.settings.time_s + HANG_FACTOR * self.networked[test],
                     )
                 tried.append(test)
                 yield test
@@ -209,7 +229,9 @@ class CheckPlugin:
 
     def _flip(self, check: CheckSession) -> None:
         if self.settings.repeat is not None:
-            check.repetitions += [check.repeat(shot) for shot in shots_of(self.settings.repeat, check.targets())]
+            check.repetitions += [
+                check.repeat(shot) for shot in shots_of(self.settings.repeat, check.targets())
+            ]
             if not check.repetitions:
                 self.idle = "no test sends the message that --straybit-repeat names"
             return
@@ -227,7 +249,7 @@ class CheckPlugin:
         """Return the time for flips. Some more is needed at the end, to repeat findings."""
         return max(0.0, self.deadline - time.monotonic() - LAST * self.settings.time_s)
 
-    # -- what people see -----------------------------------------------------------------------------------------
+    # -- what people see ---------------------------------------------------------------------------
 
     @property
     def terminal(self) -> Any:  # noqa: ANN401 - pytest.TerminalReporter, None in workers
@@ -245,7 +267,9 @@ class CheckPlugin:
             if self.config.get_terminal_writer().width_of_current_line:  # the dots of pytest -q
                 self.terminal.write_line("")
         count = "1 test that uses" if tests == 1 else f"{tests} tests that use"
-        self._say(f"repeating {count} the network, {self.settings.time_s:g} s at most (--straybit-time)")
+        self._say(
+            f"repeating {count} the network, {self.settings.time_s:g} s at most (--straybit-time)"
+        )
 
     def _announce_targets(self, check: CheckSession) -> None:
         """Before the first flip, print what was found and what may be damaged."""
@@ -280,7 +304,7 @@ class CheckPlugin:
         """Record that the check is not complete."""
         self.is_interrupted = True
 
-    # -- the end -------------------------------------------------------------------------------------------------
+    # -- the end -----------------------------------------------------------------------------------
 
     @pytest.hookimpl(optionalhook=True)
     def pytest_testnodedown(self, node: Any) -> None:  # noqa: ANN401 - xdist ships no type for it
@@ -290,7 +314,9 @@ class CheckPlugin:
             result, trouble, idle = output
             self.results += [_RESULT.decode(result)] if result else []
             self.trouble = self.trouble or trouble
-            self.idle = (idle or self.idle) if result else (self.idle or idle)  # a worker that had tests knows more
+            self.idle = (
+                (idle or self.idle) if result else (self.idle or idle)
+            )  # a worker that had tests knows more
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
@@ -312,15 +338,27 @@ class CheckPlugin:
             session.exitstatus = NO_VERDICT
         elif not all(gate.met for gate in self.gates) and session.exitstatus == pytest.ExitCode.OK:
             session.exitstatus = pytest.ExitCode.TESTS_FAILED
-        command = shlex.join(without_passwords(["pytest", *map(str, self.config.invocation_params.args)]))
-        head = describe_run("check", command=command, id="", backend="", seed=self.settings.seed, target="pytest")
+        command = shlex.join(
+            without_passwords(["pytest", *map(str, self.config.invocation_params.args)])
+        )
+        head = describe_run(
+            "check", command=command, id="", backend="", seed=self.settings.seed, target="pytest"
+        )
         write_files(result, self.settings.folder, head, self.gates, self.trouble)
 
     def _judge(self, result: Result) -> None:
-        """Compare the result with the limit, and create a baseline if there is none and the check is complete."""
+        """Compare the result with the limit,
+        and create a baseline if there is none and the check is complete.
+        """
         baseline = self.settings.baseline
-        new = self.settings.baseline_file if baseline is None and not (self.is_interrupted or self.trouble) else None
-        found = judge_gates(result, fail_under=self.settings.fail_under, baseline=baseline, new_baseline=new)
+        new = (
+            self.settings.baseline_file
+            if baseline is None and not (self.is_interrupted or self.trouble)
+            else None
+        )
+        found = judge_gates(
+            result, fail_under=self.settings.fail_under, baseline=baseline, new_baseline=new
+        )
         self.gates = found.expectations
         self.trouble = self.trouble or found.trouble
 
@@ -354,32 +392,59 @@ def _explain_no_tests(network: RedirectedNetwork, session: pytest.Session) -> st
     if network.forbidden:
         return _explain_forbidden(network)
     if network.redirect.others:
-        return f"tests use {', '.join(sorted(network.redirect.others))}; only TCP connections can be checked"
+        return (
+            f"tests use {', '.join(sorted(network.redirect.others))}; "
+            "only TCP connections can be checked"
+        )
     if network.replaced:
-        return f"{min(network.replaced)} replaces Python's socket.connect, so its connections cannot be seen"
-    none = "failing tests cannot be repeated, and no other test" if session.testsfailed else "no test"
+        return (
+            f"{min(network.replaced)} replaces Python's socket.connect, "
+            "so its connections cannot be seen"
+        )
+    none = (
+        "failing tests cannot be repeated, and no other test" if session.testsfailed else "no test"
+    )
     return (
-        f"{none} made a TCP connection in this process; for C drivers and other processes, name the variable with the "
-        "server's address: --straybit-through=DATABASE_URL; for other languages, see straybit check --help"
+        f"{none} made a TCP connection in this process; "
+        "for C drivers and other processes, name the variable with the "
+        "server's address: --straybit-through=DATABASE_URL; "
+        "for other languages, see straybit check --help"
     )
 
 
 def _explain_forbidden(network: RedirectedNetwork) -> str:
-    """Return how to allow the servers on which tests may not be repeated; an empty string if there are none."""
+    """Return how to allow the servers on which tests may not be repeated.
+
+    An empty string if there are none.
+    """
     if not network.forbidden:
         return ""
     host = next(iter(network.forbidden)).rpartition(":")[0]
     servers = ", ".join(network.forbidden)
-    return f"tests use {servers}, whose data a flipped bit can damage; allow it with --straybit-may-damage={host}"
+    return (
+        f"tests use {servers}, whose data a flipped bit can damage; "
+        f"allow it with --straybit-may-damage={host}"
+    )
 
 
 def _explain_only_logins(check: CheckSession) -> str:
-    """Return why nothing is flipped, if the only protocol is unknown and no answer depends on a test."""
-    sent = [message for recording in check.recordings.values() for message in recording.exchanges[-1].messages]
-    if any(target.values for target in check.targets()) or not sent or any(message.wire != UNKNOWN for message in sent):
+    """Return why nothing is flipped,
+    if the only protocol is unknown and no answer depends on a test.
+    """
+    sent = [
+        message
+        for recording in check.recordings.values()
+        for message in recording.exchanges[-1].messages
+    ]
+    if (
+        any(target.values for target in check.targets())
+        or not sent
+        or any(message.wire != UNKNOWN for message in sent)
+    ):
         return ""
     return (
-        f"the protocol of {display_name(sent[0].link)} is unknown, so its logins are recognised by answers "
+        f"the protocol of {display_name(sent[0].link)} is unknown, "
+        "so its logins are recognised by answers "
         "that all tests get, and no answer depends on the test; run more tests"
     )
 

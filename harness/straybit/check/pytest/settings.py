@@ -20,7 +20,8 @@ _UNITS = {"": 1, "s": 1, "m": 60, "h": 3600}
 class CheckSettings:
     """The options that the user chose. Raises ValueError with a one-line message if one is invalid.
 
-    `links` are the servers on whose links to flip; none means all. `fail_under` is a share from 0 to 1.
+    `links` are the servers on whose links to flip; none means all.
+    `fail_under` is a share from 0 to 1.
     `repeat` is the one flip to repeat, instead of drawn ones. `control` changes no bit.
     `baseline` is the content of `baseline_file`, if that exists.
     """
@@ -51,7 +52,9 @@ def _number(text: str) -> int:
 
 
 def _share_of_worker(config: pytest.Config, flips: int) -> int:
-    """Return how many of all flips are for this process, if it is one of several workers of xdist."""
+    """Return how many of all flips are for this process,
+    if it is one of several workers of xdist.
+    """
     worker = getattr(config, "workerinput", {"workerid": "gw0", "workercount": 1})
     number, count = int(worker["workerid"].removeprefix("gw")), int(worker["workercount"])
     return max(1, (flips + count - 1 - number % count) // count)
@@ -76,7 +79,9 @@ def _share(text: str) -> float | None:
     found = re.fullmatch(r"(\d+(?:\.\d+)?)\s*%?", text)
     if found is None or float(found[1]) > 100:
         raise ValueError(f"--straybit-fail-under {text!r} is not a percentage from 0 to 100")
-    is_share = "." in text and float(found[1]) <= 1 and not text.endswith("%")  # 0.6 is 60%, and 1.0 is 100%
+    is_share = (
+        "." in text and float(found[1]) <= 1 and not text.endswith("%")
+    )  # 0.6 is 60%, and 1.0 is 100%
     return float(found[1]) if is_share else float(found[1]) / 100
 
 
@@ -86,11 +91,15 @@ def _server(text: str) -> tuple[str, int]:
 
 
 def _folder(path: Path) -> Path:
-    """Create the folder for the report now, so that no result is lost at the end, and delete an earlier report."""
+    """Create the folder for the report now, so that no result is lost at the end,
+    and delete an earlier report.
+    """
     try:
         remove_files(path)
     except OSError as error:
-        raise ValueError(f"--straybit-report: cannot create the folder {path}: {error.strerror}") from error
+        raise ValueError(
+            f"--straybit-report: cannot create the folder {path}: {error.strerror}"
+        ) from error
     return path
 
 

@@ -1,4 +1,6 @@
-"""The steps of one repetition of a test, with pytest's own hooks: fixtures, the test function, what it left behind."""
+"""The steps of one repetition of a test, with pytest's own hooks:
+fixtures, the test function, what it left behind.
+"""
 
 from __future__ import annotations
 
@@ -43,7 +45,9 @@ class TestSteps:
         with suppress(Exception):  # a test may fail in any way, also while its fixtures are set up
             given = self._fixture("straybit_integrity_errors") or ()
         listed = (given,) if isinstance(given, type) else tuple(given)
-        self.insight.begin(TestCode.of(self.item), listed, damage, believes=believes, follows=follows)
+        self.insight.begin(
+            TestCode.of(self.item), listed, damage, believes=believes, follows=follows
+        )
 
     def seen(self) -> CallTrace:
         """Return what happened in this process since `watch`."""
@@ -54,16 +58,22 @@ class TestSteps:
         self.item = self.items[nodeid]
         if not getattr(self.item, "_request", True):
             self.item._initrequest()  # as pytest does for an item that runs again
-        self.session._setupstate.teardown_exact(self.item)  # what other tests had set up for their modules
+        self.session._setupstate.teardown_exact(
+            self.item
+        )  # what other tests had set up for their modules
         self.source = None
         return self._run("setup", self.item.ihook.pytest_runtest_setup) or self._find_state()
 
     def _find_state(self) -> Failure | bool:
-        """Set up the state's fixture before the test runs, since fixtures that it depends on may empty a database."""
+        """Set up the state's fixture before the test runs,
+        since fixtures that it depends on may empty a database.
+        """
         try:
             where = self._fixture("straybit_state")
         except Exception as error:  # anything that a fixture raises
-            return Failure(what=f"the fixture straybit_state failed: {type(error).__name__}: {error}")
+            return Failure(
+                what=f"the fixture straybit_state failed: {type(error).__name__}: {error}"
+            )
         self.source = source_of(where) if where else None
         return self.source is not None
 
@@ -91,7 +101,9 @@ class TestSteps:
 
     def finish(self) -> Failure | None:
         """Tear down the test's own fixtures, so that it can be set up again."""
-        failure = self._run("teardown", self.item.ihook.pytest_runtest_teardown, nextitem=self.item.parent)
+        failure = self._run(
+            "teardown", self.item.ihook.pytest_runtest_teardown, nextitem=self.item.parent
+        )
         if hasattr(self.item, "_request"):
             self.item._request = False
             self.item.funcargs = None
@@ -104,7 +116,10 @@ class TestSteps:
             self.session._setupstate.teardown_exact(None)
 
     def _run(
-        self, when: Literal["setup", "call", "teardown"], hook: Callable[..., object], **arguments: object
+        self,
+        when: Literal["setup", "call", "teardown"],
+        hook: Callable[..., object],
+        **arguments: object,
     ) -> Failure | None:
         """Run a step. It has passed only if pytest says so, which asks its plugins."""
         known = len(self.insight.reported)
@@ -113,7 +128,9 @@ class TestSteps:
         for error in self.insight.reported[known:]:
             return Failure(what=_describe(error))
         if report.skipped and not hasattr(report, "wasxfail"):
-            return Failure(what="skipped" if call.excinfo is None else _describe(call.excinfo.value))
+            return Failure(
+                what="skipped" if call.excinfo is None else _describe(call.excinfo.value)
+            )
         return None
 
     def _fixture(self, name: str) -> Any:  # noqa: ANN401 - any fixture

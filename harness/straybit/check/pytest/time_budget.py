@@ -14,14 +14,19 @@ FLIPPING = 0.4
 """Share of the time that is kept for flips in any case."""
 
 WAITING = 0.15
-"""Share of the time that one test may take to be recorded, in addition to ten times its usual duration."""
+"""Share of the time that one test may take to be recorded,
+in addition to ten times its usual duration.
+"""
 
 LAST = 0.1
 """Share of the time for repeating findings at the end."""
 
 
 def affordable(took_s: Mapping[str, float], time_s: float) -> tuple[str, ...]:
-    """Choose as many tests as can be recorded in time, at least one, given how long each takes. Keep their order."""
+    """Choose as many tests as can be recorded in time, at least one, given how long each takes.
+
+    Keep their order.
+    """
     left_s = RECORDING * time_s
     chosen: set[str] = set()
     for test in sorted(took_s, key=took_s.__getitem__):

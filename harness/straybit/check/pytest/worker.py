@@ -28,7 +28,10 @@ FORK_SERVER: pytest.StashKey[PytestForkServer] = pytest.StashKey()
 """The key under which pytest's own process keeps the fork server."""
 
 CUT_S = 0.25
-"""Time that a test gets to fail after its limit, once its connections are closed. Then it is interrupted."""
+"""Time that a test gets to fail after its limit, once its connections are closed.
+
+Then it is interrupted.
+"""
 
 GRACE_S = 5.0
 """Time that a test gets to end after that. Then its process is killed."""
@@ -53,7 +56,8 @@ class TestRunner:
 
     After `deadline` (CLOCK_MONOTONIC seconds), the step that is under way raises OutOfTimeError.
 
-    Usually that process has loaded the tests by itself. If it cannot, for example because pytest's own process occupies
+    Usually that process has loaded the tests by itself.
+    If it cannot, for example because pytest's own process occupies
     a port, it is a copy of pytest's own process, which shares open connections with it.
     """
 
@@ -78,11 +82,15 @@ class TestRunner:
 
     def call(self, limit_s: float, cut: Callable[[], None]) -> Failure | None:
         """Run the test function."""
-        return cast("Failure | None", self._ask(self._watch, ("call", ()), limit_s=limit_s, cut=cut)[-1])
+        return cast(
+            "Failure | None", self._ask(self._watch, ("call", ()), limit_s=limit_s, cut=cut)[-1]
+        )
 
     def state(self) -> StoredFacts | None:
         """Return what the fixture `straybit_state` finds. Raises StateError if it fails."""
-        (found,) = self._ask(("state", ())) if self._has_state and self._child is not None else (None,)
+        (found,) = (
+            self._ask(("state", ())) if self._has_state and self._child is not None else (None,)
+        )
         if isinstance(found, Failure):
             raise StateError(found.what)
         return cast("StoredFacts | None", found)
@@ -92,7 +100,10 @@ class TestRunner:
         self._watch = ("watch", (damage, believes, follows))
 
     def seen(self) -> CallTrace | None:
-        """Return what happened in the process from `watch` to `finish`; None if the process has ended."""
+        """Return what happened in the process from `watch` to `finish`.
+
+        None if the process has ended.
+        """
         return None if self._child is None else self._seen
 
     def finish(self, limit_s: float, cut: Callable[[], None]) -> Failure | None:
@@ -120,7 +131,8 @@ class TestRunner:
     ) -> Sequence[object]:
         """Perform these steps in the test process, and return the answer to each.
 
-        They are sent together, because on a busy machine each switch between processes takes as long as a test.
+        They are sent together, because on a busy machine each switch between processes takes
+        as long as a test.
         """
         child = self._child = self._child or self._start()
         left_s = max(0.0, self.deadline - time.monotonic())
@@ -143,7 +155,7 @@ class TestRunner:
             raise OutOfTimeError
         return [Failure(what=why, notices=True)] * len(steps)
 
-    # -- processes -----------------------------------------------------------------------------------------------
+    # -- processes ---------------------------------------------------------------------------------
 
     def _start(self) -> _Process:
         """Start a process that loads the tests by itself, or else a copy of this one."""
@@ -167,7 +179,9 @@ class TestRunner:
         paths = dict.fromkeys(str(item.path) for item in items)
         folder = config._tmp_path_factory.mktemp("straybit-check")  # type: ignore[attr-defined]  # pytest has no other way
         connection, pid = server.fork()
-        connection.send(Order(config.stash[SEED], self.tests, tuple(paths), basetemp=str(folder / "tmp")))
+        connection.send(
+            Order(config.stash[SEED], self.tests, tuple(paths), basetemp=str(folder / "tmp"))
+        )
         return _Process(connection, pid, server.wait)
 
     def _copy(self) -> _Process:

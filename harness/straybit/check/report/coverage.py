@@ -29,12 +29,24 @@ class MessageCoverage(msgspec.Struct, frozen=True):
 
     @property
     def counts(self) -> tuple[int, int, int, int, int, int, int]:
-        """The number of flips, and of those with each ending, in the order of the tables in reports."""
+        """The number of flips, and of those with each ending,
+        in the order of the tables in reports.
+        """
         endings = Counter(one.ending for one in self.repetitions)
-        by_check = sum(one.ending is FlipResult.NOTICED and one.evidence.by_check for one in self.repetitions)
+        by_check = sum(
+            one.ending is FlipResult.NOTICED and one.evidence.by_check for one in self.repetitions
+        )
         by_luck = endings[FlipResult.NOTICED] - by_check
         returned, stored = endings[FlipResult.RETURNED], endings[FlipResult.STORED]
-        return self.flips, by_check, by_luck, returned, stored, endings[FlipResult.HUNG], endings[FlipResult.PASSED]
+        return (
+            self.flips,
+            by_check,
+            by_luck,
+            returned,
+            stored,
+            endings[FlipResult.HUNG],
+            endings[FlipResult.PASSED],
+        )
 
     def count(self, verdict: Protection) -> int:
         """Return the number of values with this verdict."""
@@ -68,12 +80,20 @@ def headline(result: Result, coverage: Coverage) -> str:
     controls = [one for one in result.repetitions if one.shot.control]
     if controls:
         effects = sum(one.evidence.has_effect for one in controls)
-        return f"No bit was changed in {len(controls)} repetitions, and {effects} of them ended differently."
+        return (
+            f"No bit was changed in {len(controls)} repetitions, "
+            f"and {effects} of them ended differently."
+        )
     total = len(coverage.values)
     if not total:
         harmless = sum(one.evidence.is_harmless for one in result.repetitions)
-        return f"None of {harmless} flips changed the result." if harmless else "No value was flipped."
-    through, unclear = coverage.total.count(Protection.THROUGH), coverage.total.count(Protection.UNCLEAR)
+        return (
+            f"None of {harmless} flips changed the result." if harmless else "No value was flipped."
+        )
+    through, unclear = (
+        coverage.total.count(Protection.THROUGH),
+        coverage.total.count(Protection.UNCLEAR),
+    )
     rest = [f"{through} {'lets' if through == 1 else 'let'} damage through"] if through else []
     rest += [f"{unclear} {'is' if unclear == 1 else 'are'} unclear"] if unclear else []
     values = "1 value is" if total == 1 else f"{total} values are"
@@ -88,7 +108,9 @@ def names_of(coverage: Coverage, verdict: Protection) -> Iterator[str]:
     for one in coverage.values:
         if one.verdict is verdict:
             by = f" (refused by {one.noticed_by})" if verdict is Protection.UNCLEAR else ""
-            found.setdefault(f"{row_name(one.shot, several_links=several)}{by}", {})[one.name] = None
+            found.setdefault(f"{row_name(one.shot, several_links=several)}{by}", {})[one.name] = (
+                None
+            )
     yield from (f"{', '.join(names)} in {message}" for message, names in found.items())
 
 
@@ -108,5 +130,7 @@ def coverage_of(repetitions: Sequence[Repetition]) -> Coverage:
 def row_name(shot: PlannedFlip, *, several_links: bool = False) -> str:
     """Return the name of a kind of message in the report, such as `GET order:* (reply)`."""
     reply = " (reply)" if shot.direction is Direction.DOWN else ""
-    place = f" at {display_name(shot.link).removeprefix('127.0.0.1').strip()}" if several_links else ""
+    place = (
+        f" at {display_name(shot.link).removeprefix('127.0.0.1').strip()}" if several_links else ""
+    )
     return f"{shot.kind}{reply}{place}"

@@ -22,7 +22,9 @@ _SEVERITY = {FlipResult.STORED: 0, FlipResult.RETURNED: 1, FlipResult.HUNG: 3, F
 _UNSEEN = 2
 """Severity of a wrong number that no test checks: a customer may be charged that amount."""
 _MILD = {"key": 5, COUNT: 6}
-"""Severity of values that rarely do harm: a wrong key usually finds nothing, and few programs read a count."""
+"""Severity of values that rarely do harm:
+a wrong key usually finds nothing, and few programs read a count.
+"""
 
 
 def is_finding(one: Repetition) -> bool:
@@ -30,7 +32,9 @@ def is_finding(one: Repetition) -> bool:
     is_void = not one.confirmed or one.shot.control or one.evidence.is_harmless
     if one.change is None or is_void or one.ending not in _SEVERITY:
         return False
-    return one.ending is not FlipResult.PASSED or (one.change.cls is FieldClass.PAYLOAD and not one.evidence.is_unread)
+    return one.ending is not FlipResult.PASSED or (
+        one.change.cls is FieldClass.PAYLOAD and not one.evidence.is_unread
+    )
 
 
 def worst(repetitions: Iterable[Repetition], count: int = SHOWN) -> tuple[Repetition, ...]:
@@ -42,7 +46,9 @@ def worst(repetitions: Iterable[Repetition], count: int = SHOWN) -> tuple[Repeti
 
 
 def sentence(one: Repetition) -> str:
-    """Return what happened: `GET order:7 returned 39.99 instead of 19.99, and test_invoice passed`."""
+    """Return what happened:
+    `GET order:7 returned 39.99 instead of 19.99, and test_invoice passed`.
+    """
     assert one.change is not None
     verb = "returned" if one.shot.direction is Direction.DOWN else "was sent with"
     name = one.shot.test.rpartition("::")[2]
@@ -55,9 +61,14 @@ def sentence(one: Repetition) -> str:
         case FlipResult.RETURNED:
             failure = one.evidence.failure
             assert failure is not None
-            return f"{wrong}, and {name if failure.silent else f'only {name} noticed:'} {failure.what}"
+            return (
+                f"{wrong}, and {name if failure.silent else f'only {name} noticed:'} {failure.what}"
+            )
         case FlipResult.STORED:
-            return f"{wrong}, {name} passed, and {one.differences[0].partition(' is ')[0]} was stored incorrectly"
+            return (
+                f"{wrong}, {name} passed, and {one.differences[0].partition(' is ')[0]} was stored "
+                "incorrectly"
+            )
     return f"{wrong}, and {name} passed"
 
 
@@ -76,10 +87,19 @@ def _rank(one: Repetition) -> tuple[object, ...]:
     before, after = _number(one.change.before), _number(one.change.after)
     numeric = before is not None and after is not None
     readable = (one.change.before + one.change.after).isascii() and "\\" not in one.change.after
-    is_header = one.shot.field.startswith(("header.", "reason"))  # such as a date or a server's name
+    is_header = one.shot.field.startswith(
+        ("header.", "reason")
+    )  # such as a date or a server's name
     is_unseen = numeric and not is_header and one.ending is FlipResult.PASSED
     severity = _MILD.get(one.shot.value, _UNSEEN if is_unseen else _SEVERITY[one.ending])
-    return (severity, is_header, not numeric, not readable, abs(len(one.change.before) - LENGTH), str(one.shot))
+    return (
+        severity,
+        is_header,
+        not numeric,
+        not readable,
+        abs(len(one.change.before) - LENGTH),
+        str(one.shot),
+    )
 
 
 def _number(text: str) -> float | None:

@@ -1,4 +1,6 @@
-"""report.html of a check: the messages with their dangerous bits, without scripts or network access; pure."""
+"""report.html of a check: the messages with their dangerous bits,
+without scripts or network access; pure.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +28,10 @@ FINDINGS = 500
 
 
 class Piece(msgspec.Struct, frozen=True):
-    """Bytes that belong together, as text. `css` rates flips in them: empty for none, `good` or `bad`."""
+    """Bytes that belong together, as text.
+
+    `css` rates flips in them: empty for none, `good` or `bad`.
+    """
 
     text: str
     css: str = ""
@@ -54,7 +59,9 @@ def check_html(result: Result, *, command: str = "") -> str:
         rows=(*coverage.rows, coverage.total),
         worst=shown,
         remedies=remedies(shown),
-        findings=[one for one in result.repetitions if is_finding(one) and _is_certain(one, shown)][:FINDINGS],
+        findings=[one for one in result.repetitions if is_finding(one) and _is_certain(one, shown)][
+            :FINDINGS
+        ],
         messages=list(_messages(result, coverage)),
         notes=list(notes(result)),
         table=ENDINGS,
@@ -64,7 +71,10 @@ def check_html(result: Result, *, command: str = "") -> str:
 
 
 def _is_certain(one: Repetition, shown: Sequence[Repetition]) -> bool:
-    """Return whether the flip was repeated. If the test passed, only the worst flips are repeated."""
+    """Return whether the flip was repeated.
+
+    If the test passed, only the worst flips are repeated.
+    """
     return one.ending is not FlipResult.PASSED or one in shown
 
 
@@ -78,7 +88,9 @@ def _messages(result: Result, coverage: Coverage) -> Iterator[_ShownMessage]:
                 messages[targets[one.shot.message_key]].append(one)
         if messages:
             target, flips = max(messages.items(), key=lambda found: sum(map(is_finding, found[1])))
-            yield _ShownMessage(row.name, tuple(_pieces(target, flips)), len(target.sent.data) > MESSAGE)
+            yield _ShownMessage(
+                row.name, tuple(_pieces(target, flips)), len(target.sent.data) > MESSAGE
+            )
 
 
 def _pieces(target: Candidate, flips: Sequence[Repetition]) -> Iterator[Piece]:
@@ -87,7 +99,9 @@ def _pieces(target: Candidate, flips: Sequence[Repetition]) -> Iterator[Piece]:
     places: dict[int, list[Repetition]] = defaultdict(list)
     for one in flips:
         field = next(field for field in target.sent.fields if field.name == one.shot.field)
-        byte, _ = msgspec.structs.replace(field, length=target.sent.size_of(field)).locate(one.shot.bit)
+        byte, _ = msgspec.structs.replace(field, length=target.sent.size_of(field)).locate(
+            one.shot.bit
+        )
         places[field.at + byte].append(one)
     start = 0
     for place in sorted(place for place in places if place < len(data)):
@@ -95,7 +109,11 @@ def _pieces(target: Candidate, flips: Sequence[Repetition]) -> Iterator[Piece]:
             yield Piece(_text(data[start:place]))
         bad = any(is_finding(one) for one in places[place])
         words = "; ".join(f"bit {one.shot.bit % 8}: {one.ending.value}" for one in places[place])
-        yield Piece(_text(data[place : place + 1]), "bad" if bad else "good", f"{places[place][0].shot.field}: {words}")
+        yield Piece(
+            _text(data[place : place + 1]),
+            "bad" if bad else "good",
+            f"{places[place][0].shot.field}: {words}",
+        )
         start = place + 1
     if start < len(data):
         yield Piece(_text(data[start:]))
@@ -105,11 +123,17 @@ def _without_credentials(sent: CapturedMessage) -> bytes:
     """Return the message with `*` for each byte of headers such as Authorization."""
     data = bytearray(sent.data)
     for field in sent.fields:
-        if field.name.startswith("header.") and field.length and header_class(field.name) is not FieldClass.PAYLOAD:
+        if (
+            field.name.startswith("header.")
+            and field.length
+            and header_class(field.name) is not FieldClass.PAYLOAD
+        ):
             data[field.at : field.at + field.length] = b"*" * field.length
     return bytes(data)
 
 
 def _text(data: bytes) -> str:
     """Return ASCII characters unchanged, a line end as `␍␊`, and all other bytes as `·`."""
-    return "".join({13: "␍", 10: "␊"}.get(byte) or (chr(byte) if 32 <= byte < 127 else "·") for byte in data)
+    return "".join(
+        {13: "␍", 10: "␊"}.get(byte) or (chr(byte) if 32 <= byte < 127 else "·") for byte in data
+    )

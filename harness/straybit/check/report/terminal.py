@@ -20,7 +20,9 @@ COLUMNS = ("flips", "check", "luck", "wrong", "hung", "pass", "cover")
 
 
 def result_lines(result: Result) -> Iterator[str]:
-    """Yield the verdict in a sentence, a table like a coverage report, the worst findings, and what was left out."""
+    """Yield the verdict in a sentence, a table like a coverage report, the worst findings,
+    and what was left out.
+    """
     coverage = coverage_of(result.repetitions)
     if not coverage.rows:
         return
@@ -31,7 +33,10 @@ def result_lines(result: Result) -> Iterator[str]:
     names = shorten([row.name for row in coverage.rows[:ROWS]])
     yield from map(_line, coverage.rows, names)
     if len(coverage.rows) > ROWS:
-        yield f"(the {ROWS} kinds of messages with the lowest coverage; the report has all {len(coverage.rows)})"
+        yield (
+            f"(the {ROWS} kinds of messages with the lowest coverage; "
+            f"the report has all {len(coverage.rows)})"
+        )
     yield "-" * WIDTH
     yield _line(coverage.total, coverage.total.name)
     yield ""
@@ -39,7 +44,9 @@ def result_lines(result: Result) -> Iterator[str]:
         names = list(names_of(coverage, verdict))
         if names:
             more = f"; and {len(names) - NAMES} more" if len(names) > NAMES else ""
-            yield from _wrap(f"{meaning.capitalize()}: {'; '.join(names[:NAMES])}{more}.", indent="  ")
+            yield from _wrap(
+                f"{meaning.capitalize()}: {'; '.join(names[:NAMES])}{more}.", indent="  "
+            )
     found = worst(result.repetitions)
     for number, one in enumerate(found, 1):
         yield from _wrap(f"{number}. {sentence(one)}", indent="   ")
@@ -50,12 +57,21 @@ def result_lines(result: Result) -> Iterator[str]:
 
 
 def shorten(names: Sequence[str]) -> list[str]:
-    """Return names that fit into the table and stay distinguishable. They are cut where most of them agree."""
+    """Return names that fit into the table and stay distinguishable.
+
+    They are cut where most of them agree.
+    """
     for end in range(NAME // 2, NAME - 5):
-        short = [name if len(name) < NAME else f"{name[: NAME - 4 - end]}...{name[-end:]}" for name in names]
+        short = [
+            name if len(name) < NAME else f"{name[: NAME - 4 - end]}...{name[-end:]}"
+            for name in names
+        ]
         if len(set(short)) == len(set(names)):
             return short
-    return [name if len(name) < NAME else f"{name[: NAME - 10]}... {number}" for number, name in enumerate(names, 1)]
+    return [
+        name if len(name) < NAME else f"{name[: NAME - 10]}... {number}"
+        for number, name in enumerate(names, 1)
+    ]
 
 
 def _line(row: MessageCoverage, name: str) -> str:

@@ -1,9 +1,12 @@
 """Checksum functions of this process: which damage they see, and what happens if they believe it.
 
 Theory of operation.
-A check computes a checksum of the data that it received, and compares it with one that came with the data.
-If the function computes it as if the data were undamaged, the check accepts the damage, and the test ends differently.
-So the functions of hashlib, zlib and some libraries are wrapped before the project's own modules are imported.
+A check computes a checksum of the data that it received,
+and compares it with one that came with the data.
+If the function computes it as if the data were undamaged, the check accepts the damage,
+and the test ends differently.
+So the functions of hashlib,
+zlib and some libraries are wrapped before the project's own modules are imported.
 The wrappers only pass on their arguments, except while a flipped bit is watched:
 then they note each checksum, and undo the damage in their arguments if asked to.
 """
@@ -29,7 +32,10 @@ CONTEXT = 64
 """Number of bytes on each side of the flipped one that are compared to find the damage again."""
 
 CERTAIN = 9
-"""Number of equal bytes that cannot be chance. Fewer will do if they are a whole word, such as a price."""
+"""Number of equal bytes that cannot be chance.
+
+Fewer will do if they are a whole word, such as a price.
+"""
 
 MAX_PLACES = 100
 """Maximum number of similar places that are compared. Data that repeats itself has many."""
@@ -38,12 +44,16 @@ MAX_CHECKSUMS = 1_000
 """Maximum number of checksums that are noted."""
 
 PIECE = 1_048_576
-"""Number of bytes that are searched at a time, so that memory does not depend on the size of a body."""
+"""Number of bytes that are searched at a time,
+so that memory does not depend on the size of a body.
+"""
 
 _WORD = re.compile(rb"[\w.+-]+")
 
 Continue = Callable[[Callable[..., int], int, Any], int]
-"""Continues a checksum with more data, given the function that began it, and the checksum so far."""
+"""Continues a checksum with more data, given the function that began it,
+and the checksum so far.
+"""
 
 
 def _with_start(real: Callable[..., int], found: int, data: Any) -> int:  # noqa: ANN401 - any buffer
@@ -77,7 +87,10 @@ Libraries are wrapped only if they are installed.
 
 
 class FlippedBytes(msgspec.Struct, frozen=True):
-    """The bytes around a flipped bit, before and after the flip; `at` is the place of the flipped byte in both."""
+    """The bytes around a flipped bit, before and after the flip.
+
+    `at` is the place of the flipped byte in both.
+    """
 
     before: bytes
     after: bytes
@@ -102,7 +115,10 @@ def word_around(data: bytes, at: int) -> re.Match[bytes] | None:
 
 
 def find_damage(data: memoryview, near: bytes, at: int) -> int:
-    """Return where `data` has the byte that is at `at` in `near`, judging by its surroundings; -1 if it hasn't."""
+    """Return where `data` has the byte that is at `at` in `near`, judging by its surroundings.
+
+    -1 if it hasn't.
+    """
     best, found = 0, -1
     for start in range(0, len(data), PIECE):
         first = max(0, start - CONTEXT)
@@ -113,26 +129,42 @@ def find_damage(data: memoryview, near: bytes, at: int) -> int:
         for place in _find_by_context(piece, near, at) or _find_by_neighbours(piece, near, at):
             left, right = _common(piece, place, near, at)
             is_certain = right - left >= CERTAIN or right - left == len(data)
-            if right - left > best and (is_certain or _has_word(piece, place, near, at, left, right)):
+            if right - left > best and (
+                is_certain or _has_word(piece, place, near, at, left, right)
+            ):
                 best, found = right - left, first + place
     return found
 
 
 def _find_by_context(data: bytes, near: bytes, at: int) -> set[int]:
-    """Return the places of that byte at which half of its surroundings are equal. There are few, even in long lists."""
+    """Return the places of that byte at which half of its surroundings are equal.
+
+    There are few, even in long lists.
+    """
     start, stop = at - CONTEXT // 2, at + CONTEXT // 2
-    found = set() if start < 0 else {place + at - start for place in _find_all(data, near[start : at + 1])}
+    found = (
+        set()
+        if start < 0
+        else {place + at - start for place in _find_all(data, near[start : at + 1])}
+    )
     return found if stop > len(near) else found | set(_find_all(data, near[at:stop]))
 
 
 def _find_by_neighbours(data: bytes, near: bytes, at: int) -> set[int]:
-    """Return possible places of that byte: in a few bytes that stand around it in `near`, or in the same word."""
-    parts = {(start, start + CERTAIN) for start in range(max(0, at - CERTAIN + 1), min(at, len(near) - CERTAIN) + 1)}
+    """Return possible places of that byte:
+    in a few bytes that stand around it in `near`, or in the same word.
+    """
+    parts = {
+        (start, start + CERTAIN)
+        for start in range(max(0, at - CERTAIN + 1), min(at, len(near) - CERTAIN) + 1)
+    }
     parts |= {word.span() for word in _WORD.finditer(near) if word.start() <= at < word.end()}
     if len(data) < CERTAIN:
         start = near.find(data, max(0, at - len(data) + 1), at + len(data))
         parts |= {(start, start + len(data))} if start >= 0 else set()
-    return {place + at - start for start, stop in parts for place in _find_all(data, near[start:stop])}
+    return {
+        place + at - start for start, stop in parts for place in _find_all(data, near[start:stop])
+    }
 
 
 def _find_all(data: bytes, part: bytes) -> Iterator[int]:
@@ -149,13 +181,19 @@ def _common(data: bytes, place: int, near: bytes, at: int) -> tuple[int, int]:
     left, right = 0, 1
     while place + left > 0 and at + left > 0 and data[place + left - 1] == near[at + left - 1]:
         left -= 1
-    while place + right < len(data) and at + right < len(near) and data[place + right] == near[at + right]:
+    while (
+        place + right < len(data)
+        and at + right < len(near)
+        and data[place + right] == near[at + right]
+    ):
         right += 1
     return left, right
 
 
 def _has_word(data: bytes, place: int, near: bytes, at: int, left: int, right: int) -> bool:
-    """Return whether the equal bytes include the whole word around that byte, which is no part of a longer one."""
+    """Return whether the equal bytes include the whole word around that byte,
+    which is no part of a longer one.
+    """
     word = word_around(near, at)
     if word is None or left > word.start() - at or right < word.end() - at:
         return False
@@ -173,7 +211,9 @@ def _pieces(data: memoryview, place: int, byte: int) -> Iterator[bytes]:
 
 
 class DigestOf(IntEnum):
-    """What a checksum was computed of: anything, data with the original value, or data with the damaged one."""
+    """What a checksum was computed of:
+    anything, data with the original value, or data with the damaged one.
+    """
 
     OTHER = 0
     ORIGINAL = 1
@@ -184,7 +224,8 @@ class Digests(msgspec.Struct, frozen=True, kw_only=True):
     """What the checksum functions did while a damaged value was watched.
 
     `made` has all checksums, and `of_original` those of data with the original value.
-    `of_damage` has those of damaged data, in order; if the functions believed the damage, they are the original ones.
+    `of_damage` has those of damaged data, in order;
+    if the functions believed the damage, they are the original ones.
     `by_product` says whether any code but the test's own computed one of the latter.
     """
 
@@ -208,12 +249,18 @@ class ChecksumWatch:
         believes: bool = False,
         is_test: Callable[[FrameType], bool] = lambda _: False,
     ) -> None:
-        """Note checksums and this damage from now on. With `believes`, compute checksums as if there were none.
+        """Note checksums and this damage from now on.
 
+        With `believes`, compute checksums as if there were none.
         `is_test` says whether a caller of a checksum function belongs to the test.
         """
         self.is_on = True
-        self._damage, self._believes, self._is_test, self._by_product = damage, believes, is_test, False
+        self._damage, self._believes, self._is_test, self._by_product = (
+            damage,
+            believes,
+            is_test,
+            False,
+        )
         self._made: dict[DigestOf, dict[bytes, None]] = {origin: {} for origin in DigestOf}
 
     def noted(self) -> Digests:
@@ -232,8 +279,13 @@ class ChecksumWatch:
         given = memoryview(data).cast("B")
         if len(given) <= PIECE:
             content = bytes(given)
-            for origin in (DigestOf.DAMAGE, DigestOf.ORIGINAL):  # a checksum of checksums, such as an HMAC
-                if any(digest in content for digest in tuple(self._made[origin])):  # other threads add some
+            for origin in (
+                DigestOf.DAMAGE,
+                DigestOf.ORIGINAL,
+            ):  # a checksum of checksums, such as an HMAC
+                if any(
+                    digest in content for digest in tuple(self._made[origin])
+                ):  # other threads add some
                     return (data,), origin
         place = find_damage(given, self._damage.after, self._damage.at)
         if place < 0:
@@ -246,7 +298,10 @@ class ChecksumWatch:
 
     def origin_of(self, digest: bytes) -> DigestOf:
         """Return what a noted checksum was computed of."""
-        return max((origin for origin, made in self._made.items() if digest in made), default=DigestOf.OTHER)
+        return max(
+            (origin for origin, made in self._made.items() if digest in made),
+            default=DigestOf.OTHER,
+        )
 
     def note(self, digest: bytes, origin: DigestOf) -> None:
         """Note a checksum."""
@@ -260,13 +315,19 @@ WATCH = ChecksumWatch()
 def _caller() -> FrameType:
     """Return the frame that called a checksum function."""
     frame = sys._getframe()
-    while frame.f_back is not None and frame.f_globals.get("__name__") in (__name__, "hashlib", "hmac"):
+    while frame.f_back is not None and frame.f_globals.get("__name__") in (
+        __name__,
+        "hashlib",
+        "hmac",
+    ):
         frame = frame.f_back
     return frame
 
 
 class _Builtin:
-    """A wrapper that, like the function in C that it replaces, does not become a method if a class refers to it."""
+    """A wrapper that, like the function in C that it replaces,
+    does not become a method if a class refers to it.
+    """
 
     def __init__(self, wrapper: Callable[..., Any], name: str) -> None:
         update_wrapper(self, wrapper)
@@ -288,7 +349,9 @@ class _Hash:
         self._searched = 0
 
     def update(self, data: Any, /) -> None:  # noqa: ANN401 - any buffer
-        is_known = self._origin is not DigestOf.OTHER and self._searched > PIECE  # the rest of a large body
+        is_known = (
+            self._origin is not DigestOf.OTHER and self._searched > PIECE
+        )  # the rest of a large body
         pieces, origin = ((data,), self._origin) if is_known else WATCH.read(data)
         self._searched += memoryview(data).nbytes
         self._origin = max(self._origin, origin)
@@ -311,11 +374,16 @@ class _Hash:
 
 
 def _wrap_number(real: Callable[..., int], more: Continue | None) -> Callable[..., int]:
-    """Wrap a function that returns a checksum as a number; its data is the first argument that is no number."""
+    """Wrap a function that returns a checksum as a number.
+
+    Its data is the first argument that is no number.
+    """
 
     @wraps(real)
     def checksum(*arguments: Any, **options: Any) -> int:  # noqa: ANN401 - as the function has it
-        place = next((place for place, one in enumerate(arguments) if not isinstance(one, int | str)), None)
+        place = next(
+            (place for place, one in enumerate(arguments) if not isinstance(one, int | str)), None
+        )
         if not WATCH.is_on or place is None:
             return real(*arguments, **options)
         pieces, origin = WATCH.read(arguments[place])
@@ -326,7 +394,11 @@ def _wrap_number(real: Callable[..., int], more: Continue | None) -> Callable[..
             else:
                 found = more(real, found, piece)
         assert found is not None
-        so_far = [WATCH.origin_of(_digest(one)) for one in (*arguments, *options.values()) if isinstance(one, int)]
+        so_far = [
+            WATCH.origin_of(_digest(one))
+            for one in (*arguments, *options.values())
+            if isinstance(one, int)
+        ]
         WATCH.note(_digest(found), max([origin, *so_far]))
         return found
 
@@ -348,7 +420,12 @@ def _wrap_object(real: Callable[..., Any]) -> Callable[..., Any]:
         if not WATCH.is_on:
             return real(*arguments, **options)
         names, data = (arguments[:1], arguments[1:]) if named else ((), arguments)
-        made = _Hash(real(*names, **{name: one for name, one in options.items() if name not in ("data", "string")}))
+        made = _Hash(
+            real(
+                *names,
+                **{name: one for name, one in options.items() if name not in ("data", "string")},
+            )
+        )
         for one in (*data, *(options[name] for name in ("data", "string") if name in options)):
             made.update(one)
         return made
@@ -381,11 +458,17 @@ def _replace(wrapped: dict[int, Any]) -> None:
 
 
 def _wrap_hmac() -> None:
-    """Make hmac use the wrapped functions of hashlib while a value is watched, instead of OpenSSL's own."""
+    """Make hmac use the wrapped functions of hashlib while a value is watched,
+    instead of OpenSSL's own.
+    """
     new, at_once = hmac.new, hmac.digest
 
     def seen(kind: Any) -> Any:  # noqa: ANN401 - a name or a function
-        return getattr(hashlib, kind.lower().replace("-", ""), kind) if isinstance(kind, str) and WATCH.is_on else kind
+        return (
+            getattr(hashlib, kind.lower().replace("-", ""), kind)
+            if isinstance(kind, str) and WATCH.is_on
+            else kind
+        )
 
     def make(key: Any, msg: Any = None, digestmod: Any = "") -> hmac.HMAC:  # noqa: ANN401 - as hmac has it
         return new(key, msg, seen(digestmod))

@@ -1,20 +1,28 @@
-"""Find out who noticed a damaged value: a check, which can tell damage from data, or somebody else by luck; pure.
+"""Find out who noticed a damaged value:
+a check, which can tell damage from data, or somebody else by luck; pure.
 
 Theory of operation.
 The words of an exception, its class and its file say nothing reliable about that:
-a business rule may refuse a wrong price, and a web framework may turn the exception of a check into an ordinary reply.
-Instead, the same flip is repeated while the checksum functions of the test's process believe the damage (`digests`).
+a business rule may refuse a wrong price,
+and a web framework may turn the exception of a check into an ordinary reply.
+Instead, the same flip is repeated
+while the checksum functions of the test's process believe the damage (`digests`).
 If the test then ends differently, a checksum had made the difference.
 It counts as a check only if the product compared it with something that it received:
 
-- The checksum of the undamaged data must have travelled. One that is only logged, or chooses a shard, has not.
-- The checksum of the damaged data must not have travelled. A program that passes it on has accepted the damage.
+- The checksum of the undamaged data must have travelled.
+  One that is only logged, or chooses a shard, has not.
+- The checksum of the damaged data must not have travelled.
+  A program that passes it on has accepted the damage.
 - The test must not be the only one that computes it, in order to assert something.
 
-A server's checksum functions are out of reach. If it refuses a request that has a checksum, the sender computes that
-checksum as if its data had the flipped bit. If the server then answers differently, it verifies the checksum.
+A server's checksum functions are out of reach.
+If it refuses a request that has a checksum, the sender computes that
+checksum as if its data had the flipped bit.
+If the server then answers differently, it verifies the checksum.
 
-If no check noticed the damage, the test may have received the wrong value: it failed because it knows the right one.
+If no check noticed the damage, the test may have received the wrong value:
+it failed because it knows the right one.
 """
 
 from __future__ import annotations
@@ -43,7 +51,9 @@ TLS = "TLS"
 
 
 class ChecksumOverride(Enum):
-    """Whose checksum fits in spite of a flip: the receiver's ignores the damage, or the sender's includes it."""
+    """Whose checksum fits in spite of a flip:
+    the receiver's ignores the damage, or the sender's includes it.
+    """
 
     NOBODY = auto()
     RECEIVER = auto()
@@ -59,7 +69,10 @@ class TracedFlip(msgspec.Struct, frozen=True):
 
 
 class Explanation(msgspec.Struct, frozen=True, kw_only=True):
-    """Who noticed a flip; see `FlipEvidence`. `is_certain` means that the same flip had the same effect twice."""
+    """Who noticed a flip; see `FlipEvidence`.
+
+    `is_certain` means that the same flip had the same effect twice.
+    """
 
     check: str = ""
     raised: tuple[str, ...] = ()
@@ -68,7 +81,11 @@ class Explanation(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def explain(
-    probe: Probe[TracedFlip], first: SubjectRun, *, listed: int, usual: Callable[[], Collection[str]]
+    probe: Probe[TracedFlip],
+    first: SubjectRun,
+    *,
+    listed: int,
+    usual: Callable[[], Collection[str]],
 ) -> Attempts[TracedFlip, SubjectRun, Explanation]:
     """Find out who noticed a flip that had an effect, or that a checksum function saw.
 
@@ -120,7 +137,9 @@ def _differs(first: SubjectRun, overridden: SubjectRun) -> bool:
     return overridden.end != first.end or has_other_words or overridden.seen.reached
 
 
-def _only_the_override_mattered(first: SubjectRun, overridden: SubjectRun, second: SubjectRun) -> bool:
+def _only_the_override_mattered(
+    first: SubjectRun, overridden: SubjectRun, second: SubjectRun
+) -> bool:
     """Return whether a checksum decided the error's text, or kept the value from the test.
 
     Both can also vary by chance, so `second`, without the override, must be like `first`.
@@ -131,12 +150,17 @@ def _only_the_override_mattered(first: SubjectRun, overridden: SubjectRun, secon
 
 
 def explain_from_outside(
-    evidence: FlipEvidence, change: ChangedValue | None, *, is_impartial: bool, is_compared: bool = False
+    evidence: FlipEvidence,
+    change: ChangedValue | None,
+    *,
+    is_impartial: bool,
+    is_compared: bool = False,
 ) -> FlipEvidence:
     """Complete the evidence about a command, whose process cannot be watched.
 
     `is_compared` tells whether what it leaves behind is known.
-    If it reports success and the result is wrong, nobody noticed: an error page that is saved as a file is damage, too.
+    If it reports success and the result is wrong, nobody noticed:
+    an error page that is saved as a file is damage, too.
     A test whose message names both the wrong value and the right one has compared them.
     """
     failure = evidence.failure
@@ -152,39 +176,66 @@ def explain_from_outside(
         wire=() if is_accepted and not evidence.hung else evidence.wire,
         is_impartial=is_impartial,
         is_harmless=is_impartial and is_compared and not evidence.has_effect,
-        is_wrong=has_compared or (failure is not None and not failure.notices and not failure.silent),
+        is_wrong=has_compared
+        or (failure is not None and not failure.notices and not failure.silent),
     )
 
 
 def flipped_bytes(sent: CapturedMessage | None, name: str, field_bit: int) -> FlippedBytes | None:
-    """Return what flipping a bit of the field `name` does to the bytes around it; None for a number in binary form."""
+    """Return what flipping a bit of the field `name` does to the bytes around it.
+
+    None for a number in binary form.
+    """
     field = None if sent is None else sent.field(name)
-    if sent is None or field is None or field.is_number or field.at + field_bit // 8 >= len(sent.data):
+    if (
+        sent is None
+        or field is None
+        or field.is_number
+        or field.at + field_bit // 8 >= len(sent.data)
+    ):
         return None
     return damage_in(sent.data, field.at + field_bit // 8, field_bit % 8)
 
 
 def is_unread(run: SubjectRun, damage: FlippedBytes | None) -> bool:
-    """Return whether the damaged value was sent together with its checksum, and never came back to be verified."""
+    """Return whether the damaged value was sent together with its checksum,
+    and never came back to be verified.
+    """
     sent, evidence = run.sent, run.evidence
-    if sent is None or damage is None or sent.direction is Direction.DOWN or not run.seen.noted.of_original:
+    if (
+        sent is None
+        or damage is None
+        or sent.direction is Direction.DOWN
+        or not run.seen.noted.of_original
+    ):
         return False
     if evidence.failure or evidence.hung or evidence.wire or run.seen.noted.of_damage:
         return False
     known = Checksums(run.seen.noted.of_original)
-    is_sealed = any(any(known.places(sent.data, one.at, one.at + one.length)) for one in data_in(sent))
+    is_sealed = any(
+        any(known.places(sent.data, one.at, one.at + one.length)) for one in data_in(sent)
+    )
     replies = (one for one in run.exchange.messages if one.direction is Direction.DOWN)
-    return is_sealed and all(find_damage(memoryview(one.data), damage.after, damage.at) < 0 for one in replies)
+    return is_sealed and all(
+        find_damage(memoryview(one.data), damage.after, damage.at) < 0 for one in replies
+    )
 
 
 def _is_compared(first: SubjectRun, believing: SubjectRun) -> bool:
-    """Return whether the product could compare a checksum of the damaged data with the right one; see the module."""
+    """Return whether the product could compare a checksum of the damaged data with the right one.
+
+    See the module.
+    """
     if first.seen.is_own and not believing.seen.noted.by_product:
         return False
-    accepted = [message for message in first.exchange.messages if not error_in(message)]  # errors may quote it
+    accepted = [
+        message for message in first.exchange.messages if not error_in(message)
+    ]  # errors may quote it
     return any(
         _carries(believing.exchange.messages, [right]) and not _carries(accepted, [wrong])
-        for wrong, right in zip(first.seen.noted.of_damage, believing.seen.noted.of_damage, strict=False)
+        for wrong, right in zip(
+            first.seen.noted.of_damage, believing.seen.noted.of_damage, strict=False
+        )
     )
 
 
@@ -193,17 +244,29 @@ def _carries(messages: Iterable[CapturedMessage], digests: Collection[bytes]) ->
     return bool(digests) and any(any(known.places(message.data)) for message in messages)
 
 
-def _blame(second: SubjectRun, usual: Callable[[], Collection[str]], *, is_certain: bool) -> Explanation:
-    """Decide between luck and a test that received the wrong value, after the same flip was repeated and followed."""
-    raised = tuple(dict.fromkeys(one.partition(" ")[0] for one in second.seen.raised if one not in usual()))
+def _blame(
+    second: SubjectRun, usual: Callable[[], Collection[str]], *, is_certain: bool
+) -> Explanation:
+    """Decide between luck and a test that received the wrong value,
+    after the same flip was repeated and followed.
+    """
+    raised = tuple(
+        dict.fromkeys(one.partition(" ")[0] for one in second.seen.raised if one not in usual())
+    )
     refused = bool(second.evidence.wire or raised)
-    is_own = second.seen.is_own or second.evidence.hung  # a test that hangs ends when its connections are closed
-    is_wrong = is_own and (second.seen.reached or (not refused and second.evidence.failure is not None))
+    is_own = (
+        second.seen.is_own or second.evidence.hung
+    )  # a test that hangs ends when its connections are closed
+    is_wrong = is_own and (
+        second.seen.reached or (not refused and second.evidence.failure is not None)
+    )
     return Explanation(raised=raised, is_wrong=is_wrong, is_certain=is_certain)
 
 
 def _harm(run: SubjectRun) -> tuple[bool, bool, bool]:
-    """Return whether the test hung, whether it failed, and whether it passed but left different data behind."""
+    """Return whether the test hung, whether it failed,
+    and whether it passed but left different data behind.
+    """
     evidence = run.evidence
     has_failed = evidence.failure is not None
     return evidence.hung, has_failed, evidence.state_differs and not (has_failed or evidence.hung)

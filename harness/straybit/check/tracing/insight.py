@@ -1,8 +1,11 @@
-"""What a test did with a damaged value, seen from inside its process: exceptions, checksums, and what reached the test.
+"""What a test did with a damaged value, seen from inside its process:
+exceptions, checksums, and what reached the test.
 
-pytest only tells whether a test passed. That is not enough: a framework may have caught the exception of a check,
+pytest only tells whether a test passed.
+That is not enough: a framework may have caught the exception of a check,
 and a test may fail because it knows the right value, which production code does not.
-So this module records every exception that pytest reports, and follows function calls while a flip is repeated.
+So this module records every exception that pytest reports,
+and follows function calls while a flip is repeated.
 """
 
 from __future__ import annotations
@@ -34,7 +37,14 @@ MAX_ERRORS = 1_000
 _PLAIN = (str, bytes, int, float, Decimal, dict, list, tuple, set)
 """Types of data. Other objects, such as exceptions, may quote a value that was refused."""
 
-_FLOW = (StopIteration, StopAsyncIteration, GeneratorExit, BlockingIOError, InterruptedError, asyncio.CancelledError)
+_FLOW = (
+    StopIteration,
+    StopAsyncIteration,
+    GeneratorExit,
+    BlockingIOError,
+    InterruptedError,
+    asyncio.CancelledError,
+)
 """Exceptions that are used for control flow, and whose number depends on timing."""
 
 _ADDRESS = re.compile(r"0x[0-9a-f]{6,}")
@@ -53,7 +63,9 @@ class TestCode(msgspec.Struct, frozen=True):
         """Return the code of a collected test. Each line of a doctest is a module of its own."""
         if hasattr(item, "dtest"):
             return cls("<doctest ", "<module>")
-        return cls(str(item.path), getattr(item, "originalname", None) or item.name.partition("[")[0])
+        return cls(
+            str(item.path), getattr(item, "originalname", None) or item.name.partition("[")[0]
+        )
 
     def has(self, code: CodeType) -> bool:
         """Return whether that code is in the test's file."""
@@ -61,15 +73,23 @@ class TestCode(msgspec.Struct, frozen=True):
 
     def is_function(self, code: CodeType) -> bool:
         """Return whether that is the test function, or a comprehension in it."""
-        return self.has(code) and re.sub(r"\.<locals>\.<.*", "", code.co_qualname).split(".")[-1] == self.function
+        return (
+            self.has(code)
+            and re.sub(r"\.<locals>\.<.*", "", code.co_qualname).split(".")[-1] == self.function
+        )
 
 
 class Insight:
-    """Records what happens while a test runs. It is a pytest plugin of the process that repeats tests."""
+    """Records what happens while a test runs.
+
+    It is a pytest plugin of the process that repeats tests.
+    """
 
     def __init__(self) -> None:
         self.reported: list[BaseException] = []
-        """The exceptions that pytest reported in this step, also those of subtests and soft assertions."""
+        """The exceptions that pytest reported in this step,
+        also those of subtests and soft assertions.
+        """
         self._code = TestCode("", "")
         self._damaged: re.Pattern[str] | None = None
         self._follows = False
@@ -80,11 +100,15 @@ class Insight:
         self._is_held = False  # whether the test function itself has received the damaged value
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)
-    def pytest_runtest_makereport(self, item: pytest.Item, call: pytest.CallInfo[None]) -> Generator[None, Any, Any]:
+    def pytest_runtest_makereport(
+        self, item: pytest.Item, call: pytest.CallInfo[None]
+    ) -> Generator[None, Any, Any]:
         """Record every failure that pytest reports."""
         report = yield
         if report.failed:
-            self.reported.append(AssertionError(report.longreprtext) if call.excinfo is None else call.excinfo.value)
+            self.reported.append(
+                AssertionError(report.longreprtext) if call.excinfo is None else call.excinfo.value
+            )
         return report
 
     def begin(
@@ -96,7 +120,10 @@ class Insight:
         believes: bool,
         follows: bool,
     ) -> None:
-        """Prepare for the next call. With `believes`, checksum functions compute as if there were no damage."""
+        """Prepare for the next call.
+
+        With `believes`, checksum functions compute as if there were no damage.
+        """
         self.reported, self._listed, self._raised, self._reached = [], 0, {}, False
         self._code, self._follows, self._is_held = code, follows, False
         self._damaged = None if damage is None else _pattern(damage)
@@ -106,7 +133,9 @@ class Insight:
         WATCH.begin(damage, believes=believes, is_test=self._is_test)
 
     def _is_test(self, frame: FrameType) -> bool:
-        """Return whether that is the test function, or one of its helpers after it has received the damaged value."""
+        """Return whether that is the test function,
+        or one of its helpers after it has received the damaged value.
+        """
         is_helper = self._code.has(frame.f_code) or "@pytest_ar" in frame.f_globals
         return self._code.is_function(frame.f_code) or (is_helper and self._is_held)
 
@@ -143,12 +172,23 @@ class Insight:
             self._note(frame, *value)
         elif event == "return" and value is not None and self._damaged is not None:
             back = frame.f_back
-            if back and self._code.has(back.f_code) and _shows(value, self._damaged) and not _is_tool(frame):
+            if (
+                back
+                and self._code.has(back.f_code)
+                and _shows(value, self._damaged)
+                and not _is_tool(frame)
+            ):
                 self._reached |= not self._code.has(frame.f_code)
                 self._is_held |= self._code.is_function(back.f_code)
         return self._trace
 
-    def _note(self, frame: FrameType, kind: type[BaseException], error: object, trace: TracebackType | None) -> None:
+    def _note(
+        self,
+        frame: FrameType,
+        kind: type[BaseException],
+        error: object,
+        trace: TracebackType | None,
+    ) -> None:
         """Record an exception where it is raised, if a function that the test called raises it."""
         if trace is not None and trace.tb_next is not None:
             return  # it only passes through this frame
@@ -180,7 +220,9 @@ class Insight:
 def _pattern(damage: FlippedBytes) -> re.Pattern[str]:
     """Return what the damaged word looks like in the representation of any data."""
     word = word_around(damage.after, damage.at)
-    text = (damage.after[damage.at : damage.at + 1] if word is None else word[0]).decode(errors="backslashreplace")
+    text = (damage.after[damage.at : damage.at + 1] if word is None else word[0]).decode(
+        errors="backslashreplace"
+    )
     forms = {text}
     with suppress(ValueError):
         forms.add(str(float(text)))
@@ -190,7 +232,9 @@ def _pattern(damage: FlippedBytes) -> re.Pattern[str]:
 def _shows(value: object, damaged: re.Pattern[str]) -> bool:
     """Return whether that is data, or an object with data, and holds the damaged word."""
     parts = [value] if isinstance(value, _PLAIN) else list(getattr(value, "__dict__", {}).values())
-    return any(isinstance(part, _PLAIN) and damaged.search(_text(part, repr)) is not None for part in parts)
+    return any(
+        isinstance(part, _PLAIN) and damaged.search(_text(part, repr)) is not None for part in parts
+    )
 
 
 def _text(value: object, write: Any = str) -> str:  # noqa: ANN401 - str or repr
@@ -200,11 +244,14 @@ def _text(value: object, write: Any = str) -> str:  # noqa: ANN401 - str or repr
         return ""
 
 
-# -- exceptions --------------------------------------------------------------------------------------------------------
+# -- exceptions ------------------------------------------------------------------------------------
 
 
 def _leaves(error: BaseException) -> Iterator[BaseException]:
-    """Yield the exceptions of a group, as asyncio, Hypothesis and doctests raise it; otherwise the error itself."""
+    """Yield the exceptions of a group, as asyncio, Hypothesis and doctests raise it.
+
+    Otherwise the error itself.
+    """
     members = getattr(error, "exceptions", None) or getattr(error, "failures", None)
     if isinstance(members, list | tuple) and all(isinstance(one, BaseException) for one in members):
         for one in members:
@@ -233,7 +280,9 @@ def _place(error: BaseException) -> str:
 
 
 def _is_own(error: BaseException, code: TestCode) -> bool:
-    """Return whether the test itself failed: by an assertion in its file or a helper, or anything in its function."""
+    """Return whether the test itself failed:
+    by an assertion in its file or a helper, or anything in its function.
+    """
     if isinstance(error, doctest.DocTestFailure):
         return True
     frames = [frame for frame, _ in walk_tb(error.__traceback__) if not _is_tool(frame)]
@@ -246,11 +295,19 @@ def _is_own(error: BaseException, code: TestCode) -> bool:
 
 
 def _is_rewritten(frame: FrameType, kind: type[BaseException]) -> bool:
-    """Return whether that is an assertion that pytest rewrote, as it does in conftest.py and registered helpers."""
+    """Return whether that is an assertion that pytest rewrote,
+    as it does in conftest.py and registered helpers.
+    """
     return issubclass(kind, AssertionError) and "@pytest_ar" in frame.f_globals
 
 
 def _is_tool(frame: FrameType) -> bool:
-    """Return whether the frame belongs to a tool that asserts for the test, by the marks that hide it in tracebacks."""
+    """Return whether the frame belongs to a tool that asserts for the test,
+    by the marks that hide it in tracebacks.
+    """
     is_pytest = str(frame.f_globals.get("__name__", "")).startswith("_pytest.")
-    return is_pytest or "__unittest" in frame.f_globals or "__tracebackhide__" in frame.f_code.co_varnames
+    return (
+        is_pytest
+        or "__unittest" in frame.f_globals
+        or "__tracebackhide__" in frame.f_code.co_varnames
+    )

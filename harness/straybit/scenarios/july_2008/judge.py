@@ -11,12 +11,19 @@ from straybit.scenarios.scenario import comparison_table
 
 
 def expectations(
-    trial: Trial, noticed: Sequence[float | None], found: Sequence[Stored], *, through: float, verified: float
+    trial: Trial,
+    noticed: Sequence[float | None],
+    found: Sequence[Stored],
+    *,
+    through: float,
+    verified: float,
 ) -> tuple[Expectation, ...]:
     """Return what a cluster that withstands the flips must show.
 
-    `noticed` has the seconds from sending each flip to its first detection, None if nothing detected it.
-    `through` and `verified` are shares of successful requests in the worse region: of the whole run, and at its end.
+    `noticed` has the seconds from sending each flip to its first detection,
+    None if nothing detected it.
+    `through` and `verified` are shares of successful requests in the worse region:
+    of the whole run, and at its end.
     """
     caught = [seconds for seconds in noticed if seconds is not None]
     in_time = [seconds for seconds in caught if seconds <= trial.budgets["detected"]]
@@ -30,17 +37,31 @@ def expectations(
     recovered = steady_s is not None and steady_s <= limit_s
     took = "never" if steady_s is None else f"after {steady_s:.1f} s, budget {limit_s:g} s"
     rows = (
-        ("a defence detects every flip in time", all_detected, f"{len(caught)} of {len(trial.flips)} detected{by}"),
+        (
+            "a defence detects every flip in time",
+            all_detected,
+            f"{len(caught)} of {len(trial.flips)} detected{by}",
+        ),
         ("no server accepts a wrong value", contained, trial.why),
-        ("every request succeeds in each region", through == 1, f"{through:.0%} in the worse region"),
+        (
+            "every request succeeds in each region",
+            through == 1,
+            f"{through:.0%} in the worse region",
+        ),
         ("the cluster is steady again within budget", recovered, took),
         ("every request succeeds at the end", verified == 1, f"{verified:.0%} in the worse region"),
-        ("no acknowledged object is lost", _intact(found), f"{lost} of {len(found)} lost, {unread} could not be read"),
+        (
+            "no acknowledged object is lost",
+            _intact(found),
+            f"{lost} of {len(found)} lost, {unread} could not be read",
+        ),
     )
     return tuple(Expectation(text=text, met=met, detail=detail) for text, met, detail in rows)
 
 
-def comparison(trial: Trial, found: Sequence[Stored], *, down: bool, down_again: bool, restored: bool) -> Table:
+def comparison(
+    trial: Trial, found: Sequence[Stored], *, down: bool, down_again: bool, restored: bool
+) -> Table:
     """Return what must happen in an undefended cluster for it to have failed as in 2008."""
     rows = (
         ("servers accept wrong state and pass it on", trial.outcome is Outcome.SPREAD),

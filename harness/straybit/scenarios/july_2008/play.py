@@ -1,7 +1,10 @@
-"""July 20, 2008: bits flip in state messages without checksums, every server believes them, and S3 goes down.
+"""July 20, 2008: bits flip in state messages without checksums, every server believes them,
+and S3 goes down.
 
-Sources: Amazon's dashboard of that day and its post-mortem, "Amazon S3 Availability Event: July 20, 2008".
-Nothing in this file makes the cluster collapse; `straybit_nodes.gossip` explains which mechanisms do.
+Sources: Amazon's dashboard of that day and its post-mortem, "Amazon S3 Availability Event:
+July 20, 2008".
+Nothing in this file makes the cluster collapse;
+`straybit_nodes.gossip` explains which mechanisms do.
 """
 
 from __future__ import annotations
@@ -26,12 +29,18 @@ from straybit.workload.load import Load
 from straybit_faults.flip import Flip
 
 GOLDEN_S = 2.0
-"""Duration of the golden stretch: the load before arming, with which everything later is compared."""
+"""Duration of the golden stretch:
+the load before arming, with which everything later is compared.
+"""
 CHASE_EVERY_S = 0.1
 LOOK_EVERY_S = 0.2
-"""Interval between searches for wrong values while flips are sent, so the report can say who accepted them."""
+"""Interval between searches for wrong values while flips are sent,
+so the report can say who accepted them.
+"""
 FLIPS_S = 12.0
-"""Time limit for sending all six flips: messages about certain members have to pass certain links."""
+"""Time limit for sending all six flips:
+messages about certain members have to pass certain links.
+"""
 DOWN = 0.05
 DOWN_S = 5.0
 """The cluster counts as down if success stays below `DOWN` in every region for this long."""
@@ -48,9 +57,14 @@ ENOUGH = 40
 """Minimum number of requests in a region for a meaningful share of success."""
 WATCH_S = 25.0
 ROLLING_S = 5.0
-"""Time limit of the rolling restart that is tried first, as in 2008, and cannot help. Slow restarts get more time."""
+"""Time limit of the rolling restart that is tried first, as in 2008, and cannot help.
+
+Slow restarts get more time.
+"""
 AGAIN_S = 12.0
-"""Time limit for the cluster to go down again after that: the restarts emptied all queues, which have to fill up."""
+"""Time limit for the cluster to go down again after that:
+the restarts emptied all queues, which have to fill up.
+"""
 PER_STORAGE = 3.0
 """Requests per second and storage node; the cluster collapses with 3 to 40."""
 SIZE = 1024
@@ -62,7 +76,9 @@ class July:
     sticky: bool
     """Whether wrong values outlasted the flips; set by `recover`."""
     verified: float
-    """The share of successful requests at the end, in the worse region; set by `verify`, like `through`."""
+    """The share of successful requests at the end, in the worse region;
+    set by `verify`, like `through`.
+    """
     through: float
     """The share of successful requests of the whole run, in the worse region."""
 
@@ -74,15 +90,20 @@ class July:
         self.homes: dict[str, str] = {}
         self.newest: dict[str, str] = {}
         self.is_late = False
-        """Whether a flip was not delivered in time. The first flips can bring the cluster down before the last one."""
+        """Whether a flip was not delivered in time.
+
+        The first flips can bring the cluster down before the last one.
+        """
         self.down = False
         self.down_again = False
         self.restored = False
 
     def request(self, region: str, number: int) -> bool:
-        """Write a new key, or read the newest one that was acknowledged, in turn. Return whether the request succeeded.
+        """Write a new key, or read the newest one that was acknowledged, in turn.
 
-        After a failure, only write until a write succeeds. A cluster that is merely slow does not get more writes.
+        Return whether the request succeeded.
+        After a failure, only write until a write succeeds.
+        A cluster that is merely slow does not get more writes.
         """
         key = self.newest.get(region)
         if number % 2 and key:
@@ -99,8 +120,10 @@ class July:
     def bring_about(self, trial: Trial) -> bool:
         """Get every flip delivered, and return whether that was in time.
 
-        The sender of each planned message is told to ask the owner for news and to pass it on to the receiver.
-        A wrong entry must reach its owner before the owner announces a new version; otherwise, it dies out.
+        The sender of each planned message is told to ask the owner for news
+        and to pass it on to the receiver.
+        A wrong entry must reach its owner before the owner announces a new version;
+        otherwise, it dies out.
         Natural traffic would do the same sooner or later,
         but the first flips would bring the cluster down long before the last message was sent.
         """
@@ -117,11 +140,14 @@ class July:
                 over.update(trial.flips)
 
         with self.run.cluster.clock.often(trial.look, LOOK_EVERY_S):
-            in_time, *_ = self.run.together(watch, *(partial(self.chase, flip, over) for flip in trial.flips))
+            in_time, *_ = self.run.together(
+                watch, *(partial(self.chase, flip, over) for flip in trial.flips)
+            )
         return in_time and trial.wait_delivered(self.flips_s)
 
     def chase(self, flip: Flip, over: Container[Flip]) -> bool:
-        """Make the sender ask the owner and tell the receiver, until the flip was sent or the time is over.
+        """Make the sender ask the owner and tell the receiver,
+        until the flip was sent or the time is over.
 
         An owner that no longer answers is not asked again: other members pass on its state.
         """
@@ -134,7 +160,8 @@ class July:
         return True
 
     def steady_state(self, load: Load) -> tuple[records.Trial, float]:
-        """Run the golden stretch, which contains a control trial: the first flip without changing the bit.
+        """Run the golden stretch, which contains a control trial:
+        the first flip without changing the bit.
 
         Return the control's record and the golden share of success, in the worse region.
         """
@@ -148,11 +175,15 @@ class July:
             control.revert()
         control.recover()
         golden_s = self.run.slowed(GOLDEN_S)
-        self.run.wait_until(lambda: load.settled_s() - load.started_s >= golden_s, within_s=2 * golden_s)
+        self.run.wait_until(
+            lambda: load.settled_s() - load.started_s >= golden_s, within_s=2 * golden_s
+        )
         return control.finish(), load.worst(load.started_s, load.settled_s())
 
     def watch(self, load: Load, trial: Trial, since_s: float) -> None:
-        """Wait until the cluster has been down, or up, for long enough since the last flip to be sure."""
+        """Wait until the cluster has been down, or up,
+        for long enough since the last flip to be sure.
+        """
         run = self.run
         up_s = run.slowed(UP_S)
 
@@ -166,7 +197,8 @@ class July:
         run.wait_until(decided, run.slowed(WATCH_S), every_s=0.25)
 
     def is_down(self, load: Load, after_s: float) -> bool:
-        """Return whether almost all requests failed in every region during the last `DOWN_S` seconds.
+        """Return whether almost all requests failed
+        in every region during the last `DOWN_S` seconds.
 
         That time must be after `after_s` and have at least `ENOUGH` requests in each region.
         """
@@ -176,14 +208,21 @@ class July:
         return since_s >= after_s and asked >= ENOUGH and load.best(since_s, until_s) < DOWN
 
     def recover(self, load: Load, trial: Trial) -> None:
-        """If the cluster is down, try a rolling restart first; then use the recovery that was asked for."""
+        """If the cluster is down, try a rolling restart first.
+
+        Then use the recovery that was asked for.
+        """
         run = self.run
         if self.down:
             with run.phase("rolling restart"):
-                budget_s = run.slowed(max(ROLLING_S, run.cluster.restart_s * len([*servers(run.topology)])))
+                budget_s = run.slowed(
+                    max(ROLLING_S, run.cluster.restart_s * len([*servers(run.topology)]))
+                )
                 rolled, _ = run.restore("rolling", budget_s=budget_s)
                 after_s, again_s = run.now(), run.slowed(AGAIN_S)
-                self.down_again = rolled and run.wait_until(lambda: self.is_down(load, after_s), again_s, every_s=0.25)
+                self.down_again = rolled and run.wait_until(
+                    lambda: self.is_down(load, after_s), again_s, every_s=0.25
+                )
         self.sticky = bool(trial.look())
         if not self.sticky:
             trial.recover()
@@ -203,7 +242,8 @@ class July:
         """Whether a slow host may have caused the result.
 
         Which wrong values servers hold does not depend on time.
-        A slow host is harmless if every flip was delivered, every request answered, and every restore finished.
+        A slow host is harmless if every flip was delivered, every request answered,
+        and every restore finished.
         """
         if self.is_late:
             return True
@@ -220,7 +260,8 @@ class July:
     def verify(self, load: Load) -> None:
         """Measure the share of successful requests, at the end of the run and during all of it.
 
-        After damage that was sticky, only requests from now on count as the end; otherwise the most recent ones do.
+        After damage that was sticky, only requests from now on count as the end;
+        otherwise the most recent ones do.
         """
         verify_s = self.run.slowed(VERIFY_S)
         since_s = self.run.now() - (0.0 if self.sticky else verify_s)
@@ -261,9 +302,13 @@ def _play(run: Run) -> None:
     for alarm in gossip_alarms(run.cluster, start=run.started):
         run.record(alarm)
     found = run.scan([*july.homes.items()])
-    for expectation in expectations(record, noticed, found, through=july.through, verified=july.verified):
+    for expectation in expectations(
+        record, noticed, found, through=july.through, verified=july.verified
+    ):
         run.record(expectation)
-    run.record(comparison(record, found, down=july.down, down_again=july.down_again, restored=july.helped))
+    run.record(
+        comparison(record, found, down=july.down, down_again=july.down_again, restored=july.helped)
+    )
 
 
 JULY_2008 = Scenario(
@@ -274,7 +319,10 @@ JULY_2008 = Scenario(
     play=_play,
     is_heavy=True,
     not_tested=(
-        "bits of version, generation, status and load, and the bits that decide whether a check runs",
+        (
+            "bits of version, generation, status and load, "
+            "and the bits that decide whether a check runs"
+        ),
         "damage that happened before a message's checksum was computed",
         "more than one region's operators restoring at the same time",
     ),

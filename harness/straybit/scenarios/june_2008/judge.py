@@ -20,7 +20,9 @@ from straybit.workload.s3_clients import MODES, Reply
 from straybit_faults.receipt import Receipt
 
 THE_RUN = "the run"
-"""Used in place of a trial id if a false alarm names a balancer, since such an alarm belongs to no trial."""
+"""Used in place of a trial id if a false alarm names a balancer,
+since such an alarm belongs to no trial.
+"""
 PUBLISHED = 20
 """Minimum number of damaged objects for a run that repeats June 2008."""
 BAD = frozenset({"wrong", "lost"})
@@ -28,12 +30,15 @@ BAD = frozenset({"wrong", "lost"})
 
 
 class Seen(msgspec.Struct, kw_only=True):
-    """What has been observed during a run of June 2008, which fills it in; `plan` says what is injected.
+    """What has been observed during a run of June 2008, which fills it in.
 
-    `replies` are those to the writes, by key. Clients made `reads` during the fault and `scan` after it.
+    `plan` says what is injected.
+    `replies` are those to the writes, by key.
+    Clients made `reads` during the fault and `scan` after it.
     `receipts` come from the proxy, `lines` (`refused` and `request`) from the services.
     Their times are on the monotonic clock, on which the run began at `started`.
-    The balancer was faulty from `armed_s` to `reverted_s` after that; `recovered_s` counts from the revert.
+    The balancer was faulty from `armed_s` to `reverted_s` after that;
+    `recovered_s` counts from the revert.
     `excuse` says why the machine may have caused a timeout; it is empty if it cannot have.
     `blind` has the reasons why the alarm's monitor may have missed something.
     """
@@ -56,23 +61,36 @@ class Seen(msgspec.Struct, kw_only=True):
 
     @property
     def spoiled(self) -> bool:
-        """Whether the machine was slow and a request got no answer. Otherwise a slow machine is harmless."""
-        return bool(self.excuse) and any(reply.status == 0 or reply.status >= 500 for reply in self.replies.values())
+        """Whether the machine was slow and a request got no answer.
+
+        Otherwise a slow machine is harmless.
+        """
+        return bool(self.excuse) and any(
+            reply.status == 0 or reply.status >= 500 for reply in self.replies.values()
+        )
 
 
 def trials(seen: Seen) -> tuple[records.Trial, ...]:
     """Return a record for each damaged request and for each control."""
     found = {stored.key: stored for stored in seen.scan}
-    return tuple(_trial(seen, write, found.get(write.key)) for write in (*seen.plan.damaged, *seen.plan.controls))
+    return tuple(
+        _trial(seen, write, found.get(write.key))
+        for write in (*seen.plan.damaged, *seen.plan.controls)
+    )
 
 
 def expectations(seen: Seen, judged: Sequence[records.Trial]) -> Iterator[records.Expectation]:
-    """Yield what the scenario expects of any cluster; nothing if a slow host may have caused the result."""
+    """Yield what the scenario expects of any cluster.
+
+    Nothing if a slow host may have caused the result.
+    """
     if seen.spoiled:
         return
     covered = [t for t in judged if t.expected is Outcome.DETECTED]
     # such a trial is DETECTED only if a later read shows that nothing of it was stored
-    refused = [t for t in covered if t.outcome is Outcome.DETECTED and "content-checksum" in t.detected_by]
+    refused = [
+        t for t in covered if t.outcome is Outcome.DETECTED and "content-checksum" in t.detected_by
+    ]
     yield _expect(
         "every damaged write with a checksum is rejected, and none of it is stored",
         len(refused) == len(covered) > 0,
@@ -85,7 +103,11 @@ def expectations(seen: Seen, judged: Sequence[records.Trial]) -> Iterator[record
         f"{len(wrong & bare)} of {len(bare)} found, {len(wrong - bare)} others",
     )
     unread = sum(s.verdict == "error" for s in seen.scan)
-    yield _expect("every key that was written could be read", not unread, f"{unread} of {len(seen.scan)} could not")
+    yield _expect(
+        "every key that was written could be read",
+        not unread,
+        f"{unread} of {len(seen.scan)} could not",
+    )
     if not seen.blind:
         named = sorted({alarm.culprit for alarm in seen.alarms})
         yield _expect(
@@ -99,24 +121,34 @@ def expectations(seen: Seen, judged: Sequence[records.Trial]) -> Iterator[record
 
 
 def false_alarms(seen: Seen) -> Iterator[records.FalseAlarm]:
-    """Yield alarms that name a balancer that damaged nothing, or that came before anything was armed."""
+    """Yield alarms that name a balancer that damaged nothing,
+    or that came before anything was armed.
+    """
     for alarm in seen.alarms:
         detail = f"named {alarm.culprit} at {alarm.at_s:g} s"
         if alarm.culprit != seen.plan.balancer:
             faulty = f"{seen.plan.balancer} is the faulty one"
             yield records.FalseAlarm(trial=THE_RUN, name=alarm.name, detail=f"{detail}; {faulty}")
         elif alarm.at_s < seen.armed_s:
-            yield records.FalseAlarm(trial=THE_RUN, name=alarm.name, detail=f"{detail}, before anything was armed")
+            yield records.FalseAlarm(
+                trial=THE_RUN, name=alarm.name, detail=f"{detail}, before anything was armed"
+            )
 
 
 def modes(seen: Seen, judged: Sequence[records.Trial]) -> records.Table:
     """Return the table of client modes, which shows how well each of them is protected."""
     rows = []
     for mode in MODES.values():
-        mine = [t.outcome for t in judged if t.kind is TrialKind.FAULT and t.id.startswith(f"{mode.name}/")]
+        mine = [
+            t.outcome
+            for t in judged
+            if t.kind is TrialKind.FAULT and t.id.startswith(f"{mode.name}/")
+        ]
         sent = sum(write.mode == mode.name for write in seen.plan.writes)
         stored = mine.count(Outcome.SILENT) + mine.count(Outcome.NOTICED)
-        rows.append((mode.name, mode.checksum or "-", sent, len(mine), mine.count(Outcome.DETECTED), stored))
+        rows.append(
+            (mode.name, mode.checksum or "-", sent, len(mine), mine.count(Outcome.DETECTED), stored)
+        )
     columns = ("client", "checksum", "writes", "damaged", "rejected", "stored damaged")
     return records.Table(name="clients of 2008 and of today", columns=columns, rows=tuple(rows))
 
@@ -126,15 +158,25 @@ def comparison(seen: Seen, judged: Sequence[records.Trial]) -> records.Table:
     faults = [t for t in judged if t.kind is TrialKind.FAULT]
     silent = {t.id for t in faults if t.outcome is Outcome.SILENT}
     read = {s.key: s.reply for s in seen.scan}
-    matching = {key for key in silent if seen.replies[key].etag == read[key].etag == digest(read[key].body).md5}
+    matching = {
+        key
+        for key in silent
+        if seen.replies[key].etag == read[key].etag == digest(read[key].body).md5
+    }
     refusals = [line for line in seen.lines if line.kind == "refused"]
     noticed = refusals or seen.alarms or any(t.detected_by for t in judged)
     every = len(silent) == len(faults) >= PUBLISHED
     rows = (
         (f"every damaged object, {PUBLISHED} at least, is stored and acknowledged (SILENT)", every),
         ("each has an ETag that matches the damaged bytes", bool(silent) and matching == silent),
-        ("nobody notices: nothing is rejected, and no alarm is raised", bool(seen.scan) and not noticed),
-        ("reading everything back finds them, and no others", bool(silent) and _bad(seen) == silent),
+        (
+            "nobody notices: nothing is rejected, and no alarm is raised",
+            bool(seen.scan) and not noticed,
+        ),
+        (
+            "reading everything back finds them, and no others",
+            bool(silent) and _bad(seen) == silent,
+        ),
     )
     return comparison_table("June 2008", rows)
 
@@ -144,12 +186,23 @@ def _bad(seen: Seen) -> set[str]:
 
 
 def _trial(seen: Seen, write: PlannedWrite, stored: Stored | None) -> records.Trial:
-    """Return the record of one request. It proves nothing unless the object could be read afterwards."""
+    """Return the record of one request.
+
+    It proves nothing unless the object could be read afterwards.
+    """
     own = [receipt for receipt in seen.receipts if receipt.identity == write.identity]
-    receipts = [msgspec.structs.replace(receipt, felt=request_felt(receipt, seen.lines)) for receipt in own]
-    refusals = [line for line in seen.lines if line.kind == "refused" and identity(line) == write.identity]
+    receipts = [
+        msgspec.structs.replace(receipt, felt=request_felt(receipt, seen.lines)) for receipt in own
+    ]
+    refusals = [
+        line for line in seen.lines if line.kind == "refused" and identity(line) == write.identity
+    ]
     noticed = [_detection(line) for line in refusals]
-    by_client = {s.reply.noticed_by for s in (*seen.reads, *seen.scan) if s.key == write.key and s.reply.noticed_by}
+    by_client = {
+        s.reply.noticed_by
+        for s in (*seen.reads, *seen.scan)
+        if s.key == write.key and s.reply.noticed_by
+    }
     evidence = Evidence(
         delivered=any(r.delivered is not None for r in receipts),
         host_ok=stored is not None and stored.verdict != "error" and not seen.spoiled,

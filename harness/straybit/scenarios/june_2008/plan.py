@@ -1,4 +1,7 @@
-"""Choose the faulty balancer of June 2008 and the writes that it damages, from topology and seed. Pure."""
+"""Choose the faulty balancer of June 2008 and the writes that it damages, from topology and seed.
+
+Pure.
+"""
 
 from __future__ import annotations
 
@@ -14,23 +17,33 @@ from straybit_faults.wire import Direction
 from straybit_nodes.topology import ServiceKind, Topology
 
 RATE = 0.5
-"""Share of the bodies that the faulty balancer damages, high enough that `WRITES` are nearly always enough."""
+"""Share of the bodies that the faulty balancer damages,
+high enough that `WRITES` are nearly always enough.
+"""
 CONTROL_RATE = 0.1
 """Share of the bodies that are controls: treated in the same way, but not changed."""
 WRITES = 240
-"""Minimum number of writes. Every third acknowledged one is read back, which makes more than 300 requests.
-The number is kept low because a demo has one minute for four runs."""
+"""Minimum number of writes.
+
+Every third acknowledged one is read back, which makes more than 300 requests.
+The number is kept low because a demo has one minute for four runs.
+"""
 DAMAGED = 24
 DAMAGED_PER_MODE = 2
 COVERED = 12
-"""Minimum number of damaged writes with a checksum: enough for `bad-digest-alarm` at any share of the traffic."""
+"""Minimum number of damaged writes with a checksum:
+enough for `bad-digest-alarm` at any share of the traffic.
+"""
 CONTROLS = 2
 SIZES = (256, 4096)
 """Minimum and maximum size of an object, in bytes."""
 
 
 class PlannedWrite(msgspec.Struct, frozen=True):
-    """One PUT of `size` bytes to `key`, in `mode`, through `balancer`. `verdict` is `hit`, `control` or `pass`."""
+    """One PUT of `size` bytes to `key`, in `mode`, through `balancer`.
+
+    `verdict` is `hit`, `control` or `pass`.
+    """
 
     key: str
     mode: str
@@ -68,17 +81,26 @@ class JunePlan(msgspec.Struct, frozen=True):
 
     def lines(self) -> tuple[str, ...]:
         """Return what a dry run prints."""
-        head = f"{self.balancer} damages a {self.unit} of {len(self.damaged)} of {len(self.writes)} writes"
+        head = (
+            f"{self.balancer} damages a {self.unit} of {len(self.damaged)} of "
+            f"{len(self.writes)} writes"
+        )
         return (head, *(self._line(write) for write in self.damaged))
 
     def _line(self, write: PlannedWrite) -> str:
         drawn = self.drawn(write)
         change = f"bit {drawn.bit()}" if self.unit == "bit" else f"mask {drawn.mask():#04x}"
-        return f"{write.identity} ({write.mode}): byte {drawn.byte(write.size)} of {write.size}, {change}"
+        return (
+            f"{write.identity} ({write.mode}): "
+            f"byte {drawn.byte(write.size)} of {write.size}, {change}"
+        )
 
 
 class JuneMinimums(msgspec.Struct, frozen=True, kw_only=True):
-    """The numbers of writes that a plan must reach. `covered` counts damaged writes with a checksum."""
+    """The numbers of writes that a plan must reach.
+
+    `covered` counts damaged writes with a checksum.
+    """
 
     writes: int = WRITES
     damaged: int = DAMAGED
@@ -90,7 +112,9 @@ class JuneMinimums(msgspec.Struct, frozen=True, kw_only=True):
 MINIMUMS = JuneMinimums()
 
 
-def june_plan(topology: Topology, seed: int, *, unit: str = "byte", at_least: JuneMinimums = MINIMUMS) -> JunePlan:
+def june_plan(
+    topology: Topology, seed: int, *, unit: str = "byte", at_least: JuneMinimums = MINIMUMS
+) -> JunePlan:
     """Draw the faulty balancer, and enough writes that some are damaged in every mode.
 
     `unit` is `byte`, as Amazon said, or `bit`, as some reports said.
@@ -116,4 +140,9 @@ def _has_enough_damage(writes: list[PlannedWrite], at_least: JuneMinimums) -> bo
     covered = sum(hit[mode.name] for mode in MODES.values() if mode.checksum)
     spread = all(hit[mode] >= at_least.damaged_per_mode for mode in MODES)
     controls = sum(write.verdict == "control" for write in writes)
-    return hit.total() >= at_least.damaged and covered >= at_least.covered and spread and controls >= at_least.controls
+    return (
+        hit.total() >= at_least.damaged
+        and covered >= at_least.covered
+        and spread
+        and controls >= at_least.controls
+    )

@@ -1,6 +1,8 @@
-"""June 20-22, 2008: one load balancer changes single bytes of customers' objects, and only those who sent MD5s notice.
+"""June 20-22, 2008: one load balancer changes single bytes of customers' objects,
+and only those who sent MD5s notice.
 
-Sources: Amazon's posts in its developer forum of June 2008, and Data Center Knowledge of 2008-06-27.
+Sources: Amazon's posts in its developer forum of June 2008,
+and Data Center Knowledge of 2008-06-27.
 """
 
 from __future__ import annotations
@@ -13,7 +15,14 @@ import msgspec
 
 from straybit.backends.stalls import HostWatch
 from straybit.journal import records
-from straybit.scenarios.june_2008.judge import Seen, comparison, expectations, false_alarms, modes, trials
+from straybit.scenarios.june_2008.judge import (
+    Seen,
+    comparison,
+    expectations,
+    false_alarms,
+    modes,
+    trials,
+)
 from straybit.scenarios.june_2008.plan import CONTROL_RATE, RATE, JunePlan, PlannedWrite, june_plan
 from straybit.scenarios.run import Run
 from straybit.scenarios.scenario import UNSTEADY, Scenario
@@ -24,20 +33,31 @@ from straybit.workload.checked_client import Stored
 from straybit.workload.load import RequestResult
 
 GOLDEN = 42
-"""Number of writes in one turn before arming: two in each mode through each balancer of the default cluster."""
+"""Number of writes in one turn before arming:
+two in each mode through each balancer of the default cluster.
+"""
 GOLDEN_TURNS = 2
-"""Number of turns, which are spread over `GOLDEN_S`. Writing without pauses would only make a fast host work more."""
+"""Number of turns, which are spread over `GOLDEN_S`.
+
+Writing without pauses would only make a fast host work more.
+"""
 GOLDEN_S = 2.0
-"""Minimum duration of the golden stretch: the load before arming, with which everything later is compared."""
+"""Minimum duration of the golden stretch:
+the load before arming, with which everything later is compared.
+"""
 GOLDEN_PREFIX = "golden/"
 CLIENTS = 6
 """Number of clients that write concurrently."""
 READ_EVERY = 3
 """One of this many acknowledged writes is read back at once, as clients do."""
 PATIENCE = 4.0
-"""Factor for timeouts: a busy machine may need longer for a request, and that does not change the result."""
+"""Factor for timeouts: a busy machine may need longer for a request,
+and that does not change the result.
+"""
 TOXIC = "june"
-"""Name of the toxic on the balancer's links to coordinators, where one damaged body reaches all replicas."""
+"""Name of the toxic on the balancer's links to coordinators,
+where one damaged body reaches all replicas.
+"""
 
 
 class June:
@@ -48,19 +68,29 @@ class June:
         self.plan = plan
         self.seen = Seen(plan=plan, started=run.started, budgets=run.budgets, replay=run.replay)
         self.samples: dict[str, RequestResult] = {}
-        self.links = [s.name for s in run.topology.links() if s.caller == plan.balancer and s.wire == "http1"]
+        self.links = [
+            s.name for s in run.topology.links() if s.caller == plan.balancer and s.wire == "http1"
+        ]
         self._acknowledged = itertools.count(1)
 
     def golden(self) -> bool:
-        """Run the same kind of load before arming, and return whether every request succeeded. If not, the run ends."""
+        """Run the same kind of load before arming, and return whether every request succeeded.
+
+        If not, the run ends.
+        """
         began_s = self.run.now()
         writes: list[PlannedWrite] = []
         for turn in range(GOLDEN_TURNS):
             prefix = f"{GOLDEN_PREFIX}{turn}/"
-            some = [msgspec.structs.replace(w, key=f"{prefix}{w.key}") for w in self.plan.writes[:GOLDEN]]
+            some = [
+                msgspec.structs.replace(w, key=f"{prefix}{w.key}")
+                for w in self.plan.writes[:GOLDEN]
+            ]
             self.load(some)
             writes += some
-            self.run.cluster.clock.pause(max(0.0, began_s + GOLDEN_S * (turn + 1) / GOLDEN_TURNS - self.run.now()))
+            self.run.cluster.clock.pause(
+                max(0.0, began_s + GOLDEN_S * (turn + 1) / GOLDEN_TURNS - self.run.now())
+            )
         failed = [w.key for w in writes if not self.seen.replies[w.key].ok]
         failed += [read.key for read in self.seen.reads if read.verdict != "right"]
         if failed:
@@ -80,7 +110,9 @@ class June:
         self.seen.replies[write.key] = reply
         self.samples[write.key] = RequestResult(self.run.home(write.key), began_s, reply.ok)
         if reply.ok and next(self._acknowledged) % READ_EVERY == 0:
-            self.seen.reads.append(self.run.get(write.key, balancer=write.balancer, mode=write.mode))
+            self.seen.reads.append(
+                self.run.get(write.key, balancer=write.balancer, mode=write.mode)
+            )
 
     def arm(self) -> None:
         """Make the balancer faulty."""
@@ -89,7 +121,9 @@ class June:
         chance = {"seed": self.plan.seed, "rate": RATE, "control_rate": CONTROL_RATE}
         self.seen.armed_s = self.run.now()
         for link in self.links:
-            self.run.cluster.proxy.add_toxic(link, kind, aim | chance, stream="upstream", name=TOXIC)
+            self.run.cluster.proxy.add_toxic(
+                link, kind, aim | chance, stream="upstream", name=TOXIC
+            )
 
     def take_out(self) -> None:
         """Remove the fault, and wait until the cluster is steady."""
@@ -103,8 +137,9 @@ class June:
             self.run.record(records.LogLine(at_s=self.run.now(), service="steady", what=str(error)))
 
     def scan(self, named: Iterable[str]) -> tuple[Stored, ...]:
-        """Read every key that a client tried to write during the fault. This needs no knowledge of the plan.
+        """Read every key that a client tried to write during the fault.
 
+        This needs no knowledge of the plan.
         Reads go through the balancers of the region in which the key was written, in turn.
         Balancers that an alarm `named` are skipped if the region has others.
         """
@@ -112,15 +147,21 @@ class June:
         turns = {}
         for region in self.run.regions():
             balancers = self.run.balancers(region)
-            turns[region] = itertools.cycle([name for name in balancers if name not in suspects] or balancers)
+            turns[region] = itertools.cycle(
+                [name for name in balancers if name not in suspects] or balancers
+            )
         tried = self.run.ledger.keys()
         keys = [key for key in tried if not key.startswith(GOLDEN_PREFIX)]
         return self.run.scan([(key, next(turns[self.run.home(key)])) for key in keys])
 
     def collect(self, monitor: BadDigestMonitor, host: HostWatch) -> None:
-        """Add what the proxy, the services' logs, the monitor and the watch on the host have seen."""
+        """Add what the proxy, the services' logs,
+        the monitor and the watch on the host have seen.
+        """
         proxy, observers = self.run.cluster.proxy, self.run.cluster.observers
-        self.seen.receipts = [one for link in self.links for one in proxy.receipts(link) if one.toxic == TOXIC]
+        self.seen.receipts = [
+            one for link in self.links for one in proxy.receipts(link) if one.toxic == TOXIC
+        ]
         self.seen.lines = [line for kind in ("refused", "request") for line in observers.seen(kind)]
         self.seen.alarms, self.seen.blind = monitor.alarms, monitor.errors
         self.seen.excuse = host.excuse
@@ -128,7 +169,10 @@ class June:
     def judge(self) -> None:
         """Judge what was seen, and record trials, alarms, tables and expectations."""
         seen, judged = self.seen, trials(self.seen)
-        blind = (records.Error(what=f"bad-digest-alarm may have missed something: {error}") for error in seen.blind)
+        blind = (
+            records.Error(what=f"bad-digest-alarm may have missed something: {error}")
+            for error in seen.blind
+        )
         results: Iterable[records.JournalRecord] = (
             *judged,
             *seen.alarms,

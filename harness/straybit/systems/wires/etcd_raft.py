@@ -1,9 +1,12 @@
 """The wire `etcd-raft`: what the members of etcd tell each other; see `rafthttp` and `raft.proto`.
 
-Each member asks every other one for two endless HTTP replies, whose chunks hold the messages of Raft.
-`/raft/stream/message` has any message behind its length. `/raft/stream/msgapp` has `append`, or just its `entries`.
+Each member asks every other one for two endless HTTP replies,
+whose chunks hold the messages of Raft.
+`/raft/stream/message` has any message behind its length.
+`/raft/stream/msgapp` has `append`, or just its `entries`.
 Identity: what the first entry does: `put`, `delete`, `other`, or `empty` if there is none.
-All other traffic is read by the wire `http1`. Reading ends at a message that is spread over several chunks.
+All other traffic is read by the wire `http1`.
+Reading ends at a message that is spread over several chunks.
 """
 
 from __future__ import annotations
@@ -11,20 +14,49 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import ClassVar
 
-from straybit_faults.wire import Conversation, Direction, Field, FieldClass, Form, Message, Parser, Part, Wire
+from straybit_faults.wire import (
+    Conversation,
+    Direction,
+    Field,
+    FieldClass,
+    Form,
+    Message,
+    Parser,
+    Part,
+    Wire,
+)
 from straybit_faults.wires.http1 import WIRE as HTTP
 from straybit_faults.wires.protobuf import read_varint
 
 _TYPES = {
     **{2: "proposal", 3: "append", 4: "append_reply", 5: "vote", 6: "vote_reply", 8: "heartbeat"},
-    **{9: "heartbeat_reply", 13: "transfer", 14: "timeout_now", 15: "read_index", 16: "read_index_reply"},
+    **{
+        9: "heartbeat_reply",
+        13: "transfer",
+        14: "timeout_now",
+        15: "read_index",
+        16: "read_index_reply",
+    },
     **{17: "pre_vote", 18: "pre_vote_reply"},
 }
 _NAMES = {
-    **{"1": "type", "2": "to", "3": "from", "4": "term", "5": "log_term", "6": "index", "8": "commit"},
+    **{
+        "1": "type",
+        "2": "to",
+        "3": "from",
+        "4": "term",
+        "5": "log_term",
+        "6": "index",
+        "8": "commit",
+    },
     **{"9": "snapshot", "10": "reject", "11": "reject_hint", "12": "context", "13": "vote"},
     **{"7.1": "entry.type", "7.2": "entry.term", "7.3": "entry.index", "7.4": "entry.data"},
-    **{"7.4.100.1": "entry.request", "7.4.4.1": "put.key", "7.4.4.2": "put.value", "7.4.5.1": "delete.key"},
+    **{
+        "7.4.100.1": "entry.request",
+        "7.4.4.1": "put.key",
+        "7.4.4.2": "put.value",
+        "7.4.5.1": "delete.key",
+    },
 }
 """Names of fields, by the numbers of the fields that lead to them."""
 _NESTED = {"7", "7.4", "7.4.100", "7.4.4", "7.4.5"}
@@ -33,7 +65,10 @@ _END = b"\r\n"
 
 
 def _fields(data: bytes, at: int, stop: int, path: str = "") -> Iterator[Field]:
-    """Yield the known fields of a message of Protocol Buffers. Raises ValueError if it is invalid."""
+    """Yield the known fields of a message of Protocol Buffers.
+
+    Raises ValueError if it is invalid.
+    """
     while at < stop:
         tag, start = read_varint(data, at)
         value, at = read_varint(data, start)
@@ -43,10 +78,14 @@ def _fields(data: bytes, at: int, stop: int, path: str = "") -> Iterator[Field]:
         if tag & 7 not in (0, 2) or not start <= at <= stop:
             raise ValueError(f"field {key} cannot be read")
         try:
-            inner = [*_fields(data, start, at, f"{key}.")] if key in _NESTED and form is None else []
+            inner = (
+                [*_fields(data, start, at, f"{key}.")] if key in _NESTED and form is None else []
+            )
         except ValueError:  # an entry can hold anything
             inner = []
-        yield from inner or ([Field(_NAMES[key], start, at - start, form=form)] if key in _NAMES else [])
+        yield from inner or (
+            [Field(_NAMES[key], start, at - start, form=form)] if key in _NAMES else []
+        )
 
 
 def _sized(data: bytes, at: int, name: str, path: str = "") -> tuple[list[Field], int]:
@@ -54,7 +93,10 @@ def _sized(data: bytes, at: int, name: str, path: str = "") -> tuple[list[Field]
     stop = at + 8 + int.from_bytes(data[at : at + 8])
     if stop > len(data):
         raise ValueError("a message that is spread over several chunks")
-    return [Field(name, at, 8, FieldClass.LENGTH, number=True), *_fields(data, at + 8, stop, path)], stop
+    return [
+        Field(name, at, 8, FieldClass.LENGTH, number=True),
+        *_fields(data, at + 8, stop, path),
+    ], stop
 
 
 def _read_message(data: bytes, *head: Field) -> Message:
@@ -77,7 +119,10 @@ def _read_append(data: bytes) -> Message:
 
 def _name(kind: str, size: int, fields: list[Field]) -> Message:
     owners = [field.name.partition(".")[0] for field in fields]
-    verb = next((one for one in owners if one in ("put", "delete")), "other" if "entry" in owners else "empty")
+    verb = next(
+        (one for one in owners if one in ("put", "delete")),
+        "other" if "entry" in owners else "empty",
+    )
     return Message(kind, size, fields, verb)
 
 
@@ -92,7 +137,11 @@ class _Replies:
     def read(self, data: bytes) -> Message | Part | int:
         if not self._stream:
             found = self._http.read(data)
-            if isinstance(found, Message) and found.open and "/raft/stream/" in (found.identity or ""):
+            if (
+                isinstance(found, Message)
+                and found.open
+                and "/raft/stream/" in (found.identity or "")
+            ):
                 self._stream = found.identity or ""
                 return Message(found.kind, found.size, (), found.identity)
             return found
@@ -120,7 +169,9 @@ class _Raft(Wire):
     identity = "put"
     kinds: ClassVar[dict[str, Direction | None]] = {
         **HTTP.kinds,
-        **dict.fromkeys((*_TYPES.values(), "entries", "keepalive", "msgapp_keepalive", "other"), Direction.DOWN),
+        **dict.fromkeys(
+            (*_TYPES.values(), "entries", "keepalive", "msgapp_keepalive", "other"), Direction.DOWN
+        ),
     }
 
     def open(self) -> Conversation:
@@ -131,7 +182,10 @@ class _Raft(Wire):
         if kind in HTTP.kinds:
             return HTTP.fields(kind)
         lengths = ((name, FieldClass.LENGTH, 64) for name in _LENGTHS)
-        return (*lengths, *((name, FieldClass.PAYLOAD, None) for name in ("format", *_NAMES.values())))
+        return (
+            *lengths,
+            *((name, FieldClass.PAYLOAD, None) for name in ("format", *_NAMES.values())),
+        )
 
 
 WIRE = _Raft()

@@ -1,7 +1,10 @@
-"""The wire `nats-route`: what the servers of a NATS cluster tell each other; see `route.go` and `raft.go`.
+"""The wire `nats-route`: what the servers of a NATS cluster tell each other.
 
-Both directions are alike. JetStream replicates with Raft, whose messages are the payload of routed ones.
-Identity of these: the group, `meta` or `stream`, and for `append` whether it has a `message`, `other` entries or
+See `route.go` and `raft.go`.
+Both directions are alike.
+JetStream replicates with Raft, whose messages are the payload of routed ones.
+Identity of these: the group, `meta` or `stream`,
+and for `append` whether it has a `message`, `other` entries or
 none (`heartbeat`). Any other routed message has its account and subject, as in `$G orders.new`.
 """
 
@@ -21,18 +24,28 @@ def _eight(*names: str) -> list[Part]:
 
 
 def _text(name: str, size: int) -> tuple[Part, Part]:
-    return number(f"{name}.length", size, FieldClass.LENGTH, nullable=False), Part(name, f"{name}.length")
+    return number(f"{name}.length", size, FieldClass.LENGTH, nullable=False), Part(
+        name, f"{name}.length"
+    )
 
 
 _ENTRY = (
-    *(number("entry.length", 4, FieldClass.LENGTH), number("entry.type", 1), number("entry.operation", 1)),
+    *(
+        number("entry.length", 4, FieldClass.LENGTH),
+        number("entry.type", 1),
+        number("entry.operation", 1),
+    ),
     *_eight("message.sequence", "message.time"),
     *(*_text("message.subject", 2), *_text("message.reply", 2)),
     *(*_text("message.headers", 2), *_text("message.data", 4)),
 )
 _ENTRIES = number("count", 2, FieldClass.LENGTH)
 _RAFT: dict[str, tuple[Part, ...]] = {
-    "append": (Part("leader", 8), *_eight("term", "commit", "previous_term", "previous_index"), _ENTRIES),
+    "append": (
+        Part("leader", 8),
+        *_eight("term", "commit", "previous_term", "previous_index"),
+        _ENTRIES,
+    ),
     "append_reply": (*_eight("term", "index"), Part("peer", 8), number("success", 1)),
     "vote": (*_eight("term", "last_term", "last_index"), Part("candidate", 8)),
     "vote_reply": (number("term", 8), Part("peer", 8), number("granted", 1)),
@@ -51,7 +64,9 @@ class _Session:
 
     def name(self, message: Message, text: Callable[[Field], bytes]) -> Message:
         texts = {field.name: text(field) for field in message.fields}
-        account, subject, reply = (texts.get(one, b"").decode("latin-1") for one in ("account", "subject", "reply_to"))
+        account, subject, reply = (
+            texts.get(one, b"").decode("latin-1") for one in ("account", "subject", "reply_to")
+        )
         if message.kind not in _RAFT:
             identity = _GENERATED.sub("*", f"{account} {subject}").strip() or message.kind
             return Message(message.kind, message.size, message.fields, identity)
@@ -63,7 +78,13 @@ class _Session:
         else:
             self._groups[reply] = identity
         if message.kind == "append":
-            what = "heartbeat" if not any(data[_COUNT]) else "message" if data[_TYPE] == _STORE else "other"
+            what = (
+                "heartbeat"
+                if not any(data[_COUNT])
+                else "message"
+                if data[_TYPE] == _STORE
+                else "other"
+            )
             layout = (*layout, *{"heartbeat": (), "message": _ENTRY, "other": _ENTRY[:2]}[what])
             identity += f" {what}"
         fields += [field.move(payload.at) for field in locate(layout, data, little=True)]
@@ -81,7 +102,11 @@ _LINES = (
     _routed("append_reply", rb"\$NRG\.R\.\S+", b"25"),
     _routed("vote_reply", rb"\$NRG\.R\.\S+", b"17"),
     _routed("message", rb"\S+"),
-    LineKind("message", rb"HMSG (?P<account>\S+) (?P<subject>\S+) (?:.+ )?(?P<head>\d+) (?P<size>\d+)", body="payload"),
+    LineKind(
+        "message",
+        rb"HMSG (?P<account>\S+) (?P<subject>\S+) (?:.+ )?(?P<head>\d+) (?P<size>\d+)",
+        body="payload",
+    ),
     LineKind("subscribe", rb"(?P<verb>RS\+) (?P<account>\S+) (?P<subject>\S+).*"),
     LineKind("unsubscribe", rb"(?P<verb>RS-) (?P<account>\S+) (?P<subject>\S+).*"),
     *(LineKind(kind, rb"(?P<verb>%s)\s*" % kind.encode()) for kind in ("ping", "pong")),
@@ -96,4 +121,11 @@ class _Route(Lines):
         return (*super().fields(kind), *((part.name, part.cls, None) for part in layout))
 
 
-WIRE = _Route("nats-route", _LINES, _LINES, _Session, "stream message", classes={"options": FieldClass.ADDRESS})
+WIRE = _Route(
+    "nats-route",
+    _LINES,
+    _LINES,
+    _Session,
+    "stream message",
+    classes={"options": FieldClass.ADDRESS},
+)

@@ -1,4 +1,7 @@
-"""The wire `valkey-bus`: what the nodes of a Valkey or Redis cluster tell each other; see `cluster_legacy.h`."""
+"""The wire `valkey-bus`: what the nodes of a Valkey or Redis cluster tell each other.
+
+See `cluster_legacy.h`.
+"""
 
 from __future__ import annotations
 
@@ -6,7 +9,11 @@ from straybit_faults.wire import FieldClass as C
 from straybit_faults.wires.framed import Framed, Frames, Kind, Kinds, Part, Repeat, number
 
 _START = (
-    *(Part("signature", 4, C.PROTOCOL), number("length", 4, C.LENGTH), number("version", 2, C.PROTOCOL)),
+    *(
+        Part("signature", 4, C.PROTOCOL),
+        number("length", 4, C.LENGTH),
+        number("version", 2, C.PROTOCOL),
+    ),
     *(number("port", 2, C.ADDRESS), number("type", 2, C.TYPE), number("count", 2, C.LENGTH)),
 )
 _HEADER = (
@@ -17,7 +24,11 @@ _HEADER = (
     *(number("flags", 2, C.FLAGS), number("state", 1, C.FLAGS), Part("mflags", 3, C.FLAGS)),
 )
 _NODE = (
-    *(Part("gossip{}.name", 40), number("gossip{}.ping_sent", 4), number("gossip{}.pong_received", 4)),
+    *(
+        Part("gossip{}.name", 40),
+        number("gossip{}.ping_sent", 4),
+        number("gossip{}.pong_received", 4),
+    ),
     *(Part("gossip{}.ip", 46, C.ADDRESS), number("gossip{}.port", 2, C.ADDRESS)),
     *(number("gossip{}.cport", 2, C.ADDRESS), number("gossip{}.flags", 2, C.FLAGS)),
     *(number("gossip{}.pport", 2, C.ADDRESS), Part("gossip{}.unused", 2, C.PROTOCOL)),
@@ -43,7 +54,10 @@ _KINDS = {
     4 | _LIGHT: Kind("publish", _PUBLISHED),
     5: Kind("auth_request", _HEADER),
     6: Kind("auth_ack", _HEADER),
-    7: Kind("update", (*_HEADER, number("node.configEpoch", 8), Part("node", 40), Part("node.slots", 2048))),
+    7: Kind(
+        "update",
+        (*_HEADER, number("node.configEpoch", 8), Part("node", 40), Part("node.slots", 2048)),
+    ),
     8: Kind("mfstart", _HEADER),
 }
 _TAGS = Kinds(12, {tag.to_bytes(2): kind for tag, kind in _KINDS.items()}, other=Kind("other"))

@@ -17,7 +17,8 @@ KEY = "x-straybit"
 class Hints(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """Commands and patterns, by service.
 
-    `reset` has commands that prepare each run of the test, and `state` has commands that print what it leaves behind.
+    `reset` has commands that prepare each run of the test,
+    and `state` has commands that print what it leaves behind.
     `notices` has patterns for the lines of a log that report damage.
     `may_damage` names servers outside the application that may get wrong values.
     `traffic` is the command that uses the application in trials.
@@ -33,14 +34,29 @@ class Hints(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 def hints_in(model: Model, more: Hints) -> Hints:
     """Return the hints in a compose file, extended and replaced by `more`. Raises TargetError."""
     try:
-        own = msgspec.convert(json.loads(json.dumps(model.get(KEY) or {}).replace("$$", "$")), Hints)
-        reset, state, notices = own.reset | more.reset, own.state | more.state, own.notices | more.notices
+        own = msgspec.convert(
+            json.loads(json.dumps(model.get(KEY) or {}).replace("$$", "$")), Hints
+        )
+        reset, state, notices = (
+            own.reset | more.reset,
+            own.state | more.state,
+            own.notices | more.notices,
+        )
         for pattern in notices.values():
             re.compile(pattern)
     except msgspec.ValidationError as error:
-        raise TargetError(f"{KEY}: {error}; it takes {', '.join(Hints.__struct_fields__)}") from error
+        raise TargetError(
+            f"{KEY}: {error}; it takes {', '.join(Hints.__struct_fields__)}"
+        ) from error
     except re.error as error:
-        raise TargetError(f"notices: {error.pattern!r} is not a regular expression: {error}") from error
+        raise TargetError(
+            f"notices: {error.pattern!r} is not a regular expression: {error}"
+        ) from error
     for name in {*reset, *state, *notices} - model["services"].keys():
-        raise TargetError(f"there is no service {name!r}; {suggest_alternatives(name, model['services'], 'there are')}")
-    return Hints(reset, state, notices, own.may_damage + more.may_damage, more.traffic or own.traffic)
+        raise TargetError(
+            f"there is no service {name!r}; "
+            f"{suggest_alternatives(name, model['services'], 'there are')}"
+        )
+    return Hints(
+        reset, state, notices, own.may_damage + more.may_damage, more.traffic or own.traffic
+    )

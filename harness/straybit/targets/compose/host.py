@@ -1,4 +1,6 @@
-"""A compose application as the backend of trials: its links, its exits, and faults of its services."""
+"""A compose application as the backend of trials:
+its links, its exits, and faults of its services.
+"""
 
 from __future__ import annotations
 
@@ -39,16 +41,27 @@ class ComposeHost:
         self._exits: list[Exit] = []
 
     def recognise(self) -> None:
-        """Find the protocol of each link by its traffic so far, or else by its port, and stop recording."""
-        seen = {sent.link: sent.wire for sent in TrafficReader().read(self.proxy.traffic().passages).messages}
+        """Find the protocol of each link by its traffic so far,
+        or else by its port, and stop recording.
+        """
+        seen = {
+            sent.link: sent.wire
+            for sent in TrafficReader().read(self.proxy.traffic().passages).messages
+        }
         usual = {str(port): wire for wire, port in reversed([*known_schemes().values()])}
         for link, proxy in self.proxy.proxies().items():
-            self._wires[link] = seen.get(link) or usual.get(proxy.upstream.rpartition(":")[2]) or UNKNOWN
+            self._wires[link] = (
+                seen.get(link) or usual.get(proxy.upstream.rpartition(":")[2]) or UNKNOWN
+            )
         self.proxy.reset()
 
     def wires(self, caller: str | None = None) -> Mapping[str, str]:
         """See Links."""
-        return {name: wire for name, wire in self._wires.items() if caller in (None, name.partition(":")[0])}
+        return {
+            name: wire
+            for name, wire in self._wires.items()
+            if caller in (None, name.partition(":")[0])
+        }
 
     def owners(self) -> Sequence[str]:
         """See Links: messages can be about anybody."""
@@ -66,11 +79,18 @@ class ComposeHost:
 
     def away(self) -> tuple[str, ...]:
         """See Backend."""
-        return tuple(f"{name} is not in service" for name in self.services.names if self.services.taken_away(name))
+        return tuple(
+            f"{name} is not in service"
+            for name in self.services.names
+            if self.services.taken_away(name)
+        )
 
     def doubts(self) -> tuple[str, ...]:
         """See Backend. Toxics that only record do not count."""
-        return (*(line for line in self.proxy.doubts() if " toxic observe-" not in line), *self.away())
+        return (
+            *(line for line in self.proxy.doubts() if " toxic observe-" not in line),
+            *self.away(),
+        )
 
     def watch_host(self) -> HostWatch:
         """See Backend."""
@@ -98,11 +118,17 @@ class ComposeHost:
         self.services.restart(self._containers(name))
 
     def control(self, name: str) -> NoReturn:
-        """Refuse faults of disks and clocks, which nodes of the reference cluster simulate themselves."""
-        raise FlipIdError(f"straybit cannot reach the disk or clock of {name}; use Kill, Pause or Restart")
+        """Refuse faults of disks and clocks,
+        which nodes of the reference cluster simulate themselves.
+        """
+        raise FlipIdError(
+            f"straybit cannot reach the disk or clock of {name}; use Kill, Pause or Restart"
+        )
 
     def _containers(self, service: str) -> list[str]:
         names = self.services.names
         if service not in names:
-            raise FlipIdError(f"no service {service!r} runs; {suggest_alternatives(service, names, 'there are')}")
+            raise FlipIdError(
+                f"no service {service!r} runs; {suggest_alternatives(service, names, 'there are')}"
+            )
         return [name for name in names if service in (name, service_of(name))]

@@ -7,7 +7,13 @@ from collections.abc import Callable
 from importlib.metadata import distribution
 from zlib import crc32
 
-from straybit.backends.containers.building import build_image, metadata_files, pack_context, package_files, requirements
+from straybit.backends.containers.building import (
+    build_image,
+    metadata_files,
+    pack_context,
+    package_files,
+    requirements,
+)
 from straybit.backends.containers.engine import Engine
 
 BASE = "python:3.12-slim"
@@ -27,7 +33,8 @@ CMD ["--host", "0.0.0.0"]
 
 
 def proxy_image(engine: Engine, say: Callable[[str], None]) -> str:
-    """Return the image that STRAYBIT_PROXY_IMAGE names, or the one of this version, which is built if it is missing.
+    """Return the image that STRAYBIT_PROXY_IMAGE names, or the one of this version,
+    which is built if it is missing.
 
     Raises EngineError.
     """
@@ -42,7 +49,10 @@ def proxy_image(engine: Engine, say: Callable[[str], None]) -> str:
 
 
 def build_context() -> bytes:
-    """Return the Dockerfile and the proxy's code as a tar archive; the same installation gives the same bytes."""
+    """Return the Dockerfile and the proxy's code as a tar archive.
+
+    The same installation gives the same bytes.
+    """
     needed = " ".join(f"'{text}'" for text in requirements(NEEDED))
     content = {"Dockerfile": DOCKERFILE.format(base=BASE, needed=needed).encode()}
     for path, data in (metadata_files() | package_files("straybit_faults")).items():

@@ -44,7 +44,9 @@ def find_links(model: Model, exposed: Mapping[str, Sequence[int]] = {}) -> dict[
             shares_network = networks_of(model, caller) & networks_of(model, callee)
             if callee == caller or other.get("network_mode") or not shares_network:
                 continue
-            ports = sorted(ports_of(other, exposed.get(callee, ())), key=lambda port: port not in usual)
+            ports = sorted(
+                ports_of(other, exposed.get(callee, ())), key=lambda port: port not in usual
+            )
             names = names_of(callee, other, service.get("links", ()))
             links = dict(find_ports(names, settings_of(service), default=ports[0] if ports else 0))
             if not links and callee in service.get("depends_on", {}) and ports:
@@ -54,10 +56,16 @@ def find_links(model: Model, exposed: Mapping[str, Sequence[int]] = {}) -> dict[
 
 
 def owner_of(model: Model, name: str) -> str:
-    """Return the service whose network a service uses: its own, unless `network_mode` names another one."""
+    """Return the service whose network a service uses:
+    its own, unless `network_mode` names another one.
+    """
     mode = model["services"][name].get("network_mode") or ""
     other = mode.removeprefix("service:")
-    return owner_of(model, other) if mode.startswith("service:") and other in model["services"] else name
+    return (
+        owner_of(model, other)
+        if mode.startswith("service:") and other in model["services"]
+        else name
+    )
 
 
 def networks_of(model: Model, name: str) -> frozenset[str]:
@@ -66,9 +74,13 @@ def networks_of(model: Model, name: str) -> frozenset[str]:
 
 
 def names_of(name: str, service: Model, links: Sequence[str] = ()) -> tuple[str, ...]:
-    """Return the host names by which other services reach this one, including its aliases in a caller's `links`."""
+    """Return the host names by which other services reach this one,
+    including its aliases in a caller's `links`.
+    """
     aliases = (
-        alias for network in (service.get("networks") or {}).values() for alias in (network or {}).get("aliases", ())
+        alias
+        for network in (service.get("networks") or {}).values()
+        for alias in (network or {}).get("aliases", ())
     )
     own = (service.get("container_name"), service.get("hostname"))
     linked = (link.partition(":")[2] for link in links if link.startswith(f"{name}:"))
@@ -76,18 +88,26 @@ def names_of(name: str, service: Model, links: Sequence[str] = ()) -> tuple[str,
 
 
 def ports_of(service: Model, exposed: Sequence[int] = ()) -> tuple[int, ...]:
-    """Return the TCP ports on which a service listens, as far as its settings and its image tell."""
+    """Return the TCP ports on which a service listens,
+    as far as its settings and its image tell.
+    """
     entries = (str(entry).partition("/") for entry in service.get("expose", ()))
     declared = [int(port) for port, _, protocol in entries if port.isdigit() and protocol != "udp"]
-    published = [port["target"] for port in service.get("ports", ()) if port.get("protocol", "tcp") == "tcp"]
+    published = [
+        port["target"] for port in service.get("ports", ()) if port.get("protocol", "tcp") == "tcp"
+    ]
     return tuple(dict.fromkeys((*exposed, *declared, *published)))
 
 
 def settings_of(service: Model) -> dict[str, str]:
     """Return the variables of a service, and its command under the empty name."""
-    words = " ".join(map(str, (*(service.get("entrypoint") or ()), *(service.get("command") or ()))))
+    words = " ".join(
+        map(str, (*(service.get("entrypoint") or ()), *(service.get("command") or ())))
+    )
     found = {"": words, **(service.get("environment") or {})}
-    return {name: str(value).replace("$$", "$") for name, value in found.items() if value is not None}
+    return {
+        name: str(value).replace("$$", "$") for name, value in found.items() if value is not None
+    }
 
 
 def outside_hosts(model: Model) -> dict[str, str]:
@@ -95,8 +115,14 @@ def outside_hosts(model: Model) -> dict[str, str]:
     found: dict[str, str] = {}
     inside = {"localhost", "127.0.0.1", "0.0.0.0", "::1", "::"}
     for name, service in model["services"].items():
-        inside |= {*names_of(name, service), *(link.rpartition(":")[2] for link in service.get("links", ()))}
-        inside |= {(network or {}).get("ipv4_address", "") for network in (service.get("networks") or {}).values()}
+        inside |= {
+            *names_of(name, service),
+            *(link.rpartition(":")[2] for link in service.get("links", ())),
+        }
+        inside |= {
+            (network or {}).get("ipv4_address", "")
+            for network in (service.get("networks") or {}).values()
+        }
         for key, value in settings_of(service).items():
             found |= dict.fromkeys(hosts_in(key, value), f"{key or 'the command'} of {name} names")
     return {host: setting for host, setting in found.items() if host not in inside}
@@ -105,7 +131,8 @@ def outside_hosts(model: Model) -> dict[str, str]:
 def connections_in(tables: str) -> Iterator[tuple[str, int]]:
     """Yield the address and port at the other end of each connection that a container has opened.
 
-    `tables` is the content of /proc/net/tcp and /proc/net/tcp6, which also list connections of the last minute.
+    `tables` is the content of /proc/net/tcp and /proc/net/tcp6,
+    which also list connections of the last minute.
     """
     rows = [line.split()[1:4] for line in tables.splitlines() if re.match(r"\s*\d+: ", line)]
     listening = {local.rpartition(":")[2] for local, _, state in rows if state == "0A"}

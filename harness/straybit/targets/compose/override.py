@@ -1,9 +1,13 @@
-"""The compose file that puts proxies between the services of an application, without a change to its own; pure.
+"""The compose file that puts proxies between the services of an application,
+without a change to its own; pure.
 
 Theory of operation.
-A `links` entry of compose gives a service a private name for another one, which Docker resolves before all others.
-So `links: ["straybit-web:db"]` leads `web` to its own proxy whenever it connects to `db`, and nobody else notices.
-That proxy listens on every port of `db`. If `web` calls two services at the same port, it gets another proxy.
+A `links` entry of compose gives a service a private name for another one,
+which Docker resolves before all others.
+So `links: ["straybit-web:db"]` leads `web` to its own proxy whenever it connects to `db`,
+and nobody else notices.
+That proxy listens on every port of `db`.
+If `web` calls two services at the same port, it gets another proxy.
 
 Ports that services publish move to the proxy of the test, which is the caller there.
 """
@@ -17,7 +21,14 @@ from typing import Any
 import msgspec
 
 from straybit.capture.proxy_links import OBSERVE
-from straybit.targets.compose.links import ComposeLink, Model, names_of, networks_of, owner_of, ports_of
+from straybit.targets.compose.links import (
+    ComposeLink,
+    Model,
+    names_of,
+    networks_of,
+    owner_of,
+    ports_of,
+)
 from straybit.targets.compose.traffic import TEST, link_name
 from straybit.trial.errors import TargetError
 
@@ -28,11 +39,16 @@ FRONT = 61_001
 OURS = "straybit"
 """The beginning of the names of all that is added."""
 _ALL_PORTS = "ports instead of the others"
-"""Stands for `ports: !override`, which replaces the list in the compose file. JSON is YAML, but has no such tags."""
+"""Stands for `ports: !override`, which replaces the list in the compose file.
+
+JSON is YAML, but has no such tags.
+"""
 
 
 class Override(msgspec.Struct, frozen=True):
-    """A compose file, the services of its proxies, and the services that have to be created again."""
+    """A compose file, the services of its proxies,
+    and the services that have to be created again.
+    """
 
     text: str
     proxies: tuple[str, ...]
@@ -40,7 +56,9 @@ class Override(msgspec.Struct, frozen=True):
 
 
 class _Proxy(msgspec.Struct):
-    """A proxy of one caller: the callee, its port and the name of the link behind each port on which it listens."""
+    """A proxy of one caller: the callee,
+    its port and the name of the link behind each port on which it listens.
+    """
 
     caller: str
     doors: dict[int, tuple[str, int, str]] = {}
@@ -56,7 +74,8 @@ def build_override(
     keepers: Collection[str] = (),
     labels: Mapping[str, str] = {},
 ) -> Override:
-    """Return what to add to the compose files of `model` so that proxies carry `links` and all published ports.
+    """Return what to add to the compose files of `model` so that proxies carry `links`
+    and all published ports.
 
     `exposed` has the ports that the images expose.
     `keepers` are services that keep data; they are only created again if they call another service.
@@ -74,39 +93,58 @@ def build_override(
         name, proxy = _proxy_for(proxies, caller, linked | others)
         for number, port in enumerate((*sorted(linked), *sorted(others))):
             proxy.doors[port] = (callee, port, link_name(caller, callee, port if number else None))
-        names = names_of(callee, model["services"][callee], model["services"][caller].get("links", ()))
-        added.setdefault(caller, {}).setdefault("links", []).extend(f"{name}:{each}" for each in names)
+        names = names_of(
+            callee, model["services"][callee], model["services"][caller].get("links", ())
+        )
+        added.setdefault(caller, {}).setdefault("links", []).extend(
+            f"{name}:{each}" for each in names
+        )
     for service, settings in model["services"].items():
         fixed = [port for port in settings.get("ports", ()) if _is_fixed(port)]
         if fixed and networks_of(model, service) and (service in added or service not in keepers):
-            added.setdefault(service, {})[_ALL_PORTS] = [port for port in settings["ports"] if port not in fixed]
+            added.setdefault(service, {})[_ALL_PORTS] = [
+                port for port in settings["ports"] if port not in fixed
+            ]
             test = proxies.setdefault(f"{OURS}-{TEST}", _Proxy(TEST))
             for number, target in enumerate(dict.fromkeys(port["target"] for port in fixed)):
                 listen = FRONT + len(test.doors)
                 suffix = listen if (TEST, service) in pairs else target if number else None
                 test.doors[listen] = (service, target, link_name(TEST, service, suffix))
-                test.published += ({**port, "target": listen} for port in fixed if port["target"] == target)
+                test.published += (
+                    {**port, "target": listen} for port in fixed if port["target"] == target
+                )
     changed = tuple(name for name in model["services"] if owner_of(model, name) in added)
     for name, proxy in proxies.items():
         callees = {callee for callee, _, _ in proxy.doors.values()}
         if TEST in callees:
-            raise TargetError(f"a server is called {TEST}, which is the name of the test; rename or stop the service")
+            raise TargetError(
+                f"a server is called {TEST}, which is the name of the test; "
+                "rename or stop the service"
+            )
         added[name] = {
             "image": image,
             "command": ["--host", "0.0.0.0", "--config", "/straybit.json"],
             "configs": [{"source": name, "target": "/straybit.json"}],
-            "networks": dict.fromkeys(sorted({OURS}.union(*(networks_of(model, callee) for callee in callees)))),
+            "networks": dict.fromkeys(
+                sorted({OURS}.union(*(networks_of(model, callee) for callee in callees)))
+            ),
             "ports": [{"target": API, "host_ip": "127.0.0.1", "protocol": "tcp"}, *proxy.published],
             "sysctls": {"net.ipv4.ip_unprivileged_port_start": "0"},
             "init": True,
             "labels": {**labels},
         }
-    configs = {name: {"content": _bodies(proxy).replace("$", "$$")} for name, proxy in proxies.items()}
-    text = json.dumps({"services": added, "networks": {OURS: {"labels": {**labels}}}, "configs": configs})
+    configs = {
+        name: {"content": _bodies(proxy).replace("$", "$$")} for name, proxy in proxies.items()
+    }
+    text = json.dumps(
+        {"services": added, "networks": {OURS: {"labels": {**labels}}}, "configs": configs}
+    )
     return Override(text.replace(f'"{_ALL_PORTS}":', '"ports": !override'), tuple(proxies), changed)
 
 
-def _proxy_for(proxies: dict[str, _Proxy], caller: str, ports: Collection[int]) -> tuple[str, _Proxy]:
+def _proxy_for(
+    proxies: dict[str, _Proxy], caller: str, ports: Collection[int]
+) -> tuple[str, _Proxy]:
     """Return the first proxy of a caller that has these ports free, and the name of its service."""
     number, name = 1, f"{OURS}-{caller}"
     while name in proxies and not proxies[name].doors.keys().isdisjoint(ports):

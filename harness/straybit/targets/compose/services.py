@@ -1,4 +1,6 @@
-"""The running services of a compose application: their health, their complaints, and the data that they hold."""
+"""The running services of a compose application:
+their health, their complaints, and the data that they hold.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +32,10 @@ _COMPLAINT = re.compile(
 
 
 class Complaint(msgspec.Struct, frozen=True):
-    """A complaint of a service, at a time of the engine's wall clock; `code` is that of an error in an answer."""
+    """A complaint of a service, at a time of the engine's wall clock.
+
+    `code` is that of an error in an answer.
+    """
 
     service: str
     words: str
@@ -65,9 +70,13 @@ class ComposeServices(Containers):
         self._signalled: set[str] = set()
         self.find()
         self.watch()
-        self.names = [name for name in self._containers if service_of(name) in application.model["services"]]
+        self.names = [
+            name for name in self._containers if service_of(name) in application.model["services"]
+        ]
         self.forget_finished()
-        self._read = {name: max(self.log(name, tail=1), default=(0.0, ""))[0] for name in self.names}
+        self._read = {
+            name: max(self.log(name, tail=1), default=(0.0, ""))[0] for name in self.names
+        }
 
     def _event(self, kind: str, name: str, attributes: Mapping[str, str], t: float) -> None:
         if kind == "kill":
@@ -77,41 +86,63 @@ class ComposeServices(Containers):
         super()._event(kind, name, attributes, t)
 
     def cause(self, name: str, status: int) -> str:
-        """See ExitTracker. A service may also give up with status 0; the engine tells whether somebody has stopped it."""
-        return "somebody else stopped it" if name in self._signalled else super().cause(name, status or 1)
+        """See ExitTracker.
+
+        A service may also give up with status 0; the engine tells whether somebody has stopped it.
+        """
+        return (
+            "somebody else stopped it"
+            if name in self._signalled
+            else super().cause(name, status or 1)
+        )
 
     def forget_finished(self) -> None:
         """Ignore the containers that have ended before the first fault, such as a migration."""
         self.names = [name for name in self.names if self.ended(name) is None]
 
     def complaints(self) -> Iterator[Complaint]:
-        """Yield the lines since the last call that match the service's `notices`, or else speak of an error."""
+        """Yield the lines since the last call that match the service's `notices`,
+        or else speak of an error.
+        """
         for name in self.names:
             service = service_of(name)
             pattern = self.hints.notices.get(service)
             for at, line in self.log(name, after=self._read[name]):
                 self._read[name] = max(at, self._read[name])
-                if re.search(pattern, line) if pattern else _COMPLAINT.search(line) and not line[0].isspace():
+                if (
+                    re.search(pattern, line)
+                    if pattern
+                    else _COMPLAINT.search(line) and not line[0].isspace()
+                ):
                     yield Complaint(service, self.application.secrets.mask(line.strip()), at)
 
     def last_line(self, exit: Exit) -> str:
-        """Return the last line that a container wrote before it ended; it may have been started again since."""
+        """Return the last line that a container wrote before it ended.
+
+        It may have been started again since.
+        """
         with suppress(EngineError):
-            for at, line in reversed(self.log(exit.service, tail=200) if exit.service in self.names else []):
+            for at, line in reversed(
+                self.log(exit.service, tail=200) if exit.service in self.names else []
+            ):
                 if line.strip() and time.time() - at >= time.monotonic() - exit.t:
                     return self.application.secrets.mask(line.strip())[:LONGEST]
         return ""
 
     def revive(self, restart: Collection[str] = ()) -> None:
         """Start the containers that have ended, and restart those of the services `restart`."""
-        self.restart([name for name in self.names if service_of(name) in restart or not self.running(name)])
+        self.restart(
+            [name for name in self.names if service_of(name) in restart or not self.running(name)]
+        )
 
     def restart(self, names: Collection[str]) -> None:
         """Stop containers, start them again, and wait until they are healthy."""
         for name in names:
             self.terminate(name)
             self.start(name)
-        LIVE.wait_until(lambda: not any(self.trouble(name) for name in names if self.running(name)), READY_S)
+        LIVE.wait_until(
+            lambda: not any(self.trouble(name) for name in names if self.running(name)), READY_S
+        )
 
     def reset(self) -> None:
         """Run the commands that prepare a run of the test."""
@@ -120,11 +151,19 @@ class ComposeServices(Containers):
 
     def print_state(self) -> dict[str, str]:
         """Return the output of each `state` command."""
-        return {service: self.shell(service, command) for service, command in self.hints.state.items()}
+        return {
+            service: self.shell(service, command) for service, command in self.hints.state.items()
+        }
 
     def learn_state(self, before: Mapping[str, str], after: Mapping[str, str]) -> None:
-        """Set `usual` from the output after two runs without a fault. Raises TargetError if they disagree."""
-        self.usual = {name: UsualLines(before[name], after[name], is_reset=bool(self.hints.reset)) for name in after}
+        """Set `usual` from the output after two runs without a fault.
+
+        Raises TargetError if they disagree.
+        """
+        self.usual = {
+            name: UsualLines(before[name], after[name], is_reset=bool(self.hints.reset))
+            for name in after
+        }
 
     def read_state(self, service: str) -> Counter[str]:
         """Return the lines that a service holds now, to be compared with the usual ones."""

@@ -1,9 +1,12 @@
 """A running compose application as the system of trials.
 
 Theory of operation.
-Unharmed runs of the traffic, each after a reset, show which lines the `state` commands print. Any other line is damage.
-A missing or repeated line is damage only if the traffic passed: a service that refuses a message stores nothing.
-Within a trial, no reset erases damage. The application has recovered when it is healthy and the traffic passes again.
+Unharmed runs of the traffic, each after a reset, show which lines the `state` commands print.
+Any other line is damage.
+A missing or repeated line is damage only if the traffic passed:
+a service that refuses a message stores nothing.
+Within a trial, no reset erases damage.
+The application has recovered when it is healthy and the traffic passes again.
 """
 
 from __future__ import annotations
@@ -25,7 +28,9 @@ from straybit_faults.receipt import Receipt
 from straybit_faults.traffic import TrafficEvent
 
 FRESH_S = 0.35
-"""How long the state is not read again without traffic: a command in a container takes a third of that."""
+"""How long the state is not read again without traffic:
+a command in a container takes a third of that.
+"""
 
 
 class ComposeSystem(System):
@@ -46,7 +51,9 @@ class ComposeSystem(System):
         self._state: State = {}
         self._read_at = 0.0
         self._is_settled = True
-        """Whether nothing can still arrive from a run that failed, or from what a test sent during a fault."""
+        """Whether nothing can still arrive from a run that failed,
+        or from what a test sent during a fault.
+        """
         self._wrong: list[Answer] = []
         """The last wrong answers during the recovery."""
         self._is_exact = False
@@ -55,7 +62,10 @@ class ComposeSystem(System):
         """Whether the traffic has passed since the last trial or fault of a service began."""
 
     def learn(self) -> None:
-        """Send the traffic without a fault, to see what is normal. Raises TargetError and BackendError."""
+        """Send the traffic without a fault, to see what is normal.
+
+        Raises TargetError and BackendError.
+        """
         states = []
         for _ in range(BASELINE_RUNS):
             self._services.reset()
@@ -66,25 +76,33 @@ class ComposeSystem(System):
             self._normal |= {said.kind for said in new}
         for said in new:
             raise TargetError(
-                f"{said.service} complains without any fault ({said.brief}); give it `notices` in x-straybit"
+                f"{said.service} complains without any fault ({said.brief}); "
+                "give it `notices` in x-straybit"
             )
         self._services.learn_state(*states[-2:])
         self._services.forget_finished()
         self.backend.recognise()
 
     def fault(self, fault: HostFault) -> AbstractContextManager[HostReceipt]:
-        """Return a context manager that applies `Kill`, `Pause` or `Restart` to a service, and yields the receipt."""
+        """Return a context manager that applies `Kill`, `Pause` or `Restart` to a service,
+        and yields the receipt.
+        """
         self._is_settled = self._is_exact = self._has_recovered = False
         return inject_host_fault(self.backend, fault)
 
     def toxic(
         self, kind: str, *links: str, stream: Stream = "upstream", **attributes: object
     ) -> AbstractContextManager[tuple[Shown, ...]]:
-        """Return a context manager that adds a toxic to links: `toxic("latency", "web:db", latency=200)`."""
+        """Return a context manager that adds a toxic to links:
+        `toxic("latency", "web:db", latency=200)`.
+        """
         return network_toxic(self.backend.proxy, kind, attributes, links, stream=stream)
 
     def renew(self) -> bool:
-        """Start what has ended and reset the data; if that does not help, restart the services that call others."""
+        """Start what has ended and reset the data.
+
+        If that does not help, restart the services that call others.
+        """
         with suppress(BackendError, ProxyError):
             self.backend.proxy.reset()
             self._observed.clear()
@@ -100,12 +118,17 @@ class ComposeSystem(System):
         """See System. The links of the flips are recorded, for `felt`."""
         for link in {str(flip.link) for flip in flips} - self._observed:
             for stream in STREAMS.values():
-                self.backend.proxy.add_toxic(link, "observe", {"brief": True}, stream=stream, name=f"observe-{stream}")
+                self.backend.proxy.add_toxic(
+                    link, "observe", {"brief": True}, stream=stream, name=f"observe-{stream}"
+                )
             self._observed.add(link)
         if self._is_damaged():
             self._services.reset()
             self._run()
-        doubts = [*self.steady(), *(["`reset` does not remove earlier damage"] if self._is_damaged() else [])]
+        doubts = [
+            *self.steady(),
+            *(["`reset` does not remove earlier damage"] if self._is_damaged() else []),
+        ]
         self._passages, self._wrong, self._has_recovered, self._is_exact = [], [], False, False
         return doubts
 
@@ -123,7 +146,9 @@ class ComposeSystem(System):
 
     def drive(self, link: str) -> Iterable[Answer]:
         """See System. The traffic is the same for all links."""
-        if not self._observed:  # before its first trial, a campaign cuts connections, which may end a service
+        if (
+            not self._observed
+        ):  # before its first trial, a campaign cuts connections, which may end a service
             self._services.revive()
         is_reset = False
         if not self._is_damaged():
@@ -159,16 +184,34 @@ class ComposeSystem(System):
         found = [said for said in self._services.complaints() if said.kind not in self._normal]
         wall, now = time.time(), time.monotonic()
         return [
-            Notice(by=said.service, service=said.service, at=now - max(0.0, wall - said.at), about=said.brief)
+            Notice(
+                by=said.service,
+                service=said.service,
+                at=now - max(0.0, wall - said.at),
+                about=said.brief,
+            )
             for said in found
         ]
 
     def felt(self, receipt: Receipt) -> float | None:
-        """Return when the receiver of a changed message next sent something on that connection, or closed it."""
+        """Return when the receiver of a changed message next sent something on that connection,
+        or closed it.
+        """
         self._passages += self.backend.proxy.traffic().passages
-        link, sent = [one for one in self._passages if one.proxy == receipt.proxy], receipt.sent or 0.0
-        earlier = [one.connection for one in link if one.data and one.direction is receipt.direction and one.t <= sent]
-        back = (one for one in link if one.connection in earlier[-1:] and one.direction is not receipt.direction)
+        link, sent = (
+            [one for one in self._passages if one.proxy == receipt.proxy],
+            receipt.sent or 0.0,
+        )
+        earlier = [
+            one.connection
+            for one in link
+            if one.data and one.direction is receipt.direction and one.t <= sent
+        ]
+        back = (
+            one
+            for one in link
+            if one.connection in earlier[-1:] and one.direction is not receipt.direction
+        )
         return next((one.t for one in back if one.t > sent), None)
 
     def _run(self) -> list[Answer]:
@@ -195,4 +238,7 @@ def _has_failed(answer: Answer) -> bool:
 
 def _failure_in(answers: Iterable[Answer]) -> str:
     """Return what went wrong in a run of the traffic; empty if it passed."""
-    return next((f"{one.request} {one.wrong or 'failed'}".strip() for one in answers if _has_failed(one)), "")
+    return next(
+        (f"{one.request} {one.wrong or 'failed'}".strip() for one in answers if _has_failed(one)),
+        "",
+    )

@@ -33,8 +33,10 @@ _DURATION = re.compile(r"\b\d[\d.]* ?(ms|s|seconds?)\b")
 class Compose(msgspec.Struct, frozen=True):
     """The application of a compose file, for the fixture `straybit_target`.
 
-    `traffic` replaces the command in `x-straybit`: it uses the application once, and waits for the result.
-    It may return a list of `straybit.target.Answer`. An exception means that a request got no answer.
+    `traffic` replaces the command in `x-straybit`:
+    it uses the application once, and waits for the result.
+    It may return a list of `straybit.target.Answer`.
+    An exception means that a request got no answer.
     """
 
     file: str | Path
@@ -43,7 +45,10 @@ class Compose(msgspec.Struct, frozen=True):
 
 @contextmanager
 def start_compose(target: Compose, seed: int) -> Iterator[System]:
-    """Put the application behind proxies, and back afterwards. Raises TargetError and BackendError."""
+    """Put the application behind proxies, and back afterwards.
+
+    Raises TargetError and BackendError.
+    """
     file = Path(target.file)
     if not file.is_file():
         raise TargetError(f"there is no compose file {file} in {Path.cwd()}")
@@ -54,9 +59,16 @@ def start_compose(target: Compose, seed: int) -> Iterator[System]:
             send = partial(_call, target.traffic, application.secrets)
         elif hints.traffic:
             words = ["sh", "-c", f"cd {shlex.quote(str(file.resolve().parent))} && {hints.traffic}"]
-            send = partial(_run, CommandRunner(words, ignore=[_DURATION], limit_s=TRAFFIC_S), application.secrets)
+            send = partial(
+                _run,
+                CommandRunner(words, ignore=[_DURATION], limit_s=TRAFFIC_S),
+                application.secrets,
+            )
         else:
-            raise TargetError(f"{file} does not say how to use the application; add x-straybit: {{traffic: COMMAND}}")
+            raise TargetError(
+                f"{file} does not say how to use the application; add x-straybit: "
+                f"{{traffic: COMMAND}}"
+            )
         with (
             application.behind_proxies(hints.may_damage, say=lambda _: None) as proxies,
             closing(ComposeServices(application, hints)) as services,
@@ -73,14 +85,23 @@ def _call(traffic: Callable[[], Iterable[Answer] | None], secrets: Secrets) -> l
         found = traffic()
         answers = [*found] if isinstance(found, Iterable) else [] if found is None else [found]
     except Exception as error:
-        return [Answer(request=secrets.mask(f"the traffic ({type(error).__name__}: {error})"), lost=True)]
+        return [
+            Answer(
+                request=secrets.mask(f"the traffic ({type(error).__name__}: {error})"), lost=True
+            )
+        ]
     if not all(isinstance(answer, Answer) for answer in answers):
-        raise TargetError("the function for the traffic must return nothing, or a list of straybit.target.Answer")
+        raise TargetError(
+            "the function for the traffic must return nothing, or a list of straybit.target.Answer"
+        )
     return answers
 
 
 def _run(runner: CommandRunner, secrets: Secrets) -> list[Answer]:
-    """Run the command. Its failure is no detection: a test knows the right values, and production does not."""
+    """Run the command.
+
+    Its failure is no detection: a test knows the right values, and production does not.
+    """
     runner.prepare("")
     is_late: list[bool] = []
     failure = runner.call(TRAFFIC_S, lambda: is_late.append(True))

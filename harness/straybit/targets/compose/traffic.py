@@ -73,15 +73,21 @@ class Proxies(ProxyServer):
         """See ProxyServer."""
         return "".join(server.missed(toxic) for server in self._next)
 
-    def receipts(self, proxy: str | None = None, *, toxic: str | None = None, since: int = 0) -> list[Receipt]:
+    def receipts(
+        self, proxy: str | None = None, *, toxic: str | None = None, since: int = 0
+    ) -> list[Receipt]:
         """See ProxyServer. Receipts are numbered in the order in which they were first fetched."""
         servers = [self._owners[proxy]] if proxy in self._owners else self._next
         found = [receipt for server in servers for receipt in server.receipts(proxy, toxic=toxic)]
         for receipt in found:
             receipt.seq = self._numbers.setdefault((receipt.proxy, receipt.seq), len(self._numbers))
-        return sorted((receipt for receipt in found if receipt.seq >= since), key=lambda receipt: receipt.seq)
+        return sorted(
+            (receipt for receipt in found if receipt.seq >= since), key=lambda receipt: receipt.seq
+        )
 
-    def traffic(self, since: int = 0, receipts: int = 0, *, remove: tuple[str, str] | None = None) -> ObservedTraffic:
+    def traffic(
+        self, since: int = 0, receipts: int = 0, *, remove: tuple[str, str] | None = None
+    ) -> ObservedTraffic:
         """Return the passages since the last call, numbered from `since` on."""
         if remove is not None:
             self.remove_toxic(*remove)
@@ -104,15 +110,22 @@ class ComposeTraffic:
         self._links = ProxyLinks((server.host, server.port))
         self._links.server = server
         self.receipt: Receipt | None = None
-        """The receipt of the flip that the last `exchange` removed, if the changed byte was delivered."""
+        """The receipt of the flip that the last `exchange` removed,
+        if the changed byte was delivered.
+        """
 
     def through(self, server: Address, callee: str) -> Address:
         """Return the address that leads the test to a server through a new link."""
         link = link_name(TEST, callee, server[1])
-        return self._links.server.create(link, format_address(*server), wire="auto", toxics=OBSERVE).address
+        return self._links.server.create(
+            link, format_address(*server), wire="auto", toxics=OBSERVE
+        ).address
 
     def exchange(self) -> Capture:
-        """Return everything that was sent since the last call, when nothing more comes. An armed flip is removed."""
+        """Return everything that was sent since the last call, when nothing more comes.
+
+        An armed flip is removed.
+        """
         is_armed = self._links.armed is not None
         if is_armed:
             time.sleep(QUIET_S)  # what services do after the test may be flipped as well
@@ -127,7 +140,22 @@ class ComposeTraffic:
             passages += more
         return self._links.read(passages)
 
-    def arm(self, like: CapturedMessage, content: bytes, ordinal: int, bit: int, *, control: bool = False) -> None:
-        """Flip a bit of `content`, after it was sent `ordinal` times over the link and in the direction of `like`."""
-        aim = {"find": base64.b64encode(content).decode(), "ordinal": ordinal, "bit": bit, "control": control}
+    def arm(
+        self,
+        like: CapturedMessage,
+        content: bytes,
+        ordinal: int,
+        bit: int,
+        *,
+        control: bool = False,
+    ) -> None:
+        """Flip a bit of `content`,
+        after it was sent `ordinal` times over the link and in the direction of `like`.
+        """
+        aim = {
+            "find": base64.b64encode(content).decode(),
+            "ordinal": ordinal,
+            "bit": bit,
+            "control": control,
+        }
         self._links.arm_at(like.link, like.direction, aim)

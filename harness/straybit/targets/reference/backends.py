@@ -33,7 +33,10 @@ class ClusterBackend(ABC):
     clock: Clock = LIVE
     """The source of time, clients and concurrency for its clusters."""
     start_s = 30.0
-    """Time limit for a whole cluster to start; a busy machine needs many times as long as an idle one."""
+    """Time limit for a whole cluster to start.
+
+    A busy machine needs many times as long as an idle one.
+    """
     is_cramped = False
     """Whether this machine is too small to play a heavy scenario at full speed."""
 
@@ -58,9 +61,11 @@ class ClusterBackend(ABC):
         return self.launch(Spec(topology=topology, defences=frozenset(defences), **options), folder)
 
     def launch(self, spec: Spec, folder: Path | None = None) -> Cluster:
-        """Start every service. Return when all control ports answer and every view lists all members.
+        """Start every service.
 
-        `folder` is for logs and data. The data is removed on close, unless the spec says to keep it.
+        Return when all control ports answer and every view lists all members.
+        `folder` is for logs and data.
+        The data is removed on close, unless the spec says to keep it.
         If `folder` is None, a temporary folder is used and removed on close.
         Raises BackendError after stopping everything that was started.
         """
@@ -73,7 +78,10 @@ class ClusterBackend(ABC):
         return cluster
 
     def close(self) -> None:
-        """Stop every cluster that this backend started; safe to call twice. It defers KeyboardInterrupt."""
+        """Stop every cluster that this backend started; safe to call twice.
+
+        It defers KeyboardInterrupt.
+        """
         with HeldBack(), ExitStack() as stack:  # all are closed, even if one of them raises
             stack.callback(self._release)
             for cluster in self._clusters:
@@ -90,7 +98,10 @@ class ClusterBackend(ABC):
 
 @contextmanager
 def open_backend(name: str) -> Iterator[ClusterBackend]:
-    """Open the named backend, and stop its clusters at the end. Raises BackendError for an unknown name."""
+    """Open the named backend, and stop its clusters at the end.
+
+    Raises BackendError for an unknown name.
+    """
     if name not in BACKENDS:
         raise BackendError(f"there is no backend {name!r}; choose from {', '.join(BACKENDS)}")
     with resolve_name(BACKENDS[name])() as backend:

@@ -1,6 +1,7 @@
 """Find wrong values in views: values that their owner never announced about itself.
 
-An owner states its address, status and generation, as set by the topology, at start or by a control command.
+An owner states its address, status and generation,
+as set by the topology, at start or by a control command.
 It also states versions, up to its own count of heartbeats.
 If an owner adopts a wrong value by merging and then repeats it, the value still counts as wrong.
 Load and timing are not compared.
@@ -27,7 +28,10 @@ class Entry(msgspec.Struct, frozen=True):
 
 
 class Originated(msgspec.Struct, frozen=True):
-    """What an owner says about itself. `earlier` contains every pair of generation and status that it has stated."""
+    """What an owner says about itself.
+
+    `earlier` contains every pair of generation and status that it has stated.
+    """
 
     address: int
     status: int
@@ -37,7 +41,8 @@ class Originated(msgspec.Struct, frozen=True):
 
 
 class Oracle:
-    """Remembers everything that each owner has said about itself, even if the owner no longer answers.
+    """Remembers everything that each owner has said about itself,
+    even if the owner no longer answers.
 
     `beat_s` is the heartbeat interval. An owner that stopped answering may still count heartbeats,
     so one more version per interval since its last answer is accepted as right.
@@ -49,7 +54,9 @@ class Oracle:
         self.said: dict[str, Originated] = {}
 
     def hear(self, owner: str, now: Originated, at: float) -> None:
-        """Record what an owner says about itself at time `at`, on the same clock as in `allowing`."""
+        """Record what an owner says about itself at time `at`,
+        on the same clock as in `allowing`.
+        """
         before = self.said.get(owner, now)
         earlier = before.earlier | now.earlier | {(before.generation, before.status)}
         heartbeats = max(before.heartbeats, now.heartbeats)
@@ -57,11 +64,15 @@ class Oracle:
         self._heard[owner] = at
 
     def allowing(self, answered: Iterable[str], at: float) -> dict[str, Originated]:
-        """Return what was said, plus the heartbeats that owners not in `answered` may have counted until `at`."""
+        """Return what was said, plus the heartbeats that owners not
+        in `answered` may have counted until `at`.
+        """
         allowed = dict(self.said)
         for owner in allowed.keys() - answered:
             unheard = 1 + int(max(0.0, at - self._heard[owner]) / self._beat_s)
-            allowed[owner] = msgspec.structs.replace(allowed[owner], heartbeats=allowed[owner].heartbeats + unheard)
+            allowed[owner] = msgspec.structs.replace(
+                allowed[owner], heartbeats=allowed[owner].heartbeats + unheard
+            )
         return allowed
 
 
@@ -97,15 +108,18 @@ class Wrong(msgspec.Struct, frozen=True, order=True):
 def wrong_values(
     views: Mapping[str, Beliefs], said: Mapping[str, Originated], *, outdated: bool = False
 ) -> tuple[Wrong, ...]:
-    """Return every wrong value in the views, sorted. With `outdated`, include values that were right earlier.
+    """Return every wrong value in the views, sorted.
 
+    With `outdated`, include values that were right earlier.
     Fetch the views before asking the owners. Otherwise, a fresh heartbeat looks wrong.
     """
     return tuple(sorted(_wrong(views, said, outdated)))
 
 
 def wrong_state(holders: Iterable[str], values: Iterable[Wrong], *, silent: Iterable[str]) -> State:
-    """Return the wrong values of each holder as its facts, and None for the holders that do not answer."""
+    """Return the wrong values of each holder as its facts,
+    and None for the holders that do not answer.
+    """
     state: dict[str, dict[str, object]] = {name: {} for name in holders}
     for wrong in values:
         state[wrong.holder][wrong.fact] = wrong.description
@@ -113,7 +127,9 @@ def wrong_state(holders: Iterable[str], values: Iterable[Wrong], *, silent: Iter
 
 
 def disagreements(holder: str, view: Beliefs, said: Mapping[str, Originated]) -> tuple[str, ...]:
-    """Return a line for each member that `view` lacks, and for each value that its owner does not say now."""
+    """Return a line for each member that `view` lacks,
+    and for each value that its owner does not say now.
+    """
     lines = [f"{holder}'s view lacks {owner}" for owner in sorted(said.keys() - view.keys())]
     for wrong in wrong_values({holder: view}, said, outdated=True):
         value = f"{wrong.owner}.{wrong.field} = {wrong.value}"
@@ -121,7 +137,9 @@ def disagreements(holder: str, view: Beliefs, said: Mapping[str, Originated]) ->
     return tuple(lines)
 
 
-def _wrong(views: Mapping[str, Beliefs], said: Mapping[str, Originated], outdated: bool) -> Iterable[Wrong]:
+def _wrong(
+    views: Mapping[str, Beliefs], said: Mapping[str, Originated], outdated: bool
+) -> Iterable[Wrong]:
     for holder, view in views.items():
         for owner, entry in view.items():
             truth = said.get(owner)

@@ -1,4 +1,7 @@
-"""A running reference cluster, as trials, scenarios and users see it. It is the same for every backend."""
+"""A running reference cluster, as trials, scenarios and users see it.
+
+It is the same for every backend.
+"""
 
 from __future__ import annotations
 
@@ -20,9 +23,20 @@ from straybit.backends.stalls import STALL, HostWatch
 from straybit.backends.threads import HeldBack
 from straybit.compat.clusters import ClusterMethods, compares_versions
 from straybit.target import Exit, System
-from straybit.targets.reference.beliefs import Oracle, Originated, Wrong, disagreements, wrong_values
+from straybit.targets.reference.beliefs import (
+    Oracle,
+    Originated,
+    Wrong,
+    disagreements,
+    wrong_values,
+)
 from straybit.targets.reference.control import Control, ControlError, View
-from straybit.targets.reference.host_faults import HostFault, HostReceipt, StorageFault, inject_host_fault
+from straybit.targets.reference.host_faults import (
+    HostFault,
+    HostReceipt,
+    StorageFault,
+    inject_host_fault,
+)
 from straybit.targets.reference.network_toxics import Shown, network_toxic
 from straybit.targets.reference.partition import Partition, cut_links
 from straybit.workload.s3_clients import CHECKSUMS, DEFAULT_CHECKSUM, MODES, S3, checksum_name
@@ -41,7 +55,10 @@ if TYPE_CHECKING:
 WORKERS = 8
 """Maximum number of concurrent control calls; on few cores, more would only wait for each other."""
 OWN_BUCKETS = "straybit-"
-"""Name prefix of the buckets that trials and probes write to. Their objects do not disturb other tests."""
+"""Name prefix of the buckets that trials and probes write to.
+
+Their objects do not disturb other tests.
+"""
 
 
 class Spec(msgspec.Struct, frozen=True, kw_only=True):
@@ -68,7 +85,10 @@ C = TypeVar("C", bound=Closeable)
 
 
 class OperatedSystem(System, ABC):
-    """The system of a cluster. It does for the cluster whatever needs probes, traffic or budgets."""
+    """The system of a cluster.
+
+    It does for the cluster whatever needs probes, traffic or budgets.
+    """
 
     @abstractmethod
     def trial(
@@ -85,7 +105,9 @@ class OperatedSystem(System, ABC):
         """See `Cluster.restore`."""
 
     @abstractmethod
-    def expect_recovery(self, *, within_s: float | None, budget: str) -> AbstractContextManager[None]:
+    def expect_recovery(
+        self, *, within_s: float | None, budget: str
+    ) -> AbstractContextManager[None]:
         """See `Cluster.expect_recovery`."""
 
 
@@ -93,8 +115,10 @@ class Cluster(ClusterMethods):
     """A running cluster. Every link passes through `proxy`, and every service has a control port.
 
     `run` is the label of its containers, if it has any.
-    `proxy` flips bits. `network` injects network toxics: it is Toxiproxy if that runs in front, otherwise `proxy`.
-    `folder` contains `logs/<service>.ndjson`, and `logs/<service>.err` with the standard streams of a process.
+    `proxy` flips bits. `network` injects network toxics:
+    it is Toxiproxy if that runs in front, otherwise `proxy`.
+    `folder` contains `logs/<service>.ndjson`,
+    and `logs/<service>.err` with the standard streams of a process.
     `observers` read those logs, by default from their beginning.
     `serials` numbers its trials, and `struck` has the receipts of all host faults.
     Usable from several threads; close it, or use it as a context manager.
@@ -129,7 +153,9 @@ class Cluster(ClusterMethods):
         self.run = run
         self.proxy = proxy
         self.network = network or proxy
-        self.observers = observers or Observers(Follower({n: self.logs / f"{n}.ndjson" for n in controls}), clock)
+        self.observers = observers or Observers(
+            Follower({n: self.logs / f"{n}.ndjson" for n in controls}), clock
+        )
         self.clock = clock
         self._servers = {service.name: service.member for service in spec.topology.services()}
         self.serials = itertools.count()
@@ -169,23 +195,29 @@ class Cluster(ClusterMethods):
     def expect_recovery(
         self, *, within_s: float | None = None, budget: str = "recovered"
     ) -> AbstractContextManager[None]:
-        """Return a context manager that times the repair in its block, and compares the time with a budget.
+        """Return a context manager that times the repair in its block,
+        and compares the time with a budget.
 
-        On entry, it waits until something is wrong with the cluster, and raises InvalidTrial if nothing is.
+        On entry, it waits until something is wrong with the cluster,
+        and raises InvalidTrial if nothing is.
         On exit, it waits until requests succeed, all views agree and no server is marked as failed.
-        It raises TrialFailed if that took longer than `within_s` seconds, by default the budget called `budget`.
+        It raises TrialFailed if that took longer than `within_s` seconds,
+        by default the budget called `budget`.
         """
         return self.system.expect_recovery(within_s=within_s, budget=budget)
 
     def restore(self, *, batch: int = 2, within_s: float = 60.0) -> None:
-        """Stop all services, clear what they know about each other, and start them again, `batch` servers at a time.
+        """Stop all services, clear what they know about each other,
+        and start them again, `batch` servers at a time.
 
-        Objects are kept. Raises TrialFailed if a stage fails, or if all stages take longer than `within_s` seconds.
+        Objects are kept. Raises TrialFailed if a stage fails,
+        or if all stages take longer than `within_s` seconds.
         """
         self.system.restore(batch=batch, within_s=within_s)
 
     def take_out(self, balancer: str) -> None:
-        """Take a load balancer out of `endpoints`, as out of DNS: trials and probes send it no more uploads.
+        """Take a load balancer out of `endpoints`, as out of DNS:
+        trials and probes send it no more uploads.
 
         Raises ValueError for an unknown balancer, and for the last one of its region.
         """
@@ -193,19 +225,28 @@ class Cluster(ClusterMethods):
         region = self.topology.service(balancer).region
         others = [name for name in self.endpoints() if name != balancer]
         if not any(self.topology.service(name).region == region for name in others):
-            raise ValueError(f"{balancer} is the last load balancer of the region {region}, so it cannot be taken out")
+            raise ValueError(
+                f"{balancer} is the last load balancer of the region {region}, "
+                "so it cannot be taken out"
+            )
         self._taken_out.add(balancer)
 
     @contextmanager
     def fault(self, fault: HostFault) -> Iterator[HostReceipt]:
         """Return a context manager that applies a fault to a host, such as `Pause("gossip-3")`.
 
-        Raises FlipIdError if the host cannot have this fault: only storage nodes have a disk and a clock.
+        Raises FlipIdError if the host cannot have this fault:
+        only storage nodes have a disk and a clock.
         """
-        stores = [service.name for service in self.topology.services() if service.kind is ServiceKind.STORAGE]
+        stores = [
+            service.name
+            for service in self.topology.services()
+            if service.kind is ServiceKind.STORAGE
+        ]
         if isinstance(fault, StorageFault) and fault.host not in stores:
             raise FlipIdError(
-                f"{type(fault).__name__} needs a storage node; {suggest_alternatives(fault.host, stores, 'there are')}"
+                f"{type(fault).__name__} needs a storage node; "
+                f"{suggest_alternatives(fault.host, stores, 'there are')}"
             )
         with inject_host_fault(self, fault) as receipt:
             self.struck.append(receipt)
@@ -214,14 +255,19 @@ class Cluster(ClusterMethods):
     def toxic(
         self, kind: str, *links: str, stream: Stream = "upstream", **attributes: object
     ) -> AbstractContextManager[tuple[Shown, ...]]:
-        """Return a context manager that adds a toxic to links: `toxic("latency", "lb-1:storage-1", latency=200)`."""
+        """Return a context manager that adds a toxic to links:
+        `toxic("latency", "lb-1:storage-1", latency=200)`.
+        """
         return network_toxic(self.network, kind, attributes, links, stream=stream)
 
     def partition(self, *links: str) -> AbstractContextManager[Partition]:
-        """Return a context manager that cuts links: `partition("gossip-1:gossip-2", "gossip-2:gossip-1")`.
+        """Return a context manager that cuts links:
+        `partition("gossip-1:gossip-2", "gossip-2:gossip-1")`.
 
-        Their proxies on `network` are disabled on entry, which closes their connections, and enabled again on exit.
-        The simulator resets each connection instead. A link is directed: cut both to separate two services.
+        Their proxies on `network` are disabled on entry, which closes their connections,
+        and enabled again on exit.
+        The simulator resets each connection instead.
+        A link is directed: cut both to separate two services.
         The name of a region, such as `eu`, stands for all links between that region and the others.
         The context manager returns an object whose `heal()` ends the partition early.
         Raises ValueError for an unknown link, before anything is cut.
@@ -234,12 +280,17 @@ class Cluster(ClusterMethods):
         return self.topology
 
     def server(self, service: str) -> str:
-        """Return the name of the member on the service's machine; a client has a machine of its own."""
+        """Return the name of the member on the service's machine.
+
+        A client has a machine of its own.
+        """
         return self._servers.get(service, service)
 
     @property
     def fronted(self) -> bool:
-        """Whether Toxiproxy runs in front of the proxy, which hides whether a caller received a message."""
+        """Whether Toxiproxy runs in front of the proxy,
+        which hides whether a caller received a message.
+        """
         return self.network is not self.proxy
 
     @property
@@ -258,7 +309,10 @@ class Cluster(ClusterMethods):
         return self._closed
 
     def control(self, name: str) -> Control:
-        """Return the control port of a service. Raises ValueError for an unknown name, and lists the known ones."""
+        """Return the control port of a service.
+
+        Raises ValueError for an unknown name, and lists the known ones.
+        """
         return self._controls[self._named(name)]
 
     def endpoint(self, balancer: str) -> str:
@@ -268,10 +322,14 @@ class Cluster(ClusterMethods):
             raise ValueError(f"{balancer!r} is no balancer of this cluster; it has {names}")
         return self._endpoints[balancer]
 
-    def s3(self, balancer: str, mode: str = "today-default", *, checksum: str | None = DEFAULT_CHECKSUM) -> S3:
-        """Return a new boto3 client for a balancer, with the timeout of the cluster's rules. Raises ValueError.
+    def s3(
+        self, balancer: str, mode: str = "today-default", *, checksum: str | None = DEFAULT_CHECKSUM
+    ) -> S3:
+        """Return a new boto3 client for a balancer, with the timeout of the cluster's rules.
 
-        `checksum` is the only checksum that it sends with uploads: `md5`, `crc32`, `crc32c`, `sha256`, or None.
+        Raises ValueError.
+        `checksum` is the only checksum that it sends with uploads:
+        `md5`, `crc32`, `crc32c`, `sha256`, or None.
         By default, it sends what boto3 does today: a CRC32 and a signed SHA-256.
         Instead of that, `mode` can name one of the clients of the scenario `june-2008`.
         """
@@ -288,7 +346,11 @@ class Cluster(ClusterMethods):
 
     def endpoints(self) -> dict[str, str]:
         """Return the endpoint of every balancer that is in service and was not taken out."""
-        usable = (name for name in self._endpoints if self.in_service(name) and name not in self._taken_out)
+        usable = (
+            name
+            for name in self._endpoints
+            if self.in_service(name) and name not in self._taken_out
+        )
         return {name: self._endpoints[name] for name in usable}
 
     def services(self) -> tuple[Service, ...]:
@@ -300,12 +362,19 @@ class Cluster(ClusterMethods):
         return self._services.running(name)
 
     def side_by_side(self, work: Callable[[str], T], names: Iterable[str]) -> dict[str, T]:
-        """Call `work` for each name concurrently, and return the results by name. Raises the first error."""
+        """Call `work` for each name concurrently, and return the results by name.
+
+        Raises the first error.
+        """
         chosen = list(names)
         return dict(zip(chosen, self._workers.each(work, chosen), strict=True))
 
-    def each(self, call: Callable[[Control], T], names: Iterable[str] | None = None) -> dict[str, T | ControlError]:
-        """Make a call to each named service concurrently (default: all in service), and return results or errors."""
+    def each(
+        self, call: Callable[[Control], T], names: Iterable[str] | None = None
+    ) -> dict[str, T | ControlError]:
+        """Make a call to each named service concurrently (default:
+        all in service), and return results or errors.
+        """
 
         def one(name: str) -> T | ControlError:
             try:
@@ -323,7 +392,9 @@ class Cluster(ClusterMethods):
 
         def look(control: Control) -> View:
             view = control.view()
-            return msgspec.structs.replace(view, unwritten=view.unwritten + self.observers.gaps[view.name])
+            return msgspec.structs.replace(
+                view, unwritten=view.unwritten + self.observers.gaps[view.name]
+            )
 
         views = self.each(look, names)
         for view in views.values():
@@ -337,8 +408,9 @@ class Cluster(ClusterMethods):
         return self._oracle.said
 
     def wrong(self, seen: Mapping[str, View | ControlError] | None = None) -> tuple[Wrong, ...]:
-        """Return the values in any view that their owner never announced. For a paused service, its last view is used.
+        """Return the values in any view that their owner never announced.
 
+        For a paused service, its last view is used.
         `seen` are the current views of all services in service, if the caller already has them.
         """
         seen = self.views() if seen is None else seen
@@ -347,8 +419,11 @@ class Cluster(ClusterMethods):
         return tuple(self._confirm(lambda said: wrong_values(entries, said)))
 
     @compares_versions
-    def disagreements(self, names: Collection[str] | None = None, *, tolerate_away: bool = False) -> tuple[str, ...]:
-        """Return a line for each service that does not answer, and for each value that its owner does not say now.
+    def disagreements(
+        self, names: Collection[str] | None = None, *, tolerate_away: bool = False
+    ) -> tuple[str, ...]:
+        """Return a line for each service that does not answer,
+        and for each value that its owner does not say now.
 
         `names` are the services to check and to expect (default: all).
         With `tolerate_away`, services that are `away` are ignored.
@@ -356,30 +431,49 @@ class Cluster(ClusterMethods):
         views = self.views(names)
         expected = [m.name for m in self.topology.members() if names is None or m.name in names]
         lines = [str(view) for view in views.values() if isinstance(view, ControlError)]
-        lines += [f"{name} has not announced itself yet" for name in expected if name not in self.said]
+        lines += [
+            f"{name} has not announced itself yet" for name in expected if name not in self.said
+        ]
         if not tolerate_away:
             lines += self._away(views, names)
 
         def compare(said: Mapping[str, Originated]) -> list[str]:
             known = {name: said[name] for name in expected if name in said}
-            running = (view for view in views.values() if isinstance(view, View) and view.state == "running")
-            return [line for view in running for line in disagreements(view.name, view.entries, known)]
+            running = (
+                view
+                for view in views.values()
+                if isinstance(view, View) and view.state == "running"
+            )
+            return [
+                line for view in running for line in disagreements(view.name, view.entries, known)
+            ]
 
         return (*lines, *self._confirm(compare))
 
     def away(self) -> tuple[str, ...]:
-        """Return a line for each service that takes no part: it has ended, or it is paused, held or stopped."""
+        """Return a line for each service that takes no part:
+        it has ended, or it is paused, held or stopped.
+        """
         return tuple(self._away(self.views(), None))
 
-    def _away(self, views: Mapping[str, View | ControlError], names: Collection[str] | None) -> Iterator[str]:
+    def _away(
+        self, views: Mapping[str, View | ControlError], names: Collection[str] | None
+    ) -> Iterator[str]:
         if names is None:
-            yield from (f"{s.name} is not in service" for s in self.topology.services() if not self.in_service(s.name))
+            yield from (
+                f"{s.name} is not in service"
+                for s in self.topology.services()
+                if not self.in_service(s.name)
+            )
         for name, view in views.items():
             if isinstance(view, View) and view.state != "running":
                 yield f"{name} is {view.state}"
 
     def _confirm(self, compare: Callable[[Mapping[str, Originated]], Sequence[T]]) -> Sequence[T]:
-        """Return the findings of `compare`. If there are any, ask the owners again and compare once more."""
+        """Return the findings of `compare`.
+
+        If there are any, ask the owners again and compare once more.
+        """
         found = compare(self.said)
         if found:
             members = self.views(m.name for m in self.topology.members() if self.in_service(m.name))
@@ -388,7 +482,9 @@ class Cluster(ClusterMethods):
         return found
 
     def doubts(self) -> tuple[str, ...]:
-        """Return the reasons why no trial can begin: toxics, services that are away or marked, and wrong views."""
+        """Return the reasons why no trial can begin:
+        toxics, services that are away or marked, and wrong views.
+        """
         lines: list[str] = []
         try:
             for server in dict.fromkeys((self.proxy, self.network)):
@@ -400,22 +496,50 @@ class Cluster(ClusterMethods):
     def marks(self) -> tuple[str, ...]:
         """Return a line for each member that another one has marked as failed."""
         views = [view for view in self.views().values() if isinstance(view, View)]
-        return tuple(f"{view.name} has marked {peer} as failed" for view in views for peer in view.marked)
+        return tuple(
+            f"{view.name} has marked {peer} as failed" for view in views for peer in view.marked
+        )
 
     def traces(self) -> Iterator[str]:
-        """Yield a line for each change that an earlier test left behind, and for each service that does not answer."""
-        stores = (s.name for s in self.topology.services() if s.kind is ServiceKind.STORAGE and self.in_service(s.name))
+        """Yield a line for each change that an earlier test left behind,
+        and for each service that does not answer.
+        """
+        stores = (
+            s.name
+            for s in self.topology.services()
+            if s.kind is ServiceKind.STORAGE and self.in_service(s.name)
+        )
         views, stored = self.views(), self.each(lambda control: control.objects(), stores)
-        yield from (str(answer) for answer in (*views.values(), *stored.values()) if isinstance(answer, ControlError))
-        yield from (f"{v.name}: {change}" for v in views.values() if isinstance(v, View) for change in v.changed)
-        yield from (f"{name} announces status {s.status}" for name, s in self.said.items() if s.status != UP)
+        yield from (
+            str(answer)
+            for answer in (*views.values(), *stored.values())
+            if isinstance(answer, ControlError)
+        )
+        yield from (
+            f"{v.name}: {change}"
+            for v in views.values()
+            if isinstance(v, View)
+            for change in v.changed
+        )
+        yield from (
+            f"{name} announces status {s.status}" for name, s in self.said.items() if s.status != UP
+        )
         yield from (f"{name} was taken out" for name in sorted(self._taken_out))
         for name, objects in stored.items():
-            buckets = set() if isinstance(objects, ControlError) else {each.bucket for each in objects}
-            yield from (f"{name} keeps the bucket {b}" for b in sorted(buckets) if not b.startswith(OWN_BUCKETS))
+            buckets = (
+                set() if isinstance(objects, ControlError) else {each.bucket for each in objects}
+            )
+            yield from (
+                f"{name} keeps the bucket {b}"
+                for b in sorted(buckets)
+                if not b.startswith(OWN_BUCKETS)
+            )
 
     def prove_clean(self) -> bool:
-        """Return whether this cluster is as good as a new one. If not, `doubts` and `traces` say why."""
+        """Return whether this cluster is as good as a new one.
+
+        If not, `doubts` and `traces` say why.
+        """
         return not self._closed and not self.doubts() and not any(self.traces())
 
     def kill(self, name: str) -> None:
@@ -434,12 +558,16 @@ class Cluster(ClusterMethods):
         self._frozen.pop(name, None)
 
     def terminate(self, name: str) -> None:
-        """Stop a service with SIGTERM, or kill it if that takes too long; return when it is gone."""
+        """Stop a service with SIGTERM, or kill it if that takes too long.
+
+        Return when it is gone.
+        """
         self._take_last_view(name)
         self._services.terminate(name)
 
     def restart(self, name: str) -> None:
-        """Stop a service, whatever its state, and start it again with the same ports and data, but empty memory.
+        """Stop a service, whatever its state, and start it again with the same ports and data,
+        but empty memory.
 
         Returns when its control port reports that it is running. Raises BackendError.
         """
@@ -447,7 +575,9 @@ class Cluster(ClusterMethods):
         self._services.start(name)
 
     def _take_last_view(self, name: str) -> dict[str, View]:
-        """Record what a service says before it stops answering, and return its view if there is one."""
+        """Record what a service says before it stops answering,
+        and return its view if there is one.
+        """
         self._frozen.pop(self._named(name), None)
         views = self.views([name] if self.in_service(name) else [])
         return {name: view for name, view in views.items() if isinstance(view, View)}
@@ -457,20 +587,28 @@ class Cluster(ClusterMethods):
         return self._services.pid(name if name == PROXY else self._named(name))
 
     def exits(self) -> tuple[Exit, ...]:
-        """Return the services that ended without being asked to, in order. This includes the proxy server."""
+        """Return the services that ended without being asked to, in order.
+
+        This includes the proxy server.
+        """
         return self._services.exits()
 
     def keep(self, name: str, make: Callable[[], C]) -> C:
-        """Return the object called `name`. On first use, create it with `make`; it is closed with this cluster."""
+        """Return the object called `name`.
+
+        On first use, create it with `make`; it is closed with this cluster.
+        """
         with self._lock:
             if name not in self._kept:
                 self._kept[name] = make()
             return self._kept[name]  # type: ignore[return-value]  # callers use one type for each name
 
     def close(self, *, keep: bool | None = None) -> None:
-        """Stop every service, then remove its data unless `keep` is set (default: as in the spec); safe to call twice.
+        """Stop every service, then remove its data unless `keep` is set (default: as in the spec).
 
-        KeyboardInterrupt is deferred until this has finished. If it fails, BackendError.left says what may remain.
+        Safe to call twice.
+        KeyboardInterrupt is deferred until this has finished.
+        If it fails, BackendError.left says what may remain.
         """
         with HeldBack():
             with self._lock:
@@ -480,7 +618,9 @@ class Cluster(ClusterMethods):
             try:
                 self._take_down(self.spec.keep if keep is None else keep)
             except BackendError as error:
-                error.left = error.left or (f"containers of the run {self.run}" if self.run else "processes")
+                error.left = error.left or (
+                    f"containers of the run {self.run}" if self.run else "processes"
+                )
                 raise
 
     def _take_down(self, keep: bool) -> None:

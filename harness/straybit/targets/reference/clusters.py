@@ -20,7 +20,10 @@ def wanted_cluster(backend: str, topology: Topology, defences: str, seed: int) -
 
 
 class Clusters(Pool):
-    """A pool that can start reference clusters. It keeps their backends open for the next clusters."""
+    """A pool that can start reference clusters.
+
+    It keeps their backends open for the next clusters.
+    """
 
     def __init__(self, size: int = 1) -> None:
         super().__init__(size)
@@ -34,7 +37,10 @@ class Clusters(Pool):
             super().close()
 
     def cluster(self, wanted: ClusterConfig) -> Cluster:
-        """Return the running cluster of that kind if it is clean; otherwise, start a new one. Raises BackendError."""
+        """Return the running cluster of that kind if it is clean; otherwise, start a new one.
+
+        Raises BackendError.
+        """
         return self.get(wanted, lambda: self.launch(wanted))
 
     def launch(self, wanted: ClusterConfig) -> Cluster:

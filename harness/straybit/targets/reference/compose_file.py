@@ -1,4 +1,7 @@
-"""Generate compose.yaml from a topology: one container per service, and two proxies on each link. Pure."""
+"""Generate compose.yaml from a topology: one container per service, and two proxies on each link.
+
+Pure.
+"""
 
 from __future__ import annotations
 

@@ -26,41 +26,67 @@ LOGS_S = 3.0
 """Time for the last lines of all logs to arrive."""
 RESTART_S = 20.0
 ENDING = 2
-"""Containers to stop at a time. Engine 20.10 may deadlock if many leave a network at once (moby 46661)."""
+"""Containers to stop at a time.
+
+Engine 20.10 may deadlock if many leave a network at once (moby 46661).
+"""
 _PROXIES = (FRONT, BACK)
 
 
 class ClusterContainers(Containers):
-    """The containers of a new run, which `guardian` starts and removes. Usable from several threads.
+    """The containers of a new run, which `guardian` starts and removes.
 
-    `home` is the folder for compose.yaml and the logs; if it `is_temporary`, it is removed with the containers.
+    Usable from several threads.
+    `home` is the folder for compose.yaml and the logs;
+    if it `is_temporary`, it is removed with the containers.
     A container whose log has ended must itself end within `gone_s`.
     """
 
     def __init__(
-        self, engine: Engine, home: Path, guardian: Guardian, *, is_temporary: bool = False, gone_s: float = GONE_S
+        self,
+        engine: Engine,
+        home: Path,
+        guardian: Guardian,
+        *,
+        is_temporary: bool = False,
+        gone_s: float = GONE_S,
     ) -> None:
         self.run = f"straybit-{secrets.token_hex(4)}"
         super().__init__(engine, f"{RUN}={self.run}", harness=_PROXIES)
         self.home = home
         self.controls: dict[str, Control] = {}
-        """The control ports of the nodes. Their addresses are updated when a container is restarted."""
+        """The control ports of the nodes.
+
+        Their addresses are updated when a container is restarted.
+        """
         self._guardian = guardian
         self._is_temporary = is_temporary
         self._gone_s = gone_s
         self._followers: dict[str, LogFollower] = {}
 
     def up(self, text: str, variables: Mapping[str, str]) -> None:
-        """Start the services of a compose file with this text, on a free network. Raises EngineError and OSError."""
+        """Start the services of a compose file with this text, on a free network.
+
+        Raises EngineError and OSError.
+        """
         file = self.home / "compose.yaml"
         file.write_text(text)
         for net in free_nets(self._engine):
-            env = {**variables, "STRAYBIT_RUN": self.run, "STRAYBIT_OWNER": this_owner(), "STRAYBIT_NET": net}
-            up = ComposeCall(("up", "--detach", "--no-build"), env, options=("-p", self.run, f"--file={file}"))
+            env = {
+                **variables,
+                "STRAYBIT_RUN": self.run,
+                "STRAYBIT_OWNER": this_owner(),
+                "STRAYBIT_NET": net,
+            }
+            up = ComposeCall(
+                ("up", "--detach", "--no-build"), env, options=("-p", self.run, f"--file={file}")
+            )
             try:
                 self._guardian.do(up, undo=[Removal(self.run)])
             except EngineError as error:
-                if "overlaps" not in str(error):  # another process took the addresses after the check
+                if "overlaps" not in str(
+                    error
+                ):  # another process took the addresses after the check
                     raise
             else:
                 self.find()
@@ -78,7 +104,10 @@ class ClusterContainers(Containers):
             self._follow_log(name)
 
     def _follow_log(self, name: str) -> None:
-        """Follow a node's log, the only source of its notices. If it ends too early, no verdict is possible."""
+        """Follow a node's log, the only source of its notices.
+
+        If it ends too early, no verdict is possible.
+        """
         start = self.starts(name)
 
         def ended(why: str) -> None:
@@ -96,7 +125,10 @@ class ClusterContainers(Containers):
         resume_restarted(control, self, budget_s=RESTART_S)
 
     def end(self) -> None:
-        """See Services.end. Stops all traffic, then `ENDING` containers at a time, and waits for their logs."""
+        """See Services.end.
+
+        Stops all traffic, then `ENDING` containers at a time, and waits for their logs.
+        """
         self.closing()
         self._stop_traffic()
         names = [name for name in self._containers if self.ended(name) is None]
@@ -120,7 +152,10 @@ class ClusterContainers(Containers):
             raise BackendError("; ".join(errors[:3]))
 
     def _stop_traffic(self) -> None:
-        """Tell all nodes to stop at once. Otherwise, the last ones keep the machine busy with calls to the first."""
+        """Tell all nodes to stop at once.
+
+        Otherwise, the last ones keep the machine busy with calls to the first.
+        """
 
         def stop(control: Control) -> None:
             with suppress(ControlError):  # its container is stopped anyway
@@ -131,7 +166,10 @@ class ClusterContainers(Containers):
             workers.each(stop, running)
 
     def clean(self, keep: bool) -> None:
-        """See Services.clean. The data is always removed, because nobody can use the volume afterwards."""
+        """See Services.clean.
+
+        The data is always removed, because nobody can use the volume afterwards.
+        """
         self.close()
         try:
             self._guardian.close()

@@ -13,9 +13,14 @@ from straybit.targets.reference.beliefs import Entry, Originated
 
 CONNECT_S = 1.0
 ANSWER_S = 2.0
-"""Time limit for calls that a node answers at once. A longer one only delays the error when a node hangs."""
+"""Time limit for calls that a node answers at once.
+
+A longer one only delays the error when a node hangs.
+"""
 QUIESCE_S = 10.0
-"""Time limit for /stop, which waits for work in flight, and for an exchange with a peer that never answers."""
+"""Time limit for /stop, which waits for work in flight,
+and for an exchange with a peer that never answers.
+"""
 
 _T = TypeVar("_T")
 
@@ -44,10 +49,13 @@ class Health(msgspec.Struct, frozen=True):
 
 
 class View(msgspec.Struct, frozen=True):
-    """One node's view of the cluster. `now` is on the monotonic clock; only members have `originated`.
+    """One node's view of the cluster.
 
-    `busy` and `queued` count exchanges that run and wait, `inflight` requests being served, `exchanges` ok and failed.
-    `changed` lists settings that a test or a fault changed; `unwritten` counts log lines that could not be written.
+    `now` is on the monotonic clock; only members have `originated`.
+    `busy` and `queued` count exchanges that run and wait, `inflight` requests being served,
+    `exchanges` ok and failed.
+    `changed` lists settings that a test or a fault changed;
+    `unwritten` counts log lines that could not be written.
     `suspected` lists the storage nodes that the node asks last, because they failed recently.
     """
 
@@ -67,7 +75,10 @@ class View(msgspec.Struct, frozen=True):
 
 
 class Frame(msgspec.Struct, frozen=True):
-    """A gossip frame that a node received. `crc` is the CRC32C of its raw bytes; `t` is on the monotonic clock."""
+    """A gossip frame that a node received.
+
+    `crc` is the CRC32C of its raw bytes; `t` is on the monotonic clock.
+    """
 
     seq: int
     t: float
@@ -102,21 +113,27 @@ class StoredObject(msgspec.Struct, frozen=True):
 
 
 class Scrubbed(msgspec.Struct, frozen=True):
-    """The result of one scrubber pass: the number of files that it checked, and how many of them were damaged."""
+    """The result of one scrubber pass:
+    the number of files that it checked, and how many of them were damaged.
+    """
 
     looked: int
     damaged: int
 
 
 class Mended(msgspec.Struct, frozen=True):
-    """The state of repairs: whether all are `done`, and how many keys or comparisons are `waiting`."""
+    """The state of repairs: whether all are `done`,
+    and how many keys or comparisons are `waiting`.
+    """
 
     done: bool
     waiting: int
 
 
 class StoreHealth(msgspec.Struct, frozen=True):
-    """The number of quarantined files that are not repaired yet, and of keys or comparisons that wait for repair."""
+    """The number of quarantined files that are not repaired yet,
+    and of keys or comparisons that wait for repair.
+    """
 
     damaged: int
     waiting: int
@@ -142,12 +159,15 @@ _STORE_HEALTH = msgspec.json.Decoder(StoreHealth)
 
 
 class Control:
-    """The control port of the node `name`. Usable from several threads. Every call raises ControlError.
+    """The control port of the node `name`.
 
+    Usable from several threads. Every call raises ControlError.
     `answer_s` is the time limit for calls that the node answers at once.
     """
 
-    def __init__(self, name: str, address: tuple[str, int], token: str, *, answer_s: float = ANSWER_S) -> None:
+    def __init__(
+        self, name: str, address: tuple[str, int], token: str, *, answer_s: float = ANSWER_S
+    ) -> None:
         self.name = name
         self.address = address
         self.token = token
@@ -176,11 +196,17 @@ class Control:
         """Return every sample of /metrics."""
         text = self._send("GET", "/metrics").decode()
         families = text_string_to_metric_families(text)
-        return [MetricSample(s.name, s.labels, s.value) for family in families for s in family.samples]
+        return [
+            MetricSample(s.name, s.labels, s.value) for family in families for s in family.samples
+        ]
 
     def metric(self, name: str, **labels: str) -> float:
-        """Return the sum of the samples with this name whose labels include `labels`, or 0 if there are none."""
-        return sum(s.value for s in self.metrics() if s.name == name and labels.items() <= s.labels.items())
+        """Return the sum of the samples with this name whose labels include `labels`,
+        or 0 if there are none.
+        """
+        return sum(
+            s.value for s in self.metrics() if s.name == name and labels.items() <= s.labels.items()
+        )
 
     def view(self) -> View:
         """Return what the node knows about every member, and how busy it is."""
@@ -211,7 +237,10 @@ class Control:
         self._send("POST", "/stop", {}, QUIESCE_S)
 
     def clear(self) -> None:
-        """Clear all gossiped state of a stopped node. A node that is not stopped refuses with status 409."""
+        """Clear all gossiped state of a stopped node.
+
+        A node that is not stopped refuses with status 409.
+        """
         self._send("POST", "/clear", {})
 
     def resume(self, contacts: list[str] | None = None) -> None:
@@ -236,7 +265,10 @@ class Control:
         return self._call("POST", "/rot", _DICT, body)
 
     def disk(self, *, delay_ms: int = 0, free: int = -1) -> dict[str, Any]:
-        """Slow down a storage node's disk, or leave only `free` bytes (-1: no limit); return old and new settings."""
+        """Slow down a storage node's disk, or leave only `free` bytes (-1: no limit).
+
+        Return old and new settings.
+        """
         return self._call("POST", "/disk", _DICT, {"delay_ms": delay_ms, "free": free})
 
     def clock(self, offset_s: int) -> dict[str, Any]:
@@ -252,7 +284,9 @@ class Control:
         return self._call("POST", "/mend", _MENDED, wait_s=QUIESCE_S)
 
     def health(self) -> StoreHealth:
-        """Return what a storage node knows about damaged and missing copies, its own and its neighbours'."""
+        """Return what a storage node knows about damaged and missing copies,
+        its own and its neighbours'.
+        """
         return self._call("GET", "/health", _STORE_HEALTH)
 
     def close(self) -> None:
@@ -271,9 +305,17 @@ class Control:
         try:
             return answer.decode(data)
         except msgspec.DecodeError as error:
-            raise ControlError(f"{self.name}: {method} {path} returned an unreadable reply: {error}") from None
+            raise ControlError(
+                f"{self.name}: {method} {path} returned an unreadable reply: {error}"
+            ) from None
 
-    def _send(self, method: str, path: str, body: dict[str, Any] | None = None, wait_s: float | None = None) -> bytes:
+    def _send(
+        self,
+        method: str,
+        path: str,
+        body: dict[str, Any] | None = None,
+        wait_s: float | None = None,
+    ) -> bytes:
         timeout = urllib3.Timeout(connect=CONNECT_S, read=wait_s or self._answer_s)
         headers = dict(self._pool.headers)
         content = None
@@ -284,10 +326,13 @@ class Control:
             reply = self._pool.urlopen(method, path, body=content, headers=headers, timeout=timeout)
             data: bytes = reply.data
         except urllib3.exceptions.HTTPError as error:
-            raise NodeSilentError(f"{self.name}: no answer to {method} {path}: {_reason(error)}") from None
+            raise NodeSilentError(
+                f"{self.name}: no answer to {method} {path}: {_reason(error)}"
+            ) from None
         if reply.status >= 400:
             raise NodeRefusedError(
-                f"{self.name}: {method} {path} was refused with {reply.status}: {_error(data)}", reply.status
+                f"{self.name}: {method} {path} was refused with {reply.status}: {_error(data)}",
+                reply.status,
             )
         return data
 

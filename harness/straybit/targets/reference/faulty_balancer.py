@@ -22,9 +22,15 @@ class FaultyBalancer(msgspec.Struct, frozen=True):
 
     def flips(self, topology: Topology) -> tuple[Flip, ...]:
         """Return the toxics. Raises FlipIdError if the cluster has no such balancer."""
-        balancers = [service.name for service in topology.services() if service.kind is ServiceKind.BALANCER]
+        balancers = [
+            service.name for service in topology.services() if service.kind is ServiceKind.BALANCER
+        ]
         if self.name not in balancers:
-            hint = suggest_alternatives(self.name, balancers, "there are") if balancers else "the cluster has none"
+            hint = (
+                suggest_alternatives(self.name, balancers, "there are")
+                if balancers
+                else "the cluster has none"
+            )
             raise FlipIdError(f"there is no load balancer {self.name!r}; {hint}")
         links = [link.name for link in topology.links(self.name) if link.wire == "http1"]
         aim = {"message": "request", "identity": "PUT /*/*", "field": "body", "every": 1}
@@ -41,8 +47,12 @@ def expand(faults: Iterable[Flip | FaultyBalancer], topology: Topology) -> Itera
 
 
 def is_faulty_balancer(flips: Iterable[Flip], topology: Topology) -> bool:
-    """Return whether the flips include all toxics of a faulty balancer, as those of a replay command may."""
+    """Return whether the flips include all toxics of a faulty balancer,
+    as those of a replay command may.
+    """
     given = set(flips)
     callers = {flip.link.caller for flip in given}
-    balancers = [s.name for s in topology.services() if s.kind is ServiceKind.BALANCER and s.name in callers]
+    balancers = [
+        s.name for s in topology.services() if s.kind is ServiceKind.BALANCER and s.name in callers
+    ]
     return any(given.issuperset(FaultyBalancer(name).flips(topology)) for name in balancers)

@@ -1,7 +1,9 @@
-"""Faults at a host: a slow, full or corrupted disk, a wrong clock, or a killed, paused or restarted process.
+"""Faults at a host: a slow, full or corrupted disk, a wrong clock,
+or a killed, paused or restarted process.
 
 `strike` applies a fault and returns its receipt; `heal` reverts the fault.
-Slow and full disks and wrong clocks are simulated inside the node's process, so they also end with that process.
+Slow and full disks and wrong clocks are simulated inside the node's process,
+so they also end with that process.
 """
 
 from __future__ import annotations
@@ -90,7 +92,9 @@ HostFault = StorageFault | Kill | Pause | Restart
 
 
 class HostReceipt(msgspec.Struct, frozen=True):
-    """Proof that a fault was applied, at time `at` on the monotonic clock, with the values before and after."""
+    """Proof that a fault was applied, at time `at` on the monotonic clock,
+    with the values before and after.
+    """
 
     fault: HostFault
     at: float

@@ -17,7 +17,12 @@ _SERIAL = itertools.count()
 
 @contextmanager
 def network_toxic(
-    server: ProxyServer, kind: str, attributes: Mapping[str, Any], links: Iterable[str], *, stream: Stream = "upstream"
+    server: ProxyServer,
+    kind: str,
+    attributes: Mapping[str, Any],
+    links: Iterable[str],
+    *,
+    stream: Stream = "upstream",
 ) -> Iterator[tuple[Shown, ...]]:
     """Keep a toxic on each of `links` during the block. Yields the toxics as the server lists them.
 
@@ -29,7 +34,12 @@ def network_toxic(
             server.add_toxic(link, kind, attributes, stream=stream, name=name)
             stack.callback(server.remove_toxic, link, name)
         yield tuple(
-            (link, toxic.type, toxic.stream, ", ".join(f"{k}={v}" for k, v in sorted(toxic.attributes.items())))
+            (
+                link,
+                toxic.type,
+                toxic.stream,
+                ", ".join(f"{k}={v}" for k, v in sorted(toxic.attributes.items())),
+            )
             for link, proxy in server.proxies().items()
             for toxic in proxy.toxics
             if toxic.name == name

@@ -1,4 +1,6 @@
-"""Run services as containers: `docker compose` starts them, and the Docker SDK controls and watches them."""
+"""Run services as containers:
+`docker compose` starts them, and the Docker SDK controls and watches them.
+"""
 
 from __future__ import annotations
 
@@ -30,14 +32,17 @@ from straybit_nodes.contained import API, BACK, CONTROL, FRONT, Layout
 from straybit_nodes.topology import CLIENT
 
 RESTART_S = 5.0
-"""Time to restart one server (two containers at once) on two cores, while the July scenario's load is running."""
+"""Time to restart one server (two containers at once) on two cores,
+while the July scenario's load is running.
+"""
 LOOK_EVERY_S = 0.2
 """Polling interval during the start. Polling a container costs more than polling a process."""
 HOST = "127.0.0.1"
 
 
 class DockerBackend(ClusterBackend):
-    """Runs each cluster as its own compose project; containers, networks and volumes carry the run's label.
+    """Runs each cluster as its own compose project;
+    containers, networks and volumes carry the run's label.
 
     If this process dies, even by SIGKILL, a `Guardian` removes them.
     """
@@ -68,7 +73,9 @@ class DockerBackend(ClusterBackend):
             text = compose_yaml(spec.topology)
         except ValueError as error:
             raise BackendError(f"the cluster's compose.yaml cannot be written: {error}") from None
-        containers = ClusterContainers(engine, cluster_folder(folder), Guardian(), is_temporary=folder is None)
+        containers = ClusterContainers(
+            engine, cluster_folder(folder), Guardian(), is_temporary=folder is None
+        )
         with clean_up_on_error(partial(containers.clean, keep=False)):
             containers.up(text, _environment(spec, token))
             cluster = _connect(spec, containers, token)
@@ -105,9 +112,15 @@ def _environment(spec: Spec, token: str) -> dict[str, str]:
 def _connect(spec: Spec, containers: ClusterContainers, token: str) -> Cluster:
     """Return the cluster in containers that were started, and follow their logs and events."""
     names = [service.name for service in spec.topology.services()]
-    containers.controls = {name: Control(name, (HOST, containers.port(name, CONTROL)), token) for name in names}
+    containers.controls = {
+        name: Control(name, (HOST, containers.port(name, CONTROL)), token) for name in names
+    }
     cluster = connect_cluster(
-        spec, containers.home, services=containers, controls=containers.controls, port=containers.port
+        spec,
+        containers.home,
+        services=containers,
+        controls=containers.controls,
+        port=containers.port,
     )
     cluster.run = containers.run
     containers.follow(cluster.observers.exited)
@@ -115,9 +128,17 @@ def _connect(spec: Spec, containers: ClusterContainers, token: str) -> Cluster:
 
 
 def connect_cluster(
-    spec: Spec, folder: Path, *, services: Services, controls: Mapping[str, Control], port: Callable[[str, int], int]
+    spec: Spec,
+    folder: Path,
+    *,
+    services: Services,
+    controls: Mapping[str, Control],
+    port: Callable[[str, int], int],
 ) -> Cluster:
-    """Return a cluster that runs in containers. `port(name, inner)` is where a container's port is published."""
+    """Return a cluster that runs in containers.
+
+    `port(name, inner)` is where a container's port is published.
+    """
     link_ports = Layout(spec.topology).ports
     cluster = Cluster(
         spec,
@@ -128,7 +149,8 @@ def connect_cluster(
         proxy=ProxyServer(HOST, port(BACK, API)),
         network=ToxiproxyServer(HOST, port(FRONT, API)),
         endpoints={
-            link.callee: f"http://{HOST}:{port(FRONT, link_ports[link.name])}" for link in spec.topology.links(CLIENT)
+            link.callee: f"http://{HOST}:{port(FRONT, link_ports[link.name])}"
+            for link in spec.topology.links(CLIENT)
         },
     )
     cluster.restart_s = RESTART_S

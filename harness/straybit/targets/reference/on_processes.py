@@ -21,7 +21,8 @@ PROGRAMS = ["straybit.backends.processes.programs", "straybit.targets.reference.
 
 
 class ProcessBackend(ClusterBackend):
-    """Runs the services of all clusters as children of one fork server, which starts with the first cluster.
+    """Runs the services of all clusters as children of one fork server,
+    which starts with the first cluster.
 
     If this process dies, even by SIGKILL, the fork server stops every service.
     """
@@ -33,9 +34,14 @@ class ProcessBackend(ClusterBackend):
         self._fork_server = LazyForkServer(PROGRAMS)
 
     def _launch(self, spec: Spec, folder: Path | None) -> Cluster:
-        host = ProcessHost(self._fork_server.get(), folder, ports=1 + ports_needed(spec.topology), keep=spec.keep)
+        host = ProcessHost(
+            self._fork_server.get(), folder, ports=1 + ports_needed(spec.topology), keep=spec.keep
+        )
         wiring, token = share_out(spec.topology, host.ports[1:]), secrets.token_hex(16)
-        controls = {name: Control(name, (HOST, ports.control), token) for name, ports in wiring.services.items()}
+        controls = {
+            name: Control(name, (HOST, ports.control), token)
+            for name, ports in wiring.services.items()
+        }
         cluster = Cluster(
             spec,
             host.home,
@@ -48,7 +54,9 @@ class ProcessBackend(ClusterBackend):
         host.on_exit = cluster.observers.exited
         with clean_up_on_error(cluster.close):
             host.proxy.populate(wiring.proxies())
-            for name, config in configs(spec, wiring, token=token, data=host.data, logs=host.logs).items():
+            for name, config in configs(
+                spec, wiring, token=token, data=host.data, logs=host.logs
+            ).items():
                 Path(config.data_dir).mkdir(parents=True, exist_ok=True)
                 resume = partial(resume_restarted, controls[name], host, budget_s=RESTART_S)
                 host.fork(name, f"{PROGRAMS[-1]}:node", config, ready=resume)

@@ -41,7 +41,9 @@ def _links_at_border(topology: Topology, region: str) -> list[str]:
     """Return the links between a region and all others; none if there is no such region."""
     inside = {service.name for service in topology.services() if service.region == region}
     between_services = (link for link in topology.links() if link.caller != CLIENT)
-    return [link.name for link in between_services if (link.caller in inside) != (link.callee in inside)]
+    return [
+        link.name for link in between_services if (link.caller in inside) != (link.callee in inside)
+    ]
 
 
 def _check_links(links: Sequence[str], known: Collection[str]) -> None:
@@ -51,29 +53,48 @@ def _check_links(links: Sequence[str], known: Collection[str]) -> None:
         raise ValueError(f"a partition needs at least one link, such as {example!r}")
     for link in links:
         if not isinstance(link, str):
-            raise TypeError(f"pass each link as a separate string, such as {example!r}, not as {type(link).__name__}")
+            raise TypeError(
+                f"pass each link as a separate string, such as {example!r}, "
+                f"not as {type(link).__name__}"
+            )
         if link not in known:
             closest = get_close_matches(link, known, n=1)
-            advice = f"did you mean {closest[0]!r}?" if closest else f"a link is CALLER:CALLEE, such as {example!r}."
-            raise ValueError(f"this cluster has no link {link!r}; {advice} `straybit list links` lists them")
+            advice = (
+                f"did you mean {closest[0]!r}?"
+                if closest
+                else f"a link is CALLER:CALLEE, such as {example!r}."
+            )
+            raise ValueError(
+                f"this cluster has no link {link!r}; {advice} `straybit list links` lists them"
+            )
 
 
 @contextmanager
 def _disable_proxies(server: ProxyServer, links: Sequence[str]) -> Iterator[None]:
-    """Disable the proxies of `links`. One that is already disabled stays so afterwards, so that partitions nest."""
+    """Disable the proxies of `links`.
+
+    One that is already disabled stays so afterwards, so that partitions nest.
+    """
     proxies = server.proxies()
     with ExitStack() as stack:
         for link in links:
             if proxies[link].enabled:
-                stack.callback(server.enable, link)  # first, because a call that times out may still take effect
+                stack.callback(
+                    server.enable, link
+                )  # first, because a call that times out may still take effect
                 server.enable(link, False)
         yield
 
 
 @contextmanager
 def _reset_connections(server: ProxyServer, links: Sequence[str]) -> Iterator[None]:
-    """Reset every connection of `links` at its next byte. A simulated proxy has no listener that could be closed."""
+    """Reset every connection of `links` at its next byte.
+
+    A simulated proxy has no listener that could be closed.
+    """
     with ExitStack() as stack:
         for stream in STREAMS.values():
-            stack.enter_context(network_toxic(server, "reset_peer", {"timeout": 0}, links, stream=stream))
+            stack.enter_context(
+                network_toxic(server, "reset_peer", {"timeout": 0}, links, stream=stream)
+            )
         yield

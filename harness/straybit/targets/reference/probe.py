@@ -1,4 +1,6 @@
-"""Check whether a reference cluster is steady: requests succeed, and every view matches what its owners say."""
+"""Check whether a reference cluster is steady:
+requests succeed, and every view matches what its owners say.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +31,11 @@ def wait_steady(
     Raises NotSteadyError after `budget_s`.
     """
     return await_steady(
-        lambda: probe_steady(cluster, names), cluster.clock, budget_s=budget_s, probes=probes, every_s=every_s
+        lambda: probe_steady(cluster, names),
+        cluster.clock,
+        budget_s=budget_s,
+        probes=probes,
+        every_s=every_s,
     )
 
 
@@ -38,12 +44,16 @@ def probe_steady(
 ) -> tuple[str, ...]:
     """Probe once, and return a line for everything that is wrong; nothing if all is well.
 
-    Write and read an object through each balancer in service, and compare each view with what the members say.
+    Write and read an object through each balancer in service,
+    and compare each view with what the members say.
     A service that is paused, dead or stopped counts as wrong, unless `tolerate_away` is set.
     """
     balancers = [name for name in cluster.endpoints() if names is None or name in names]
     failed = cluster.side_by_side(lambda name: _put_and_get(cluster, name), balancers)
-    return (*(line for line in failed.values() if line), *cluster.disagreements(names, tolerate_away=tolerate_away))
+    return (
+        *(line for line in failed.values() if line),
+        *cluster.disagreements(names, tolerate_away=tolerate_away),
+    )
 
 
 class _Prober:
@@ -79,8 +89,13 @@ class _Prober:
         self._s3.close()
 
     def _line(self, what: str, reply: Reply) -> str:
-        return f"{what} through {self._balancer} failed: {reply.status or 'no reply'} {reply.code or reply.noticed_by}"
+        return (
+            f"{what} through {self._balancer} failed: "
+            f"{reply.status or 'no reply'} {reply.code or reply.noticed_by}"
+        )
 
 
 def _put_and_get(cluster: Cluster, balancer: str) -> str:
-    return cluster.keep(f"steady:{balancer}", lambda: _Prober(balancer, cluster.s3(balancer))).probe()
+    return cluster.keep(
+        f"steady:{balancer}", lambda: _Prober(balancer, cluster.s3(balancer))
+    ).probe()

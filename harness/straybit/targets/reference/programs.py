@@ -1,4 +1,7 @@
-"""The program that the fork server runs in its children. Importing this module imports all node code once."""
+"""The program that the fork server runs in its children.
+
+Importing this module imports all node code once.
+"""
 
 from __future__ import annotations
 

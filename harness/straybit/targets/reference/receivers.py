@@ -1,4 +1,6 @@
-"""What receivers did with messages: when they read them (`felt` in a receipt), and which they rejected. Pure."""
+"""What receivers did with messages:
+when they read them (`felt` in a receipt), and which they rejected. Pure.
+"""
 
 from __future__ import annotations
 
@@ -15,23 +17,33 @@ BYTE_CHECKS = LUCK | {"gossip-crc", "content-checksum"}
 
 
 def felt(receipt: Receipt, frames: Iterable[Frame]) -> float | None:
-    """Return when the receiver read the gossip frame, even if it rejected it. `frames` is its list of frames."""
+    """Return when the receiver read the gossip frame, even if it rejected it.
+
+    `frames` is its list of frames.
+    """
     if receipt.sent is None:
         return None
-    return next((f.t for f in frames if f"{f.crc:08x}" == receipt.crc and f.t >= receipt.sent), None)
+    return next(
+        (f.t for f in frames if f"{f.crc:08x}" == receipt.crc and f.t >= receipt.sent), None
+    )
 
 
 def request_felt(receipt: Receipt, lines: Iterable[Observation]) -> float | None:
     """Return when a log first shows that the receiver had read the request.
 
-    Either the receiver logs the request, or the balancer in front of it logs that the receiver answered it.
+    Either the receiver logs the request,
+    or the balancer in front of it logs that the receiver answered it.
     """
     caller, _, callee = receipt.proxy.partition(":")
 
     def shows(line: Observation) -> bool:
         if identity(line) != receipt.identity or receipt.sent is None or line.t < receipt.sent:
             return False
-        answered = line.kind == "request" and line.source == caller and line.fields.get("coordinator") == callee
+        answered = (
+            line.kind == "request"
+            and line.source == caller
+            and line.fields.get("coordinator") == callee
+        )
         answered = answered and (line.fields.get("status") != 400 or bool(line.fields.get("code")))
         return answered or (line.kind in {"refused", "request"} and line.source == callee)
 
@@ -62,7 +74,10 @@ def notice_of(line: Observation, *, is_sure: bool = False) -> Notice | None:
 
 
 def algorithm_of(line: Observation) -> str:
-    """Return the checksum that did not match, according to a log line about a rejection; empty if there is none."""
+    """Return the checksum that did not match, according to a log line about a rejection.
+
+    Empty if there is none.
+    """
     if line.fields.get("defence") == "gossip-crc":
         return "crc32c"
     return str(line.fields.get("algorithm", ""))

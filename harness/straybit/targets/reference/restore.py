@@ -2,12 +2,17 @@
 
 Theory of operation of the staged restore.
 Wrong gossip state is on every node at once. If a single node clears it, the others send it back.
-So all nodes stop first, and the restore verifies that they are silent: nothing runs, nothing is in flight,
+So all nodes stop first, and the restore verifies that they are silent:
+nothing runs, nothing is in flight,
 and two checks in a row count the same frames.
-Then every node clears its state. If a node still remembers anything, the restore names it and resumes nothing.
-After that, the nodes resume in batches, the smallest region first, and talk only to nodes that have resumed.
-No step has a fixed duration: each gate waits for its condition, and all gates share one time budget.
-A restore can end at any point: at a gate, by Ctrl-C or by SIGKILL. Every stage can be repeated, so the next restore
+Then every node clears its state.
+If a node still remembers anything, the restore names it and resumes nothing.
+After that, the nodes resume in batches, the smallest region first,
+and talk only to nodes that have resumed.
+No step has a fixed duration:
+each gate waits for its condition, and all gates share one time budget.
+A restore can end at any point: at a gate, by Ctrl-C or by SIGKILL.
+Every stage can be repeated, so the next restore
 starts from the beginning, whether it finds nodes stopped, cleared, half resumed or dead.
 """
 
@@ -35,7 +40,10 @@ LOOK_EVERY_S = 0.05
 
 
 class StageResult(msgspec.Struct, frozen=True):
-    """One stage of a restore, on the monotonic clock. `note` says what it found, or why it is not `ok`."""
+    """One stage of a restore, on the monotonic clock.
+
+    `note` says what it found, or why it is not `ok`.
+    """
 
     name: str
     began: float
@@ -52,7 +60,10 @@ class Restored(msgspec.Struct, frozen=True):
 
 
 class RestoreError(RuntimeError):
-    """A gate did not open. `stages` ends with the failed stage; `culprits` are the nodes to blame."""
+    """A gate did not open.
+
+    `stages` ends with the failed stage; `culprits` are the nodes to blame.
+    """
 
     def __init__(self, message: str, culprits: tuple[str, ...]) -> None:
         super().__init__(message)
@@ -72,11 +83,14 @@ def restore(
     """Recover a cluster within `budget_s`, and return the stages. Call `on_stage` after each stage.
 
     `batch` is the number of servers that resume at a time.
-    `keep_state` names services that are not cleared, so that a test can have one that keeps its old state.
+    `keep_state` names services that are not cleared,
+    so that a test can have one that keeps its old state.
     Raises RestoreError if a gate does not open, and ValueError for an unknown recovery.
     """
     if recovery not in get_args(Recovery):
-        raise ValueError(f"unknown recovery {recovery!r}; choose from {', '.join(get_args(Recovery))}")
+        raise ValueError(
+            f"unknown recovery {recovery!r}; choose from {', '.join(get_args(Recovery))}"
+        )
     log = _Stages(cluster.clock, budget_s, on_stage)
     try:
         if recovery == "rolling":
@@ -92,7 +106,9 @@ def restore(
 class _Stages:
     """The stages so far, and the time that is left."""
 
-    def __init__(self, clock: Time, budget_s: float, on_stage: Callable[[StageResult], None]) -> None:
+    def __init__(
+        self, clock: Time, budget_s: float, on_stage: Callable[[StageResult], None]
+    ) -> None:
         self._clock = clock
         self._deadline = clock.now() + budget_s
         self._on_stage = on_stage
@@ -116,7 +132,10 @@ class _Stages:
             raise failure
 
     def gate(self, what: str, find_problems: Callable[[], dict[str, str]]) -> None:
-        """Wait until `find_problems` reports no service. Raises RestoreError if the budget runs out first."""
+        """Wait until `find_problems` reports no service.
+
+        Raises RestoreError if the budget runs out first.
+        """
         found: dict[str, str] = {}
 
         def is_open() -> bool:
@@ -155,7 +174,9 @@ def _restart(cluster: Cluster, names: list[str]) -> str:
     return ""
 
 
-def _restore_in_stages(cluster: Cluster, log: _Stages, batch: int, keep_state: Collection[str]) -> None:
+def _restore_in_stages(
+    cluster: Cluster, log: _Stages, batch: int, keep_state: Collection[str]
+) -> None:
     resumed: list[str] = []
 
     def perform(step: RestoreStep) -> str:
@@ -166,7 +187,11 @@ def _restore_in_stages(cluster: Cluster, log: _Stages, batch: int, keep_state: C
             case "silence":
                 return _wait_silent(cluster, log, names)
             case "clear":
-                return _call_all(cluster, lambda control: control.clear(), [n for n in names if n not in keep_state])
+                return _call_all(
+                    cluster,
+                    lambda control: control.clear(),
+                    [n for n in names if n not in keep_state],
+                )
             case "cleared":
                 return _check_cleared(cluster, names)
             case "batch":
@@ -180,7 +205,10 @@ def _restore_in_stages(cluster: Cluster, log: _Stages, batch: int, keep_state: C
 
 
 def _stop(cluster: Cluster, names: list[str]) -> str:
-    """Stop all services. Restart those that are out of service first, because they may have state on disk."""
+    """Stop all services.
+
+    Restart those that are out of service first, because they may have state on disk.
+    """
     absent = [name for name in names if not cluster.in_service(name)]
     _restart(cluster, absent)
     _call_all(cluster, lambda control: control.stop(), names)
@@ -188,19 +216,27 @@ def _stop(cluster: Cluster, names: list[str]) -> str:
 
 
 def _call_all(cluster: Cluster, call: Callable[[Control], None], names: list[str]) -> str:
-    failed = {n: str(error) for n, error in cluster.each(call, names).items() if isinstance(error, ControlError)}
+    failed = {
+        n: str(error)
+        for n, error in cluster.each(call, names).items()
+        if isinstance(error, ControlError)
+    }
     if failed:
         raise RestoreError("; ".join(failed.values()), tuple(failed))
     return f"{len(names)} services"
 
 
 def _wait_silent(cluster: Cluster, log: _Stages, names: list[str]) -> str:
-    """Wait until nothing runs, nothing is in flight, and two checks in a row count the same frames."""
+    """Wait until nothing runs, nothing is in flight,
+    and two checks in a row count the same frames.
+    """
     before: dict[str, float] = {}
 
     def find_problems() -> dict[str, str]:
         found: dict[str, str] = {}
-        looks = cluster.each(lambda control: (control.view(), control.metric("straybit_frames_total")), names)
+        looks = cluster.each(
+            lambda control: (control.view(), control.metric("straybit_frames_total")), names
+        )
         for name, look in looks.items():
             if isinstance(look, ControlError):
                 found[name] = str(look)
@@ -235,7 +271,9 @@ def _check_cleared(cluster: Cluster, names: list[str]) -> str:
 
 
 def _resume(cluster: Cluster, log: _Stages, group: list[str], so_far: tuple[str, ...]) -> str:
-    """Let `group` talk to the services resumed `so_far`, which include the group, until their views agree."""
+    """Let `group` talk to the services resumed `so_far`,
+    which include the group, until their views agree.
+    """
     members = {s.name for s in cluster.topology.members()}
     contacts = [name for name in so_far if name in members]
     _call_all(cluster, lambda control: control.resume(contacts), group)

@@ -1,4 +1,6 @@
-"""The settings of runs and trials on a reference cluster: read from options, and written to replay commands."""
+"""The settings of runs and trials on a reference cluster:
+read from options, and written to replay commands.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +23,9 @@ _USUAL = Topology()
 def defences_word(names: Iterable[str]) -> str:
     """Return the value of `--defences` for these names: the name of a group, if one matches."""
     wanted = frozenset(names)
-    return next((word for word, group in GROUPS.items() if group == wanted), ",".join(sorted(wanted)))
+    return next(
+        (word for word, group in GROUPS.items() if group == wanted), ",".join(sorted(wanted))
+    )
 
 
 def describe_defences(names: Iterable[str]) -> str:
@@ -46,19 +50,26 @@ def describe_cluster(topology: Topology, defences: Iterable[str]) -> dict[str, A
         "defended": describe_defences(on),
         "off": tuple(name for name in DEFENCES if name not in on),
         "servers": sizes_of(topology),
-        "services": tuple(tuple(service.name for service in services if service.kind in kinds) for kinds in together),
+        "services": tuple(
+            tuple(service.name for service in services if service.kind in kinds)
+            for kinds in together
+        ),
     }
 
 
 def sizes_of(topology: Topology) -> dict[str, tuple[int, int]]:
-    """Return the number of servers and balancers in each region; a gossip-only cluster has no balancers."""
+    """Return the number of servers and balancers in each region.
+
+    A gossip-only cluster has no balancers.
+    """
     return {region.name: (region.servers, region.balancers) for region in topology.regions}
 
 
 class Settings(msgspec.Struct, frozen=True, kw_only=True):
     """What a run or a set of flips is played with, except for the scenario or the flips.
 
-    With `pace` 2, everything takes twice as long, including budgets: slow motion, for hosts that stall at times.
+    With `pace` 2, everything takes twice as long, including budgets:
+    slow motion, for hosts that stall at times.
     `checksum` is what the S3 clients of a single trial send.
     """
 
@@ -72,7 +83,10 @@ class Settings(msgspec.Struct, frozen=True, kw_only=True):
     checksum: str = DEFAULT_CHECKSUM
 
     def run_command(self, source: str) -> str:
-        """Return the command that runs this scenario, given by name or by file; empty if no command can."""
+        """Return the command that runs this scenario, given by name or by file.
+
+        Empty if no command can.
+        """
         return self._command("run", source, "--recovery", self.recovery)
 
     def replay_command(self, flips: Iterable[object]) -> str:

@@ -42,7 +42,8 @@ from straybit_nodes.topology import CLIENT
 class ClusterSystem(OperatedSystem):
     """The `System` of a reference cluster.
 
-    `traffic` replaces the default traffic for the flipped link, and `steady` the probe of the cluster.
+    `traffic` replaces the default traffic for the flipped link,
+    and `steady` the probe of the cluster.
     `checksum` is what the clients of the default traffic send.
     `keys` is the prefix of the keys that trials write, which decide where objects are stored.
     By default, each trial has a new prefix.
@@ -85,7 +86,9 @@ class ClusterSystem(OperatedSystem):
         variant = copy(self)
         variant._checksum = checksum_name(checksum)
         if self._own_traffic and variant._checksum != DEFAULT_CHECKSUM:
-            raise ValueError("checksum= is for the default traffic; in straybit_workload, pass it to cluster.s3")
+            raise ValueError(
+                "checksum= is for the default traffic; in straybit_workload, pass it to cluster.s3"
+            )
         expanded = expand(flips, self._cluster.topology)
         return self.trials(*expanded, title=title, aftershock=aftershock, on=variant)
 
@@ -94,22 +97,33 @@ class ClusterSystem(OperatedSystem):
         try:
             restore(self._cluster, "staged", budget_s=within_s, batch=batch)
         except RestoreError as error:
-            raise TrialFailed(f"the restore failed at the stage {error.stages[-1].name!r}: {error}") from None
+            raise TrialFailed(
+                f"the restore failed at the stage {error.stages[-1].name!r}: {error}"
+            ) from None
 
-    def expect_recovery(self, *, within_s: float | None, budget: str) -> AbstractContextManager[None]:
+    def expect_recovery(
+        self, *, within_s: float | None, budget: str
+    ) -> AbstractContextManager[None]:
         """See `Cluster.expect_recovery`."""
         budgets = budgets_with(self.trials.budgets or {})
         if budget not in budgets:
-            raise UnknownCheckError(f"there is no budget {budget!r}; choose from {', '.join(budgets)}")
+            raise UnknownCheckError(
+                f"there is no budget {budget!r}; choose from {', '.join(budgets)}"
+            )
 
         def keep(recovery: Recovery) -> None:
             self.trials.recoveries += (recovery,)
 
         budget_s = budgets[budget] if within_s is None else within_s
-        return expect_recovery(self._cluster, self._problems, test=self.trials.id, budget_s=budget_s, on_measured=keep)
+        return expect_recovery(
+            self._cluster, self._problems, test=self.trials.id, budget_s=budget_s, on_measured=keep
+        )
 
     def _problems(self) -> tuple[str, ...]:
-        """Return what keeps the cluster from having recovered. Unlike in a trial, a missing service counts."""
+        """Return what keeps the cluster from having recovered.
+
+        Unlike in a trial, a missing service counts.
+        """
         if self._own_steady:
             return tuple(self._own_steady(self._cluster))
         return (*probe_steady(self._cluster), *self._cluster.marks())
@@ -119,7 +133,10 @@ class ClusterSystem(OperatedSystem):
         return copy(self)
 
     def replay_command(self, flips: Sequence[Flip], budgets: Mapping[str, float]) -> str:
-        """Return the replay line; empty if no command can express the test's own traffic, probe or topology."""
+        """Return the replay line.
+
+        Empty if no command can express the test's own traffic, probe or topology.
+        """
         if self._own_traffic or self._own_steady:
             return ""
         spec, backend = self._cluster.spec, self._cluster.backend
@@ -134,9 +151,11 @@ class ClusterSystem(OperatedSystem):
         return played.replay_command(flips)
 
     def prepare(self, flips: Sequence[Flip]) -> Iterable[str]:
-        """Return the reasons why no trial can begin: toxics, marks, services that are away, and wrong views.
+        """Return the reasons why no trial can begin:
+        toxics, marks, services that are away, and wrong views.
 
-        Also record the current position in the logs and in the receivers' lists of frames, and the count of lost lines.
+        Also record the current position in the logs and in the receivers' lists of frames,
+        and the count of lost lines.
         """
         if self._own_steady is None:
             doubts = self._cluster.doubts()
@@ -150,22 +169,33 @@ class ClusterSystem(OperatedSystem):
         if is_about_objects:
             self._monitor = BadDigestMonitor(self._cluster, clock=self._cluster.clock.now)
             self._monitor.ignore_past()
-        self._frames = {name: self._next_frame(name) for name in {flip.receiver for flip in flips} - {CLIENT}}
+        self._frames = {
+            name: self._next_frame(name) for name in {flip.receiver for flip in flips} - {CLIENT}
+        }
         self._unwritten = self._count_unwritten()
         self._first_line = self._first_unread = self._cluster.observers.mark()
         self._first_fault = len(self._cluster.struck)
         return doubts
 
     def _detours(self) -> tuple[str, ...]:
-        """Return a line for each storage node that requests still avoid because of an earlier fault."""
+        """Return a line for each storage node that requests still avoid
+        because of an earlier fault.
+        """
         views = [view for view in self._cluster.views().values() if isinstance(view, View)]
         avoided = ((view.name, node) for view in views for node in view.suspected)
-        return tuple(f"{name} still avoids {node}" for name, node in avoided if self._cluster.in_service(node))
+        return tuple(
+            f"{name} still avoids {node}"
+            for name, node in avoided
+            if self._cluster.in_service(node)
+        )
 
     def _default_traffic(self, flips: Sequence[Flip]) -> Traffic:
         name = self._keys or f"t{next(self._cluster.serials):05}"
         link = flips[0].link
-        if is_faulty_balancer(flips, self._cluster.topology) and link.caller in self._cluster.endpoints():
+        if (
+            is_faulty_balancer(flips, self._cluster.topology)
+            and link.caller in self._cluster.endpoints()
+        ):
             return CustomerTraffic(self._cluster, link.caller, name=name, checksum=self._checksum)
         return traffic_for(self._cluster, link, name=name, checksum=self._checksum)
 
@@ -178,7 +208,9 @@ class ClusterSystem(OperatedSystem):
             yield str(line.fields["defence"]), str(line.fields["culprit"])
 
     def why_blind(self, check: str) -> str:
-        """Return why a check cannot have noticed: its defence is off, or the trial's clients do not send it."""
+        """Return why a check cannot have noticed:
+        its defence is off, or the trial's clients do not send it.
+        """
         defences = self._cluster.defences
         if check in DEFENCES:
             return "" if check in defences else f"The defence {check} is off."
@@ -189,19 +221,30 @@ class ClusterSystem(OperatedSystem):
         sent = ("crc32", "sha256") if self._checksum == DEFAULT_CHECKSUM else (self._checksum,)
         if self._own_traffic or check in sent:
             return ""
-        return f'The clients of this trial send no {check}: pass checksum="{check}" to cluster.trial.'
+        return (
+            f'The clients of this trial send no {check}: pass checksum="{check}" to cluster.trial.'
+        )
 
     def steady(self) -> Iterable[str]:
         """Return what is wrong, ignoring services that a test paused or stopped."""
-        return self._own_steady(self._cluster) if self._own_steady else probe_steady(self._cluster, tolerate_away=True)
+        return (
+            self._own_steady(self._cluster)
+            if self._own_steady
+            else probe_steady(self._cluster, tolerate_away=True)
+        )
 
     def drive(self, link: str) -> Iterator[Answer]:
-        """Send traffic. Ignore a control port that does not answer, because the trial detects that itself."""
+        """Send traffic.
+
+        Ignore a control port that does not answer, because the trial detects that itself.
+        """
         with suppress(ControlError):
             yield from (self._traffic.step() or ()) if self._traffic is not None else ()
 
     def reread(self) -> Iterator[Answer]:
-        """Read again what the traffic wrote, and each object in which a bit rotted during the trial."""
+        """Read again what the traffic wrote,
+        and each object in which a bit rotted during the trial.
+        """
         yield from () if self._traffic is None else self._traffic.reread() or ()
         for rot, after in _find_rotten(self._cluster.struck, self._first_fault):
             yield from self._read_rotten(rot, after)
@@ -224,7 +267,9 @@ class ClusterSystem(OperatedSystem):
         return {service.name: {} for service in self._cluster.topology.services()}
 
     def state(self) -> State:
-        """Return the values that a member holds and their owners never announced: none while nothing is wrong."""
+        """Return the values that a member holds and their owners never announced:
+        none while nothing is wrong.
+        """
         views = self._cluster.views()
         silent = [name for name, view in views.items() if isinstance(view, NodeSilentError)]
         return wrong_state(self.golden(), self._cluster.wrong(views), silent=silent)
@@ -236,7 +281,10 @@ class ClusterSystem(OperatedSystem):
         return [notice for line in new if (notice := notice_of(line)) is not None]
 
     def felt(self, receipt: Receipt) -> float | None:
-        """Return when the receiver read the message. Every member lists the gossip frames that it has read."""
+        """Return when the receiver read the message.
+
+        Every member lists the gossip frames that it has read.
+        """
         if self._wires.get(receipt.proxy) == "http1":
             return request_felt(receipt, self._cluster.observers.seen(since=self._first_line))
         name = receiver_of(receipt)
@@ -250,15 +298,25 @@ class ClusterSystem(OperatedSystem):
         found: Counter[str] = Counter()
         for name, since in self._frames.items():
             with suppress(ControlError):
-                frames = self._cluster.control(name).frames(since).frames if name in link.split(":") else ()
-                found.update(frame.kind or "unreadable" for frame in frames if frame.sender in (*link.split(":"), ""))
+                frames = (
+                    self._cluster.control(name).frames(since).frames
+                    if name in link.split(":")
+                    else ()
+                )
+                found.update(
+                    frame.kind or "unreadable"
+                    for frame in frames
+                    if frame.sender in (*link.split(":"), "")
+                )
         return ", ".join(f"{count} {kind}" for kind, count in sorted(found.items()))
 
     def lost(self) -> Iterable[str]:
         """Return a line for each node that could not write log lines since `prepare`."""
         for name, count in self._count_unwritten().items():
             before = self._unwritten.get(name, 0)
-            if lost := count - before if count >= before else count:  # a restarted node counts from 0
+            if (
+                lost := count - before if count >= before else count
+            ):  # a restarted node counts from 0
                 yield f"{name}: {lost} log lines are missing"
 
     def aftershock(self) -> Iterator[Step]:
@@ -274,11 +332,17 @@ class ClusterSystem(OperatedSystem):
             return 0
 
     def _count_unwritten(self) -> dict[str, int]:
-        return {name: view.unwritten for name, view in self._cluster.views().items() if isinstance(view, View)}
+        return {
+            name: view.unwritten
+            for name, view in self._cluster.views().items()
+            if isinstance(view, View)
+        }
 
 
 def _find_rotten(receipts: Sequence[HostReceipt], since: int) -> Iterator[tuple[BitRot, int]]:
-    """Yield each rot from receipt number `since` on with the byte that it left, unless it undid earlier rot."""
+    """Yield each rot from receipt number `since` on with the byte that it left,
+    unless it undid earlier rot.
+    """
     originals: dict[tuple[object, int], int] = {}  # by the place of a rotten byte and its value
     for number, receipt in enumerate(receipts):
         rot = receipt.fault

@@ -16,7 +16,10 @@ HOST = "127.0.0.1"
 
 
 class Ports(msgspec.Struct, frozen=True):
-    """The ports of one service. Only a balancer has `gossip`, because it accepts gossip on a separate port."""
+    """The ports of one service.
+
+    Only a balancer has `gossip`, because it accepts gossip on a separate port.
+    """
 
     listen: int
     control: int
@@ -24,7 +27,9 @@ class Ports(msgspec.Struct, frozen=True):
 
     def for_role(self, role: ServiceKind) -> int:
         """Return the port on which the service is called in this role."""
-        return self.gossip if role is ServiceKind.GOSSIP and self.gossip is not None else self.listen
+        return (
+            self.gossip if role is ServiceKind.GOSSIP and self.gossip is not None else self.listen
+        )
 
 
 class Wiring(msgspec.Struct, frozen=True):
@@ -35,16 +40,25 @@ class Wiring(msgspec.Struct, frozen=True):
     links: dict[str, int]
 
     def routes(self) -> dict[int, tuple[str, str, int]]:
-        """Return the name of each link, its wire and the port of its callee, by the port that its caller dials."""
+        """Return the name of each link, its wire and the port of its callee,
+        by the port that its caller dials.
+        """
         return {
-            self.links[link.name]: (link.name, link.wire, self.services[link.callee].for_role(link.role))
+            self.links[link.name]: (
+                link.name,
+                link.wire,
+                self.services[link.callee].for_role(link.role),
+            )
             for link in self.topology.links()
         }
 
     def proxies(self) -> list[NewProxy]:
         """Return the proxy of each link, in the form that `populate` expects."""
         routes = self.routes().items()
-        return [NewProxy(name, f"{HOST}:{port}", f"{HOST}:{callee}", wire) for port, (name, wire, callee) in routes]
+        return [
+            NewProxy(name, f"{HOST}:{port}", f"{HOST}:{callee}", wire)
+            for port, (name, wire, callee) in routes
+        ]
 
     def endpoints(self) -> dict[str, str]:
         """Return the URL of each balancer for clients, which leads through the proxy."""
@@ -57,21 +71,29 @@ class Wiring(msgspec.Struct, frozen=True):
 
 def ports_needed(topology: Topology) -> int:
     """Return the number of ports that `share_out` needs."""
-    return sum(2 + (s.kind is ServiceKind.BALANCER) for s in topology.services()) + len(topology.links())
+    return sum(2 + (s.kind is ServiceKind.BALANCER) for s in topology.services()) + len(
+        topology.links()
+    )
 
 
 def share_out(topology: Topology, free: Sequence[int]) -> Wiring:
     """Assign ports from `free` to each service and each link."""
     left = iter(free)
     services = {
-        s.name: Ports(next(left), next(left), next(left) if s.kind is ServiceKind.BALANCER else None)
+        s.name: Ports(
+            next(left), next(left), next(left) if s.kind is ServiceKind.BALANCER else None
+        )
         for s in topology.services()
     }
     return Wiring(topology, services, {link.name: next(left) for link in topology.links()})
 
 
-def configs(spec: Spec, wiring: Wiring, *, token: str, data: Path, logs: Path) -> dict[str, NodeConfig]:
-    """Return each service's configuration: it starts held, with its data below `data` and its log in `logs`."""
+def configs(
+    spec: Spec, wiring: Wiring, *, token: str, data: Path, logs: Path
+) -> dict[str, NodeConfig]:
+    """Return each service's configuration:
+    it starts held, with its data below `data` and its log in `logs`.
+    """
     addresses = {s.name: s.address for s in spec.topology.services()}
     members = spec.topology.members()
     return {

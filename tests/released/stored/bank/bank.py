@@ -1,6 +1,8 @@
-"""A bank that verifies the checksum of a deposit, unless VERIFY is `no`, and sends balances without one.
+"""A bank that verifies the checksum of a deposit, unless VERIFY is `no`,
+and sends balances without one.
 
-`python bank.py serve [HOST PORT]` runs the server. `python bank.py` deposits 19.99 at BANK_URL and prints the balance;
+`python bank.py serve [HOST PORT]` runs the server.
+`python bank.py` deposits 19.99 at BANK_URL and prints the balance;
 `python bank.py balance` only prints it.
 """
 
@@ -22,7 +24,9 @@ def serve(host="127.0.0.1", port="0"):
 
         def do_POST(self):
             amount = self.rfile.read(int(self.headers["Content-Length"]))
-            if os.environ.get("VERIFY") != "no" and self.headers["X-CRC32"] != str(zlib.crc32(amount)):
+            if os.environ.get("VERIFY") != "no" and self.headers["X-CRC32"] != str(
+                zlib.crc32(amount)
+            ):
                 print("turned a deposit away", flush=True)
                 self.reply(400, b"")
                 return

@@ -25,9 +25,11 @@ class NoClusterError(BackendError):
 class Card(msgspec.Struct, frozen=True, kw_only=True):
     """The contents of `cluster.json`.
 
-    `keeper` is the address of the keeper process; `token` gives access to it and to every control port.
+    `keeper` is the address of the keeper process;
+    `token` gives access to it and to every control port.
     Ask the keeper for the control ports, since they change when a container restarts.
-    `network` is the real Toxiproxy in front of `proxy`, if there is one. `run` is the label of the containers, if any.
+    `network` is the real Toxiproxy in front of `proxy`, if there is one.
+    `run` is the label of the containers, if any.
     """
 
     schema: int = SCHEMA
@@ -83,18 +85,25 @@ def read_card(folder: Path) -> Card:
     try:
         written = (folder / NAME).read_bytes()
     except OSError:
-        why = f"there is no cluster in {folder}; `straybit cluster up` starts one, --cluster names another folder"
+        why = (
+            f"there is no cluster in {folder}; "
+            "`straybit cluster up` starts one, --cluster names another folder"
+        )
         raise NoClusterError(why) from None
     try:
         schema = _VERSIONED.decode(written).schema
         if schema == SCHEMA:
             return _CARD.decode(written)
     except msgspec.MsgspecError as error:
-        why = f"{folder / NAME} cannot be read: {error}; stop any remaining processes by hand and remove the file"
+        why = (
+            f"{folder / NAME} cannot be read: {error}; "
+            "stop any remaining processes by hand and remove the file"
+        )
         raise NoClusterError(why) from None
     why = f"{folder / NAME} has schema {schema}, and this straybit reads {SCHEMA}"
     raise BackendError(
-        f"{why}; stop that cluster with the straybit version that started it, or remove the file if it is gone"
+        f"{why}; stop that cluster with the straybit version that started it, "
+        "or remove the file if it is gone"
     )
 
 

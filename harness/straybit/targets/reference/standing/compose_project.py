@@ -1,4 +1,7 @@
-"""A cluster that plain `docker compose up` started. It has no keeper and no card: the engine knows all about it."""
+"""A cluster that plain `docker compose up` started.
+
+It has no keeper and no card: the engine knows all about it.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +13,12 @@ from tempfile import TemporaryDirectory
 
 from straybit.backends import BackendError
 from straybit.backends.containers.containers import SERVICE, Containers
-from straybit.backends.containers.engine import Engine, EngineError, explain_other_clock, find_engine
+from straybit.backends.containers.engine import (
+    Engine,
+    EngineError,
+    explain_other_clock,
+    find_engine,
+)
 from straybit.backends.containers.owner import RUN
 from straybit.backends.readiness import await_call
 from straybit.targets.reference.cluster import Cluster, Spec
@@ -28,16 +36,21 @@ NO_PORT = 0
 
 
 def project_name() -> str:
-    """Return the name of the project that `docker compose up` starts from straybit's compose.yaml."""
+    """Return the name of the project that `docker compose up` starts
+    from straybit's compose.yaml.
+    """
     return os.environ.get("COMPOSE_PROJECT_NAME") or DEFAULT_PROJECT
 
 
 @contextmanager
 def attach_project(project: str) -> Iterator[Cluster]:
-    """Connect to the cluster of a compose project for the duration of the block; it keeps running afterwards.
+    """Connect to the cluster of a compose project for the duration of the block.
 
-    Its logs are a copy of their last lines, so it serves for a status and a restore, but not for trials.
-    Raises NoClusterError if there is no engine or no such cluster, and BackendError if it cannot be used.
+    It keeps running afterwards.
+    Its logs are a copy of their last lines, so it serves for a status and a restore,
+    but not for trials.
+    Raises NoClusterError if there is no engine or no such cluster,
+    and BackendError if it cannot be used.
     """
     with ExitStack() as stack:
         engine = stack.enter_context(closing(_find_engine_of(project)))
@@ -57,7 +70,11 @@ def _find_engine_of(project: str) -> Engine:
     with ExitStack() as on_error:
         on_error.callback(engine.close)
         summaries = engine.containers(f"{PROJECT_LABEL}={project}")
-        states = {each["Labels"].get(SERVICE): each["State"] for each in summaries if RUN in each["Labels"]}
+        states = {
+            each["Labels"].get(SERVICE): each["State"]
+            for each in summaries
+            if RUN in each["Labels"]
+        }
         if not {FRONT, BACK} <= states.keys() or "running" not in states.values():
             raise NoClusterError(f"the compose project {project} runs no cluster")
         if doubt := explain_other_clock(engine.info()):
@@ -85,7 +102,10 @@ class ProjectContainers(Containers):
             self.set_paused(name, self.inspect(name)["State"]["Paused"])
 
     def environment(self) -> dict[str, str]:
-        """Return the variables that describe the cluster. All nodes have the same ones as straybit's proxy."""
+        """Return the variables that describe the cluster.
+
+        All nodes have the same ones as straybit's proxy.
+        """
         pairs = (variable.partition("=") for variable in self.inspect(BACK)["Config"]["Env"])
         return {name: value for name, _, value in pairs}
 
@@ -94,7 +114,10 @@ class ProjectContainers(Containers):
         return HOST, self._ports[name].get(CONTROL, NO_PORT)
 
     def start(self, name: str) -> None:
-        """See Services.start. Unless compose was told otherwise, a node does not wait to be resumed."""
+        """See Services.start.
+
+        Unless compose was told otherwise, a node does not wait to be resumed.
+        """
         super().start(name)
         control = self.controls[name]
         control.move(self.control_address(name))
@@ -116,9 +139,13 @@ def _connect(containers: ProjectContainers, folder: Path) -> Cluster:
         why = f"the compose project {containers.project} has no container for {', '.join(missing)}"
         raise BackendError(f"{why}; `docker compose up --wait` creates what is missing")
     token = environment.get("STRAYBIT_TOKEN") or _read_shared_token(containers, names)
-    containers.controls = {name: Control(name, containers.control_address(name), token) for name in names}
+    containers.controls = {
+        name: Control(name, containers.control_address(name), token) for name in names
+    }
     _copy_logs(containers, names, folder / "logs")
-    return connect_cluster(spec, folder, services=containers, controls=containers.controls, port=containers.port)
+    return connect_cluster(
+        spec, folder, services=containers, controls=containers.controls, port=containers.port
+    )
 
 
 def _read_spec(environment: Mapping[str, str]) -> Spec:

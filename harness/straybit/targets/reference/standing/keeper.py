@@ -1,10 +1,13 @@
-"""The process that keeps a standing cluster: it starts the cluster, controls it for other processes, and stops it.
+"""The process that keeps a standing cluster:
+it starts the cluster, controls it for other processes, and stops it.
 
-`python -m straybit.targets.reference.standing.keeper FOLDER`, with the settings as JSON on standard input.
+`python -m straybit.targets.reference.standing.keeper FOLDER`,
+with the settings as JSON on standard input.
 It prints one line, `ready` or the reason for a failure, and nothing after that.
 
 Tolerates: the end of the terminal that started it, and callers that hang or send invalid requests.
-When it dies itself, even by SIGKILL, processes die with it; containers stay until `straybit sweep` removes them.
+When it dies itself, even by SIGKILL, processes die with it;
+containers stay until `straybit sweep` removes them.
 """
 
 from __future__ import annotations
@@ -27,18 +30,37 @@ from straybit.backends import BackendError
 from straybit.targets.reference.backends import open_backend
 from straybit.targets.reference.cluster import Cluster
 from straybit.targets.reference.settings import Settings
-from straybit.targets.reference.standing.cluster_file import KEYS, make_card, remove_card, write_card
+from straybit.targets.reference.standing.cluster_file import (
+    KEYS,
+    make_card,
+    remove_card,
+    write_card,
+)
 from straybit.targets.reference.standing.remote import KeeperCall, KeeperReply
 
-CALLS = ("kill", "pause", "unpause", "terminate", "restart", "pid", "exits", "in_service", "controls", "end")
+CALLS = (
+    "kill",
+    "pause",
+    "unpause",
+    "terminate",
+    "restart",
+    "pid",
+    "exits",
+    "in_service",
+    "controls",
+    "end",
+)
 """The methods of the cluster that a caller may use, and `end`, which stops the keeper.
 
-`controls` and `restart` return the addresses of control ports, which change whenever a container starts.
+`controls` and `restart` return the addresses of control ports,
+which change whenever a container starts.
 """
 ASK_WITHIN_S = 5.0
 ASK_BYTES = 4096
 STOP_POLL_S = 0.05
-"""Interval at which the server checks whether it has to stop, which delays `straybit cluster down`."""
+"""Interval at which the server checks whether it has to stop,
+which delays `straybit cluster down`.
+"""
 
 _CALL = msgspec.json.Decoder(KeeperCall)
 
@@ -46,7 +68,8 @@ _CALL = msgspec.json.Decoder(KeeperCall)
 class Door(socketserver.ThreadingTCPServer):
     """Answers callers that know the token. Closing it waits until every answer was sent.
 
-    `told` is set when a caller wants the cluster to end, and `gone` when it has; `left` says what may remain.
+    `told` is set when a caller wants the cluster to end, and `gone` when it has;
+    `left` says what may remain.
     """
 
     def __init__(self) -> None:
@@ -60,7 +83,9 @@ class Door(socketserver.ThreadingTCPServer):
     def open(self, token: str, answer: Callable[[KeeperCall], Any]) -> None:
         """Answer calls on other threads, until `shutdown`."""
         self.token, self.answer = token, answer
-        threading.Thread(target=self.serve_forever, args=(STOP_POLL_S,), name="straybit-door", daemon=True).start()
+        threading.Thread(
+            target=self.serve_forever, args=(STOP_POLL_S,), name="straybit-door", daemon=True
+        ).start()
 
 
 class _Handler(socketserver.StreamRequestHandler):
@@ -69,7 +94,9 @@ class _Handler(socketserver.StreamRequestHandler):
 
     def handle(self) -> None:
         with contextlib.suppress(OSError):
-            self.wfile.write(msgspec.json.encode(self._answer(self.rfile.readline(ASK_BYTES))) + b"\n")
+            self.wfile.write(
+                msgspec.json.encode(self._answer(self.rfile.readline(ASK_BYTES))) + b"\n"
+            )
 
     def _answer(self, line: bytes) -> KeeperReply:
         try:
@@ -79,7 +106,9 @@ class _Handler(socketserver.StreamRequestHandler):
         if not hmac.compare_digest(asked.token.encode(), self.server.token.encode()):
             return KeeperReply(error="the token is wrong")
         if asked.call not in CALLS:
-            return KeeperReply(error=f"there is no call {asked.call!r}; there are {', '.join(CALLS)}")
+            return KeeperReply(
+                error=f"there is no call {asked.call!r}; there are {', '.join(CALLS)}"
+            )
         if asked.call == "end":
             self.server.told.set()
             self.server.gone.wait()
@@ -91,7 +120,10 @@ class _Handler(socketserver.StreamRequestHandler):
 
 
 def keep(wanted: Settings, folder: Path, say: Callable[[str], None]) -> None:
-    """Run the cluster until a caller or a signal stops it, then clean up. Raises BackendError, OSError."""
+    """Run the cluster until a caller or a signal stops it, then clean up.
+
+    Raises BackendError, OSError.
+    """
     shutil.rmtree(folder / "logs", ignore_errors=True)  # logs of the previous cluster
     with Door() as door:
         for number in (signal.SIGTERM, signal.SIGINT):
@@ -99,11 +131,19 @@ def keep(wanted: Settings, folder: Path, say: Callable[[str], None]) -> None:
         try:
             with open_backend(wanted.backend) as backend:
                 cluster = backend.start(
-                    wanted.topology, defences=wanted.defences, seed=wanted.seed, folder=folder, keys=KEYS
+                    wanted.topology,
+                    defences=wanted.defences,
+                    seed=wanted.seed,
+                    folder=folder,
+                    keys=KEYS,
                 )
-                token = next(cluster.control(service.name).token for service in cluster.topology.services())
+                token = next(
+                    cluster.control(service.name).token for service in cluster.topology.services()
+                )
                 door.open(token, lambda asked: _carry_out(cluster, asked))
-                write_card(folder, make_card(cluster, wanted, ("127.0.0.1", door.server_address[1]), token))
+                write_card(
+                    folder, make_card(cluster, wanted, ("127.0.0.1", door.server_address[1]), token)
+                )
                 try:
                     say("ready")
                     door.told.wait()
@@ -120,7 +160,10 @@ def keep(wanted: Settings, folder: Path, say: Callable[[str], None]) -> None:
 def _carry_out(cluster: Cluster, asked: KeeperCall) -> object:
     match asked.call:
         case "controls":
-            return {service.name: cluster.control(service.name).address for service in cluster.topology.services()}
+            return {
+                service.name: cluster.control(service.name).address
+                for service in cluster.topology.services()
+            }
         case "restart":
             cluster.restart(*asked.names)
             return cluster.control(*asked.names).address

@@ -1,4 +1,6 @@
-"""Find the cluster that a command means: that of `straybit cluster up`, or else that of `docker compose up`."""
+"""Find the cluster that a command means:
+that of `straybit cluster up`, or else that of `docker compose up`.
+"""
 
 from __future__ import annotations
 
@@ -13,9 +15,11 @@ from straybit.targets.reference.standing.remote import attach
 
 @contextmanager
 def find_cluster(folder: Path, say: Callable[[str], None]) -> Iterator[Cluster]:
-    """Connect to the cluster in `folder` for the duration of the block. Raises NoClusterError and BackendError.
+    """Connect to the cluster in `folder` for the duration of the block.
 
-    If that is the default folder and has no cluster, connect to the compose project instead, and `say` so.
+    Raises NoClusterError and BackendError.
+    If that is the default folder and has no cluster, connect to the compose project instead,
+    and `say` so.
     """
     with ExitStack() as stack:
         try:

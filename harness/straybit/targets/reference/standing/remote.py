@@ -19,7 +19,12 @@ from straybit.target import Exit
 from straybit.targets.reference.cluster import Cluster, Spec
 from straybit.targets.reference.control import Control
 from straybit.targets.reference.settings import Settings
-from straybit.targets.reference.standing.cluster_file import Card, NoClusterError, read_card, remove_card
+from straybit.targets.reference.standing.cluster_file import (
+    Card,
+    NoClusterError,
+    read_card,
+    remove_card,
+)
 from straybit.targets.reference.system import ClusterSystem
 from straybit_faults.client import ProxyServer
 
@@ -56,7 +61,10 @@ def ask(card: Card, call: str, *names: str, within_s: float = ANSWER_S) -> Any: 
     Raises BackendError if it refuses or does not answer in `within_s` seconds.
     """
     try:
-        with socket.create_connection(card.keeper, within_s) as line, line.makefile("rb") as answers:
+        with (
+            socket.create_connection(card.keeper, within_s) as line,
+            line.makefile("rb") as answers,
+        ):
             line.sendall(msgspec.json.encode(KeeperCall(card.token, call, names)) + b"\n")
             answer = _REPLY.decode(answers.readline())
     except TimeoutError:
@@ -64,7 +72,11 @@ def ask(card: Card, call: str, *names: str, within_s: float = ANSWER_S) -> Any: 
         why = f"the keeper (process {card.pid}) did not answer {call} within {within_s:g} s"
         raise BackendError(f"{why}; end it by hand{then}") from None
     except (OSError, msgspec.MsgspecError) as error:
-        left = f"; `straybit sweep` removes its containers ({card.run})" if card.run else ", and the cluster with it"
+        left = (
+            f"; `straybit sweep` removes its containers ({card.run})"
+            if card.run
+            else ", and the cluster with it"
+        )
         why = f"the keeper of the cluster is gone ({getattr(error, 'strerror', '') or error}){left}"
         raise NoClusterError(f"{why}; `straybit cluster up` starts another") from None
     if answer.error:
@@ -73,7 +85,10 @@ def ask(card: Card, call: str, *names: str, within_s: float = ANSWER_S) -> Any: 
 
 
 def start(wanted: Settings, folder: Path) -> Card:
-    """Run a keeper in a new session, and wait for its cluster. Raises BackendError, also if `folder` has one."""
+    """Run a keeper in a new session, and wait for its cluster.
+
+    Raises BackendError, also if `folder` has one.
+    """
     folder = folder.resolve()
     _prepare_folder(folder)
     with (folder / "keeper.err").open("ab") as errors:
@@ -96,7 +111,9 @@ def start(wanted: Settings, folder: Path) -> Card:
         keeper.wait()
         raise
     if said != "ready":
-        raise BackendError(said or f"the keeper exited without a message; see {folder / 'keeper.err'}")
+        raise BackendError(
+            said or f"the keeper exited without a message; see {folder / 'keeper.err'}"
+        )
     return read_card(folder)
 
 
@@ -104,7 +121,9 @@ def _prepare_folder(folder: Path) -> None:
     try:
         folder.mkdir(parents=True, exist_ok=True)
     except OSError as error:
-        raise BackendError(f"{folder} cannot be made: {error.strerror}; name another folder with --cluster") from None
+        raise BackendError(
+            f"{folder} cannot be made: {error.strerror}; name another folder with --cluster"
+        ) from None
     try:
         ask(read_card(folder), "exits")
     except NoClusterError:
@@ -115,7 +134,10 @@ def _prepare_folder(folder: Path) -> None:
 
 
 def end(folder: Path) -> Card:
-    """Stop the cluster in `folder`, and return when it is gone. Raises BackendError if anything is left."""
+    """Stop the cluster in `folder`, and return when it is gone.
+
+    Raises BackendError if anything is left.
+    """
     card = read_card(folder)
     try:
         ask(card, "end")
@@ -126,11 +148,17 @@ def end(folder: Path) -> Card:
 
 
 def attach(folder: Path) -> Cluster:
-    """Connect to the cluster in `folder`. Closing the result does not stop the cluster. Raises NoClusterError."""
+    """Connect to the cluster in `folder`.
+
+    Closing the result does not stop the cluster. Raises NoClusterError.
+    """
     folder = folder.resolve()
     card = read_card(folder)
     wanted = card.wanted
-    controls = {name: Control(name, tuple(address), card.token) for name, address in ask(card, "controls").items()}
+    controls = {
+        name: Control(name, tuple(address), card.token)
+        for name, address in ask(card, "controls").items()
+    }
     logs = {name: folder / "logs" / f"{name}.ndjson" for name in controls}
     keys = card.access_key, card.secret_key
     cluster = Cluster(
@@ -147,7 +175,9 @@ def attach(folder: Path) -> Cluster:
     )
     cluster.system = ClusterSystem(cluster)
     cluster.restart_s = card.restart_s
-    cluster.serials = itertools.count(time.monotonic_ns())  # earlier callers have left their receipts
+    cluster.serials = itertools.count(
+        time.monotonic_ns()
+    )  # earlier callers have left their receipts
     return cluster
 
 
@@ -160,7 +190,8 @@ def _connect_toxiproxy(host: str, port: int) -> ProxyServer:
 class Remote:
     """Implements Services for a standing cluster by forwarding every call to its keeper.
 
-    `controls` get the new address of a service that is restarted from here. Other processes have to attach again.
+    `controls` get the new address of a service that is restarted from here.
+    Other processes have to attach again.
     """
 
     def __init__(self, card: Card, controls: Mapping[str, Control]) -> None:

@@ -23,9 +23,11 @@ RECENT_S = 60.0
 
 
 class NodeStatus(msgspec.Struct, frozen=True, kw_only=True):
-    """`state` is running, held or stopped, as the node reports it; otherwise `out of service` or `silent`.
+    """`state` is running, held or stopped, as the node reports it.
 
-    `knows` is the number of members that it has an entry for, `wrong` the number of values that no owner announced.
+    Otherwise `out of service` or `silent`.
+    `knows` is the number of members that it has an entry for,
+    `wrong` the number of values that no owner announced.
     """
 
     name: str
@@ -39,7 +41,9 @@ class NodeStatus(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class RaisedAlarm(msgspec.Struct, frozen=True, kw_only=True):
-    """The alarm `name` about `culprit`, raised by the nodes `by`, most recently `ago_s` seconds ago."""
+    """The alarm `name` about `culprit`, raised by the nodes `by`,
+    most recently `ago_s` seconds ago.
+    """
 
     name: str
     culprit: str
@@ -64,7 +68,10 @@ def read_status(cluster: Cluster) -> Status:
     views = cluster.views()
     wrong = Counter(each.holder for each in cluster.wrong())
     nodes = tuple(_node(s, views.get(s.name), wrong[s.name]) for s in services)
-    alarms = (*read_alarms(cluster.logs, [s.name for s in services], time.monotonic()), *_balancer_alarms(cluster))
+    alarms = (
+        *read_alarms(cluster.logs, [s.name for s in services], time.monotonic()),
+        *_balancer_alarms(cluster),
+    )
     lines = cluster.disagreements(tolerate_away=True)
     recent = [alarm for alarm in alarms if alarm.ago_s <= RECENT_S]
     return Status(
@@ -78,14 +85,19 @@ def read_status(cluster: Cluster) -> Status:
 
 
 def read_alarms(logs: Path, services: Iterable[str], now: float) -> tuple[RaisedAlarm, ...]:
-    """Return the alarms at the end of the logs, one per name and culprit. `now` is on the monotonic clock."""
+    """Return the alarms at the end of the logs, one per name and culprit.
+
+    `now` is on the monotonic clock.
+    """
     found: dict[tuple[str, str], dict[str, float]] = {}
     files = {service: logs / f"{service}.ndjson" for service in services}
     for line in Observers(Follower(files, news=True, tail_bytes=TAIL_BYTES)).seen("alarm"):
         key = str(line.fields.get("defence")), str(line.fields.get("culprit"))
         found.setdefault(key, {})[line.source] = line.t
     return tuple(
-        RaisedAlarm(name=name, culprit=culprit, by=tuple(sorted(by)), ago_s=round(now - max(by.values()), 1))
+        RaisedAlarm(
+            name=name, culprit=culprit, by=tuple(sorted(by)), ago_s=round(now - max(by.values()), 1)
+        )
         for (name, culprit), by in sorted(found.items())
     )
 
@@ -93,11 +105,20 @@ def read_alarms(logs: Path, services: Iterable[str], now: float) -> tuple[Raised
 def _balancer_alarms(cluster: Cluster) -> tuple[RaisedAlarm, ...]:
     monitor = BadDigestMonitor(cluster, clock=time.monotonic)
     monitor.look()
-    return tuple(RaisedAlarm(name=a.name, culprit=a.culprit, by=("all balancers",), ago_s=0.0) for a in monitor.alarms)
+    return tuple(
+        RaisedAlarm(name=a.name, culprit=a.culprit, by=("all balancers",), ago_s=0.0)
+        for a in monitor.alarms
+    )
 
 
 def _node(service: Service, view: View | ControlError | None, wrong: int) -> NodeStatus:
     status = partial(NodeStatus, name=service.name, kind=str(service.kind), region=service.region)
     if not isinstance(view, View):
         return status(state="out of service" if view is None else "silent")
-    return status(state=view.state, knows=len(view.entries), marked=view.marked, queued=view.queued, wrong=wrong)
+    return status(
+        state=view.state,
+        knows=len(view.entries),
+        marked=view.marked,
+        queued=view.queued,
+        wrong=wrong,
+    )

@@ -2,9 +2,11 @@
 
 Theory of operation.
 A core is called with what arrived and the time, and then its effects are carried out.
-Messages travel as objects. Only on a link with a toxic do they travel as bytes, through a `VirtualLine`.
+Messages travel as objects.
+Only on a link with a toxic do they travel as bytes, through a `VirtualLine`.
 
-Stepped trials have the same outcomes on whole node programs (`on_cluster.py`), but take four times as long there.
+Stepped trials have the same outcomes on whole node programs (`on_cluster.py`),
+but take four times as long there.
 No single part is to blame: tasks, transports, control calls and encoding each take a share.
 """
 
@@ -43,7 +45,10 @@ class _StrictLoop(VirtualLoop):
 
 @dataclass(slots=True, eq=False)
 class CoreHost:
-    """One member. `origin.kept` is its disk; `frames` says when it read each frame that came as bytes, by CRC32C."""
+    """One member.
+
+    `origin.kept` is its disk; `frames` says when it read each frame that came as bytes, by CRC32C.
+    """
 
     origin: Origin
     core: Core
@@ -54,13 +59,21 @@ class CoreHost:
 
 
 class Cores:
-    """The running gossip nodes of `topology`. Without `ticks`, they only talk when `begin_exchange` tells them to.
+    """The running gossip nodes of `topology`.
 
-    `sent` collects the messages of the link and direction that are `watched`. `done` has the exchanges that ended.
+    Without `ticks`, they only talk when `begin_exchange` tells them to.
+    `sent` collects the messages of the link and direction that are `watched`.
+    `done` has the exchanges that ended.
     """
 
     def __init__(
-        self, topology: Topology, rules: Rules, *, defences: Iterable[str] = (), seed: int = 0, ticks: bool = True
+        self,
+        topology: Topology,
+        rules: Rules,
+        *,
+        defences: Iterable[str] = (),
+        seed: int = 0,
+        ticks: bool = True,
     ) -> None:
         self.loop = _StrictLoop()  # type: ignore[abstract]  # it lacks what no program here asks for
         self.proxies = VirtualProxies()
@@ -68,7 +81,12 @@ class Cores:
         self.done: list[fx.Done] = []
         self.watched: tuple[str, Direction] | None = None
         self.sent: list[tuple[Message, str]] = []
-        self._rules, self._defences, self._seed, self._ticks = rules, frozenset(defences), seed, ticks
+        self._rules, self._defences, self._seed, self._ticks = (
+            rules,
+            frozenset(defences),
+            seed,
+            ticks,
+        )
         self._sealed = "gossip-crc" in self._defences
         self._context = Context()
         self._random = Random(f"{seed}/noise").random
@@ -98,7 +116,9 @@ class Cores:
         return encode(message, sender, sealed=self._sealed)
 
     def call(self, host: CoreHost, work: Callable[[Core, float], object]) -> None:
-        """If the member is up, call `work` with its core and the time, and carry out the effects."""
+        """If the member is up, call `work` with its core and the time,
+        and carry out the effects.
+        """
         if host.up:
             work(host.core, self.loop.time())
             while effects := host.core.out.drain():
@@ -108,7 +128,9 @@ class Cores:
 
     def deliver(self, host: CoreHost, work: Callable[[Core, float], object]) -> None:
         """Do the same as `call`, after the latency of a link."""
-        self.loop.call_at(self.loop.time() + FAIR.latency_s, self.call, host, work, context=self._context)
+        self.loop.call_at(
+            self.loop.time() + FAIR.latency_s, self.call, host, work, context=self._context
+        )
 
     def _boot(self, origin: Origin) -> None:
         others = {name: address for address, name in self._names.items() if name != origin.name}
@@ -122,7 +144,11 @@ class Cores:
             if host.alarm.at == at:
                 return
             host.alarm.cancel()
-        host.alarm = None if at is None else self.loop.call_at(at, self.call, host, Core.wake, context=self._context)
+        host.alarm = (
+            None
+            if at is None
+            else self.loop.call_at(at, self.call, host, Core.wake, context=self._context)
+        )
 
     def _carry_out(self, host: CoreHost, effect: fx.Effect) -> None:
         match effect:
@@ -137,11 +163,15 @@ class Cores:
             case fx.Keep():
                 host.origin = msgspec.structs.replace(host.origin, kept=effect)
             case fx.WriteLog():
-                self.log.append(Observation(self.loop.time(), host.origin.name, effect.event, effect.fields))
+                self.log.append(
+                    Observation(self.loop.time(), host.origin.name, effect.event, effect.fields)
+                )
 
     def _dial(self, host: CoreHost, number: int, callee: CoreHost | None) -> None:
         if callee is not None and callee.up:
-            self.deliver(callee, lambda core, now: self._connect(host, number, callee, core.accepted(now)))
+            self.deliver(
+                callee, lambda core, now: self._connect(host, number, callee, core.accepted(now))
+            )
         elif callee is not None or not self._rules.slow_failure:
             self.deliver(host, lambda core, now: core.lost(number, now, "refused"))
 
@@ -178,7 +208,9 @@ class _End:
         if self.way == self.cores.watched:
             self.cores.sent.append((message, name))
         if self.line is None:
-            self.cores.deliver(peer.host, lambda core, now: core.received(peer.number, name, message, now))
+            self.cores.deliver(
+                peer.host, lambda core, now: core.received(peer.number, name, message, now)
+            )
         else:
             self.line.first.push(memoryview(bytearray(self.cores.encode(message, name))))
 

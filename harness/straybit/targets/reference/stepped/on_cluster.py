@@ -24,12 +24,17 @@ from straybit_nodes.gossip.messages import UP
 from straybit_nodes.topology import GENERATION
 
 SETTLE_S = 5.0
-"""Time limit for everything that an exchange starts: ten times the timeout of an unreachable peer."""
+"""Time limit for everything that an exchange starts:
+ten times the timeout of an unreachable peer.
+"""
 LOOK_EVERY_S = 0.002
 
 
 class ClusterMembers:
-    """The gossip nodes of `cluster`, whose timers must be off. Raises BackendError if they cannot be cleared."""
+    """The gossip nodes of `cluster`, whose timers must be off.
+
+    Raises BackendError if they cannot be cleared.
+    """
 
     def __init__(self, cluster: Cluster) -> None:
         self.backend = cluster
@@ -39,7 +44,7 @@ class ClusterMembers:
         if doubts := self._clear():
             raise BackendError(f"the cluster could not be cleared: {doubts[0]}")
 
-    # -- as good as new ------------------------------------------------------------------------------------
+    # -- as good as new ----------------------------------------------------------------------------
 
     def prove_clean(self) -> bool:
         """Clear every member, and return whether all of them are as good as new."""
@@ -70,8 +75,16 @@ class ClusterMembers:
             own = view.entries.get(member.name)
             alone = own is not None and len(view.entries) == 1
             said = own and (own.address, own.status, own.generation, own.version)
-            if not alone or said != (member.address, UP, GENERATION, 0) or view.marked or view.state != "running":
-                yield f"{member.name} still knows {', '.join(view.entries)}; it marked {len(view.marked)} as failed"
+            if (
+                not alone
+                or said != (member.address, UP, GENERATION, 0)
+                or view.marked
+                or view.state != "running"
+            ):
+                yield (
+                    f"{member.name} still knows {', '.join(view.entries)}; "
+                    f"it marked {len(view.marked)} as failed"
+                )
 
     def watch(self, link: Link, direction: Direction) -> None:
         """See Members."""
@@ -80,7 +93,7 @@ class ClusterMembers:
         self._sender, self._hit = ends if direction is Direction.UP else reversed(ends)
         self._frames = self.backend.control(self._hit).frames(sys.maxsize).next
 
-    # -- steps ---------------------------------------------------------------------------------------------
+    # -- steps -------------------------------------------------------------------------------------
 
     def exchange(self, caller: str, peer: str) -> bool:
         """See Members. The exchange fails if the caller has ended or hangs."""
@@ -124,7 +137,7 @@ class ClusterMembers:
         if not self.backend.clock.wait_until(quiet, SETTLE_S, every_s=LOOK_EVERY_S):
             raise BackendError(f"the cluster did not become idle within {SETTLE_S:g} s")
 
-    # -- what is seen --------------------------------------------------------------------------------------
+    # -- what is seen ------------------------------------------------------------------------------
 
     def _look(self) -> dict[str, View | ControlError]:
         """Return the members' views, which are cached until the next step."""
@@ -146,11 +159,17 @@ class ClusterMembers:
 
     def silent(self) -> tuple[str, ...]:
         """See Members."""
-        return tuple(name for name, view in self._look().items() if isinstance(view, NodeSilentError))
+        return tuple(
+            name for name, view in self._look().items() if isinstance(view, NodeSilentError)
+        )
 
     def came(self) -> Mapping[str, int]:
         """See Members. The receiver counts them."""
-        return Counter(frame.kind or "unreadable" for frame in self._received() if frame.sender in (self._sender, ""))
+        return Counter(
+            frame.kind or "unreadable"
+            for frame in self._received()
+            if frame.sender in (self._sender, "")
+        )
 
     def felt(self, receipt: Receipt) -> float | None:
         """See Members."""

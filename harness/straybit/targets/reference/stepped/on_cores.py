@@ -25,7 +25,10 @@ SETTLE_S = 600.0
 
 
 class CoreMembers:
-    """`nodes` gossip cores without timers. Implements `Members`, and is its own `Backend` and `Time`."""
+    """`nodes` gossip cores without timers.
+
+    Implements `Members`, and is its own `Backend` and `Time`.
+    """
 
     fronted = False
 
@@ -51,7 +54,9 @@ class CoreMembers:
     def pause(self, seconds: float) -> None:
         """See Time."""
 
-    def wait_until(self, done: Callable[[], bool], within_s: float, *, every_s: float = 0.0) -> bool:
+    def wait_until(
+        self, done: Callable[[], bool], within_s: float, *, every_s: float = 0.0
+    ) -> bool:
         """See Time."""
         return done()
 
@@ -107,12 +112,19 @@ class CoreMembers:
     def views(self) -> Mapping[str, Beliefs]:
         """See Members."""
         hosts = self.cores.hosts.items()
-        # a core's entries have the fields of an oracle's; copying each would cost as much as the exchange
-        return {name: cast("Beliefs", dict(host.core.view.entries)) for name, host in hosts if host.up}
+        # a core's entries have the fields of an oracle's;
+        # copying each would cost as much as the exchange
+        return {
+            name: cast("Beliefs", dict(host.core.view.entries)) for name, host in hosts if host.up
+        }
 
     def marked(self) -> Mapping[str, frozenset[str]]:
         """See Members."""
-        return {name: frozenset(host.core.jobs.marks) for name, host in self.cores.hosts.items() if host.up}
+        return {
+            name: frozenset(host.core.jobs.marks)
+            for name, host in self.cores.hosts.items()
+            if host.up
+        }
 
     def silent(self) -> tuple[str, ...]:
         """See Members: none, since no code here waits for anything."""

@@ -10,13 +10,17 @@ from straybit_nodes.gossip.rules import Rules
 Pair = tuple[str, str]
 
 STEPPED = Rules(connect_timeout_s=0.25, tell_count=0, verify_retries=0)
-"""Rules of stepped trials: nothing happens between two steps, so only their order decides the outcome.
+"""Rules of stepped trials:
+nothing happens between two steps, so only their order decides the outcome.
 
 Rumours and retries are off, because timers start them. Scenarios test their effects.
 """
 
 LEGS_PER_TARGET = 2
-"""Number of members that call each member after the flip, as requests would; with three nodes, all others."""
+"""Number of members that call each member after the flip, as requests would.
+
+With three nodes, all others.
+"""
 
 
 def introductions(members: Sequence[str]) -> tuple[Pair, ...]:
@@ -26,17 +30,24 @@ def introductions(members: Sequence[str]) -> tuple[Pair, ...]:
 
 
 def first_beats(members: Sequence[str]) -> dict[str, int]:
-    """Return each member's number of heartbeats before the flip. They differ, so that no two entries are equal."""
+    """Return each member's number of heartbeats before the flip.
+
+    They differ, so that no two entries are equal.
+    """
     return {name: number + 2 for number, name in enumerate(members, 1)}
 
 
 def bystanders_first(members: Sequence[str], caller: str, callee: str) -> tuple[Pair, ...]:
-    """Return exchanges that update the caller on all but the callee, so that its message carries every entry."""
+    """Return exchanges that update the caller on all but the callee,
+    so that its message carries every entry.
+    """
     return tuple((name, caller) for name in members if name not in (caller, callee))
 
 
 def ring(members: Sequence[str], seed: int, number: int) -> tuple[Pair, ...]:
-    """Return one round: every member calls the next one, in an order that depends on seed and number."""
+    """Return one round: every member calls the next one,
+    in an order that depends on seed and number.
+    """
     order = list(members)
     Random(f"{seed}/round/{number}").shuffle(order)
     return tuple(zip(order, [*order[1:], order[0]], strict=True))
@@ -48,5 +59,7 @@ def legs(members: Sequence[str], seed: int) -> tuple[Pair, ...]:
     Random(f"{seed}/legs").shuffle(order)
     count = min(LEGS_PER_TARGET, len(order) - 1)
     return tuple(
-        (order[(at + step) % len(order)], target) for at, target in enumerate(order) for step in range(1, count + 1)
+        (order[(at + step) % len(order)], target)
+        for at, target in enumerate(order)
+        for step in range(1, count + 1)
     )

@@ -2,12 +2,15 @@
 
 Theory of operation.
 A message is the same in two runs only if everything before it was the same.
-So members are cleared, introduced and given heartbeats in a fixed order. Then one exchange carries the flip.
+So members are cleared, introduced and given heartbeats in a fixed order.
+Then one exchange carries the flip.
 Then rings of exchanges, in an order that the seed decides, give the damage its chances to spread,
 and all views are checked after each exchange.
 One more heartbeat of every owner shows whether it repeats a wrong value that it has adopted.
-The exchanges that requests need show which requests would fail, and a rolling restart shows which damage survives.
-If nothing was seen, a "bad day" reveals latent damage: the receiver is killed and restarted, and then all others.
+The exchanges that requests need show which requests would fail,
+and a rolling restart shows which damage survives.
+If nothing was seen, a "bad day" reveals latent damage:
+the receiver is killed and restarted, and then all others.
 """
 
 from __future__ import annotations
@@ -67,7 +70,9 @@ class Members(Protocol):
         """Return the members that are up and do not answer."""
 
     def came(self) -> Mapping[str, int]:
-        """Return how many messages of each kind passed on the watched link in that direction since `watch`."""
+        """Return how many messages of each kind passed on the watched link
+        in that direction since `watch`.
+        """
 
     def felt(self, receipt: Receipt) -> float | None:
         """Return when the receiver read the flipped frame, or None if it never did."""
@@ -85,10 +90,14 @@ class SteppedSystem(System):
 
     is_own = is_stepped = True
 
-    def __init__(self, members: Members, *, seed: int = 0, rounds: int = 2, aftershock: bool = True) -> None:
+    def __init__(
+        self, members: Members, *, seed: int = 0, rounds: int = 2, aftershock: bool = True
+    ) -> None:
         self.members = members
         self.backend = members.backend
-        self._said = {m.name: Originated(m.address, UP, GENERATION, 0) for m in members.topology.members()}
+        self._said = {
+            m.name: Originated(m.address, UP, GENERATION, 0) for m in members.topology.members()
+        }
         self._names = tuple(self._said)
         self._seed = seed
         self._rounds = rounds
@@ -139,7 +148,10 @@ class SteppedSystem(System):
 
     def came(self, link: str) -> str:
         """Return how many messages of each kind passed the link."""
-        return ", ".join(f"{count} {kind}" for kind, count in sorted(self.members.came().items())) or "nothing"
+        return (
+            ", ".join(f"{count} {kind}" for kind, count in sorted(self.members.came().items()))
+            or "nothing"
+        )
 
     def go_on(self) -> Iterator[Step]:
         """Carry out rings of exchanges, then a heartbeat of every owner and one ring more.
@@ -158,10 +170,15 @@ class SteppedSystem(System):
         silent = self.members.silent()
         for caller, peer in script.legs(self._names, self._seed):
             if caller not in silent:
-                yield Answer(request=f"{caller} to {peer}", lost=not self.members.exchange(caller, peer))
+                yield Answer(
+                    request=f"{caller} to {peer}", lost=not self.members.exchange(caller, peer)
+                )
 
     def aftershock(self) -> Iterator[Step]:
-        """Restart all members if any holds a wrong value; otherwise play a bad day to reveal latent damage."""
+        """Restart all members if any holds a wrong value.
+
+        Otherwise play a bad day to reveal latent damage.
+        """
         if self._wrong():
             yield from self._restart(self._names)
         elif self._aftershock:
@@ -179,7 +196,10 @@ class SteppedSystem(System):
         yield from self._ring(self._rounds + 1)
 
     def _restart(self, names: Sequence[str]) -> Iterator[Step]:
-        """Restart one member after another; each talks to the two beside it when it has returned."""
+        """Restart one member after another.
+
+        Each talks to the two beside it when it has returned.
+        """
         for name in names:
             at = self._names.index(name)
             self.members.kill(name)
@@ -202,7 +222,9 @@ class SteppedSystem(System):
         self._said[name] = msgspec.structs.replace(said, heartbeats=said.heartbeats + 1)
 
     def _start(self, name: str) -> Step:
-        """Start a member; this is a step of its own, so that damage from its disk is seen before it heals."""
+        """Start a member; this is a step of its own,
+        so that damage from its disk is seen before it heals.
+        """
         self.members.start(name)
         return (name,)
 

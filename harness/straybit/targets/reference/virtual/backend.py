@@ -1,4 +1,6 @@
-"""The node programs in this process, on virtual time: nothing is forked, and two runs of a seed are the same."""
+"""The node programs in this process, on virtual time:
+nothing is forked, and two runs of a seed are the same.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +26,10 @@ FIRST_PORT = 10_000
 """The first port; simulated ports exist only in memory, so all are free."""
 TOKEN = "sim"
 GC_THRESHOLD = 50_000
-"""New objects between two garbage collections. With Python's 700, requests in flight are scanned again and again."""
+"""New objects between two garbage collections.
+
+With Python's 700, requests in flight are scanned again and again.
+"""
 USUAL_THRESHOLD = gc.get_threshold()
 """Read only once: a backend that is opened while another one runs would find `GC_THRESHOLD`."""
 
@@ -51,10 +56,16 @@ class SimBackend(ClusterBackend):
         gc.set_threshold(GC_THRESHOLD)
         home = cluster_folder(folder)
         data = data_folder(home, keep=spec.keep)
-        wiring = share_out(spec.topology, range(FIRST_PORT, FIRST_PORT + ports_needed(spec.topology)))
+        wiring = share_out(
+            spec.topology, range(FIRST_PORT, FIRST_PORT + ports_needed(spec.topology))
+        )
         tasks = self.clock.tasks
-        tasks.loop.network = network = VirtualNetwork(tasks.loop, wiring.routes(), self._noise, seed=spec.seed)
-        unsigned = msgspec.structs.replace(spec, keys=("", ""))  # boto3 signs with the real date, unknown to the nodes
+        tasks.loop.network = network = VirtualNetwork(
+            tasks.loop, wiring.routes(), self._noise, seed=spec.seed
+        )
+        unsigned = msgspec.structs.replace(
+            spec, keys=("", "")
+        )  # boto3 signs with the real date, unknown to the nodes
         services = SimServices(
             network,
             tasks,

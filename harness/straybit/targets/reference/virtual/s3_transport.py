@@ -1,6 +1,7 @@
 """Unmodified boto3 clients on virtual time: their requests go over in-memory connections.
 
-Only the network is replaced. The headers and digests of each mode, the checks and the errors are boto3's own.
+Only the network is replaced.
+The headers and digests of each mode, the checks and the errors are boto3's own.
 Headers that tell when, by whom and on which machine a request was made are replaced by constants,
 so that two runs of a seed send the same bytes.
 """
@@ -26,7 +27,10 @@ CONSTANT_HEADERS = {
     "SignedHeaders=host;x-amz-content-sha256;x-amz-date, Signature=" + "0" * 64,
     "amz-sdk-invocation-id": "00000000-0000-4000-8000-000000000000",
 }
-"""Constant values for headers that differ between runs, by lower-case name. No simulated node verifies them."""
+"""Constant values for headers that differ between runs, by lower-case name.
+
+No simulated node verifies them.
+"""
 FRAMING: dict[str, Framing] = {"content-length": "length", "transfer-encoding": "chunked"}
 LIMIT = 64 * 1024 * 1024
 """Maximum size of a reply, in bytes."""
@@ -35,7 +39,10 @@ OWN = {*FRAMING, "expect", "connection"}
 
 
 def send_request(tasks: Tasks, deadline_s: float, prepared: AWSPreparedRequest) -> AWSResponse:
-    """Send a client's request to its balancer, and return the reply. Raises botocore's errors if there is none."""
+    """Send a client's request to its balancer, and return the reply.
+
+    Raises botocore's errors if there is none.
+    """
     url = urlsplit(prepared.url)
     target = f"{url.path}?{url.query}" if url.query else url.path
     names = {name.lower() for name in prepared.headers}
@@ -59,7 +66,9 @@ def send_request(tasks: Tasks, deadline_s: float, prepared: AWSPreparedRequest) 
     except HttpError:
         raise ConnectionClosedError(endpoint_url=prepared.url) from None
     headers = dict(reply.headers)
-    raw = HTTPResponse(BytesIO(reply.body), headers=headers, status=reply.status, preload_content=False)
+    raw = HTTPResponse(
+        BytesIO(reply.body), headers=headers, status=reply.status, preload_content=False
+    )
     return AWSResponse(prepared.url, reply.status, headers, raw)  # type: ignore[arg-type]  # any mapping will do
 
 

@@ -32,7 +32,10 @@ GRACE_S = 2.0
 
 
 class SimMachine(Machine):
-    """A machine on virtual time, which starts at the first generation of gossip. Its random numbers are seeded."""
+    """A machine on virtual time, which starts at the first generation of gossip.
+
+    Its random numbers are seeded.
+    """
 
     def __init__(self, tasks: Tasks, seed: str) -> None:
         self._tasks = tasks
@@ -63,10 +66,18 @@ class _Service(NamedTuple):
 
 
 class SimServices:
-    """Implements `services.Services`. `temporary` are the folders to remove when the cluster is closed."""
+    """Implements `services.Services`.
+
+    `temporary` are the folders to remove when the cluster is closed.
+    """
 
     def __init__(
-        self, network: VirtualNetwork, tasks: Tasks, *, configs: Mapping[str, NodeConfig], temporary: Sequence[Path]
+        self,
+        network: VirtualNetwork,
+        tasks: Tasks,
+        *,
+        configs: Mapping[str, NodeConfig],
+        temporary: Sequence[Path],
     ) -> None:
         self._network = network
         self._tasks = tasks
@@ -80,7 +91,9 @@ class SimServices:
         config = msgspec.structs.replace(self._configs[name], held=held)
         process = Process()
         self._starts += 1
-        process.context.run(MACHINE.set, SimMachine(self._tasks, f"{config.seed}/{name}/{self._starts}"))
+        process.context.run(
+            MACHINE.set, SimMachine(self._tasks, f"{config.seed}/{name}/{self._starts}")
+        )
         try:
             node = self._tasks.run(start_node(config), context=process.context)
         except OSError as error:
@@ -88,7 +101,10 @@ class SimServices:
         self._services[name] = _Service(process, node)
 
     def ask(self, name: str, method: str, path: str, ask: Ask, *, within_s: float) -> bytes:
-        """Make a call to the service's control port. Raises BadCommandError, TimeoutError, ConnectionRefusedError."""
+        """Make a call to the service's control port.
+
+        Raises BadCommandError, TimeoutError, ConnectionRefusedError.
+        """
         service = self._services[name]
         if service.process.ended:
             raise ConnectionRefusedError("connection refused")
@@ -131,7 +147,10 @@ class SimServices:
         raise BackendError(f"{name} is simulated and has no process; use --backend process")
 
     def exits(self) -> tuple[Exit, ...]:
-        """See Services. An exception in a node's code ends only one of its tasks, never the node."""
+        """See Services.
+
+        An exception in a node's code ends only one of its tasks, never the node.
+        """
         return ()
 
     def running(self, name: str) -> bool:
@@ -157,7 +176,13 @@ class SimControl(Control):
         super().__init__(name, ("sim", 0), "")
         self._services = services
 
-    def _send(self, method: str, path: str, body: dict[str, Any] | None = None, wait_s: float | None = None) -> bytes:
+    def _send(
+        self,
+        method: str,
+        path: str,
+        body: dict[str, Any] | None = None,
+        wait_s: float | None = None,
+    ) -> bytes:
         url = urlsplit(path)
         ask = Ask({**dict(parse_qsl(url.query)), **(body or {})})
         try:
@@ -166,7 +191,9 @@ class SimControl(Control):
             why = f"{self.name}: {method} {path} was refused with {error.status}: {error}"
             raise NodeRefusedError(why, error.status) from None
         except OSError as error:
-            raise NodeSilentError(f"{self.name}: no answer to {method} {path}: {str(error) or 'timeout'}") from None
+            raise NodeSilentError(
+                f"{self.name}: no answer to {method} {path}: {str(error) or 'timeout'}"
+            ) from None
 
 
 async def _close_in_time(node: RunningNode) -> None:
