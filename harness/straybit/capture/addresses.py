@@ -46,6 +46,8 @@ _PORT_OF = re.compile(r"(?<=.)(?:HOSTNAME|HOST|ADDRESS|ADDR|SERVER)?$")
 """The end of a variable's name that the variable with the port does not have:
 `DB_HOST` and `DB_PORT`.
 """
+_HOST_OR_PORT_WORDS = re.compile(r"HOST_?NAME|HOST|ADDRESS|ADDR|SERVER|PORT|(?<![A-Z])IP(?![A-Z])")
+"""Words by which the names of a server's host variable and port variable differ."""
 
 
 class _Place(NamedTuple):
@@ -70,30 +72,57 @@ def addresses_of(
 ) -> dict[str, tuple[str, int]]:
     """Return the server that each environment variable names. Raises ValueError.
 
-    A host and a port in variables of their own, such as PGHOST and PGPORT, belong together.
+    A host and a port in separate variables are paired by name: DB_HOST goes with DB_PORT.
     """
-    try:
-        settings = {variable: environment[variable] for variable in variables}
-    except KeyError as error:
-        (unset,) = error.args
-        raise ValueError(
-            f"the environment variable {unset} is not set; set it to the server's address"
-        ) from None
-    hosts = [
-        name
-        for name, text in settings.items()
-        if re.fullmatch(_NAME, text) and not text.isdecimal()
-    ]
+    settings = {}
+    for variable in variables:
+        if variable not in environment:
+            raise ValueError(
+                f"the environment variable {variable} is not set; set it to the server's address"
+            )
+        settings[variable] = environment[variable]
+
+    hosts = [name for name, text in settings.items() if _is_bare_host(text)]
     ports = [name for name, text in settings.items() if text.isdecimal()]
-    if len(hosts) != len(ports):
-        lonely, what = (hosts[-1], "port") if len(hosts) > len(ports) else (ports[-1], "host")
-        raise ValueError(
-            f"{lonely} does not name the {what}: also add --through with the variable that does"
-        )
-    found = {}
-    for host, port in zip(hosts, ports, strict=True):
-        found[host] = found[port] = address_in(f"{settings[host]}:{settings[port]}")
-    return {name: found.get(name) or address_in(text) for name, text in settings.items()}
+    paired = {}
+    for host, port in _pair_variables(hosts, ports):
+        address = address_in(f"{settings[host]}:{settings[port]}")
+        paired[host] = address
+        paired[port] = address
+    return {name: paired.get(name) or address_in(text) for name, text in settings.items()}
+
+
+def _is_bare_host(text: str) -> bool:
+    return re.fullmatch(_NAME, text) is not None and not text.isdecimal()
+
+
+def _pair_variables(hosts: Sequence[str], ports: Sequence[str]) -> list[tuple[str, str]]:
+    """Pair each host variable with a port variable. Raises ValueError if one is left over."""
+    pairs = []
+    unpaired_hosts = []
+    unpaired_ports = list(ports)
+    for host in hosts:
+        matches = [port for port in unpaired_ports if _server_name(port) == _server_name(host)]
+        if matches:
+            pairs.append((host, matches[0]))
+            unpaired_ports.remove(matches[0])
+        else:
+            unpaired_hosts.append(host)
+
+    if len(unpaired_hosts) > len(unpaired_ports):
+        raise ValueError(f"{unpaired_hosts[-1]} has no port. Also pass --through PORT_VARIABLE.")
+    if len(unpaired_ports) > len(unpaired_hosts):
+        raise ValueError(f"{unpaired_ports[-1]} has no host. Also pass --through HOST_VARIABLE.")
+
+    # Variables with unrelated names are paired in the order in which they were given.
+    pairs.extend(zip(unpaired_hosts, unpaired_ports, strict=True))
+    return pairs
+
+
+def _server_name(variable: str) -> str:
+    """Return a variable's name without the word for host or port: `DB2` for `DB_HOST_2`."""
+    name = _HOST_OR_PORT_WORDS.sub("", variable.upper())
+    return re.sub(r"[\W_]", "", name)
 
 
 def with_address(text: str, address: tuple[str, int]) -> str:

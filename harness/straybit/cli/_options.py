@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any, Literal, TypeVar
 
 import click
 import msgspec
 from click.core import ParameterSource
 
+from straybit.inputs.units import parse_duration, parse_share
 from straybit.journal.file import JOURNAL
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -18,8 +19,9 @@ F = TypeVar("F", bound=Callable[..., Any])
 
 @contextmanager
 def bad_parameter(hint: str | None = None) -> Iterator[None]:
-    """Turn a ValueError into click.BadParameter for the parameter `hint`,
-    by default the one being parsed.
+    """Turn a ValueError into click.BadParameter.
+
+    `hint` names the parameter; the default is the one being parsed.
     """
     try:
         yield
@@ -44,14 +46,61 @@ def convert(parse: Callable[[str], Any]) -> Callable[[click.Context, click.Param
     return callback
 
 
+def warn(text: str) -> None:
+    """Print a warning to standard error."""
+    click.echo(f"straybit: warning: {text}", err=True)
+
+
+class _Duration(click.ParamType):
+    """A duration such as `30s` or `5m`; the value is in seconds."""
+
+    name = "duration"
+
+    def convert(
+        self, value: object, param: click.Parameter | None, ctx: click.Context | None
+    ) -> float:
+        with bad_parameter():
+            return parse_duration(str(value))
+
+
+class Percentage(click.ParamType):
+    """A percentage such as `60%`; the value is a share from 0 to 1.
+
+    An ambiguous number, such as 0.9, is read as `bare_fraction` says, and prints a warning.
+    """
+
+    name = "percent"
+
+    def __init__(self, *, bare_fraction: Literal["share", "percent"]) -> None:
+        self.bare_fraction = bare_fraction
+
+    def convert(
+        self, value: object, param: click.Parameter | None, ctx: click.Context | None
+    ) -> float:
+        """Return the share. Raises click.BadParameter."""
+        if isinstance(value, float):  # click may convert a value twice
+            return value
+        with bad_parameter():
+            share, warning = parse_share(str(value), bare_fraction=self.bare_fraction)
+        if warning:
+            warn(warning if param is None else f"{param.opts[0]} {warning}")
+        return share
+
+
+DURATION = _Duration()
+
+
 def read_share(text: str) -> float:
-    """Parse a share, such as `5%` or `0.05`. Raises ValueError."""
+    """Parse a share above 0 and below 1, such as `5%` or `0.05`. Raises ValueError."""
+    problem = f"{text!r} is not a share between 0 and 1, such as 5% or 0.05"
     try:
-        share = float(text.removesuffix("%")) / (100 if text.endswith("%") else 1)
+        # A margin or a confidence level is commonly written as 0.05 or 0.95, so nothing is
+        # ambiguous here, except for a bare 1.
+        share, _ = parse_share(text, bare_fraction="share")
     except ValueError:
-        share = 0.0
-    if not 0 < share < 1:
-        raise ValueError(f"{text!r} is not a share between 0 and 1, such as 5% or 0.05")
+        raise ValueError(problem) from None
+    if not 0 < share < 1 or text.strip() == "1":
+        raise ValueError(problem)
     return share
 
 
@@ -64,8 +113,8 @@ def together(*options: Callable[[F], F]) -> Callable[[F], F]:
     """Return a decorator that adds these options, in this order."""
 
     def add(command: F) -> F:
-        for each in reversed(options):
-            command = each(command)
+        for add_option in reversed(options):
+            command = add_option(command)
         return command
 
     return add
@@ -85,6 +134,12 @@ def refuse_options(names: Collection[str], why: str) -> None:
 
 seed_option = option(
     "--seed", type=click.IntRange(0), default=0, help="Seed for all random choices."
+)
+time_option = option(
+    "--time",
+    "time_s",
+    type=DURATION,
+    help="Stop after this time, such as 30s or 5m, and report what was finished.",
 )
 out_option = option(
     "--out",

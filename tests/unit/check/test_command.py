@@ -325,5 +325,5 @@ def test_a_host_and_a_port_may_have_settings_of_their_own():
     found = addresses_of(environment, environment)
     assert found == {"PGHOST": ("db", 25432), "PGPORT": ("db", 25432), "CACHE_URL": ("cache", 6379)}
     assert [with_address(text, ("127.0.0.1", 9)) for text in ("db", "25432")] == ["127.0.0.1", "9"]
-    with pytest.raises(ValueError, match="PGHOST does not name the port"):
+    with pytest.raises(ValueError, match="PGHOST has no port"):
         addresses_of(["PGHOST"], environment)

@@ -1,0 +1,1 @@
+"""Parsers for what users type and save, shared by the command line and the pytest plugin."""
