@@ -33,7 +33,7 @@ from straybit.check.result import Repetition, Result
 from straybit.check.session import CheckSession
 from straybit.check.worst_findings import confirm
 from straybit.cli._errors import one_line
-from straybit.cli._options import convert
+from straybit.cli._options import convert, json_option
 from straybit.cli._systems import or_system
 from straybit.experiment.command import PATIENCE_S, CommandRunner, require_program
 from straybit.journal.head import describe_run
@@ -129,6 +129,7 @@ def _pattern(text: str) -> re.Pattern[str]:
     default=Path("straybit-out/check"),
     show_default=True,
 )
+@json_option
 @click.argument("words", nargs=-1, required=True, metavar="SYSTEM | -- COMMAND...")
 @or_system
 def command(
@@ -145,6 +146,7 @@ def command(
     fail_under: float | None,
     may_damage: tuple[str, ...],
     out: Path,
+    as_json: bool,
     words: tuple[str, ...],
 ) -> None:
     """Repeat COMMAND, flipping one bit of its network traffic each time.
@@ -214,7 +216,7 @@ def command(
             result = msgspec.structs.replace(
                 result, command=_arguments(), ignored=(*printed, *result.ignored)
             )
-            code = _show(result, fail_under if flip is None else None, out)
+            code = _show(result, fail_under if flip is None else None, out, as_json=as_json)
     sys.exit(code)
 
 
@@ -329,7 +331,7 @@ def _progress(flips: int) -> Iterator[Callable[[Repetition], None]]:
         yield lambda _: progress.advance(task)
 
 
-def _show(result: Result, fail_under: float | None, out: Path) -> int:
+def _show(result: Result, fail_under: float | None, out: Path, *, as_json: bool) -> int:
     """Print the result and write its files; return the exit code."""
     coverage = coverage_of(result.repetitions)
     if not coverage.total.flips:
@@ -337,15 +339,15 @@ def _show(result: Result, fail_under: float | None, out: Path) -> int:
         return 2
     found = judge_gates(result, fail_under=None if fail_under is None else fail_under / 100)
     for line in result_lines(result):
-        click.echo(line)
+        click.echo(line, err=as_json)
     for gate in found.expectations:
-        click.echo(f"{'ok' if gate.met else 'FAILED'}: {gate.text}: {gate.detail}")
+        click.echo(f"{'ok' if gate.met else 'FAILED'}: {gate.text}: {gate.detail}", err=as_json)
     command = shlex.join(["straybit", "check", *result.command])
     head = describe_run(
         "check", command=command, id="", backend="", seed=result.seed, target="command"
     )
     write_files(result, out, head, found.expectations, found.trouble)
-    click.echo(f"Report: {out / 'report.html'}")
+    click.echo((out / "result.json").read_text() if as_json else f"Report: {out / 'report.html'}")
     if found.trouble:
         click.echo(f"straybit: no verdict: {found.trouble}", err=True)
         return 2
