@@ -1,5 +1,6 @@
-"""The meaning of a protocol's messages:
-which bytes are data, what is an error, and how to detect damage.
+"""The meaning of a protocol's messages.
+
+It says which bytes are data, what counts as an error, and how to detect damage.
 """
 
 from __future__ import annotations
@@ -30,8 +31,7 @@ class WholeMessage(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Value(msgspec.Struct, frozen=True):
-    """Data of the application:
-    `length` bytes at `at` in a message, all of them in its field `field`.
+    """Application data: `length` bytes at offset `at` of a message, within the field `field`.
 
     Values with the same `name` belong together, such as the prices in a list of orders.
     """
@@ -51,8 +51,9 @@ def drop_namesakes(fields: Iterable[Field]) -> Iterable[Field]:
 
 
 def payload(message: WholeMessage) -> Iterator[Value]:
-    """Yield every field of the class `payload` as a value;
-    integers without a form are part of the protocol.
+    """Yield every field of the class `payload` as a value.
+
+    Integers without a form are skipped, because they are part of the protocol.
     """
     for field in drop_namesakes(message.fields):
         if (

@@ -11,9 +11,9 @@ from straybit_faults.wire import Direction, FieldClass, Wire
 
 
 def places_of(content: bytes, data: bytes) -> Iterator[int]:
-    """Yield the places of `content` in `data`, but no part of a longer number:
-    `9.99` is not in `19.99`.
+    """Yield the places of `content` in `data`.
 
+    Parts of a longer number are skipped: `9.99` is not in `19.99`.
     Letters before and after it do not matter: they may belong to other messages.
     """
     before = rb"(?<!\d)(?<!\d\.)" if content[:1].isdigit() else b""
@@ -22,8 +22,9 @@ def places_of(content: bytes, data: bytes) -> Iterator[int]:
 
 
 def keep_beginning(content: bytes, data: bytes) -> bytes:
-    """Return the end of `data` if `content` may begin there,
-    with the two bytes that `places_of` needs before it.
+    """Return the end of `data` if `content` may begin there.
+
+    The result includes the two preceding bytes, which `places_of` needs.
     """
     size = next(
         (size for size in range(len(content) - 1, 0, -1) if data.endswith(content[:size])), 0

@@ -76,9 +76,9 @@ class ProxyInfo(msgspec.Struct, frozen=True):
 
 
 class NewProxy(NamedTuple):
-    """A proxy to create; `wire` is the protocol of its connections,
-    so that toxics added later find their messages.
+    """A proxy to create.
 
+    `wire` is the protocol of its connections, so that toxics added later find their messages.
     Real Toxiproxy ignores `wire`.
     """
 
@@ -162,8 +162,9 @@ class ProxyServer:
         wire: str | None = None,
         toxics: Iterable[Mapping[str, Any]] = (),
     ) -> ProxyInfo:
-        """Create a proxy on a free port of loopback,
-        with `toxics` in place before its first connection.
+        """Create a proxy on a free loopback port.
+
+        `toxics` are in place before its first connection.
         """
         body = {"name": name, "upstream": upstream, "wire": wire, "toxics": [*toxics]}
         return self._call("post", "/proxies", _PROXY, json=body)
@@ -249,9 +250,9 @@ class ProxyServer:
     def receipts(
         self, proxy: str | None = None, *, toxic: str | None = None, since: int = 0
     ) -> list[Receipt]:
-        """Return the receipts of one proxy or toxic,
-        or all of them, oldest first, from number `since` on.
+        """Return the receipts from number `since` on, oldest first.
 
+        They can be limited to one proxy or toxic.
         Real Toxiproxy has no receipts, so the call raises ProxyError.
         """
         asked = {"proxy": proxy, "toxic": toxic, "since": since}
@@ -277,9 +278,9 @@ class ProxyServer:
     def traffic(
         self, since: int = 0, receipts: int = 0, *, remove: tuple[str, str] | None = None
     ) -> ObservedTraffic:
-        """Return the traffic of links with the toxic `observe` from number `since` on,
-        and receipts from `receipts` on.
+        """Return the traffic of the links that have the toxic `observe`, and the receipts.
 
+        Traffic starts at number `since`, and receipts at number `receipts`.
         `remove` names a proxy and one of its toxics, which is removed in the same call:
         it changes no later message.
         """

@@ -31,8 +31,9 @@ class Draw(msgspec.Struct, frozen=True):
     value: int
 
     def verdict(self, rate: float, control_rate: float = 0.0) -> Verdict:
-        """Return `hit` with probability `rate`, `control` with probability `control_rate`,
-        otherwise `pass`.
+        """Return `hit`, `control` or `pass` at random.
+
+        `rate` is the probability of `hit`, and `control_rate` that of `control`.
         """
         chance = self.chance / _SPAN
         if chance < rate:

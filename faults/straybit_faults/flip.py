@@ -81,8 +81,9 @@ class FieldAim(msgspec.Struct, frozen=True, tag="field"):
 
 
 class OffsetAim(msgspec.Struct, frozen=True, tag="at"):
-    """Bit `bit` (0..7) of the byte at stream offset `offset` of the `connection`-th connection
-    since arming.
+    """Bit `bit` (0..7) of the byte at `offset` in a stream.
+
+    `connection` counts the connections since the flip was armed.
     """
 
     connection: int
@@ -91,8 +92,9 @@ class OffsetAim(msgspec.Struct, frozen=True, tag="at"):
 
 
 class DataAim(msgspec.Struct, frozen=True, tag="data"):
-    """A fault that affects a whole message:
-    `truncate:N`, `duplicate`, `swap`, `stale`, `drop_header:NAME`.
+    """A fault that affects a whole message.
+
+    It is one of `truncate:N`, `duplicate`, `swap`, `stale` and `drop_header:NAME`.
     """
 
     kind: str
@@ -102,8 +104,9 @@ class DataAim(msgspec.Struct, frozen=True, tag="data"):
 
 
 class ToxicAim(msgspec.Struct, frozen=True, tag="toxic"):
-    """A toxic of any type, such as `latency`, and its attributes as pairs of name and text,
-    sorted by name.
+    """A toxic of any type, such as `latency`.
+
+    Its attributes are pairs of name and text, sorted by name.
     """
 
     toxic: str

@@ -1,6 +1,6 @@
-"""Identities, which are a wire's names for messages, such as `SET order:7` or `PUT /bucket/key`,
-and their patterns.
+"""Identities of messages, and patterns that match them.
 
+An identity is a wire's name for a message, such as `SET order:7` or `PUT /bucket/key`.
 In a pattern `*` stands for any text; every other character stands for itself.
 """
 
@@ -28,9 +28,9 @@ def _compile(pattern: str) -> re.Pattern[str]:
 
 
 def encode_identity(pattern: str) -> str:
-    """Return `pattern` encoded for a flip id:
-    `+` for a space, `@` for `*`, `~2A` for any other unsafe character.
+    """Return `pattern` encoded for a flip id.
 
+    A space becomes `+`, `*` becomes `@`, and any other unsafe character an escape like `~2A`.
     The result is safe in a shell and in the path of a URL.
     """
     text = quote(pattern, safe="/:").replace("~", "%7E").replace("%20", "+").replace("%2A", "@")

@@ -74,9 +74,9 @@ def read_number(data: bytes, form: Form | None = None, *, little: bool = False) 
 def plausible_bits_of(
     data: bytes, form: Form | None = None, *, little: bool = False
 ) -> Iterator[int]:
-    """Yield the bits whose flip leaves a number plausible,
-    as its field counts them, the least significant first.
+    """Yield the bits whose flip leaves a number plausible, least significant first.
 
+    Bits are numbered as in the number's field.
     An integer keeps its highest bit and its sign, a float its exponent.
     """
     value = read_number(data, form, little=little)

@@ -94,9 +94,7 @@ class _Wire:
 
 
 def _use_earlier_events(parser: type) -> None:
-    """Replace the classes that a parser's modules imported under names
-    that mean something else today.
-    """
+    """Replace the classes that a parser's modules imported under names whose meaning changed."""
     for module in {one.__module__ for one in parser.__mro__} - {"builtins"}:
         names = vars(sys.modules[module])
         names.update({name: Message for name, value in names.items() if value is today.Message})
@@ -104,8 +102,9 @@ def _use_earlier_events(parser: type) -> None:
 
 
 class _Parser:
-    """Translates the events of an earlier parser, which gets every byte:
-    longer messages are returned in parts.
+    """Translates the events of a parser written for an earlier release.
+
+    Such a parser gets every byte, and longer messages are returned in parts.
     """
 
     def __init__(self, parser: Any) -> None:  # noqa: ANN401 - of the earlier form
@@ -231,9 +230,7 @@ class FixedFrames:
         self._header = max(self._length.stop, 0 if self.kind_at is None else self.kind_at + 1)
 
     def open(self) -> Conversation:
-        """Return a conversation: frames do not depend on each other,
-        so the wire is its own parser.
-        """
+        """Return a conversation in which the wire is its own parser, as frames are independent."""
         return Conversation(self, self)
 
     def fields(self, kind: str) -> tuple[tuple[str, FieldClass, int | None], ...]:

@@ -1,6 +1,4 @@
-"""Recorded traffic of a link:
-the bytes as they were sent, the ends of connections, and the changes made.
-"""
+"""Recorded traffic of a link: the original bytes, closed connections, and the changes made."""
 
 from __future__ import annotations
 

@@ -1,5 +1,6 @@
-"""Values in messages, such as a price, and the bits whose flip leaves them plausible:
-a digit stays a digit; pure.
+"""Values in messages, such as a price, and the bits whose flip leaves them plausible.
+
+For example, a digit stays a digit. All functions are pure.
 """
 
 from __future__ import annotations
@@ -101,9 +102,9 @@ def plausible_bits(message: WholeMessage, value: Value) -> Iterator[int]:
 
 
 def _ends(data: bytes) -> tuple[int, int]:
-    """Return how many bytes at both ends of compressed data hold a header,
-    or padding and a checksum.
+    """Return how many bytes at each end of compressed data are not content.
 
+    They hold a header, or padding and a checksum.
     Decompressors ignore some of these bits, such as a file name.
     See RFC 1950, 2.2, and RFC 1952, 2.3.
     """
@@ -160,9 +161,7 @@ def _members(data: bytes, value: Value) -> Iterator[Value]:
 
 
 def _rest(data: bytes, value: Value, start: int, stop: int) -> Iterator[Value]:
-    """Yield the text outside of JSON, such as a checksum in front of it,
-    unless it is only punctuation.
-    """
+    """Yield the text around JSON, such as a leading checksum, unless it is only punctuation."""
     if _ANYTHING.search(data, start, stop):
         yield Value(value.name, value.field, start, stop - start)
 

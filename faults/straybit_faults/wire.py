@@ -1,5 +1,4 @@
-"""The interface of a wire:
-a description of a protocol that finds messages and their fields in a stream.
+"""The interface of a wire: a protocol description that finds messages and fields in a stream.
 
 Theory of operation.
 A wire opens one `Conversation` per connection, with a parser for each direction.
@@ -175,9 +174,9 @@ class Parser(Protocol):
     """One direction of one connection."""
 
     def read(self, data: bytes) -> Message | Part | int:
-        """Return the message or part at the start of `data`,
-        or the number of bytes needed to recognise it.
+        """Return the message or part at the start of `data`.
 
+        If `data` is too short to recognise it, return the number of bytes needed.
         `data` is never empty and may extend beyond the message.
         After a number, the next call passes the same bytes and more,
         so a parser may remember how far it got.
@@ -214,15 +213,11 @@ class Wire(Protocol):
 
     @property
     def kinds(self) -> Mapping[str, Direction | None]:
-        """Return the kinds of messages, each with its direction,
-        or None if it can travel in both.
-        """
+        """Return the kinds of messages, each with its direction (None for both)."""
 
     @property
     def identity(self) -> str | None:
-        """Return an example of an identity, such as `PUT /bucket/key`,
-        or None if its messages have none.
-        """
+        """Return an example identity, such as `PUT /bucket/key`, or None if messages have none."""
 
     def open(self) -> Conversation:
         """Return a conversation for a new connection."""

@@ -1,3 +1,4 @@
-"""The reference cluster: storage nodes, gossip nodes and load balancers,
-modelled on Amazon S3 in 2008.
+"""The reference cluster, modelled on Amazon S3 in 2008.
+
+It has storage nodes, gossip nodes and load balancers.
 """

@@ -17,7 +17,8 @@ from straybit_nodes.config import NodeConfig
 from straybit_nodes.contained import DATA, layout_from, node_config
 
 USAGE = """usage: python -m straybit_nodes CONFIG.json   the node that a file describes
-       python -m straybit_nodes SERVICE       a service of the cluster in containers, as the environment describes it
+       python -m straybit_nodes SERVICE       a service of the cluster in containers,
+                                              as the environment describes it
        python -m straybit_nodes links         its links, for the proxy's --config
 """
 

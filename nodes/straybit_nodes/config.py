@@ -9,8 +9,9 @@ from straybit_nodes.topology import GENERATION, Service, ServiceKind
 
 
 class Dial(msgspec.Struct, frozen=True):
-    """One row of a dial table:
-    to reach `role` at `address`, connect to `host`:`port`, where a proxy listens.
+    """One row of a dial table.
+
+    To reach `role` at `address`, connect to the proxy at `host`:`port`.
     """
 
     address: int

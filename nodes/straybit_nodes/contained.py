@@ -1,5 +1,4 @@
-"""The cluster in containers:
-addresses and ports of all services and links, and each node's configuration.
+"""The cluster in containers: its addresses, its ports, and each node's configuration.
 
 The cluster has its own network with fixed addresses,
 so no name server has to resolve a service that is gone.
@@ -104,9 +103,9 @@ def layout_from(environment: Mapping[str, str]) -> Layout:
 
 
 def node_config(name: str, environment: Mapping[str, str], *, token: str) -> NodeConfig:
-    """Return the configuration of the service `name`,
-    which stores its data below `DATA` and logs to standard output.
+    """Return the configuration of the service `name`.
 
+    It stores its data below `DATA` and logs to standard output.
     Raises ValueError.
     """
     layout = layout_from(environment)

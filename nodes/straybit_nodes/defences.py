@@ -9,9 +9,7 @@ import msgspec
 
 
 class DefenceKind(StrEnum):
-    """What a defence does: it rejects data (the trial is DETECTED), reports a problem,
-    or limits a rate.
-    """
+    """What a defence does: reject data (outcome DETECTED), report a problem, or limit a rate."""
 
     REJECTS = "rejects"
     REPORTS = "reports"

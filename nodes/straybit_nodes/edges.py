@@ -15,8 +15,7 @@ STREAM_LIMIT = 64 * 1024
 
 
 class DialTable:
-    """Maps a role at an advertised address to the proxy of one of this node's own links,
-    and connects to it.
+    """Connects to a role at an advertised address through the proxy of this node's own link.
 
     An address that is not in the table is never contacted.
     It behaves like a black hole (TimeoutError after `connect_timeout_s`)

@@ -40,9 +40,7 @@ class NodeLog:
 
     @property
     def lost(self) -> int:
-        """Return the number of lines that could not be written so far,
-        and are therefore missing evidence.
-        """
+        """Return how many lines could not be written so far; they are missing evidence."""
         return self._dropped + self._waiting.count(b"\n")
 
     def write(self, event: str, /, **fields: Any) -> None:  # noqa: ANN401 - any field that JSON can hold

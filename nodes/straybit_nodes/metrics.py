@@ -33,8 +33,9 @@ All are counters; `docs/observability.md` explains them.
 
 
 class Metrics(Collector):
-    """The metrics of a node: `totals` has a dictionary for each,
-    with the values of its labels as keys.
+    """The metrics of a node.
+
+    `totals` has a dictionary for each metric, keyed by the values of its labels.
     """
 
     def __init__(self) -> None:

@@ -105,9 +105,7 @@ class Topology(msgspec.Struct, frozen=True):
         return cls((Region("eu", nodes, 0),), storage=False)
 
     def services(self) -> tuple[Service, ...]:
-        """Return all services: storage nodes, gossip nodes, then balancers,
-        each ordered by number.
-        """
+        """Return all services: storage nodes, gossip nodes, then balancers, each by number."""
         return _services(self)
 
     def service(self, name: str) -> Service:

@@ -1,5 +1,6 @@
-"""A node's HTTP listener: aiohttp's low-level server, without routing,
-body limits or decompression.
+"""A node's HTTP listener.
+
+It is aiohttp's low-level server, without routing, body limits or decompression.
 """
 
 from __future__ import annotations
@@ -71,9 +72,7 @@ class HttpListener(Listener):
         await self.listen(self._web, host, port)
 
     async def close(self) -> None:
-        """Stop listening, wait half a second for requests in progress,
-        and close all connections.
-        """
+        """Stop listening, give pending requests half a second, and close all connections."""
         await super().close()
         if self._web is not None:
             open_ = [connection.transport for connection in self._web.connections]

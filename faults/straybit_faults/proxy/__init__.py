@@ -1,3 +1,4 @@
-"""The proxy: Toxiproxy's API on its own epoll loop,
-with toxics that can change single bits and whole messages.
+"""The proxy: Toxiproxy's API on an epoll loop.
+
+Its toxics can also change single bits and whole messages.
 """

@@ -1,5 +1,6 @@
-"""`python -m straybit_faults.proxy`:
-runs `straybit proxy` where the harness is not installed, as in containers.
+"""The entry point `python -m straybit_faults.proxy`.
+
+It runs `straybit proxy` where the harness is not installed, such as in containers.
 """
 
 import argparse

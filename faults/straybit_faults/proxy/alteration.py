@@ -97,7 +97,8 @@ class Alteration:
 
     @property
     def field_name(self) -> str | None:
-        """Return the field's name as the toxic was given it,
-        since ordinals are counted for that name.
+        """Return the field's name as the toxic spells it.
+
+        Ordinals are counted under that name.
         """
         return None if self.field is None else self.toxic.field or self.field.name

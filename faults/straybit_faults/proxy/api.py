@@ -189,9 +189,9 @@ class Api:
         return app
 
     def _log_error(self, loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
-        """Log an event instead of writing to stderr as asyncio does,
-        which would block if nobody reads it.
+        """Log an event instead of writing to stderr.
 
+        asyncio's default handler writes to stderr, which blocks if nobody reads it.
         Logs at most one event per second:
         without free descriptors, accept() fails thousands of times in a row.
         """
@@ -220,9 +220,7 @@ class Api:
 
     @web.middleware
     async def _guard(self, request: web.Request, handler: Handler) -> web.StreamResponse:
-        """Handle every call: reject browsers, add a request id,
-        and return errors in Toxiproxy's format.
-        """
+        """Reject browsers, add a request id, and return errors in Toxiproxy's format."""
         if request.headers.get("User-Agent", "").startswith("Mozilla/"):
             return web.Response(status=403, text="User agent not allowed\n")
         host = _host(request)
@@ -309,9 +307,9 @@ class Api:
         return web.Response(body=generate_latest(counters), headers={"Content-Type": METRICS_TYPE})
 
     async def receipts(self, request: web.Request) -> web.Response:
-        """GET
-        /receipts[?proxy=NAME][&toxic=NAME][&connection=N][&delivered=true|false][&since=SEQ],
-        oldest first.
+        """Return the receipts, oldest first.
+
+        GET /receipts[?proxy=NAME][&toxic=NAME][&connection=N][&delivered=true|false][&since=SEQ]
         """
         wanted = read_query(request.query, ReceiptQuery)
         receipts = [
@@ -326,8 +324,9 @@ class Api:
         return web.Response(body=b"[" + b",".join(portions) + b"]", content_type="application/json")
 
     async def traffic(self, request: web.Request) -> web.Response:
-        """GET /traffic[?since=SEQ][&receipts=SEQ]:
-        the traffic of links with the toxic `observe`, and all receipts.
+        """Return the traffic of the links that have the toxic `observe`, and all receipts.
+
+        GET /traffic[?since=SEQ][&receipts=SEQ]
 
         The answer includes everything that clients sent before the call.
         """

@@ -61,8 +61,9 @@ class ProxyBody(msgspec.Struct, kw_only=True):
 
 
 class TrafficQuery(msgspec.Struct, kw_only=True, forbid_unknown_fields=True):
-    """The query of GET /traffic:
-    traffic numbered `since` or later, and receipts from `receipts` on.
+    """The query of GET /traffic.
+
+    It selects traffic from number `since` on, and receipts from number `receipts` on.
     """
 
     since: Natural = 0

@@ -18,8 +18,9 @@ class Bulk(deque[tuple[int, int]]):
         super().__init__(maxlen=MAX_PIECES)
 
     def take(self, start: int, stop: int) -> list[tuple[int, int]]:
-        """Return the pieces between two stream offsets, counted from `start`,
-        and forget all before `stop`.
+        """Return the pieces between two stream offsets, and forget everything before `stop`.
+
+        The offsets of the pieces are relative to `start`.
         """
         found = []
         while self and self[0][0] < stop:

@@ -87,8 +87,9 @@ class TcpConnection:
     # -- requests from streams ---------------------------------------------------------------------
 
     def handle_end(self, stream: TcpStream) -> None:
-        """Handle the end of `stream`:
-        close the receiver's half, or the connection if both directions have ended.
+        """Handle the end of `stream` by closing the receiver's half of the connection.
+
+        If both directions have ended, close the whole connection.
         """
         self.finished_streams += 1
         if self.finished_streams == 2:
@@ -103,8 +104,9 @@ class TcpConnection:
             stream.back.stop()
 
     def handle_error(self, stream: TcpStream, error: OSError) -> None:
-        """Handle a read error from the sender of `stream`:
-        a refused connection, or a reset that is passed on.
+        """Handle a read error from the sender of `stream`.
+
+        It is either a refused connection or a reset, which is passed on.
         """
         if self.redial(error):
             return
@@ -117,9 +119,7 @@ class TcpConnection:
             self.reset(stream.source)
 
     def redial(self, error: OSError) -> bool:
-        """Connect to the next address of the upstream,
-        if there is one and `error` means that this one refused.
-        """
+        """Try the upstream's next address, if any, when `error` is a refused connection."""
         was_open = (
             self.up.sent or self.down.received or error.errno in (errno.ECONNRESET, errno.EPIPE)
         )
@@ -198,9 +198,7 @@ class TcpConnection:
             self.down.editor.seek = self._hear if self.guesses else None
 
     def _refusal(self, wire: Wire) -> str | None:
-        """Return why a wire can never read this connection,
-        which was opened earlier, or None if it can.
-        """
+        """Return why no wire can read this already open connection, or None if one can."""
         if not getattr(wire, "opening", b""):
             return (
                 "the connection was open already; "
@@ -213,8 +211,9 @@ class TcpConnection:
         return None
 
     def _hear(self, data: memoryview) -> None:
-        """Keep what the upstream sends first,
-        since the wire that reads it is not known before the first request.
+        """Buffer what the upstream sends first.
+
+        The wire that reads it is not known until the first request arrives.
         """
         if not self.guesses:
             return  # this is the answer to the first request, not a greeting

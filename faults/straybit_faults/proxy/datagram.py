@@ -1,6 +1,7 @@
-"""A UDP proxy: each client is a flow with its own socket to the upstream,
-and each datagram passes the toxics.
+"""A UDP proxy.
 
+Each client is a flow with its own socket to the upstream,
+and every datagram passes through the toxics.
 A flow ends after `idle_s` without a datagram,
 or when there are too many flows and it is the least recently used.
 Each datagram is a separate stream: wires begin to read at its first byte.
@@ -151,9 +152,7 @@ class UdpProxy(Proxy):
         return flow
 
     def mark_used(self, flow: Flow) -> None:
-        """Mark a flow as the most recently used,
-        and close those that have been silent for `idle_s`.
-        """
+        """Mark a flow as the most recently used, and close flows idle for `idle_s`."""
         self.flows.move_to_end(flow.address)
         flow.used = time.monotonic()
         while next(iter(self.flows.values())).used < flow.used - self.idle_s:
@@ -269,9 +268,7 @@ class Flow:
     def _certify(
         self, receipts: list[Receipt], port: int, *, is_here: bool, dropped: int | None
     ) -> None:
-        """Mark receipts as sent, and as delivered unless the receiver refused
-        or dropped the datagram.
-        """
+        """Mark receipts as sent, and as delivered unless the datagram was refused or dropped."""
         now = time.monotonic()
         refusals = self.refusals
         for receipt in receipts:
@@ -388,9 +385,9 @@ class _Wait:
 
 
 def _drops(port: int) -> int | None:
-    """Return how many datagrams local sockets bound to `port` have dropped,
-    None if there is no such socket.
+    """Return how many datagrams the local sockets bound to `port` have dropped.
 
+    Return None if there is no such socket.
     The numbers come from proc(5); on systems other than Linux, the result is always 0.
     """
     if sys.platform != "linux":

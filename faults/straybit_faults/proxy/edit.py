@@ -190,9 +190,7 @@ class Edit:
         return True
 
     def _complete(self, copy: Copy) -> None:
-        """Recompute the checksum if a toxic requires it,
-        and locate the changed bytes that are still there.
-        """
+        """Recompute the checksum if a toxic asks for it, and locate the bytes that still differ."""
         before = bytes(copy.data)
         asked = any(one.toxic.repair and not one.decision.control for one in copy.carried)
         is_repaired = asked and self.reader.wire.reseal(copy.data)

@@ -1,5 +1,4 @@
-"""The editor: the stage of a direction in which wires find messages
-and toxics change their content.
+"""The editor: the stage in which wires find messages and toxics change their content.
 
 Theory of operation.
 The editor receives bytes in a buffer that may be changed in place,
@@ -97,17 +96,15 @@ class Editor:
 
     @property
     def only_reads(self) -> bool:
-        """Return whether no byte will be changed or held back,
-        so that a copy of the bytes is enough.
-        """
+        """Return whether a copy of the bytes is enough, as none will be changed or held back."""
         return not (self.matchers or self.patches or self.kept or self.seek or self.finished)
 
     # -- wires and toxics --------------------------------------------------------------------------
 
     def follow(self, wire: Wire, parser: Parser, past: bytes = b"", *, unnamed: str = "") -> None:
-        """Add a wire that reads from the next byte on, or from the beginning of `past`,
-        which was passed on already.
+        """Add a wire that reads from the next byte on.
 
+        If `past` has bytes that were already forwarded, the wire starts with those.
         `unnamed` is the reason why its messages have no identity, if there is one.
         """
         reader = Reader(wire, parser, self.fed - len(past), unnamed=unnamed)
@@ -182,17 +179,18 @@ class Editor:
         return max(0, min(ahead, default=ENDLESS) - self.base)
 
     def _note_bulk(self, reader: Reader, first: int, last: int) -> None:
-        """Mark content as bulk if it is far inside a message, the parser has not seen it,
-        and no other wire reads.
+        """Mark content as bulk if it lies far inside a message.
+
+        This applies only if the parser has not seen it and no other wire is reading.
         """
         first = max(first, self.start + KEPT, reader.looked)
         if first < last and len(self.readers) == 1:
             self.bulk.append((first, last))
 
     def skip(self, count: int, copy: memoryview | None = None) -> None:
-        """Count bytes that bypassed the editor, at most `count_bypassable`,
-        or any if it gets a `copy` of them.
+        """Count bytes that bypassed the editor.
 
+        The limit is `count_bypassable`, unless the editor gets a `copy` of them.
         A copy is only enough while the editor `only_reads`.
         """
         self.base += count
@@ -432,8 +430,9 @@ class Editor:
         self._stream(edit, reason)
 
     def _stream(self, edit: Edit, reason: str) -> None:
-        """Add patches for the toxics that only change bytes;
-        report the others as missed because of `reason`.
+        """Add patches for the toxics that only change bytes.
+
+        The other toxics are reported as missed, with `reason`.
         """
         self._finish([step for step in edit.steps if step.needs_whole], reason)
         edit.steps = [step for step in edit.steps if not step.needs_whole]
@@ -502,9 +501,7 @@ class Editor:
         self._place(step, start, FieldPiece(0, 0, length))
 
     def _name_found(self) -> None:
-        """Record the message and field in which content was found,
-        if it lies in the latest message.
-        """
+        """Record the message and field of matched content, if it lies in the latest message."""
         message = self._last
         for offset, _, step in self.patches:
             at = offset - self.start
@@ -602,8 +599,9 @@ class Editor:
             self.next.push(data)
 
     def _finish(self, steps: Iterable[Alteration], reason: str) -> None:
-        """Write receipts for the changes of toxics,
-        and report toxics without any as missed because of `reason`.
+        """Write receipts for the changes that toxics made.
+
+        Toxics that changed nothing are reported as missed, with `reason`.
         """
         for step in steps:
             if step.is_over:

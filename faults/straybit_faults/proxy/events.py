@@ -103,8 +103,7 @@ class TrafficLog(Log[TrafficEvent]):
         omitted: int = 0,
         t: float | None = None,
     ) -> None:
-        """Append a passage that happened at `t`, by default now,
-        and remove the oldest ones beyond the limit.
+        """Append an event at time `t` (default: now), and drop the oldest beyond the limit.
 
         Bytes that are not recorded are added to the previous passage if possible,
         so they take no memory.

@@ -1,6 +1,6 @@
-"""The loop of the data thread:
-it handles descriptors, timers and commands from other threads, one after another.
+"""The loop of the data thread.
 
+It handles descriptors, timers and commands from other threads, one at a time.
 Code that runs in the loop must never block.
 Other threads pass commands to `submit`, and a pipe wakes the loop.
 """

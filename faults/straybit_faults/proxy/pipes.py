@@ -58,9 +58,7 @@ class PipePool:
         return pipe
 
     def give(self, pipe: Pipe) -> None:
-        """Return a pipe to the pool,
-        or close it if it still holds data from a closed connection.
-        """
+        """Return a pipe to the pool, or close it if a closed connection left data in it."""
         if pipe.filled:
             pipe.close()
             self.made -= 1

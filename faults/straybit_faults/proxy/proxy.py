@@ -130,9 +130,7 @@ class Proxy(ABC):
         )
 
     def unread(self, armed: Armed[Any]) -> dict[str, int]:
-        """Return the reasons why the toxic may not find its message,
-        with the number of connections.
-        """
+        """Return why the toxic may not find its message, with a connection count per reason."""
         return {}
 
     # -- toxics ------------------------------------------------------------------------------------
@@ -162,8 +160,9 @@ class Proxy(ABC):
                 yield armed
 
     def _chance(self, connection: Caller, armed: Armed[Any]) -> bool:
-        """Decide once per connection and toxic whether it acts;
-        later updates to the toxic do not change this.
+        """Decide whether a toxic acts on a connection.
+
+        The decision is made once; later updates to the toxic do not change it.
         """
         if armed.toxicity >= 1:
             return True

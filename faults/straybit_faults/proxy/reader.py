@@ -60,9 +60,7 @@ class Reader:
         self._idle = 0  # number of consecutive results without any bytes
 
     def stop(self, reason: str) -> None:
-        """Tell the parser that nothing more will be read,
-        so that the other direction does not rely on it.
-        """
+        """Tell the parser that reading has ended, so the other direction stops relying on it."""
         if hasattr(self.parser, "stop"):
             self.parser.stop(reason)
 
@@ -84,9 +82,9 @@ class Reader:
     def feed(
         self, data: memoryview, *, brief: bool = False
     ) -> Iterator[tuple[int, Message | Part]]:
-        """Take the next bytes of the stream;
-        yield the messages and parts that begin in them, with their offsets.
+        """Take the next bytes of the stream, and yield the messages and parts that begin in them.
 
+        Each comes with its offset.
         With `brief`, messages that only continue the previous one may be left out.
         Raises UnreadableError if the wire cannot read on.
         """

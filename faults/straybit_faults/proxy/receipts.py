@@ -54,22 +54,21 @@ class DeliveryWatch:
         """
 
     def add(self, offset: int, receipt: Receipt) -> None:
-        """Track the receipt of byte number `offset`,
-        counted in the stream that the receiver gets.
-        """
+        """Track the receipt of the byte at `offset` in the stream that the receiver gets."""
         self.unsent.append((offset, receipt))
 
     def begin(self) -> float:
-        """Prepare to send, and return the time:
-        the receiver may act on the bytes before that call returns.
+        """Prepare to send, and return the current time.
+
+        The time is taken first because the receiver may act before the send call returns.
         """
         self.is_there = bool(self.unsent) and is_there(self.sender.sink)
         return time.monotonic()
 
     def mark_sent(self, began: float) -> None:
-        """Mark receipts as sent if their bytes were passed to the kernel,
-        by a call that began at that time.
+        """Mark receipts as sent if their bytes were passed to the kernel.
 
+        The given time is when the send call began.
         The end of the call would be too late: the receiver can react before the call returns.
         """
         while self.unsent and self.unsent[0][0] < self.sender.sent:
@@ -83,8 +82,9 @@ class DeliveryWatch:
             self.poll()
 
     def poll(self) -> None:
-        """Mark receipts as delivered if the receiver has acknowledged their bytes;
-        check the others again later.
+        """Mark receipts as delivered if the receiver has acknowledged their bytes.
+
+        The others are checked again later.
         """
         if self.timer is not None:
             self.timer.cancel()

@@ -41,14 +41,13 @@ class EditorStream(LineClock, Protocol):
         """Return the number of bytes sent to the receiver or queued for it."""
 
     def add(self, offset: int, receipt: Receipt) -> None:
-        """Track the receipt of byte number `offset`,
-        counted in the stream that the receiver gets.
-        """
+        """Track the receipt of the byte at `offset` in the stream that the receiver gets."""
 
 
 class Recorder:
-    """Writes receipts for applied changes and events for missed ones,
-    and remembers why toxics find no message.
+    """Writes receipts for applied changes and events for missed ones.
+
+    It also remembers why toxics found no message.
     """
 
     def __init__(
@@ -69,9 +68,9 @@ class Recorder:
         return self.unread.get(wire) or (None if toxic.identity is None else self.unnamed.get(wire))
 
     def applied(self, step: Alteration, data: bytes | bytearray | memoryview, start: int) -> None:
-        """Write the receipt for a toxic's changes to `data`,
-        which is passed on from stream offset `start`.
+        """Write the receipt for a toxic's changes to `data`.
 
+        `start` is the stream offset at which `data` is forwarded.
         Changes that are not passed on are left out;
         if none is left, the toxic is reported as missed.
         """

@@ -253,9 +253,7 @@ def _read_toxic(body: ToxicBody, proxy: str, since: int) -> Armed[Any]:
 
 
 def _join_group(new: Matcher, proxies: Iterable[Proxy]) -> None:
-    """Make a toxic share the counts of the others in its group,
-    since one of them may have acted already.
-    """
+    """Make a toxic share its group's counts, since another member may have acted already."""
     if new.attributes.group is None:
         return
     others = (

@@ -99,9 +99,7 @@ class Ends(Protocol):
         """Handle an error while reading from the sender."""
 
     def redial(self, error: OSError) -> bool:
-        """Connect to the next address of the upstream,
-        if there is one and `error` means that this one refused.
-        """
+        """Try the upstream's next address, if any, when `error` is a refused connection."""
 
     def reset(self) -> None:
         """Close both ends with RST."""
@@ -109,8 +107,9 @@ class Ends(Protocol):
 
 @dataclass(slots=True, eq=False)
 class TcpStream:
-    """Bytes from `source` to `sink`;
-    both the last stage of its own chain and the `Line` of its stages.
+    """The bytes that flow from `source` to `sink`.
+
+    A stream is both the last stage of its own chain and the `Line` of its stages.
     """
 
     connection: Ends
@@ -159,9 +158,7 @@ class TcpStream:
             back.flush()
 
     def wants(self) -> tuple[bool, bool]:
-        """Return whether `source` is to be read,
-        and whether the other direction waits to write to it.
-        """
+        """Return whether to read `source`, and whether the other direction waits to write to it."""
         return not (self.ended or self.is_blocked or self.held >= self.room), self.back.is_blocked
 
     # -- modes -------------------------------------------------------------------------------------
@@ -400,9 +397,7 @@ class TcpStream:
         self.left = None
 
     def add(self, offset: int, receipt: Receipt) -> None:
-        """Track the receipt of byte number `offset`,
-        counted in the stream that the receiver gets.
-        """
+        """Track the receipt of the byte at `offset` in the stream that the receiver gets."""
         if self.watch is None:
             self.watch = DeliveryWatch(self)
         self.watch.add(offset, receipt)

@@ -210,9 +210,7 @@ class TcpProxy(Proxy):
         return received + sum(s.received for s in live), sent + sum(s.sent for s in live)
 
     def unread(self, armed: Armed[Any]) -> dict[str, int]:
-        """Return the reasons why the toxic may not find its message,
-        with the number of connections.
-        """
+        """Return why the toxic may not find its message, with a connection count per reason."""
         reasons = (_reason(connection, armed) for connection in self.connections.values())
         return armed.unread + Counter(filter(None, reasons))
 

@@ -1,5 +1,6 @@
-"""The parts of a toxic: a record of its attributes,
-and the stage that acts on one direction of a connection.
+"""The two parts of a toxic.
+
+A record holds its attributes, and a stage acts on one direction of a connection.
 """
 
 from __future__ import annotations
@@ -68,9 +69,7 @@ class ToxicLine(LineClock, Protocol):
         """Close the whole connection with RST to both ends."""
 
     def bulk(self, count: int) -> list[tuple[int, int]]:
-        """Return which of the last `count` bytes
-        that were passed on are content far inside a message.
-        """
+        """Return which of the last `count` forwarded bytes are content far inside a message."""
 
     def log(self) -> Callable[..., None]:
         """Return a function that adds passages to the traffic log."""
@@ -219,9 +218,7 @@ class Toxic(msgspec.Struct, kw_only=True):
     stage: ClassVar[type[Stage[Any]]] = Stage
 
     def check(self, direction: Direction) -> None:
-        """Raise ValueError for attributes that contradict each other
-        or can never apply in `direction`.
-        """
+        """Raise ValueError if the attributes conflict or can never apply in `direction`."""
 
     def to_dict(self) -> dict[str, Any]:
         """Return the attributes that are set, as the API lists them."""

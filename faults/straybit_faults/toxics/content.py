@@ -28,8 +28,9 @@ Share = Annotated[float, msgspec.Meta(ge=0, le=1)]
 
 
 class Change(msgspec.Struct, frozen=True):
-    """A change to the byte at offset `at` of a field:
-    set it to `value` if given, otherwise XOR it with `mask`.
+    """A change to the byte at offset `at` of a field.
+
+    The byte is set to `value` if there is one, and otherwise XORed with `mask`.
     """
 
     at: int
@@ -38,8 +39,9 @@ class Change(msgspec.Struct, frozen=True):
 
 
 class Decision(msgspec.Struct, frozen=True):
-    """The decision to act on a message:
-    its ordinal, whether it is a control, and the random numbers for it.
+    """The decision to act on a message.
+
+    It has the message's ordinal, whether it is a control, and the random numbers to use.
     """
 
     ordinal: int
@@ -77,9 +79,7 @@ class Content(Toxic, kw_only=True, omit_defaults=True):
     process: Natural | None = None
 
     def check(self, direction: Direction) -> None:
-        """Raise ValueError for an incomplete aim,
-        and for one that no message of the wire can match.
-        """
+        """Raise ValueError if the aim is incomplete or no message of the wire can match it."""
         if [self.offset, self.message, self.find, self.text].count(None) != 3:
             raise ValueError(
                 "aim by offset, by wire and message, or by content: "
@@ -122,9 +122,7 @@ class Content(Toxic, kw_only=True, omit_defaults=True):
 
     @property
     def is_about_bytes(self) -> bool:
-        """Return whether the toxic is aimed at bytes of the stream,
-        whatever message they belong to.
-        """
+        """Return whether the toxic is aimed at bytes of the stream, regardless of messages."""
         return self.message is None
 
     @property
@@ -151,9 +149,9 @@ class Content(Toxic, kw_only=True, omit_defaults=True):
         return self.field is None or self.target(message) is not None
 
     def pick(self, message: Message, draws: Sequence[Draw]) -> tuple[Field, list[Change] | None]:
-        """Return the field and its changes,
-        or None for the changes if the field's length must be known first.
+        """Return the field and its changes.
 
+        The changes are None if the field's length must be known first.
         Raises ValueError.
         """
         field = self.target(message)
@@ -176,8 +174,9 @@ class Content(Toxic, kw_only=True, omit_defaults=True):
 
     @property
     def draws_place(self) -> bool:
-        """Return whether the position is random,
-        which requires the length of the field or of its first part.
+        """Return whether the position is random.
+
+        Choosing one requires the length of the field or of its first part.
         """
         return not self.aimed
 
@@ -189,8 +188,9 @@ class Content(Toxic, kw_only=True, omit_defaults=True):
 
 @dataclass(eq=False)
 class Matcher(Armed[Any]):
-    """An active content toxic:
-    it counts messages over all connections, and selects those that match its aim.
+    """An active content toxic.
+
+    It counts messages across all connections, and selects those that match its aim.
     """
 
     taken: int = field(default=0, init=False)

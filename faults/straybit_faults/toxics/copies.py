@@ -10,8 +10,9 @@ from straybit_faults.wire import Message
 
 
 class FieldPiece(NamedTuple):
-    """A part of a field: `length` bytes from the field's byte `first` on,
-    located at offset `at` of the message.
+    """A part of a field: `length` bytes, starting at the field's byte `first`.
+
+    `at` is the part's offset in the message.
     """
 
     first: int

@@ -12,8 +12,9 @@ T = TypeVar("T", bound=Toxic)
 
 
 class HoldingStage(Stage[T], ABC):
-    """The base of such stages;
-    subclasses implement `advance`, which decides which bytes are due.
+    """The base class of such stages.
+
+    Subclasses implement `advance`, which decides which bytes are due.
     """
 
     def __init__(self, armed: Armed[T], line: ToxicLine) -> None:

@@ -1,5 +1,6 @@
-"""`latency`: delays data by `latency` +/- `jitter` milliseconds
-and keeps its bandwidth and order.
+"""`latency`: delays data by `latency` +/- `jitter` milliseconds.
+
+Bandwidth and order are unchanged.
 """
 
 from __future__ import annotations

@@ -6,8 +6,9 @@ from straybit_faults.toxics.whole import Claim, Copies, Decision, Memory, Whole
 
 
 class Reorder(Whole, kw_only=True, omit_defaults=True):
-    """`patience` is how long a message waits for the next one on its connection,
-    in milliseconds.
+    """The attributes of `reorder`.
+
+    `patience` is how many milliseconds a message waits for the next one on its connection.
     """
 
     patience: int = 1000

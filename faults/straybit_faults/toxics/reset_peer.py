@@ -1,5 +1,6 @@
-"""`reset_peer`: drops all data,
-and resets the connection `timeout` milliseconds after the first data or the end.
+"""`reset_peer`: drops all data and resets the connection.
+
+The reset comes `timeout` milliseconds after the first data or the end of the stream.
 """
 
 from __future__ import annotations

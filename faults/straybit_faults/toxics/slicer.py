@@ -1,5 +1,6 @@
-"""`slicer`: cuts data into pieces of `average_size` +/- `size_variation` bytes,
-`delay` microseconds apart.
+"""`slicer`: cuts data into pieces and sends them `delay` microseconds apart.
+
+Each piece has `average_size` +/- `size_variation` bytes.
 """
 
 from __future__ import annotations

@@ -1,5 +1,6 @@
-"""`stale`: replaces a message with the previous one of its kind,
-from any connection of the link.
+"""`stale`: replaces a message with the previous one of its kind.
+
+That one may have come from any connection of the link.
 """
 
 from __future__ import annotations

@@ -16,8 +16,10 @@ class Swap(Whole, kw_only=True, omit_defaults=True):
     exchanges = True
 
     def wants(self, state: Memory, decision: Decision | None, connection: int) -> bool:
-        """Return whether the message was selected,
-        or is the first one on another connection while a message waits.
+        """Return whether the message takes part in a swap.
+
+        It does if it was selected,
+        or if it is the first on another connection while a message waits.
         """
         first: Claim | None = state.get("first")
         if first is None or first.answer is not None:

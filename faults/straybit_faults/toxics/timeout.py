@@ -1,5 +1,6 @@
-"""`timeout`: drops all data, and closes the connection after `timeout` milliseconds,
-or when the toxic is removed.
+"""`timeout`: drops all data and closes the connection.
+
+It closes after `timeout` milliseconds, or when the toxic is removed.
 """
 
 from __future__ import annotations

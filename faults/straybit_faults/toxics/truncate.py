@@ -1,5 +1,6 @@
-"""`truncate`: cuts a body to `bytes` bytes without changing its length header,
-then closes the connection.
+"""`truncate`: cuts a body to `bytes` bytes, then closes the connection.
+
+The length header is not changed.
 """
 
 from __future__ import annotations
@@ -9,7 +10,9 @@ from straybit_faults.toxics.whole import Claim, Copies, Memory, Natural, Whole
 
 
 class Truncate(Whole, kw_only=True, omit_defaults=True):
-    """`bytes` is what remains of `field` (default `body`),
+    """The attributes of `truncate`.
+
+    `bytes` is how much remains of `field` (default `body`),
     or of the whole message if it has no such field.
     """
 

@@ -1,5 +1,6 @@
-"""Wires: one protocol per module,
-loaded through the entry point group `straybit.wires` when a toxic names one.
+"""Wires, one protocol per module.
+
+A wire is loaded through the entry point group `straybit.wires` when a toxic names it.
 """
 
 from straybit_faults.wires.registry import (

@@ -1,5 +1,6 @@
-"""The wire `amqp`: AMQP 0-9-1,
-as RabbitMQ speaks it (https://www.rabbitmq.com/resources/specs/amqp0-9-1.pdf).
+"""The wire `amqp`: AMQP 0-9-1, as RabbitMQ speaks it.
+
+Source: https://www.rabbitmq.com/resources/specs/amqp0-9-1.pdf
 
 A message of the application is `publish`, `deliver`, `get_ok` or `return`, then a `header`,
 and any number of `body`.

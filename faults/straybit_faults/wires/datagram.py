@@ -1,5 +1,6 @@
-"""The wire `datagram`, for UDP links:
-each datagram is one message with a single field, which holds all its bytes.
+"""The wire `datagram`, for UDP links.
+
+Each datagram is one message with a single field, which holds all its bytes.
 """
 
 from __future__ import annotations

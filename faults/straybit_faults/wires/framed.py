@@ -1,6 +1,6 @@
-"""Declarative wires, for protocols whose frames have a length, are identified by tags,
-and have consecutive fields.
+"""Declarative wires for framed protocols.
 
+They suit frames that have a length, are identified by tags, and have consecutive fields.
 Theory of operation.
 Each frame begins where the previous one ended.
 It is held back until its length, its tags,
@@ -144,9 +144,7 @@ class Framed:
         return True
 
     def fields(self, kind: str) -> tuple[tuple[str, FieldClass, int | None], ...]:
-        """Return the declared parts,
-        under their own names and those that the session may give them.
-        """
+        """Return the declared parts, by their own names and any that the session may give them."""
         named = [
             (name, one)
             for one in self._parts[kind]
@@ -204,8 +202,9 @@ def _flat(parts: Sequence[Part | Repeat], known: set[str]) -> list[Part]:
 
 
 class _Link:
-    """State shared by the parsers of one connection:
-    a message can change how the other side's frames are read.
+    """State shared by the parsers of one connection.
+
+    A message can change how the other side's frames are read.
     """
 
     def __init__(self, framed: Framed) -> None:
@@ -271,9 +270,7 @@ class FramedParser:
         return message
 
     def pass_over(self, data: memoryview) -> int:
-        """Return the size of the frames at the start of `data` that are equal pieces,
-        and like the last one.
-        """
+        """Return the size of the leading frames in `data` that are pieces just like the last one."""
         if self._piece is None:
             return 0
         like, frames, expected = self._piece
@@ -468,8 +465,9 @@ class _Frame:
         return int.from_bytes(self.take(start, size), self._order)
 
     def _value(self, name: str) -> int:
-        """Return the value of the last part called `name`,
-        0 if the frame has none or it stands for no value.
+        """Return the value of the last part called `name`.
+
+        Return 0 if the frame has no such part, or if the part means "no value".
         """
         start, size, nullable, form = self._places.get(name, (0, 0, False, None))
         if form is not None:

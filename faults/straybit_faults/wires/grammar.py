@@ -100,8 +100,7 @@ class Kind(msgspec.Struct, frozen=True):
 
 
 class Kinds(msgspec.Struct, frozen=True):
-    """A tag at byte `at`, and the meaning of its values:
-    a kind of message, or another tag to check.
+    """A tag at byte `at`, whose values each select a kind of message or another tag to check.
 
     All values have the same number of bytes.
     An unlisted value means `other`, or is an error if there is no `other`.
@@ -113,9 +112,9 @@ class Kinds(msgspec.Struct, frozen=True):
 
 
 class Expected(msgspec.Struct, frozen=True):
-    """Kinds without a tag of their own:
-    the session tells them apart by the byte at `at` and its own state.
+    """Kinds of messages without a tag of their own.
 
+    The session tells them apart by its own state and the byte at `at`.
     The session knows them by the keys of `kinds`.
     """
 
@@ -147,8 +146,9 @@ class Frames(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Checksum(msgspec.Struct, frozen=True):
-    """Four big-endian bytes at `at`:
-    CRC32 or CRC32C of the whole frame, computed with these bytes set to 0.
+    """A CRC32 or CRC32C of the whole frame, in four big-endian bytes at `at`.
+
+    It is computed with these bytes set to 0.
     """
 
     at: int

@@ -1,6 +1,6 @@
-"""The wire `http1`: requests (up), replies and 1xx replies (down) of HTTP/1.x,
-according to RFC 9112.
+"""The wire `http1`: HTTP/1.x, according to RFC 9112.
 
+Requests travel upstream; replies, including 1xx replies, travel downstream.
 Kinds: `request`, `reply`, `continue` (any 1xx but 101).
 Fields: `method`, `target`, `version`, `status`, `reason`, `header.NAME` (in lower case;
 the value is trimmed)
@@ -84,17 +84,16 @@ class _Request:
 
 
 class _Requests(Pending[_Request]):
-    """The requests that wait for a reply,
-    and for each side that can no longer be read, the reason.
-    """
+    """The requests that wait for a reply, and why either side can no longer be read."""
 
     lost_up = ""
     lost_down = ""
 
 
 class _Parser(ABC):
-    """Parses one direction; subclasses name each message
-    and determine how its body is delimited.
+    """The parser of one direction.
+
+    Subclasses name each message and determine how its body is delimited.
     """
 
     line: ClassVar[re.Pattern[bytes]]
@@ -111,9 +110,7 @@ class _Parser(ABC):
         self._late = 0  # size of a body that may come later, or never
 
     def read(self, data: bytes) -> Message | Part | int:
-        """Return the next message, a part of its body, or a blank line,
-        which belongs to no message.
-        """
+        """Return the next message, a part of its body, or a blank line between messages."""
         if self._in_chunks:
             return self._chunk(data)
         if self._late:
@@ -124,9 +121,9 @@ class _Parser(ABC):
 
     @abstractmethod
     def describe(self, line: re.Match[bytes], headers: bytes) -> tuple[str, str, int | None, bytes]:
-        """Return a message's kind and identity, its body's length,
-        and what the sender waits for before the body.
+        """Return a message's kind, identity and body length.
 
+        Also return what the sender waits for before it sends the body.
         `headers` begins with the end of the first line.
         The length is None if the body ends with the stream.
         """
@@ -198,9 +195,7 @@ class _Parser(ABC):
 
 
 def _body_length(headers: bytes) -> int | None:
-    """Return the body's length according to the headers (RFC 9112, 6.3),
-    or None if they do not state it.
-    """
+    """Return the body's length from the headers (RFC 9112, 6.3), or None if they have none."""
     codings: list[bytes] = []
     lengths: set[bytes] = set()
     for name, space, value in _FRAMING.findall(headers):
@@ -234,8 +229,9 @@ class _Up(_Parser):
     _unsent: _Request | None = None  # the request whose body may never come
 
     def read(self, data: bytes) -> Message | Part | int:
-        """Return the next message, chunk or late body;
-        end a message whose body the client left out.
+        """Return the next message, chunk or late body.
+
+        If the client left out a body, end its message.
         """
         if self.requests.lost_up:
             raise ValueError(self.requests.lost_up)
@@ -353,8 +349,9 @@ def _data(message: WholeMessage) -> Iterator[Value]:
 
 
 def _error(message: WholeMessage) -> str:
-    """Return the status if it is an error. 404 and 410 are not:
-    a flipped name just looks like a missing one.
+    """Return the status if it is an error.
+
+    404 and 410 do not count, because a flipped name just looks like a missing one.
     """
     status = message.data[9:12].decode("latin-1") if message.kind == "reply" else ""
     return status if status.startswith(("4", "5")) and status not in ("404", "410") else ""
@@ -383,9 +380,7 @@ class Http1Wire(Wire):
         return Conversation(_Up(requests), _Down(requests))
 
     def fields(self, kind: str) -> tuple[tuple[str, FieldClass, int | None], ...]:
-        """Return the first line's parts, any header (`header.NAME`,
-        in lower case), and the body.
-        """
+        """Return the first line's parts, any header (`header.NAME`, lower case), and the body."""
         names = (_Up if kind == "request" else _Down).parts
         rest = (
             ("header.NAME", FieldClass.PAYLOAD),

@@ -1,5 +1,6 @@
-"""The wire `memcached`: its text protocol
-(https://github.com/memcached/memcached/blob/master/doc/protocol.txt).
+"""The wire `memcached`: Memcached's text protocol.
+
+Source: https://github.com/memcached/memcached/blob/master/doc/protocol.txt
 
 Kinds: `command` and `login` (up), `value` and `reply` (down).
 Identity: a command with its first key, such as `set order:7`;

@@ -1,5 +1,6 @@
-"""The wire `mongodb`: MongoDB
-(https://www.mongodb.com/docs/manual/reference/mongodb-wire-protocol/).
+"""The wire `mongodb`: MongoDB's protocol.
+
+Source: https://www.mongodb.com/docs/manual/reference/mongodb-wire-protocol/
 
 Kinds: `message` for commands and replies;
 a client's handshake may use the older `query` and `answer`.

@@ -1,5 +1,6 @@
-"""The wire `mysql`: MySQL and MariaDB
-(https://dev.mysql.com/doc/dev/mysql-server/latest/PAGE_PROTOCOL.html).
+"""The wire `mysql`: the protocol of MySQL and MariaDB.
+
+Source: https://dev.mysql.com/doc/dev/mysql-server/latest/PAGE_PROTOCOL.html
 
 Commands have the documentation's names: `query`, `prepare`, `execute`, ...
 A result consists of `columns`, a `column` for each, rows, and `end` or `ok`.

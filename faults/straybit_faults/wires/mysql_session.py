@@ -31,9 +31,7 @@ _LATEST = b"\xff" * 4
 
 
 class _Statement:
-    """A statement without its details,
-    and the names and types of its parameters and of its columns.
-    """
+    """A statement's short form, and the names and types of its parameters and columns."""
 
     def __init__(self, identity: str) -> None:
         self.identity = identity

@@ -1,5 +1,4 @@
-"""What a PostgreSQL server and its replicas and subscribers send each other,
-for the wire `postgres`.
+"""PostgreSQL's replication messages, physical and logical, for the wire `postgres`.
 
 After START_REPLICATION, every message is a `copy_data`. Its identity says what is in it:
 `WAL` (a piece of the log) for a replica,
@@ -153,9 +152,7 @@ class Replication:
 
 
 def _values(data: bytes, rows: Field, names: Sequence[str]) -> Iterator[Field]:
-    """Yield the values of one or two rows:
-    the new one, and before it what identifies the old one.
-    """
+    """Yield the values of one or two rows: what identifies the old row, then the new row."""
     at = 0
     while at + 3 <= len(data):
         owner, count, at = (

@@ -1,5 +1,6 @@
-"""The wire `postgres`: PostgreSQL's protocol 3
-(https://www.postgresql.org/docs/current/protocol-message-formats.html).
+"""The wire `postgres`: PostgreSQL's protocol 3.
+
+Source: https://www.postgresql.org/docs/current/protocol-message-formats.html
 
 Kinds have the documentation's names in lower case:
 `query`, `parse`, `bind`, `row_description`, `data_row`, ...
@@ -326,8 +327,9 @@ class _Session:
             self.waiting.popleft()
 
     def _ready(self) -> None:
-        """Remove the request that the server has finished;
-        after an error, it has skipped everything until `sync`.
+        """Remove the request that the server has finished.
+
+        After an error, the server skips everything up to the next `sync`.
         """
         kind = self.waiting[0].kind
         if kind == "sync" or (self.completed and _ENDS.get(kind) is _READY):
@@ -345,9 +347,7 @@ class _Session:
         self.completed = ""
 
     def _copy_in(self) -> None:
-        """Forget each `sync` that the client sent before the end of the data,
-        since the server ignores it.
-        """
+        """Forget each `sync` sent before the end of the data, since the server ignores it."""
         requests = [*self.waiting]
         end = next((at for at, request in enumerate(requests) if request.kind in _DATA_ENDS), None)
         self.copies = "client" if end is None else ""
@@ -382,8 +382,9 @@ _SETTING = re.compile(rb"\bset_config\(\s*'search_path'|\bpg_is_in_recovery\(", 
 
 
 def _is_setup(message: WholeMessage) -> bool:
-    """Return whether a message explores the server, as drivers do to look up types,
-    or has the effect of SET.
+    """Return whether a message explores the server or has the effect of SET.
+
+    Drivers explore the server to look up types.
     """
     asks = message.kind in ("query", "parse") and _SETTING.search(message.data, 0, 200)
     return bool(asks or _CATALOGUE.search(message.identity))

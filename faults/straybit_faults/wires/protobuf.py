@@ -1,5 +1,6 @@
-"""Where the values in a message of Protocol Buffers are
-(https://protobuf.dev/programming-guides/encoding/); pure.
+"""Pure functions that locate the values in a Protocol Buffers message.
+
+Source: https://protobuf.dev/programming-guides/encoding/
 
 The bytes have no names, and text, bytes and nested messages look the same.
 So fields are named by their numbers,

@@ -1,5 +1,6 @@
-"""Finds wires by name, both installed ones (entry points of the group `straybit.wires`)
-and those added at runtime.
+"""Finds wires by name.
+
+Wires are either installed, as entry points of the group `straybit.wires`, or added at runtime.
 """
 
 from __future__ import annotations
@@ -36,9 +37,9 @@ def _installed() -> dict[str, EntryPoint]:
 
 
 def add_wire(where: str) -> Wire:
-    """Register the wire at `MODULE:ATTR` under its name,
-    in this process and in the proxies that it starts later.
+    """Register the wire at `MODULE:ATTR` under its name.
 
+    It becomes available in this process and in the proxies that it starts later.
     Raises UnknownWireError.
     """
     wire = _load(EntryPoint("", where, GROUP))

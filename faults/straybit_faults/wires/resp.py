@@ -1,5 +1,6 @@
-"""The wire `resp`: Redis' protocol,
-RESP2 and RESP3 (https://redis.io/docs/latest/develop/reference/protocol-spec/).
+"""The wire `resp`: the Redis protocols RESP2 and RESP3.
+
+Source: https://redis.io/docs/latest/develop/reference/protocol-spec/
 
 Kinds: `command` (up), `reply` and `push` (down).
 A replica gets a `snapshot`,
@@ -82,9 +83,7 @@ class RespParser:
         self._parts: list[tuple[int, int]] = []  # offset and length of each value
 
     def read(self, data: bytes) -> Message | Part | int:
-        """Return the next message, a part of a snapshot, or an empty command,
-        which belongs to no message.
-        """
+        """Return the next message, a part of a snapshot, or an empty command between messages."""
         if self._kind != "command":
             if self.commands.unreadable:
                 raise ValueError(self.commands.unreadable)
@@ -158,9 +157,7 @@ class RespParser:
         return 0
 
     def _inline(self, data: bytes) -> int:
-        """Read a command typed by hand:
-        words on one line, which may end without a carriage return.
-        """
+        """Read a command typed by hand: words on one line, with an optional carriage return."""
         stop = data.find(b"\n")
         if _INLINE.match(data) is None or (stop < 0 and len(data) > MAX_LINE):
             raise ValueError(f"{data[:20]!r} where a command should be")
@@ -326,8 +323,9 @@ def _type_of(message: WholeMessage, field: Field) -> bytes:
 
 
 def _options(message: WholeMessage, command: str, texts: list[bytes]) -> set[int]:
-    """Return the places of the arguments that are words of the command. go-redis writes them all
-    in lower case.
+    """Return the places of the arguments that are keywords of the command.
+
+    go-redis writes them all in lower case.
     """
     if command in _HASHES:
         return set()
@@ -414,9 +412,7 @@ class RespWire(Wire):
         return Conversation(RespParser(commands, "command"), RespParser(commands, "reply"))
 
     def fields(self, kind: str) -> tuple[tuple[str, FieldClass, int | None], ...]:
-        """Return the name and arguments of a command,
-        or the type and the value or items of a reply.
-        """
+        """Return a command's name and arguments, or a reply's type and its value or items."""
         if kind == "snapshot":
             return (("value", FieldClass.PAYLOAD, None),)
         names = (

@@ -1,5 +1,6 @@
-"""Snapshots of Redis and Valkey (RDB files):
-where their data is (https://rdb.fnordig.de/file_format.html); pure.
+"""Pure functions that locate the data in snapshots of Redis and Valkey (RDB files).
+
+Source: https://rdb.fnordig.de/file_format.html
 """
 
 from __future__ import annotations

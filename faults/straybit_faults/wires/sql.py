@@ -1,6 +1,4 @@
-"""What the wires of databases have in common:
-names of statements and of columns, and the data in a statement.
-"""
+"""Shared by the database wires: names of statements and columns, and the data in a statement."""
 
 from __future__ import annotations
 
@@ -25,9 +23,7 @@ _VARIABLE = re.compile(r"@@\w")
 
 @lru_cache(maxsize=256)
 def abridge(sql: bytes) -> str:
-    """Return a statement without its details:
-    `SELECT ... FROM account`, `INSERT INTO account`, `BEGIN`.
-    """
+    """Return a statement's short form, such as `SELECT ... FROM account` or `BEGIN`."""
     text = _DETAILS.sub(" ", sql.decode(errors="replace")).replace("`", "")
     nested = 1
     while nested:
@@ -89,9 +85,9 @@ _STANDARD_LITERAL = _literal(rb"(?<=\bE')%s|[^']*(?:''[^']*)*" % _ESCAPED)
 
 
 def data_in_sql(message: WholeMessage, *, standard: bool = False) -> Iterator[Value]:
-    """Yield the values of rows, parameters and copied data, literals,
-    and the numbers in a result unless they are 0.
+    """Yield the values of rows, parameters, copied data and literals.
 
+    The numbers in a result are included unless they are 0.
     With `standard`, a backslash escapes only in `E'...'`, as in PostgreSQL;
     otherwise in every text, as in MySQL.
     """

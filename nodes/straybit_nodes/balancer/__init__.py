@@ -1,3 +1,4 @@
-"""The load balancer: a gossip member that relays requests to storage nodes,
-and the alarm for faulty balancers.
+"""The load balancer, and the alarm for faulty balancers.
+
+A balancer is a gossip member that relays requests to storage nodes.
 """

@@ -1,5 +1,4 @@
-"""`bad-digest-alarm`: finds a balancer whose requests are refused
-for bad digests more often than those of the others.
+"""`bad-digest-alarm`: finds a balancer with an unusually high rate of bad digests.
 
 Theory of operation.
 Each balancer counts the requests that carry a digest,
@@ -59,9 +58,9 @@ def culprits(counts: Mapping[str, tuple[int, int]]) -> tuple[str, ...]:
 
 
 def _chance(requests: int, rejected: int, total: int, rejected_in_all: int) -> float:
-    """Return the chance that `requests` of `total` include at least `rejected` refusals
-    if all balancers are alike.
+    """Return the chance that `requests` out of `total` include at least `rejected` refusals.
 
+    This assumes that all balancers are alike.
     This is the upper tail of the hypergeometric distribution.
     Each term has its own logarithms, since the first may round to 0.
     """

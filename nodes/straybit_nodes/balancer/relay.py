@@ -1,6 +1,6 @@
-"""Relays one request to a coordinator without changing its bytes,
-and tries another one only if there was no reply.
+"""Relays one request to a coordinator without changing its bytes.
 
+Another coordinator is tried only if there was no reply.
 The balancer gives each request a stamp, which is the same for every try:
 a write is one version, even if several coordinators carry it out.
 If a coordinator answers that it needs a newer stamp, the balancer makes one,
@@ -48,8 +48,9 @@ RESERVE_PER_S = 32.0
 
 
 class Account(msgspec.Struct):
-    """The data of one request:
-    `checksum` is the header that covers its body, `code` the S3 error in the answer.
+    """The facts about one request.
+
+    `checksum` is the header that covers its body, and `code` is the S3 error in the answer.
     """
 
     status: int = 0

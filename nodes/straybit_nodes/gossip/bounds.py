@@ -60,8 +60,9 @@ V = TypeVar("V", GossipEntry, DigestRow)
 
 
 class Bounds:
-    """The bounds of one of `members`, with this `generation`,
-    that first started `age_s` seconds before `now`.
+    """The bounds for one member of a cluster of size `members`.
+
+    The member has this `generation`, and first started `age_s` seconds before `now`.
     """
 
     def __init__(

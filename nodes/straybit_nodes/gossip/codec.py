@@ -175,8 +175,9 @@ class Framer:
         return self._check_frame(raw)
 
     def _check_incomplete(self, size: int) -> Bad | None:
-        """Return an error visible before `size` bytes have arrived;
-        always None if frames have checksums.
+        """Return an error that is visible before `size` bytes have arrived.
+
+        The result is always None if frames have checksums.
         """
         if self._checked:
             return None
@@ -215,8 +216,9 @@ class Framer:
 
 
 def implied_length(frame: bytes | bytearray) -> int | None:
-    """Return the body's length according to its kind and counts,
-    None if they are missing or the kind is unknown.
+    """Return the body's length according to its kind and counts.
+
+    Return None if the counts are missing or the kind is unknown.
     """
     if len(frame) < _HEADER.size:
         return None

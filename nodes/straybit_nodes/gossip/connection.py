@@ -1,6 +1,4 @@
-"""A TCP connection that carries gossip frames, as an asyncio protocol,
-and a record of the frames that arrived.
-"""
+"""An asyncio protocol for gossip frames over TCP, and a record of the frames that arrived."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
-"""A gossip member without sockets or a clock:
-it receives messages, connections and times, and returns effects.
+"""A gossip member without sockets or a clock.
 
+It receives messages, connections and times, and returns effects.
 Theory of operation.
 Everything that this member starts by itself is a job that needs a slot.
 Rounds, tells, verifications and requests between storage nodes share a few slots and one queue.
@@ -182,8 +182,9 @@ class Core:
         self.timers.run(now)
 
     def _repeat(self, action: Callable[[float], None], interval_s: float, now: float) -> None:
-        """Call `action` at a random time within one interval,
-        and then after each interval until this era ends.
+        """Call `action` at regular intervals until this era ends.
+
+        The first call comes at a random time within one interval.
         """
         era = self._era
 
@@ -295,9 +296,7 @@ class Core:
             self._tombstones.forget(owner)
 
     def _beat(self, now: float) -> None:
-        """Make a heartbeat, contact members that have been silent for too long,
-        and forget those that left long ago.
-        """
+        """Make a heartbeat, contact silent members, and forget those that left long ago."""
         self.heartbeat()
         self._silence.beat += 1
         self._tombstones.beat += 1
@@ -451,7 +450,8 @@ class Core:
 
 
 def _memory_id(origin: Origin, now: float) -> int:
-    """Return the number that identifies a member's memory:
-    always 1 for a first start, for reproducible runs.
+    """Return the number that identifies a member's memory.
+
+    It is always 1 for a first start, so that runs are reproducible.
     """
     return 2 + crc32(struct.pack(">d", now)) if origin.kept.generation else 1

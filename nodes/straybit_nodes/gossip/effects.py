@@ -1,6 +1,4 @@
-"""What a gossip core asks of its caller:
-effects to carry out in the order of their creation, and timers.
-"""
+"""What a gossip core asks of its caller: timers, and effects to carry out in order."""
 
 from __future__ import annotations
 
@@ -25,26 +23,20 @@ class Connect(msgspec.Struct, frozen=True, gc=False):
 
 
 class Send(msgspec.Struct, frozen=True):
-    """Send `message` on connection `id`,
-    or answer a request from this process if `id` is `HERE`.
-    """
+    """Send `message` on connection `id`, or answer a local request if `id` is `HERE`."""
 
     id: int
     message: Message
 
 
 class Close(msgspec.Struct, frozen=True, gc=False):
-    """Close connection `id` after sending all pending data,
-    and ignore everything that it receives.
-    """
+    """Close connection `id` after sending all pending data, and ignore further input."""
 
     id: int
 
 
 class Done(msgspec.Struct, frozen=True, gc=False):
-    """Report the end of exchange `number` to its requester in this process,
-    with the error if there was one.
-    """
+    """Report the end of exchange `number` to its local requester, with the error if any."""
 
     number: int
     error: str | None
@@ -102,8 +94,9 @@ class Outbox:
         self._effects.append(WriteLog(event, fields))
 
     def refused(self, defence: str, sender: str, kind: str, crc: int, whys: Sequence[str]) -> None:
-        """Count and log what a defence refused in one message:
-        a few lines, and one for the number of the rest.
+        """Count and log what a defence refused in one message.
+
+        Only a few refusals get a line each; one more line counts the rest.
         """
         if not whys:
             return
@@ -131,8 +124,7 @@ class Timers:
         self._order = count()
 
     def add(self, at: float, action: Callable[[float], None], needed: Callable[[], bool]) -> None:
-        """Call `action` with the current time when `at` is reached,
-        provided that `needed` still returns True.
+        """Call `action` with the current time at `at`, if `needed` still returns True.
 
         Timers with equal times run in the order in which they were added.
         """

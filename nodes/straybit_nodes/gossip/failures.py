@@ -45,9 +45,7 @@ class Damping:
         self._next.clear()
 
     def may(self, kind: str, peer: str, now: float) -> bool:
-        """Return whether to "reopen", "tell" or "verify" about `peer` now,
-        and count the decision.
-        """
+        """Return which action is due for `peer` ("reopen", "tell" or "verify"), and count it."""
         allowed = now >= self._next.get((kind, peer), 0.0)
         if allowed and self._on:
             self._next[kind, peer] = now + PERIOD_S

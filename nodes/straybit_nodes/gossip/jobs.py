@@ -146,9 +146,7 @@ class Jobs:
             self.leave(job, now)
 
     def fail(self, job: Job, now: float, why: str) -> None:
-        """Handle a failed exchange:
-        mark the peer, tell other members, and verify the peer again later.
-        """
+        """Handle a failed exchange: mark the peer, tell other members, and verify it later."""
         self.leave(job, now)
         if job.work is Work.TELL:
             return

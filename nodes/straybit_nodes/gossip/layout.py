@@ -1,6 +1,6 @@
-"""The position of every field in a gossip frame:
-one table, used by the codec, the wire description and the docs.
+"""The position of every field in a gossip frame.
 
+The codec, the wire description and the docs all use this one table.
 All numbers are big-endian; names are 16 bytes of ASCII, padded with NUL.
 A frame is the header, followed by a body of `length` bytes:
 the fixed fields of its kind, then its lists in order.
@@ -60,9 +60,9 @@ class FieldTable:
 
 
 class Body(msgspec.Struct, frozen=True):
-    """The body of one kind: fixed fields, then rows for each (name of the count field,
-    row format) in its lists.
+    """The body of one kind of message: fixed fields, then lists of rows.
 
+    Each list is described by the name of its count field and its row format.
     `way` is the direction in which such frames travel, or None for both.
     """
 

@@ -105,8 +105,9 @@ class GossipMember:
         self._kept.close()
 
     async def resume(self, contacts: tuple[str, ...] | None) -> None:
-        """Start; `contacts` are the configured members
-        that may be contacted before they are in the view.
+        """Start the member.
+
+        `contacts` are the configured members that it may contact before they are in the view.
         """
         self._set_state("running")
         self.core.resume(machine.monotonic(), contacts, ticks=self._ticks)
@@ -272,8 +273,9 @@ class GossipMember:
         self._connection_ended.set()
 
     async def _wait_closed(self, *, subscribers: bool = False) -> None:
-        """Wait until all connections are closed,
-        except those of subscribers unless `subscribers`.
+        """Wait until all connections are closed.
+
+        Those of subscribers count only if `subscribers` is true.
         """
         try:
             async with asyncio.timeout(_CLOSE_TIMEOUT_S):

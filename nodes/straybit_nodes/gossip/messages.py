@@ -1,6 +1,4 @@
-"""The messages that members exchange:
-one record per kind of gossip message, and the entry that they contain.
-"""
+"""The messages that members exchange, one record per kind, and the entry that they contain."""
 
 from __future__ import annotations
 
@@ -27,9 +25,7 @@ _HASHED = Struct(">IBHQQ")
 
 
 class DigestRow(msgspec.Struct, frozen=True, gc=False):
-    """A digest's row for one entry:
-    the owner, the generation and version, and a hash of the entry.
-    """
+    """A digest's row for one entry: its owner, generation, version and hash."""
 
     owner: str
     generation: int
@@ -66,9 +62,9 @@ class GossipEntry(msgspec.Struct, frozen=True):
 
 
 class Digest(msgspec.Struct, frozen=True):
-    """Opens an exchange: the caller's entries that changed after its mark `since`,
-    or all of them if that is 0.
+    """The first message of an exchange.
 
+    It has the caller's entries that changed after the mark `since`, or all of them if that is 0.
     `upto` is the caller's current mark,
     `heard` the receiver's mark up to which the caller has its changes,
     and `summary` a hash of all the caller's entries. `sync` explains their use.

@@ -50,9 +50,7 @@ class OwnEntry:
         self._seal = seal
 
     def first(self, kept_generation: int = 0) -> GossipEntry:
-        """Return the first entry of a member,
-        which has the true values and is newer than the one kept on disk.
-        """
+        """Return a member's first entry, with the true values and newer than the one on disk."""
         self._remember()
         generation = max(self.generation, kept_generation)
         return self._seal(GossipEntry(self.name, self.address, self.status, 0, generation, 0))

@@ -14,8 +14,9 @@ PROBE_EVERY = 10
 
 
 class Peers:
-    """All other members in the view, and the `configured` ones (name:
-    address) even before they are in the view.
+    """All other members in the view, and the `configured` ones.
+
+    `configured` maps names to addresses; these members count even before they are in the view.
     """
 
     def __init__(
@@ -49,8 +50,9 @@ class Peers:
         return self._known
 
     def address(self, peer: str) -> int | None:
-        """Return the address of `peer` from its entry or the configuration,
-        None if it is unknown or has left.
+        """Return the address of `peer` from its entry or the configuration.
+
+        Return None if the peer is unknown or has left.
         """
         entry = self._view.entries.get(peer)
         if entry is None:

@@ -1,5 +1,4 @@
-"""The data that a member stores on disk:
-the time of its first start, and the last `Keep` of its core.
+"""What a member stores on disk: the time of its first start, and its core's last `Keep`.
 
 They are in a memory-mapped file, so they survive SIGKILL without a write for each heartbeat.
 They may be lost in a power failure.

@@ -1,5 +1,4 @@
-"""Places for outbound work:
-a few slots, and one bounded queue in front of them, first come, first served.
+"""Places for outbound work: a few slots, with one bounded FIFO queue in front of them.
 
 Only work that this member starts by itself needs a place:
 gossip, tells, verifications and requests.
@@ -102,9 +101,7 @@ class Places:
         return jobs
 
     def spent(self, now: float) -> dict[Work, float]:
-        """Return the time that slots were used for each kind of work,
-        in seconds, including work in progress.
-        """
+        """Return the seconds of slot time used by each kind of work, including work in progress."""
         spent = dict(self._spent)
         for job in self.busy.values():
             spent[job.work] += now - job.began

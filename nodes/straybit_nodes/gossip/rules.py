@@ -75,8 +75,9 @@ class Rules(msgspec.Struct, frozen=True):
     """
 
     def patient(self, factor: float) -> Rules:
-        """Return the same rules with timeouts and deadlines multiplied by `factor`,
-        for a host that may stall.
+        """Return these rules with timeouts and deadlines multiplied by `factor`.
+
+        This suits a host that may stall.
         """
         return msgspec.structs.replace(
             self,
@@ -85,9 +86,7 @@ class Rules(msgspec.Struct, frozen=True):
         )
 
     def slowed(self, factor: float) -> Rules:
-        """Return the same rules in slow motion,
-        with all intervals and timeouts multiplied by `factor`.
-        """
+        """Return these rules in slow motion: all intervals and timeouts multiplied by `factor`."""
         return msgspec.structs.replace(
             self.patient(factor),
             gossip_interval_s=self.gossip_interval_s * factor,

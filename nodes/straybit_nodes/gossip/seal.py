@@ -1,6 +1,6 @@
-"""`entry-digest`: the owner's digest of its entry,
-which is passed on with the entry and verified by each member.
+"""`entry-digest`: the owner's digest of its entry.
 
+It is passed on with the entry, and each member verifies it.
 A checksum of a message is computed again on every hop,
 so it only proves that the sender sent these bytes:
 data that was damaged in the sender's memory gets a correct checksum (ARPANET's routing updates of

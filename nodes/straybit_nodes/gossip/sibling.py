@@ -1,5 +1,6 @@
-"""A storage node's connection to its gossip node,
-which provides the view and places for talking to peers.
+"""A storage node's connection to its gossip node.
+
+The gossip node provides the view, and places for talking to peers.
 """
 
 from __future__ import annotations
@@ -24,8 +25,9 @@ _RECONNECT_AFTER_S = 0.05
 
 
 class Sibling:
-    """One persistent connection, which is reopened whenever it breaks;
-    known entries are kept in the meantime.
+    """A persistent connection that is reopened whenever it breaks.
+
+    Known entries are kept in the meantime.
     """
 
     def __init__(self, config: NodeConfig, edges: Edges) -> None:

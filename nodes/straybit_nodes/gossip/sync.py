@@ -29,8 +29,9 @@ from straybit_nodes.gossip.view import EntryTable, same_memory
 
 
 class Sync:
-    """The marks of one member's exchanges:
-    up to where peers have its changes, and up to where it has theirs.
+    """The marks of one member's exchanges.
+
+    They record how many of its changes each peer has, and how many of each peer's it has.
     """
 
     def __init__(self, own: str, view: EntryTable) -> None:
@@ -49,8 +50,10 @@ class Sync:
         return Digest(rows, since, view.mark, self._heard.get(peer, 0), view.summary)
 
     def answer(self, sender: str, digest: Digest) -> StateMessage:
-        """Return the callee's message:
-        entries that the caller lacks, its own entry, and the owners it requests.
+        """Return the callee's message.
+
+        It has the entries that the caller lacks,
+        the callee's own entry, and the owners it requests.
         """
         view = self._view
         told, send, want = self._compare(digest)
@@ -98,9 +101,10 @@ class Sync:
         self._heard.pop(peer, None)
 
     def _compare(self, digest: Digest) -> tuple[set[str], list[GossipEntry], list[str]]:
-        """Return the owners of the rows, the entries that are newer here,
-        and the owners whose entries are newer there.
+        """Compare the rows of a digest with the view.
 
+        Return their owners, the entries that are newer here,
+        and the owners whose entries are newer there.
         If versions are equal but hashes differ, the entry is both sent and requested.
         """
         find = self._view.entries.get

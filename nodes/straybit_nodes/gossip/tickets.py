@@ -40,9 +40,7 @@ class Tickets:
                 self._send(Release(number))
 
     def take_answer(self, message: Message) -> None:
-        """Complete or fail a request if `message` is the answer to one;
-        ignore any other message.
-        """
+        """Complete or fail the request that `message` answers; ignore any other message."""
         match message:
             case Granted(number, address) if (
                 number in self._waiting and not self._waiting[number].done()

@@ -66,8 +66,9 @@ class EntryTable:
             del self._changed[owner]
 
     def better(self, entry: GossipEntry) -> bool:
-        """Return whether the rules prefer this entry to the stored one;
-        tombstones of unknown members are ignored.
+        """Return whether the rules prefer this entry to the stored one.
+
+        Tombstones of unknown members are ignored.
         """
         held = self.entries.get(entry.owner)
         if held is None:
@@ -86,8 +87,9 @@ class EntryTable:
         return tuple([entry.row for entry in self.entries.values()])
 
     def since(self, mark: int) -> list[GossipEntry] | None:
-        """Return the entries that changed after `mark`, the latest first,
-        or None if the mark is of another memory.
+        """Return the entries that changed after `mark`, latest first.
+
+        Return None if the mark belongs to another memory.
         """
         if not same_memory(mark, self.mark) or mark > self.mark:
             return None

@@ -75,8 +75,7 @@ _NOT_XML = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\ufffe\uffff]")
 
 
 def document(name: str, *contents: Mapping[str, object], attributes: str = _NAMESPACE) -> bytes:
-    """Return a complete document with the root element `name`,
-    which has the elements of `contents` in order.
+    """Return a complete document whose root element `name` contains `contents` in order.
 
     A mapping becomes an element with other elements, a list becomes one element for each item,
     and None is skipped.

@@ -95,8 +95,9 @@ async def _receive(request: web.BaseRequest, limit: int) -> bytes:
 
 
 def announce_large(request: web.BaseRequest, hold: Callable[[int], None]) -> Callable[[int], None]:
-    """Return a `hold` that also tells a balancer, recognised by its stamp,
-    if reading the data will take a while.
+    """Return a `hold` that also tells a balancer if reading the data will take a while.
+
+    A balancer is recognised by its stamp.
     """
 
     def hold_and_announce(size: int) -> None:
@@ -113,9 +114,7 @@ def _write_interim(request: web.BaseRequest, headers: str = "") -> None:
 
 
 def _decoded_length(request: web.BaseRequest) -> int | None:
-    """Return the length of the body without its aws-chunked framing,
-    or None if it has no such framing.
-    """
+    """Return the body's length without its aws-chunked framing, or None if it has none."""
     headers = request.headers
     encodings = {part.strip() for part in headers.get("content-encoding", "").lower().split(",")}
     if "aws-chunked" not in encodings and not headers.get("x-amz-content-sha256", "").startswith(

@@ -1,6 +1,8 @@
 """Removes the aws-chunked framing of a body.
 
-    HEXSIZE[;chunk-signature=HEX64] CRLF  bytes CRLF  ...  0[;chunk-signature=...] CRLF  trailers  CRLF
+    HEXSIZE[;chunk-signature=HEX64] CRLF  bytes CRLF
+    ...
+    0[;chunk-signature=...] CRLF  trailers  CRLF
 
 Source: Amazon S3 API reference, "Signature calculations for the Authorization header:
 transferring payload in

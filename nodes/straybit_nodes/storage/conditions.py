@@ -1,6 +1,6 @@
-"""Conditional requests, which compare a version's ETag and date
-with the client's headers (RFC 9110, 13).
+"""Conditional requests (RFC 9110, 13).
 
+They compare a version's ETag and date with the client's headers.
 The precedence is that of the RFC and S3:
 If-Match over If-Unmodified-Since, If-None-Match over If-Modified-Since.
 """
@@ -24,8 +24,9 @@ WRITE_CONDITIONS = (
 
 
 def range_applies(record: Record, headers: Mapping[str, str]) -> bool:
-    """Return whether to apply a Range:
-    If-Range is missing, or matches this version's ETag or date.
+    """Return whether to apply a Range: If-Range is missing or matches this version.
+
+    It can match by ETag or by date.
     """
     text = headers.get("if-range")
     return (
@@ -64,8 +65,7 @@ def check_write(record: Record | None, headers: Mapping[str, str]) -> None:
 
 
 def not_modified(record: Record, headers: Mapping[str, str], prefix: str = "") -> bool:
-    """Return whether the client already has this version,
-    so that a GET or HEAD is answered with 304.
+    """Return whether the client already has this version, so a GET or HEAD gets a 304.
 
     Raises S3Error PreconditionFailed.
     """
@@ -84,8 +84,9 @@ def not_modified(record: Record, headers: Mapping[str, str], prefix: str = "") -
 
 
 def _matches(record: Record, header: str) -> bool:
-    """Return whether a header lists the record's ETag, with or without quotes;
-    weak ETags count as strong ones.
+    """Return whether a header lists the record's ETag, with or without quotes.
+
+    Weak ETags count as strong ones.
     """
     tags = {tag.strip().removeprefix("W/").strip('"') for tag in header.split(",")}
     return "*" in tags or record.etag in tags

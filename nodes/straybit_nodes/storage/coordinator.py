@@ -85,9 +85,9 @@ def _full_range(record: Record) -> range:
 
 @dataclass(eq=False)
 class Coordinator:
-    """Carries out requests on `replicas`, which are all nodes of this region by name,
-    including this one (`node`).
+    """Carries out requests on `replicas`.
 
+    `replicas` has all nodes of this region by name, including this one (`node`).
     `order` sorts replicas for reading, with those likely to answer first.
     `compare` enables `replica-compare`.
     `on_divergence` is called with (bucket, key) if holders have different versions,
@@ -114,9 +114,9 @@ class Coordinator:
         self.legs = Gathering(self.deadline_s)
 
     async def write(self, record: Record, data: bytes = b"") -> Record:
-        """Write a version of an object or bucket, or a delete marker, to a quorum of its holders,
-        and return it.
+        """Write a version to a quorum of its holders, and return it.
 
+        It is a version of an object or a bucket, or a delete marker.
         A record without a stamp gets one, and a newer one if necessary.
         If a record with a stamp needs a newer one,
         and no read can have returned it, this raises Outdated.
@@ -146,9 +146,9 @@ class Coordinator:
     async def fetch(
         self, bucket: str, key: str, wanted: Callable[[Record], range | None] = _full_range
     ) -> tuple[Record, bytes] | None:
-        """Return the newest version of an object and the bytes selected by `wanted`,
-        None if absent or deleted.
+        """Return the newest version of an object, and the bytes that `wanted` selects.
 
+        Return None if the object is absent or deleted.
         `wanted` is called with the record before any data is read;
         if it raises an error, the read ends.
         """
@@ -178,8 +178,9 @@ class Coordinator:
         raise S3Error("ServiceUnavailable", "The object is being overwritten; please try again.")
 
     async def survey(self, bucket: str, key: str) -> dict[str, Record | None]:
-        """Return the record on each holder that answers, for an object, part or bucket,
-        including delete markers.
+        """Return the record of an object, part or bucket from each holder that answers.
+
+        Delete markers are included.
         """
         calls = [partial(self._find_on, name, bucket, key) for name in self.holders(bucket, key)]
         return dict(await self.legs.all(calls))
@@ -212,9 +213,9 @@ class Coordinator:
         return True
 
     async def settle(self, record: Record) -> None:
-        """Resolve a conflict: write the data that most holders have
-        as a new version right after the current one.
+        """Resolve a conflict in favour of the data that most holders have.
 
+        That data is written as a new version, right after the current one.
         Raises S3Error ServiceUnavailable if no two holders agree.
         """
         right, data = await self._fetch_agreed(record, "")
@@ -275,9 +276,9 @@ class Coordinator:
     async def _read(
         self, newest: Record, names: Sequence[str], span: range | None, why: str
     ) -> tuple[Record, bytes] | None:
-        """Return the bytes `span` of a version from the first of `names` that has it,
-        or None if it was replaced.
+        """Return the bytes `span` of a version from the first of `names` that has it.
 
+        Return None if the version was replaced.
         `why` says how holders differ in it, or is "" if they do not.
         """
         if not why:
@@ -322,8 +323,9 @@ class Coordinator:
     async def _fetch_from(
         self, names: Sequence[str], newest: Record, span: range
     ) -> tuple[Record, bytes] | None:
-        """Return the bytes `span` of a version from the first of `names` that has it,
-        None if it was replaced.
+        """Return the bytes `span` of a version from the first of `names` that has it.
+
+        Return None if the version was replaced.
         """
         wanted = None if span == _full_range(newest) else span
         for name in names:

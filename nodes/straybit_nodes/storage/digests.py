@@ -41,9 +41,9 @@ ALGORITHMS = tuple(_COMPUTE)
 
 
 def check(body: bytes, headers: Mapping[str, str], trailers: Mapping[str, str]) -> dict[str, str]:
-    """Verify a body by the digests in the headers, whose names may be in any case,
-    and the trailers.
+    """Verify a body against the digests in the headers and trailers.
 
+    Header names may be in any case.
     Return the checksum to store with it, `{algorithm: base64}`, or {} if the client sent none.
     Raises Refused with the code BadDigest or XAmzContentSHA256Mismatch if the body does not match,
     InvalidDigest, InvalidRequest or InvalidArgument for a malformed digest,

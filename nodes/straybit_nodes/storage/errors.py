@@ -56,8 +56,9 @@ class Refused(S3Error):
 
 
 class Outdated(S3Error):
-    """Raised if a write that no read can have returned needs a stamp larger than `newest`
-    to take effect.
+    """Raised if a write needs a stamp larger than `newest` to take effect.
+
+    No read can have returned that write.
     """
 
     def __init__(self, newest: str) -> None:

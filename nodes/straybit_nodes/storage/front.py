@@ -108,8 +108,9 @@ async def _compute_digests(
 
 
 def _body_headers(headers: Mapping[str, str], call: S3Call) -> Mapping[str, str]:
-    """Return the headers without digests that do not cover the body,
-    but the object created by a completion or copy.
+    """Return the headers without the digests that do not cover the body.
+
+    Those cover the object that a completion or a copy creates.
     """
     if call.operation is Operation.COMPLETE_MULTIPART_UPLOAD or COPY_SOURCE in headers:
         return {

@@ -1,5 +1,6 @@
-"""Sends requests to several replicas at once, with deadlines,
-and asks others if some fail or are slow.
+"""Sends requests to several replicas at once, with deadlines.
+
+If some fail or are slow, others are asked.
 """
 
 from __future__ import annotations
@@ -27,9 +28,7 @@ boto3 sends ten parts of a large object at the same time.
 
 
 class Gathering:
-    """The pending calls of one coordinator,
-    each limited to its share of the client's `deadline_s`.
-    """
+    """The pending calls of one coordinator, each limited to its share of `deadline_s`."""
 
     def __init__(self, deadline_s: float) -> None:
         self._legs_s = LEGS * deadline_s
@@ -50,9 +49,9 @@ class Gathering:
         all_at_once: bool = False,
         size: int = 0,
     ) -> list[T]:
-        """Return the first `need` answers to `calls`;
-        another call is started for each that fails or is slow.
+        """Return the first `need` answers to `calls`.
 
+        For each call that fails or is slow, another one is started.
         Calls that are no longer needed are not cancelled.
         """
         waiting = list(calls)

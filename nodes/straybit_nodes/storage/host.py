@@ -10,9 +10,9 @@ from straybit_nodes import machine
 
 @dataclass
 class StorageHost:
-    """A host whose disk takes `delay_s` longer for every read and write,
-    and whose clock is wrong by `offset_s`.
+    """A host with a slow disk or a wrong clock.
 
+    Every read and write takes `delay_s` longer, and the clock is off by `offset_s`.
     The disk has `free` bytes left; None means no limit.
     `wait` and `write` must be called in the thread that does the work;
     while the disk is slow, never in the event loop.

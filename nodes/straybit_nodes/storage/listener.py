@@ -36,9 +36,9 @@ class Limits(msgspec.Struct, frozen=True):
 
 
 class S3Listener(HttpListener):
-    """Answers each request with the result of `answer`,
-    which should turn its errors into a `refusal`.
+    """Answers each request with the result of `answer`.
 
+    `answer` should turn its errors into a `refusal`.
     `answer` gets the request and a function,
     which it must call with the size of data before holding it in memory.
     The function raises S3Error SlowDown if there is not enough memory left.

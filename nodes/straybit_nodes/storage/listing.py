@@ -1,5 +1,4 @@
-"""Pure functions for lists of objects:
-they merge the records of several nodes and cut them into pages.
+"""Pure functions that merge the object records of several nodes and cut them into pages.
 
 Each node answers with a `Batch`:
 its records after a certain key, in order, including delete markers.
@@ -43,8 +42,9 @@ class Batch(msgspec.Struct, frozen=True):
 
 
 class ListQuery(msgspec.Struct, frozen=True):
-    """A request for the keys after `after`,
-    except those with the common prefix `listed` from the previous page.
+    """A request for the keys after `after`.
+
+    Keys under `listed`, a common prefix from the previous page, are skipped.
     """
 
     prefix: str = ""
@@ -55,8 +55,9 @@ class ListQuery(msgspec.Struct, frozen=True):
 
 
 class Page(msgspec.Struct, frozen=True):
-    """One page; `next_token`, and `next_marker` for clients without tokens,
-    are empty on the last page.
+    """One page of a listing.
+
+    `next_token` is empty on the last page, as is `next_marker` for clients without tokens.
     """
 
     contents: tuple[Summary, ...]
@@ -66,9 +67,9 @@ class Page(msgspec.Struct, frozen=True):
 
 
 def parse_list(query: Mapping[str, str], marker: str = "") -> ListQuery:
-    """Parse the query of ListObjectsV2, or of an older list,
-    which continues after the key or prefix in `marker`.
+    """Parse the query of ListObjectsV2 or of the older ListObjects.
 
+    The older one continues after the key or prefix in `marker`.
     Raises S3Error InvalidArgument.
     """
     prefix, delimiter = query.get("prefix", ""), query.get("delimiter", "")
@@ -94,8 +95,9 @@ def parse_limit(query: Mapping[str, str], name: str) -> int:
 
 
 def merge(batches: Sequence[Batch]) -> list[Summary]:
-    """Return the newest version of each key in any batch, in order, up to the horizon,
-    including delete markers.
+    """Return the newest version of each key in any batch, in order, up to the horizon.
+
+    Delete markers are included.
     """
     horizon = min(
         (batch.items[-1].key for batch in batches if batch.more and batch.items), default=None

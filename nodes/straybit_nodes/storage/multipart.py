@@ -138,8 +138,9 @@ class UploadService(ObjectService):
         return xml_reply("ListPartsResult", named, page, {"Part": shown})
 
     async def list_multipart_uploads(self, call: S3Call) -> S3Reply:
-        """ListMultipartUploads, sorted by key and upload;
-        uploads after the first 10,000 or so parts are missing.
+        """ListMultipartUploads, sorted by key and upload.
+
+        Uploads beyond the first 10,000 or so parts are not listed.
         """
         if call.query.get("delimiter"):
             raise S3Error(
@@ -268,9 +269,7 @@ class UploadService(ObjectService):
         return record
 
     async def _scan(self, call: S3Call, prefix: str) -> tuple[Summary, ...]:
-        """Return the uploads and parts of the call's bucket whose stored keys begin
-        with `prefix`, in order.
-        """
+        """Return the bucket's uploads and parts whose stored keys begin with `prefix`, in order."""
         page = await self.coordinator.page(
             parts_bucket(call.bucket), ListQuery(prefix, max_keys=MAX_PARTS + 1)
         )
@@ -317,14 +316,16 @@ class UploadService(ObjectService):
         return parts
 
     def _algorithm(self, begun: Record) -> str:
-        """Return the algorithm of an upload's checksum,
-        or "" if it has none or `content-checksum` is off.
+        """Return the algorithm of an upload's checksum.
+
+        Return "" if it has none or `content-checksum` is off.
         """
         return begun.headers.get(_ALGORITHM, "").lower() if self.checksums else ""
 
     def _part_algorithm(self, begun: Record) -> str:
-        """Return the algorithm of which each part needs a checksum,
-        or "" if the upload has no composite checksum.
+        """Return the checksum algorithm that each part must use.
+
+        Return "" if the upload has no composite checksum.
         """
         return self._algorithm(begun) if begun.headers.get(_TYPE) == "COMPOSITE" else ""
 
@@ -357,8 +358,9 @@ class UploadService(ObjectService):
 
 
 def _uploads_reply(call: S3Call, uploads: Sequence[tuple[str, str, str]], limit: int) -> S3Reply:
-    """Return the answer to ListMultipartUploads:
-    at most `limit` of `uploads`, each of which is (key, id, stamp).
+    """Return the answer to ListMultipartUploads, with at most `limit` of `uploads`.
+
+    Each upload is a tuple (key, id, stamp).
     """
     encode = key_encoder(call.query)
     shown = uploads[:limit]
@@ -407,9 +409,7 @@ def _contradicts(named: NamedPart, part: Record) -> bool:
 
 
 def _joint_etag(parts: Sequence[NamedPart]) -> str:
-    """Return the MD5 of the parts' MD5s, followed by their number,
-    or "" if an ETag is not an MD5.
-    """
+    """Return the MD5 of the parts' MD5s and their count, or "" if an ETag is not an MD5."""
     try:
         joined = b"".join(bytes.fromhex(part.etag) for part in parts)
     except ValueError:

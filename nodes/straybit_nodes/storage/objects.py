@@ -122,9 +122,7 @@ class ObjectService:
         return S3Reply(204)
 
     async def delete_objects(self, call: S3Call) -> S3Reply:
-        """DeleteObjects: keys are deleted independently,
-        and the answer lists those that could not be deleted.
-        """
+        """DeleteObjects: delete each key independently, and list the failures in the answer."""
         items, quiet = await asyncio.to_thread(parse_delete, call.body)
         await self.coordinator.need_bucket(call.bucket)
         slots = asyncio.Semaphore(_DELETES_AT_ONCE)
@@ -241,8 +239,9 @@ def _version(call: S3Call, etag: str, headers: dict[str, str], checksums: dict[s
 
 
 def _describe(record: Record, call: S3Call) -> tuple[S3Reply, range | None]:
-    """Return the reply to a read without its body, and the range of bytes to add,
-    or None if there is no body.
+    """Return the reply to a read without its body, and the byte range of the body.
+
+    The range is None if there is no body.
     """
     headers = object_headers(record, call.query)
     if not_modified(record, call.headers):

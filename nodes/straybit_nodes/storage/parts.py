@@ -1,5 +1,4 @@
-"""Where the parts of an upload are stored until it is complete:
-in a separate bucket that no client can name.
+"""Storage for the parts of an incomplete upload: a separate bucket that no client can name.
 
 The upload itself is a record with the number 0, and its parts have the numbers 1 to 10,000.
 They are stored, verified, replicated and repaired like objects,
@@ -22,8 +21,9 @@ _TAIL = _UPLOAD + 7
 
 
 def parts_bucket(bucket: str) -> str:
-    """Return the name of the bucket for a bucket's parts;
-    clients cannot use `+` in bucket names.
+    """Return the name of the bucket that holds a bucket's parts.
+
+    It cannot clash, because clients cannot use `+` in bucket names.
     """
     return bucket + _MARK
 

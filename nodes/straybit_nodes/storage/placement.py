@@ -18,8 +18,9 @@ REPLICAS = 3
 
 
 def holders(nodes: Iterable[str], bucket: str, key: str) -> tuple[str, ...]:
-    """Return the names of the holders of `key`, best first;
-    fewer than three if there are fewer nodes.
+    """Return the names of the three holders of `key`, best first.
+
+    There are fewer if there are fewer nodes.
     """
     what = f"{bucket}/{key}".encode()
     return tuple(

@@ -151,7 +151,5 @@ def unseal_stamp(text: str) -> str:
 
 
 def stamp_time_s(stamp: str) -> float:
-    """Return the time at which a version was created,
-    in seconds since 1970, by its coordinator's clock.
-    """
+    """Return when a version was created, in seconds since 1970 by its coordinator's clock."""
     return int(stamp.partition("-")[0]) / 1e9

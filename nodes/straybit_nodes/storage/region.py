@@ -17,9 +17,9 @@ long enough to help the next requests, short enough to use the node again soon.
 
 
 class StorageRegion:
-    """The storage nodes in the region of `config.service`:
-    how to reach them, and which of them failed recently.
+    """The storage nodes in the region of `config.service`.
 
+    It knows how to reach them, and which of them failed recently.
     `place` holds a place for talking to a gossip member,
     and yields its address according to gossip.
     """

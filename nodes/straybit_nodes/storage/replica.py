@@ -1,6 +1,4 @@
-"""Replicas: nodes that hold records,
-including this one, from which the coordinator reads and to which it writes.
-"""
+"""Replicas: the nodes, including this one, whose records the coordinator reads and writes."""
 
 from __future__ import annotations
 
@@ -147,9 +145,7 @@ class LocalReplica:
 
 
 def is_obsolete_part(store: ObjectStore, bucket: str, key: str) -> bool:
-    """Return whether this is a part of an upload that has ended,
-    and is therefore no longer needed.
-    """
+    """Return whether this is a part of a finished upload, and thus no longer needed."""
     if not is_parts(bucket) or not key:
         return False
     name, upload, number = split_part_key(key)

@@ -6,8 +6,8 @@ It has three additional headers:
 
     x-straybit-replica: the run's token; a sender without it is treated as a client
     x-straybit-record:  the record in base64, for writes and for answers to reads
-    x-straybit-crc32c:  the checksum of method, target and range (in a reply also the status), record and body,
-                        in both directions, if `content-checksum` is on
+    x-straybit-crc32c:  the checksum of method, target and range (in a reply also the status),
+                        record and body, in both directions, if `content-checksum` is on
 
 With `content-checksum` on, a leg without a valid checksum is refused.
 `RemoteReplica` sends legs, and `LegService` answers them.
@@ -257,9 +257,9 @@ def unpack_record(text: str, bucket: str, key: str) -> Record:
 
 
 def leg_crc(subject: str, record: str, body: bytes) -> str:
-    """Return the checksum of a message between nodes:
-    the CRC32C of subject, record and body as 8 hex digits.
+    """Return the checksum of a message between nodes.
 
+    It is the CRC32C of subject, record and body, as 8 hex digits.
     `subject` is `METHOD TARGET` of a request, followed by its `Range`,
     and `STATUS METHOD TARGET` of its reply.
     Without it, a damaged target or status could make an existing object seem absent.

@@ -41,8 +41,9 @@ They are refused so that they are not mistaken for others.
 
 
 class Operation(Enum):
-    """S3's operations: method, number of names in the path (1: bucket, 2:
-    bucket and key), and sub-resource.
+    """S3's operations, each as method, number of names in the path, and sub-resource.
+
+    One name is a bucket; two are a bucket and a key.
     """
 
     LIST_BUCKETS = ("GET", 0, "")
@@ -154,8 +155,9 @@ def check_size(size: int, limit: int) -> None:
 
 
 def check_version(version: str) -> None:
-    """Raise S3Error NoSuchVersion unless the version is `null`,
-    the only one in buckets without versioning.
+    """Raise S3Error NoSuchVersion unless the version is `null`.
+
+    Buckets without versioning have no other version.
     """
     if version != "null":
         raise S3Error("NoSuchVersion", "The specified version does not exist.")
@@ -216,8 +218,9 @@ def _operation(method: str, query: dict[str, str], depth: int) -> Operation:
 
 
 def _origin(target: str) -> str:
-    """Return the target in origin form, also if it was in absolute form,
-    as for proxies (RFC 9112, 3.2).
+    """Return the target in origin form.
+
+    The absolute form, which is sent to proxies, is converted (RFC 9112, 3.2).
     """
     if target.lower().startswith(("http://", "https://")):
         slash = target.find("/", target.index("//") + 2)

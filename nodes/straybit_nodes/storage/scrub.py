@@ -23,9 +23,7 @@ FILE_COST = 16 * 1024
 
 
 def pause_s(size: int, rate: float) -> float:
-    """Return how long to wait after a file of `size` bytes to read `rate` bytes per
-    second on average.
-    """
+    """Return how long to wait after a file of `size` bytes, to average `rate` bytes/s."""
     return (size + FILE_COST) / rate
 
 

@@ -1,6 +1,4 @@
-"""The storage node: its listener, its state, the assignment of requests to services,
-and its control routes.
-"""
+"""The storage node: its listener, state, request dispatch and control routes."""
 
 from __future__ import annotations
 
@@ -38,9 +36,9 @@ _SCRUB_RATE = 1e9
 
 
 class StorageNode:
-    """One storage node, which coordinates clients' requests
-    and answers those of other nodes from its own store.
+    """One storage node.
 
+    It coordinates clients' requests, and answers those of other nodes from its own store.
     `sibling` is its connection to the gossip node of the same server.
     While the node is held or stopped, it answers every request with 503.
     """
@@ -193,9 +191,7 @@ class StorageNode:
         )
 
     def _on_damage(self, defence: str, bucket: str, key: str, why: str) -> None:
-        """Report a file that `read-verify` or `scrub` moved to quarantine,
-        and queue its key for repair.
-        """
+        """Report a file that `read-verify` or `scrub` quarantined, and queue it for repair."""
         self._edges.metrics.count("quarantined")
         self._report(defence, "GET", target_of(bucket, key), why, algorithm="crc32c")
         self._mender.note(bucket, key)

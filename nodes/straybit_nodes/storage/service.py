@@ -141,8 +141,9 @@ class S3Service(UploadService):
 
 
 def _page_elements(call: S3Call, page: Page, item: str, **values: object) -> Mapping[str, object]:
-    """Return the common prefixes of a page,
-    and an element `item` for each object, to which `values` are added.
+    """Return a page's common prefixes, and an element `item` for each object.
+
+    `values` are added to each of these elements.
     """
     encode = key_encoder(call.query)
     items = [

@@ -55,8 +55,9 @@ class Credentials(msgspec.Struct, frozen=True):
 
 
 class Signed(msgspec.Struct, frozen=True):
-    """A request with a valid signature;
-    computes the signatures of its chunks, each based on the previous one.
+    """A request with a valid signature.
+
+    It computes the signatures of its chunks, each based on the previous one.
     """
 
     key: bytes
@@ -81,9 +82,9 @@ class Signed(msgspec.Struct, frozen=True):
 def verify(
     method: str, target: str, headers: Mapping[str, str], *, credentials: Credentials, now_s: float
 ) -> Signed:
-    """Verify the signature of a request, given its method, its raw target,
-    and its headers with names in lower case.
+    """Verify the signature of a request, given its method, raw target and headers.
 
+    Header names must be in lower case.
     Raises S3Error AccessDenied (a missing or expired signature),
     InvalidAccessKeyId, RequestTimeTooSkewed,
     SignatureDoesNotMatch, AuthorizationHeaderMalformed, AuthorizationQueryParametersError.

@@ -94,8 +94,7 @@ class ObjectStore:
         return record
 
     def replaced_stamp(self, bucket: str, key: str) -> str:
-        """Return the stamp of the version that the newest one replaced on this node,
-        or "" if there was none.
+        """Return the stamp of the version that the newest one replaced here, or "" if none.
 
         After a restart, it is unknown, and the result is larger than any stamp.
         """
@@ -122,9 +121,7 @@ class ObjectStore:
             )
 
     def give_up(self) -> None:
-        """Move files with unreadable records to `lost`,
-        because no other node has their contents.
-        """
+        """Move files with unreadable records to `lost`, since no other node has their contents."""
         with self._lock:
             for path in filter(self._is_unreadable, [*self._damaged]):
                 (self._root / "lost").mkdir(exist_ok=True)
@@ -135,9 +132,9 @@ class ObjectStore:
     def list(
         self, bucket: str, prefix: str, after: str, limit: int, *, skip_unreadable: bool = False
     ) -> Batch:
-        """Return up to `limit` records after `after` whose keys begin with `prefix`,
-        including delete markers.
+        """Return up to `limit` records after `after` whose keys begin with `prefix`.
 
+        Delete markers are included.
         Raises Damaged if a key may be missing from the list, because a record cannot be read.
         With `skip_unreadable`, the list is marked as `partial` instead.
         """
@@ -187,8 +184,9 @@ class ObjectStore:
         return True
 
     def drop(self, bucket: str, prefix: str, *, keep: str) -> None:
-        """Remove all records under `prefix` except `keep`, with their files:
-        the parts of a finished upload.
+        """Remove all records under `prefix` except `keep`, with their files.
+
+        They are the parts of a finished upload.
         """
         with self._lock:
             keys = self._keys.get(bucket, [])
@@ -293,8 +291,9 @@ class ObjectStore:
         _sync_folder(path.parent)
 
     def _load_quarantined(self, aside: Path) -> None:
-        """Handle a file found in quarantine after a restart:
-        its key was either repaired or is still damaged.
+        """Handle a file found in quarantine after a restart.
+
+        Its key was either repaired or is still damaged.
         """
         path = self._root / aside.relative_to(self._root / "quarantine")
         if path.exists():
