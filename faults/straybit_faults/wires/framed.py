@@ -270,7 +270,7 @@ class FramedParser:
         return message
 
     def pass_over(self, data: memoryview) -> int:
-        """Return the size of the leading frames in `data` that are pieces just like the last one."""
+        """Return the size of the leading frames in `data` that are pieces like the last one."""
         if self._piece is None:
             return 0
         like, frames, expected = self._piece

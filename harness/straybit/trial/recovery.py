@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 
 from straybit.environment import Backend, Watch
+from straybit.inputs.units import is_duration, parse_duration
 from straybit.journal.records import Recovery
 from straybit.trial.budgets import BUDGETS
-from straybit.trial.errors import InvalidTrial, TrialFailed
+from straybit.trial.durations import format_duration
+from straybit.trial.errors import InvalidTrial, TrialFailed, UnknownCheckError
 from straybit.trial.steady import EVERY_S, NotSteadyError, await_steady
 
 HealthCheck = Callable[[], Iterable[str]]
@@ -20,7 +22,35 @@ BREAKS_WITHIN_S = 10.0
 Gossip notices a silent peer only after several heartbeats.
 """
 MAX_SLOWDOWN = 4
-"""How many times as long a busy machine may make a recovery. Beyond that, it is no excuse."""
+"""The largest factor by which a busy machine is assumed to slow down a recovery."""
+
+
+def to_seconds(within_s: float | str) -> float:
+    """Return the seconds in the argument `within_s`: a number, or text such as `"10ms"`.
+
+    Raises ValueError for text that is not a duration.
+    """
+    if not isinstance(within_s, str):
+        return within_s
+    try:
+        return parse_duration(within_s)
+    except ValueError as error:
+        raise ValueError(f'{error}. Write within_s=0.01 or within_s="10ms".') from None
+
+
+def find_budget(budget: str, budgets: Mapping[str, float]) -> float:
+    """Return the seconds in the argument `budget`: a name in `budgets`, or a duration.
+
+    Raises UnknownCheckError if it is neither.
+    """
+    if budget in budgets:
+        return budgets[budget]
+    if isinstance(budget, str) and is_duration(budget):
+        return to_seconds(budget)
+    raise UnknownCheckError(
+        f"there is no budget {budget!r}; choose from {', '.join(budgets)}, "
+        "or pass a time such as within_s=0.01"
+    )
 
 
 @contextmanager
@@ -41,6 +71,7 @@ def expect_recovery(
     Raises TrialFailed if the system recovers too late or not at all.
     """
     problem = _await_problem(backend, probe)
+    budget = format_duration(budget_s)
     with backend.watch_host() as host:
         began = backend.clock.now()
         try:
@@ -56,14 +87,14 @@ def expect_recovery(
         except NotSteadyError as error:
             took_s = None
             failure = (
-                f"did not recover within {wait_s:g} s; the budget is {budget_s:g} s: "
+                f"did not recover within {format_duration(wait_s)}; the budget is {budget}: "
                 f"{error.missing[0]}"
             )
         else:
             took_s = round(steady.first_ended - began, 6)
-            failure = f"recovery took {took_s:.3g} s; the budget is {budget_s:g} s"
+            failure = f"recovery took {format_duration(took_s)}; the budget is {budget}"
     recovery = Recovery(test=test, problem=problem, took_s=took_s, budget_s=budget_s)
-    if excuse := _excuse(recovery, host):
+    if excuse := _blame_host(recovery, host):
         raise InvalidTrial(f"INVALID: {excuse}; {failure}")
     on_measured(recovery)
     if not recovery.is_in_time:
@@ -90,10 +121,10 @@ def _await_problem(backend: Backend, probe: HealthCheck) -> str:
     return problems[0]
 
 
-def _excuse(recovery: Recovery, host: Watch) -> str:
+def _blame_host(recovery: Recovery, host: Watch) -> str:
     """Return why the machine may have caused a missed budget.
 
-    Empty if the budget was met, or it cannot have.
+    Return "" if the budget was met, or if the machine cannot explain the delay.
     """
     if recovery.is_in_time:
         return ""

@@ -5,6 +5,8 @@ checksums by name, a faulty balancer, alarms and measured recovery.
 import pytest
 
 from straybit import BitFlip, FaultyBalancer, InvalidTrial, Kill, Toxic, TrialFailed
+from straybit.report.facts import seconds
+from straybit.trial.errors import UnknownCheckError
 from straybit_faults.flip import FlipIdError
 from straybit_nodes.defences import parse_defences
 from straybit_nodes.topology import Topology
@@ -69,15 +71,50 @@ def test_there_is_no_recovery_without_damage(cluster):
             pass
 
 
-def test_a_recovery_is_measured_beyond_its_budget(cluster):
-    """The failure has the measured time and the budget."""
+@pytest.mark.parametrize("limit", [{"within_s": 0.01}, {"within_s": "10ms"}, {"budget": "10ms"}])
+def test_a_recovery_is_measured_beyond_its_budget(cluster, limit):
+    """The failure has the measured time and the budget, in the format of the summary."""
     running = cluster(defences=ALL)
-    with pytest.raises(TrialFailed, match=r"recovery took 0\.\d+ s; the budget is 0.01 s"):
-        with running.partition("eu") as partition, running.expect_recovery(within_s=0.01):
+    with pytest.raises(TrialFailed) as failure:
+        with running.partition("eu") as partition, running.expect_recovery(**limit):
             partition.heal()
     (recovery,) = running.system.trials.recoveries
-    assert recovery.took_s > 0.01
+    assert recovery.took_s > recovery.budget_s == 0.01
     assert "as failed" in recovery.problem
+    assert str(failure.value) == f"recovery took {seconds(recovery.took_s)}; the budget is 10 ms"
+
+
+@pytest.mark.parametrize(
+    ("limit", "error"),
+    [
+        ({"within_s": "soon"}, ValueError),
+        ({"budget": "soon"}, UnknownCheckError),
+        ({"budget": 0.01}, UnknownCheckError),
+    ],
+)
+def test_an_invalid_time_limit_is_refused_at_once(cluster, limit, error):
+    """The error comes before the block is entered, and shows a valid limit."""
+    with pytest.raises(error, match=r"within_s=0\.01"):
+        cluster(Topology.gossip_only(2)).expect_recovery(**limit)
+
+
+@pytest.mark.parametrize(
+    ("method", "arguments"),
+    [
+        ("expect_recovery", ()),
+        ("partition", ("gossip-1:gossip-2",)),
+        ("toxic", ("latency", "gossip-1:gossip-2")),
+        ("fault", (Kill("gossip-2"),)),
+    ],
+)
+def test_a_call_without_with_is_noticed(cluster, method, arguments):
+    """Only a context manager that was never entered is reported."""
+    running = cluster(Topology.gossip_only(2))
+    with running.partition("gossip-2:gossip-1"):
+        pass
+    assert running.system.with_blocks.explain_unentered() == ""
+    getattr(running, method)(*arguments)
+    assert f"`with cluster.{method}(...):`" in running.system.with_blocks.explain_unentered()
 
 
 def test_only_the_restore_repairs_a_poisoned_cluster(cluster):

@@ -39,6 +39,8 @@ from straybit.targets.reference.host_faults import (
 )
 from straybit.targets.reference.network_toxics import Shown, network_toxic
 from straybit.targets.reference.partition import Partition, cut_links
+from straybit.targets.reference.service_names import names_of_kind
+from straybit.targets.reference.with_blocks import WithBlocks
 from straybit.workload.s3_clients import CHECKSUMS, DEFAULT_CHECKSUM, MODES, S3, checksum_name
 from straybit_faults.client import ProxyError, ProxyServer, Stream
 from straybit_faults.flip import FlipIdError
@@ -85,10 +87,10 @@ C = TypeVar("C", bound=Closeable)
 
 
 class OperatedSystem(System, ABC):
-    """The system of a cluster.
+    """The part of a cluster's interface that needs probes, traffic or budgets."""
 
-    It does for the cluster whatever needs probes, traffic or budgets.
-    """
+    with_blocks: WithBlocks
+    """The context managers that the cluster returned to the current test."""
 
     @abstractmethod
     def trial(
@@ -101,12 +103,12 @@ class OperatedSystem(System, ABC):
         """See `Cluster.trial`."""
 
     @abstractmethod
-    def restore(self, *, batch: int, within_s: float) -> None:
+    def restore(self, *, batch: int, within_s: float | str) -> None:
         """See `Cluster.restore`."""
 
     @abstractmethod
     def expect_recovery(
-        self, *, within_s: float | None, budget: str
+        self, *, within_s: float | str | None, budget: str
     ) -> AbstractContextManager[None]:
         """See `Cluster.expect_recovery`."""
 
@@ -193,20 +195,21 @@ class Cluster(ClusterMethods):
         return self.system.trial(*flips, title=title, aftershock=aftershock, checksum=checksum)
 
     def expect_recovery(
-        self, *, within_s: float | None = None, budget: str = "recovered"
+        self, *, within_s: float | str | None = None, budget: str = "recovered"
     ) -> AbstractContextManager[None]:
-        """Return a context manager that times the repair in its block,
-        and compares the time with a budget.
+        """Return a context manager that times the repair in its block.
 
         On entry, it waits until something is wrong with the cluster,
         and raises InvalidTrial if nothing is.
         On exit, it waits until requests succeed, all views agree and no server is marked as failed.
-        It raises TrialFailed if that took longer than `within_s` seconds,
-        by default the budget called `budget`.
+        It raises TrialFailed if that took longer than `within_s`,
+        which defaults to the budget called `budget`.
+        A time is a number of seconds, or text such as `"10ms"`.
         """
-        return self.system.expect_recovery(within_s=within_s, budget=budget)
+        manager = self.system.expect_recovery(within_s=within_s, budget=budget)
+        return self.system.with_blocks.track("expect_recovery", manager)
 
-    def restore(self, *, batch: int = 2, within_s: float = 60.0) -> None:
+    def restore(self, *, batch: int = 2, within_s: float | str = 60.0) -> None:
         """Stop all services, clear what they know about each other,
         and start them again, `batch` servers at a time.
 
@@ -231,23 +234,20 @@ class Cluster(ClusterMethods):
             )
         self._taken_out.add(balancer)
 
-    @contextmanager
-    def fault(self, fault: HostFault) -> Iterator[HostReceipt]:
+    def fault(self, fault: HostFault) -> AbstractContextManager[HostReceipt]:
         """Return a context manager that applies a fault to a host, such as `Pause("gossip-3")`.
 
-        Raises FlipIdError if the host cannot have this fault:
+        On entry, it raises FlipIdError if the host cannot have this fault:
         only storage nodes have a disk and a clock.
         """
-        stores = [
-            service.name
-            for service in self.topology.services()
-            if service.kind is ServiceKind.STORAGE
-        ]
-        if isinstance(fault, StorageFault) and fault.host not in stores:
-            raise FlipIdError(
-                f"{type(fault).__name__} needs a storage node; "
-                f"{suggest_alternatives(fault.host, stores, 'there are')}"
-            )
+        return self.system.with_blocks.track("fault", self._inject(fault))
+
+    @contextmanager
+    def _inject(self, fault: HostFault) -> Iterator[HostReceipt]:
+        storage_nodes = names_of_kind(self.topology, ServiceKind.STORAGE)
+        if isinstance(fault, StorageFault) and fault.host not in storage_nodes:
+            hint = suggest_alternatives(fault.host, storage_nodes, "there are")
+            raise FlipIdError(f"{type(fault).__name__} needs a storage node; {hint}")
         with inject_host_fault(self, fault) as receipt:
             self.struck.append(receipt)
             yield receipt
@@ -258,7 +258,8 @@ class Cluster(ClusterMethods):
         """Return a context manager that adds a toxic to links:
         `toxic("latency", "lb-1:storage-1", latency=200)`.
         """
-        return network_toxic(self.network, kind, attributes, links, stream=stream)
+        manager = network_toxic(self.network, kind, attributes, links, stream=stream)
+        return self.system.with_blocks.track("toxic", manager)
 
     def partition(self, *links: str) -> AbstractContextManager[Partition]:
         """Return a context manager that cuts links:
@@ -272,7 +273,8 @@ class Cluster(ClusterMethods):
         The context manager returns an object whose `heal()` ends the partition early.
         Raises ValueError for an unknown link, before anything is cut.
         """
-        return cut_links(self.network, self.topology, links, is_simulated=self.backend == "sim")
+        manager = cut_links(self.network, self.topology, links, is_simulated=self.backend == "sim")
+        return self.system.with_blocks.track("partition", manager)
 
     @property
     def links(self) -> Topology:

@@ -25,10 +25,11 @@ from straybit.targets.reference.receivers import felt, notice_of, request_felt
 from straybit.targets.reference.restore import RestoreError, restore
 from straybit.targets.reference.settings import Settings
 from straybit.targets.reference.traffic import CustomerTraffic, Traffic, traffic_for
+from straybit.targets.reference.with_blocks import WithBlocks
 from straybit.trial.attribution import receiver_of
 from straybit.trial.budgets import budgets_with
-from straybit.trial.errors import TrialFailed, UnknownCheckError
-from straybit.trial.recovery import expect_recovery
+from straybit.trial.errors import TrialFailed
+from straybit.trial.recovery import expect_recovery, find_budget, to_seconds
 from straybit.trial.trial import Trial
 from straybit.trial.trials import Trials
 from straybit.workload.s3_clients import CHECKSUMS, DEFAULT_CHECKSUM, checksum_name
@@ -74,6 +75,7 @@ class ClusterSystem(OperatedSystem):
         self._unwritten: Mapping[str, int] = {}
         self._first_line = self._first_unread = self._first_fault = 0
         self.trials = Trials(self)
+        self.with_blocks = WithBlocks()
 
     def trial(
         self,
@@ -92,31 +94,32 @@ class ClusterSystem(OperatedSystem):
         expanded = expand(flips, self._cluster.topology)
         return self.trials(*expanded, title=title, aftershock=aftershock, on=variant)
 
-    def restore(self, *, batch: int, within_s: float) -> None:
+    def restore(self, *, batch: int, within_s: float | str) -> None:
         """See `Cluster.restore`."""
         try:
-            restore(self._cluster, "staged", budget_s=within_s, batch=batch)
+            restore(self._cluster, "staged", budget_s=to_seconds(within_s), batch=batch)
         except RestoreError as error:
             raise TrialFailed(
                 f"the restore failed at the stage {error.stages[-1].name!r}: {error}"
             ) from None
 
     def expect_recovery(
-        self, *, within_s: float | None, budget: str
+        self, *, within_s: float | str | None, budget: str
     ) -> AbstractContextManager[None]:
         """See `Cluster.expect_recovery`."""
-        budgets = budgets_with(self.trials.budgets or {})
-        if budget not in budgets:
-            raise UnknownCheckError(
-                f"there is no budget {budget!r}; choose from {', '.join(budgets)}"
-            )
+        budget_s = find_budget(budget, budgets_with(self.trials.budgets or {}))
+        if within_s is not None:
+            budget_s = to_seconds(within_s)
 
-        def keep(recovery: Recovery) -> None:
+        def record(recovery: Recovery) -> None:
             self.trials.recoveries += (recovery,)
 
-        budget_s = budgets[budget] if within_s is None else within_s
         return expect_recovery(
-            self._cluster, self._problems, test=self.trials.id, budget_s=budget_s, on_measured=keep
+            self._cluster,
+            self._problems,
+            test=self.trials.id,
+            budget_s=budget_s,
+            on_measured=record,
         )
 
     def _problems(self) -> tuple[str, ...]:

@@ -26,6 +26,7 @@ from straybit.targets.reference.containers import RESTART_S
 from straybit.targets.reference.control import Control, NodeSilentError
 from straybit.targets.reference.on_containers import HOST, LOOK_EVERY_S, connect_cluster
 from straybit.targets.reference.standing.cluster_file import NoClusterError
+from straybit.targets.reference.system import ClusterSystem
 from straybit_nodes.contained import BACK, CONTROL, DATA, FRONT, layout_from, node_config
 
 DEFAULT_PROJECT = "straybit"
@@ -143,9 +144,11 @@ def _connect(containers: ProjectContainers, folder: Path) -> Cluster:
         name: Control(name, containers.control_address(name), token) for name in names
     }
     _copy_logs(containers, names, folder / "logs")
-    return connect_cluster(
+    cluster = connect_cluster(
         spec, folder, services=containers, controls=containers.controls, port=containers.port
     )
+    cluster.system = ClusterSystem(cluster)
+    return cluster
 
 
 def _read_spec(environment: Mapping[str, str]) -> Spec:
