@@ -11,16 +11,17 @@ from ipaddress import ip_address
 
 
 class HostAllowlist:
-    """Decides whether tests may be repeated on a server.
+    """The hosts on which tests may be repeated with flips.
 
-    It allows servers on loopback,
-    servers in containers that were started after this object was created,
-    and `hosts`, which the user named.
+    These are this machine, containers that were started after this object was created,
+    and the `hosts` that the user named.
     """
 
     def __init__(self, hosts: Iterable[str] = ()) -> None:
         self.since = datetime.now(UTC)
-        self.hosts = {address for host in hosts for address in (host, *_addresses(host))}
+        self.hosts: set[str] = set()
+        for host in hosts:
+            self.hosts |= {host, *_resolve(host)}
         self.allows = cache(self._allows)
 
     def require(self, hosts: Iterable[str]) -> None:
@@ -43,25 +44,28 @@ def is_loopback(host: str) -> bool:
         return False
 
 
-def _addresses(host: str) -> set[str]:
-    with suppress(OSError):
-        return {str(found[4][0]) for found in socket.getaddrinfo(host, None)}
-    return set()
+def _resolve(host: str) -> set[str]:
+    try:
+        entries = socket.getaddrinfo(host, None)
+    except OSError:
+        return set()
+    return {str(address[0]) for *_, address in entries}
 
 
 def _containers(since: datetime) -> set[str]:
-    """Return the addresses of containers that were started since then.
+    """Return the addresses of the containers that were started at `since` or later.
 
-    None if no container engine answers.
+    The set is empty if no container engine answers.
     """
     import docker  # noqa: PLC0415 - only for servers beyond loopback
     from docker.errors import DockerException  # noqa: PLC0415 - as above
 
-    found = set()
+    addresses = set()
     with suppress(DockerException, OSError), closing(docker.from_env(timeout=5)) as client:
         for container in client.containers.list():
-            started = datetime.fromisoformat(container.attrs["State"]["StartedAt"][:19] + "+00:00")
+            whole_seconds = container.attrs["State"]["StartedAt"][:19]
+            started = datetime.fromisoformat(whole_seconds).replace(tzinfo=UTC)
             if started >= since.replace(microsecond=0):
                 networks = container.attrs["NetworkSettings"]["Networks"].values()
-                found |= {network["IPAddress"] for network in networks}
-    return found
+                addresses |= {network["IPAddress"] for network in networks}
+    return addresses

@@ -1,7 +1,4 @@
-"""Choose the bits to flip, and their order, from the seed and the messages of unharmed runs.
-
-Pure.
-"""
+"""Messages that can be flipped, planned flips, and the order in which they are tried; pure."""
 
 from __future__ import annotations
 
@@ -17,12 +14,10 @@ from straybit_faults.values import about_wire, plausible_bits, values_in
 from straybit_faults.wire import Direction
 
 ValueKey = tuple[str, str, Direction, str]
-"""A link, a kind of message, its direction, and the name of a value in it,
-whichever test sends it.
-"""
+"""Identifies a value across tests: its link, kind of message, direction and name."""
 
 ENCRYPTED = "encrypted data"
-"""The name of whatever TLS carries."""
+"""The name of the only value in an encrypted message."""
 
 MAX_PLACES = 100
 """Maximum number of places of one value that are flipped, such as the prices in a long list."""
@@ -35,7 +30,7 @@ class PlannedFlip(msgspec.Struct, frozen=True, kw_only=True):
     """One bit of one message of one test.
 
     The message is number `ordinal` of its `kind` in that direction over `link` while `test` runs.
-    `bit` is the number of the bit in `field`, and `value` is the name of the value that has it,
+    `bit` counts from the start of `field`. `value` names the value that contains the bit,
     such as `price`.
     """
 
@@ -78,9 +73,9 @@ class PlannedFlip(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Candidate(msgspec.Struct, frozen=True, kw_only=True):
-    """A message that every unharmed run of `test` sends, as it was in the last of these runs.
+    """A message that every baseline run of `test` sends, as it was in the last of these runs.
 
-    `values` has the data in it that is worth a flip.
+    `values` are the parts of it that are worth flipping.
     """
 
     test: str
@@ -124,39 +119,46 @@ class Candidate(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def shots_of(flip: Flip, targets: Sequence[Candidate]) -> Iterator[PlannedFlip]:
-    """Yield that flip for every test that sends such a message."""
-    if isinstance(flip.aim, FieldAim):
-        name, bit = flip.aim.field, flip.aim.bits[0]
-        for target in targets:
-            shot, field = (
-                target.shot_at(name, bit, "", control=flip.control),
-                target.sent.field(name),
-            )
-            if shot.flip == flip and field is not None and bit < 8 * target.sent.size_of(field):
-                yield msgspec.structs.replace(shot, value=value_at(target.sent, name, bit))
+    """Yield `flip` once for every test that sends the message at which it is aimed."""
+    if not isinstance(flip.aim, FieldAim):
+        return
+    field_name = flip.aim.field
+    bit = flip.aim.bits[0]
+    for candidate in targets:
+        planned = candidate.shot_at(field_name, bit, "", control=flip.control)
+        field = candidate.sent.field(field_name)
+        if planned.flip != flip or field is None:
+            continue
+        if bit < 8 * candidate.sent.size_of(field):
+            value = value_at(candidate.sent, field_name, bit)
+            yield msgspec.structs.replace(planned, value=value)
 
 
 def value_at(
-    sent: CapturedMessage, field: str, bit: int, values: Iterable[Value] | None = None
+    message: CapturedMessage, field: str, bit: int, values: Iterable[Value] | None = None
 ) -> str:
-    """Return the name of the value that has this bit, or an empty string.
+    """Return the name of the value that contains a bit of `field`, or an empty string.
 
-    By default, search the whole message.
+    Search `values`, by default all values of the message.
     """
-    start = next((one.at for one in sent.fields if one.name == field), 0)
-    place = start + bit // 8
-    every = data_in(sent) if values is None else values
-    found = (one for one in every if one.field == field and one.at <= place < one.at + one.length)
-    return next((one.name for one in found), "")
+    located = message.field(field)
+    field_start = 0 if located is None else located.at
+    offset = field_start + bit // 8
+    if values is None:
+        values = data_in(message)
+    for value in values:
+        if value.field == field and value.at <= offset < value.at + value.length:
+            return value.name
+    return ""
 
 
-def data_in(sent: CapturedMessage) -> Iterator[Value]:
+def data_in(message: CapturedMessage) -> Iterator[Value]:
     """Yield the values in a message. Encrypted content is one value."""
-    if sent.kind not in about_wire(sent.wire).opaque:
-        yield from values_in(sent.wire, sent)
-    elif sent.fields:
-        last = sent.fields[-1]
-        yield Value(ENCRYPTED, last.name, last.at, len(sent.data) - last.at)
+    if message.kind not in about_wire(message.wire).opaque:
+        yield from values_in(message.wire, message)
+    elif message.fields:
+        last = message.fields[-1]
+        yield Value(ENCRYPTED, last.name, last.at, len(message.data) - last.at)
 
 
 def draw(
@@ -166,44 +168,45 @@ def draw(
     is_settled: Callable[[ValueKey], bool] = lambda _: False,
     control: bool = False,
 ) -> Iterator[PlannedFlip]:
-    """Yield a plausible flip in each value,
-    in random order, then another in each that is not settled yet, and so on.
+    """Yield plausible flips in rounds, with one flip in each value that is not settled yet.
 
-    This ends when all values are settled, or all their plausible bits were flipped.
+    The order within a round is random. The rounds end when every value is settled,
+    or has no plausible bits left.
     """
-    chance = random.Random(seed)
-    places: dict[ValueKey, list[tuple[Candidate, Value]]] = {}
-    for target in sorted(targets, key=lambda one: one.key):
-        for value in target.values:
-            places.setdefault((*target.row, value.name), []).append((target, value))
-    rest = {
-        key: _bits(chance.sample(found, min(len(found), MAX_PLACES)), chance)
-        for key, found in sorted(places.items())
-    }
-    while rest:
-        for key in chance.sample(list(rest), len(rest)):
-            found = None if is_settled(key) else next(rest[key], None)
-            if found is None:
-                del rest[key]
+    rng = random.Random(seed)
+    places_by_value: dict[ValueKey, list[tuple[Candidate, Value]]] = {}
+    for candidate in sorted(targets, key=lambda candidate: candidate.key):
+        for value in candidate.values:
+            key = (*candidate.row, value.name)
+            places_by_value.setdefault(key, []).append((candidate, value))
+
+    remaining = {}
+    for key, places in sorted(places_by_value.items()):
+        chosen_places = rng.sample(places, min(len(places), MAX_PLACES))
+        remaining[key] = _choose_bits(chosen_places, rng)
+
+    while remaining:
+        for key in rng.sample(list(remaining), len(remaining)):
+            choice = None if is_settled(key) else next(remaining[key], None)
+            if choice is None:
+                del remaining[key]
                 continue
-            target, value, bit = found
-            yield target.shot_at(value.field, bit, value.name, control=control)
+            candidate, value, bit = choice
+            yield candidate.shot_at(value.field, bit, value.name, control=control)
 
 
-def _bits(
-    places: Sequence[tuple[Candidate, Value]], chance: random.Random
+def _choose_bits(
+    places: Sequence[tuple[Candidate, Value]], rng: random.Random
 ) -> Iterator[tuple[Candidate, Value, int]]:
-    """Yield plausible bits of a value:
-    one in each of its places, then another in each, and so on.
-    """
-    rest: list[tuple[Candidate, Value, list[int]]] = []
-    for target, value in places:
-        every = list(plausible_bits(target.sent, value))
-        bits = chance.sample(every, min(len(every), MAX_BITS))
+    """Yield plausible bits of a value: one in each of its places, then a second one, and so on."""
+    remaining: list[tuple[Candidate, Value, list[int]]] = []
+    for candidate, value in places:
+        plausible = list(plausible_bits(candidate.sent, value))
+        bits = rng.sample(plausible, min(len(plausible), MAX_BITS))
         if bits:
-            yield target, value, bits.pop()
-            rest.append((target, value, bits))
-    for number in range(MAX_BITS):
-        yield from (
-            (target, value, bits[number]) for target, value, bits in rest if number < len(bits)
-        )
+            yield candidate, value, bits.pop()
+            remaining.append((candidate, value, bits))
+    for index in range(MAX_BITS):
+        for candidate, value, bits in remaining:
+            if index < len(bits):
+                yield candidate, value, bits[index]

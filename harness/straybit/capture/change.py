@@ -11,37 +11,47 @@ from straybit_faults.values import is_text
 from straybit_faults.wire import Field
 
 
-def changed_value(sent: CapturedMessage | None, name: str, field_bit: int) -> ChangedValue | None:
-    """Return the smallest readable value around a bit of the field `name`.
+def changed_value(
+    message: CapturedMessage | None, field_name: str, field_bit: int
+) -> ChangedValue | None:
+    """Return the smallest readable value around a bit of a field, before and after its flip.
 
-    None if there is no such bit.
+    Return None if the message has no such bit.
     """
-    field = None if sent is None else sent.field(name)
-    if sent is None or field is None:
+    if message is None:
         return None
-    value = sent.data[field.at : field.at + sent.size_of(field)]
-    if field_bit >= 8 * len(value):
+    field = message.field(field_name)
+    if field is None:
         return None
-    byte, bit = msgspec.structs.replace(field, length=len(value)).locate(field_bit)
-    flipped = value[:byte] + bytes([value[byte] ^ 1 << bit]) + value[byte + 1 :]
-    numbers = (
-        numbers_in(value, flipped, field.form, little=not field.number) if field.is_number else None
-    )
-    if numbers is None:
-        start, stop = _own_part(sent, field, value, byte)
-        numbers = readable(value[start:stop], flipped[start:stop], byte - start)
-    before, after = numbers
-    return ChangedValue(about=sent.identity, before=before, after=after, cls=field.cls)
+    original = message.data[field.at : field.at + message.size_of(field)]
+    if field_bit >= 8 * len(original):
+        return None
+
+    sized_field = msgspec.structs.replace(field, length=len(original))
+    byte, bit = sized_field.locate(field_bit)
+    flipped_byte = original[byte] ^ (1 << bit)
+    flipped = original[:byte] + bytes([flipped_byte]) + original[byte + 1 :]
+
+    texts = None
+    if field.is_number:
+        texts = numbers_in(original, flipped, field.form, little=not field.number)
+    if texts is None:
+        start, stop = _value_span(message, field, original, byte)
+        texts = readable(original[start:stop], flipped[start:stop], byte - start)
+    before, after = texts
+    return ChangedValue(about=message.identity, before=before, after=after, cls=field.cls)
 
 
-def _own_part(sent: CapturedMessage, field: Field, content: bytes, byte: int) -> tuple[int, int]:
-    """Return where the value that holds a byte starts and ends in its field.
+def _value_span(
+    message: CapturedMessage, field: Field, content: bytes, byte: int
+) -> tuple[int, int]:
+    """Return the start and end, within its field, of the value that contains `byte`.
 
-    In text, `readable` finds the word.
+    For text, return the whole field, since `readable` finds the word.
     """
     if not is_text(content):
-        for one in data_in(sent):
-            start = one.at - field.at
-            if one.field == field.name and start <= byte < start + one.length:
-                return start, start + one.length
+        for value in data_in(message):
+            start = value.at - field.at
+            if value.field == field.name and start <= byte < start + value.length:
+                return start, start + value.length
     return 0, len(content)

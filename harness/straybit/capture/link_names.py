@@ -1,4 +1,4 @@
-"""Names of links, which must be the same in every run although some servers take a random port."""
+"""Names of links that stay the same when a server takes a random port, and tests of ports."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from straybit.capture.redirect import direct
 _LISTENING = "0A"
 """A socket's state in Linux's table of TCP connections."""
 
-CONNECT_S = 2.0
+CONNECT_TIMEOUT_S = 2.0
 """How long a server on another machine may take to accept a connection."""
 
 EPHEMERAL = 32_768
@@ -29,22 +29,25 @@ def link_names(host: str, port: int) -> Iterator[str]:
     A port that the kernel chose is left out of the name: `127.0.0.1:any`, `127.0.0.1:any2`, ...
     The names contain only characters that are allowed in a flip id.
     """
-    place = "localhost6" if host == "::1" else host.replace(":", "-")
+    safe_host = "localhost6" if host == "::1" else host.replace(":", "-")
     if port < EPHEMERAL:
-        yield f"{place}:{port}"
+        yield f"{safe_host}:{port}"
         return
-    yield f"{place}:any"
-    yield from (f"{place}:any{number}" for number in count(2))
+    yield f"{safe_host}:any"
+    for number in count(2):
+        yield f"{safe_host}:any{number}"
 
 
 def display_name(link: str) -> str:
-    """Return a link's name for people,
-    such as `127.0.0.1 (random port 2)` instead of `127.0.0.1:any2`.
+    """Return the name of a link as reports show it.
+
+    For example, `127.0.0.1:any2` becomes `127.0.0.1 (random port 2)`.
     """
     host, _, port = link.partition(":")
     if not port.startswith("any"):
         return link
-    return f"{host} (random port {port.removeprefix('any')}".rstrip() + ")"
+    number = port.removeprefix("any")
+    return f"{host} (random port {number})" if number else f"{host} (random port)"
 
 
 def is_down(host: str, port: int) -> bool:
@@ -53,31 +56,36 @@ def is_down(host: str, port: int) -> bool:
 
 
 def is_gone(host: str, port: int) -> bool:
-    """Return whether a server has ended,
-    although connections that it closed may still block its port.
+    """Return whether a server has exited, even if its closed connections still block the port.
 
     This takes longer than `is_open` if there are many connections.
-    A server on another machine gets a connection.
+    A server on another machine is tested by connecting to it.
     """
     if not is_loopback(host):
-        with suppress(OSError), direct(), socket.create_connection((host, port), CONNECT_S):
+        with suppress(OSError), direct(), socket.create_connection((host, port), CONNECT_TIMEOUT_S):
             return False
         return True
     if not is_open(host, port):
         return True
-    tables = [path for path in map(Path, ("/proc/net/tcp", "/proc/net/tcp6")) if path.exists()]
-    sockets = [line.split()[1:4] for path in tables for line in path.read_text().splitlines()[1:]]
-    listening = {
-        int(local.rpartition(":")[2], 16) for local, _, state in sockets if state == _LISTENING
-    }
-    return bool(sockets) and port not in listening
+    sockets = list(_tcp_sockets())
+    # Without Linux's tables, a blocked port has to count as a running server.
+    return bool(sockets) and (port, _LISTENING) not in sockets
+
+
+def _tcp_sockets() -> Iterator[tuple[int, str]]:
+    """Yield the local port and the state of each TCP socket that Linux lists."""
+    for table in (Path("/proc/net/tcp"), Path("/proc/net/tcp6")):
+        if not table.exists():
+            continue
+        for row in table.read_text().splitlines()[1:]:
+            _, local_address, _, state, *_ = row.split()
+            yield int(local_address.rpartition(":")[2], 16), state
 
 
 def is_open(host: str, port: int) -> bool:
-    """Return whether something listens on that port of this machine, without connecting:
-    a server might count that.
+    """Return whether something listens on that port of this machine.
 
-    This tries to bind the port, which fails if there is a listener.
+    A server might count a connection, so this tries to bind the port instead.
     Ports that need privileges also seem to be open.
     """
     with socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET) as probe:

@@ -1,5 +1,6 @@
-"""Where the login ends on a connection whose protocol is unknown:
-a flip there might choose another database; pure.
+"""Find the end of the login on a connection whose protocol is unknown; pure.
+
+A login must not be flipped, since that might select another database.
 """
 
 from __future__ import annotations
@@ -14,102 +15,118 @@ from straybit_faults.wire import Direction
 UNKNOWN = "turns"
 """The wire for unknown protocols."""
 
-STEPS = 8
-"""Number of messages at the beginning of a connection among
-which the steps of a login are looked for.
-"""
+MAX_LOGIN_MESSAGES = 8
+"""Number of messages at the start of a connection that are searched for the steps of a login."""
 
 ConnectionKey = tuple[str, int]
-"""A link, and the number of a connection among those that a test uses there,
-in the order of their first messages.
+"""A link, and the index of a connection among those that a test uses on it.
+
+Connections are ordered by their first messages.
 """
 
 _WORD = re.compile(rb"[A-Za-z][\w:.-]{2,20}")
 
 
 class Conversations:
-    """The connections of the last of several runs that use an unknown protocol.
+    """The connections with an unknown protocol in the last of several runs.
 
-    In a login with several steps, the client answers a random number,
-    so that it sends something else in each run.
-    Servers answer each step of a login, and each setting, in the same few bytes.
-    So the login ends at the latest with the first answer that has another size than the first one.
-    If there is none, such as on a connection with one request, it ends with the first answer.
+    In a login with several steps, the client answers a random challenge, so it sends something
+    else in each run. Servers answer each step of a login, and each setting, with the same few
+    bytes. So the login ends no later than the first answer whose size differs from that of the
+    first one. If there is no such answer, as on a connection with one request, the login ends with
+    the first answer.
     """
 
     def __init__(self, runs: Sequence[Capture]) -> None:
-        *others, last = map(connections_in, runs)
-        self._sents = {(link, sents[0].connection): sents for (link, _), sents in last.items()}
-        self._begins = {
-            (key[0], sents[0].connection): _begin(
-                sents, [other[key] for other in others if key in other]
-            )
-            for key, sents in last.items()
-        }
+        *earlier_runs, last_run = map(connections_in, runs)
+        self._messages: dict[tuple[str, int], list[CapturedMessage]] = {}
+        self._login_ends: dict[tuple[str, int], int] = {}
+        for key, messages in last_run.items():
+            connection = (messages[0].link, messages[0].connection)
+            counterparts = [run[key] for run in earlier_runs if key in run]
+            self._messages[connection] = messages
+            self._login_ends[connection] = _first_turn_after_login(messages, counterparts)
 
-    def is_login(self, sent: CapturedMessage) -> bool:
+    def is_login(self, message: CapturedMessage) -> bool:
         """Return whether a message may belong to a login."""
-        return sent.wire == UNKNOWN and sent.turn < self._begins.get(
-            (sent.link, sent.connection), 0
-        )
+        login_end = self._login_ends.get((message.link, message.connection), 0)
+        return message.wire == UNKNOWN and message.turn < login_end
 
-    def label(self, sent: CapturedMessage) -> str:
-        """Return the first word of the request that a message belongs to,
-        since such messages have no other name.
+    def label(self, message: CapturedMessage) -> str:
+        """Return the first word of the request that a message belongs to.
+
+        Messages of an unknown protocol have no other name.
         """
-        sents = self._sents.get((sent.link, sent.connection), ())
-        requests = [one for one in sents if one.direction is Direction.UP and one.turn <= sent.turn]
-        word = _WORD.search(requests[-1].data) if requests else None
-        return "" if word is None else word[0].decode()
+        conversation = self._messages.get((message.link, message.connection), ())
+        for other in reversed(conversation):
+            if other.direction is Direction.UP and other.turn <= message.turn:
+                word = _WORD.search(other.data)
+                return "" if word is None else word[0].decode()
+        return ""
 
 
-def connections_in(exchange: Capture) -> dict[ConnectionKey, list[CapturedMessage]]:
+def connections_in(capture: Capture) -> dict[ConnectionKey, list[CapturedMessage]]:
     """Return the messages of each connection whose protocol is unknown."""
-    numbers: dict[str, dict[int, int]] = defaultdict(dict)
-    found: dict[ConnectionKey, list[CapturedMessage]] = defaultdict(list)
-    for sent in exchange.messages:
-        if sent.wire == UNKNOWN:
-            known = numbers[sent.link]
-            found[sent.link, known.setdefault(sent.connection, len(known))].append(sent)
-    return dict(found)
+    indexes_by_link: dict[str, dict[int, int]] = defaultdict(dict)
+    connections: dict[ConnectionKey, list[CapturedMessage]] = defaultdict(list)
+    for message in capture.messages:
+        if message.wire == UNKNOWN:
+            indexes = indexes_by_link[message.link]
+            index = indexes.setdefault(message.connection, len(indexes))
+            connections[message.link, index].append(message)
+    return dict(connections)
 
 
-def _begin(sents: Sequence[CapturedMessage], others: Sequence[Sequence[CapturedMessage]]) -> int:
+def _first_turn_after_login(
+    messages: Sequence[CapturedMessage], counterparts: Sequence[Sequence[CapturedMessage]]
+) -> int:
     """Return the turn of the first message that certainly follows the login.
 
-    `others` are the same in other runs.
+    `counterparts` are the messages of the same connection in other runs.
     """
-    if sents[0].turn > 1:
+    if messages[0].turn > 1:
         return 0  # the connection was opened before the test began
-    later = sents[_steps(sents, others) :]
-    asked = next((sent.turn for sent in later if sent.direction is Direction.UP), 0)
-    answers = [sent for sent in later if sent.direction is Direction.DOWN and sent.turn > asked]
-    if not answers:
-        return sents[-1].turn + 1
-    return next(
-        (one.turn for one in answers if len(one.data) != len(answers[0].data)), answers[0].turn
-    )
-
-
-def _steps(sents: Sequence[CapturedMessage], others: Sequence[Sequence[CapturedMessage]]) -> int:
-    """Return the number of messages up to the last step of a login, and its answer.
-
-    0 if it has a single step.
-    Timing decides how a client's bytes are split into messages,
-    so they are also compared by their place among all.
-    """
-    streams = [
-        b"".join(sent.data for sent in other if sent.direction is Direction.UP) for other in others
+    later = messages[_count_login_steps(messages, counterparts) :]
+    request_turns = (message.turn for message in later if message.direction is Direction.UP)
+    first_request = next(request_turns, 0)
+    answers = [
+        message
+        for message in later
+        if message.direction is Direction.DOWN and message.turn > first_request
     ]
-    last, at = 0, 0
-    for place, sent in enumerate(sents[:STEPS]):
-        if sent.direction is not Direction.UP:
+    if not answers:
+        return messages[-1].turn + 1
+    for answer in answers:
+        if len(answer.data) != len(answers[0].data):
+            return answer.turn
+    return answers[0].turn
+
+
+def _count_login_steps(
+    messages: Sequence[CapturedMessage], counterparts: Sequence[Sequence[CapturedMessage]]
+) -> int:
+    """Return the number of messages up to the answer to the last step of a login.
+
+    Return 0 if the login has a single step. A later step is a request that differs between runs.
+    Timing decides how a client's bytes are split into messages, so a request is also compared
+    with the bytes at the same offset in the other runs.
+    """
+    other_streams = [_client_bytes(counterpart) for counterpart in counterparts]
+    steps = 0
+    start = 0
+    for index, message in enumerate(messages[:MAX_LOGIN_MESSAGES]):
+        if message.direction is not Direction.UP:
             continue
-        stop = at + len(sent.data)
-        if at and any(
-            place < len(other) and sent.data not in (other[place].data, stream[at:stop])
-            for other, stream in zip(others, streams, strict=True)
-        ):
-            last = place + 2
-        at = stop
-    return last
+        stop = start + len(message.data)
+        differs = any(
+            index < len(other) and message.data not in (other[index].data, stream[start:stop])
+            for other, stream in zip(counterparts, other_streams, strict=True)
+        )
+        if start > 0 and differs:
+            steps = index + 2  # this request and its answer
+        start = stop
+    return steps
+
+
+def _client_bytes(messages: Sequence[CapturedMessage]) -> bytes:
+    return b"".join(message.data for message in messages if message.direction is Direction.UP)

@@ -1,15 +1,14 @@
 """Convert the bytes that passed a link into messages; pure.
 
-The proxy's own `Reader` splits the bytes, each stream once.
-The proxy passes on bytes and not its messages, because
-it locates fields only in a message that a toxic aims at:
-doing so for all would slow down the link that is measured.
+The proxy reports bytes, not messages: it locates fields only in a message that a toxic aims at,
+because doing so for all would slow down the link. So this module splits each stream again,
+with the proxy's own `Reader`.
 """
 
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cache
 from typing import Literal
 
@@ -28,8 +27,8 @@ class CapturedMessage(WholeMessage, frozen=True, kw_only=True):
     """One message as its sender sent it.
 
     `turn` is the number of earlier messages on the connection, in both directions.
-    `error` is the code of an error, if the wire's parser has found one.
-    `offset` is the place of the first byte among all that the sender sent on the connection.
+    `error` is an error code, if the wire's parser found one.
+    `offset` is the position of the first byte in the sender's stream.
     """
 
     link: str
@@ -71,11 +70,11 @@ class Capture(msgspec.Struct, frozen=True):
 
 
 class TrafficReader:
-    """Follows every connection of every link. Pass it all passages, in order.
+    """Reassembles the messages of every connection. It needs all traffic events, in order.
 
     `wires` names the protocols of links; others are recognised by their first bytes.
-    With `brief`, further rows of an answer that only explores the server may have no fields:
-    dumps read thousands.
+    With `brief`, only the first row of a set-up reply is sure to have fields. That saves time
+    with dump programs, which read thousands of such rows.
     """
 
     def __init__(self, wires: Mapping[str, str] = {}, *, brief: bool = False) -> None:
@@ -83,50 +82,57 @@ class TrafficReader:
         self._wires = wires
         self._connections: dict[tuple[str, int], _Connection] = {}
 
-    def read(self, passages: Iterable[TrafficEvent], *, since: float = 0.0) -> Capture:
-        """Return the messages that began at `since` (CLOCK_MONOTONIC seconds) or later,
-        and closed connections.
+    def read(self, events: Iterable[TrafficEvent], *, since: float = 0.0) -> Capture:
+        """Return the messages and the ends of connections from `since` on.
+
+        `since` is in CLOCK_MONOTONIC seconds.
         """
+        events = list(events)
+        outdated = _outdated_connections(events, since)
         messages: list[CapturedMessage] = []
         closed: list[Closed] = []
-        passages = [*passages]
-        recent = {
-            (one.proxy, one.connection)
-            for one in passages
-            if one.event == "data" and one.t >= since
-        }
-        over = {(one.proxy, one.connection) for one in passages if one.event == "gone"} - recent
-        for passage in passages:
-            key = (passage.proxy, passage.connection)
-            if key not in self._connections:
-                self._connections[key] = _Connection(
-                    *key, self._wires.get(passage.proxy), self._brief
-                )
-            connection = self._connections[key]
-            match passage.event:
-                case "data" if (
-                    key not in over
-                ):  # reading these would take as long as reading those that count
-                    connection.feed(passage)
+        for event in events:
+            key = (event.proxy, event.connection)
+            connection = self._connection(*key)
+            match event.event:
+                case "data" if key not in outdated:
+                    connection.feed(event)
                 case "end" | "gone" if not connection.has_ended:
                     connection.has_ended = True
-                    if passage.t >= since:
-                        closed.append(Closed(*key, _closer(passage)))
-            messages += connection.take(whole=passage.event != "gone")
-            if passage.event == "gone":
+                    if event.t >= since:
+                        closed.append(Closed(*key, _closed_by(event)))
+            messages += connection.take(whole=event.event != "gone")
+            if event.event == "gone":
                 del self._connections[key]
         for connection in self._connections.values():
             messages += connection.take(whole=False)
-        kept = sorted(
-            (message for message in messages if message.at >= since), key=lambda message: message.at
-        )
-        return Capture(tuple(kept), tuple(closed))
+        recent = [message for message in messages if message.at >= since]
+        recent.sort(key=lambda message: message.at)
+        return Capture(tuple(recent), tuple(closed))
+
+    def _connection(self, link: str, number: int) -> _Connection:
+        if (link, number) not in self._connections:
+            wire = self._wires.get(link)
+            self._connections[link, number] = _Connection(link, number, wire, self._brief)
+        return self._connections[link, number]
 
 
-def _closer(passage: TrafficEvent) -> Literal["client", "server", "reset"]:
-    if passage.event == "gone":
+def _outdated_connections(events: Sequence[TrafficEvent], since: float) -> set[tuple[str, int]]:
+    """Return the connections that are gone and have no recent data, so need not be parsed."""
+    gone = set()
+    recent = set()
+    for event in events:
+        if event.event == "gone":
+            gone.add((event.proxy, event.connection))
+        elif event.event == "data" and event.t >= since:
+            recent.add((event.proxy, event.connection))
+    return gone - recent
+
+
+def _closed_by(event: TrafficEvent) -> Literal["client", "server", "reset"]:
+    if event.event == "gone":
         return "reset"
-    return "client" if passage.direction is Direction.UP else "server"
+    return "client" if event.direction is Direction.UP else "server"
 
 
 class _Connection(msgspec.Struct):
@@ -141,31 +147,34 @@ class _Connection(msgspec.Struct):
     brief: bool
     has_ended: bool = False
     turns: int = 0
-    ways: dict[Direction, _OneWay] = {}
+    streams: dict[Direction, _Stream] = {}
 
-    def feed(self, passage: TrafficEvent) -> None:
-        if not self.ways:
-            texts = (
-                (passage.data, b"") if passage.direction is Direction.UP else (b"", passage.data)
-            )
-            wire = find_wire(self.wire or recognise_wire(*texts) or "turns")
-            conversation = wire.open()
-            for direction, parser in (
-                (Direction.UP, conversation.up),
-                (Direction.DOWN, conversation.down),
-            ):
-                self.ways[direction] = _OneWay(self, direction, WireReader(wire, parser, 0))
-        self.ways[passage.direction].feed(passage.data, passage.t, passage.omitted)
+    def feed(self, event: TrafficEvent) -> None:
+        if not self.streams:
+            self._open_streams(event)
+        self.streams[event.direction].feed(event.data, event.t, event.omitted)
+
+    def _open_streams(self, first: TrafficEvent) -> None:
+        from_client = first.data if first.direction is Direction.UP else b""
+        from_server = first.data if first.direction is Direction.DOWN else b""
+        wire = find_wire(self.wire or recognise_wire(from_client, from_server) or "turns")
+        conversation = wire.open()
+        parsers = {Direction.UP: conversation.up, Direction.DOWN: conversation.down}
+        for direction, parser in parsers.items():
+            self.streams[direction] = _Stream(self, direction, WireReader(wire, parser, 0))
 
     def take(self, *, whole: bool) -> list[CapturedMessage]:
-        """Remove and return the messages of both directions; see `_OneWay.take`."""
-        return [message for way in self.ways.values() for message in way.take(whole=whole)]
+        """Remove and return the messages of both directions; see `_Stream.take`."""
+        messages = []
+        for stream in self.streams.values():
+            messages += stream.take(whole=whole)
+        return messages
 
 
-class _Begun(msgspec.Struct):
+class _PendingMessage(msgspec.Struct):
     """A message from stream offset `start` to `end`, which is None while it is unknown.
 
-    An open one has `parts`.
+    An open message, such as one with a chunked body, has `parts`.
     """
 
     message: Message
@@ -175,129 +184,155 @@ class _Begun(msgspec.Struct):
     parts: list[Part] = []
 
 
-class _OneWay:
-    """One direction: bytes of messages that are not complete yet."""
+class _Buffer:
+    """The bytes of a stream that are still needed, addressed by their offsets in the stream.
 
-    def __init__(self, connection: _Connection, direction: Direction, reader: WireReader) -> None:
-        self.connection = connection
-        self.direction = direction
-        self.reader = reader
-        self.is_lost = False
-        self.setup: tuple[str, str | None] | None = (
-            None  # kind and identity of the last reply, if it is set-up
-        )
-        self.data = bytearray()
-        self.base = 0  # stream offset of the first byte in `data`
-        self.gaps: deque[tuple[int, int]] = (
-            deque()
-        )  # where bytes are missing in `data`, and how many
-        self.missing = 0  # their number
-        self.times: deque[tuple[int, float]] = deque()  # where each passage began, and when
-        self.begun: deque[_Begun] = deque()
+    The proxy records only the start of a large message, so the buffer may have gaps.
+    """
+
+    def __init__(self) -> None:
+        self._data = bytearray()
+        self._start = 0  # the stream offset of the first byte in `_data`
+        self._gaps: deque[tuple[int, int]] = deque()  # the offset and size of each
+        self._gap_bytes = 0
 
     @property
-    def have(self) -> int:
+    def end(self) -> int:
         """The stream offset of the next byte."""
-        return self.base + len(self.data) + self.missing
+        return self._start + len(self._data) + self._gap_bytes
 
-    def feed(self, data: bytes, t: float, omitted: int) -> None:
-        """Take the next bytes, and the number of those that follow
-        in the same message and were not recorded.
+    def append(self, data: bytes) -> None:
+        self._data += data
+
+    def append_gap(self, size: int) -> None:
+        self._gaps.append((self.end, size))
+        self._gap_bytes += size
+
+    def cut(self, start: int, end: int) -> tuple[bytes, bool]:
+        """Return the bytes from `start` up to `end` or a gap, and whether they are complete.
+
+        Everything before `end` is discarded.
         """
-        if self.is_lost:
+        self.discard_before(start)
+        recorded_end = min(end, self._gaps[0][0]) if self._gaps else end
+        data = bytes(self._data[: recorded_end - start])
+        self.discard_before(end)
+        return data, recorded_end == end
+
+    def discard_before(self, offset: int) -> None:
+        while self._gaps and self._gaps[0][0] < offset:
+            gap_start, gap_size = self._gaps.popleft()
+            del self._data[: gap_start - self._start]
+            self._start = gap_start + gap_size
+            self._gap_bytes -= gap_size
+        if offset > self._start:
+            del self._data[: offset - self._start]
+            self._start = offset
+
+
+class _Stream:
+    """One direction of a connection, with the messages that are not complete yet."""
+
+    def __init__(self, connection: _Connection, direction: Direction, reader: WireReader) -> None:
+        self._connection = connection
+        self._direction = direction
+        self._reader = reader
+        self._buffer = _Buffer()
+        self._pending: deque[_PendingMessage] = deque()
+        self._arrivals: deque[tuple[int, float]] = deque()  # the offset and time of each event
+        self._is_unreadable = False
+        # The kind and identity of the last reply, if it only sets up the connection.
+        self._setup_reply: tuple[str, str | None] | None = None
+
+    def feed(self, data: bytes, time: float, omitted: int) -> None:
+        """Add the next bytes. `omitted` more bytes of the same message were not recorded."""
+        if self._is_unreadable:
             return
-        self.times.append((self.have, t))
-        self.data += data
+        self._arrivals.append((self._buffer.end, time))
+        self._buffer.append(data)
         try:
-            for start, event in self.reader.feed(memoryview(data)):
-                self._note(start, event)
+            for start, parsed in self._reader.feed(memoryview(data)):
+                self._add(start, parsed)
         except UnreadableError:
-            self.is_lost = True
-            self._end(self.reader.at)
-        if omitted and not self.is_lost:
-            self.reader.skip(omitted)
-            self.gaps.append((self.have, omitted))
-            self.missing += omitted
+            self._is_unreadable = True
+            self._end_last_message(self._reader.at)
+            return
+        if omitted:
+            self._reader.skip(omitted)
+            self._buffer.append_gap(omitted)
 
-    def _note(self, start: int, event: Message | Part) -> None:
-        if isinstance(event, Message):
-            end = None if event.open or event.size is None else start + event.size
-            self.begun.append(_Begun(event, start, end, self.connection.turns))
-            self.connection.turns += 1
-        elif self.begun:
-            self.begun[-1].parts.append(event)
-            if event.last:
-                self._end(start + event.size)
+    def _add(self, start: int, parsed: Message | Part) -> None:
+        if isinstance(parsed, Message):
+            end = None if parsed.open or parsed.size is None else start + parsed.size
+            self._pending.append(_PendingMessage(parsed, start, end, self._connection.turns))
+            self._connection.turns += 1
+        elif self._pending:
+            self._pending[-1].parts.append(parsed)
+            if parsed.last:
+                self._end_last_message(start + parsed.size)
 
-    def _end(self, at: int) -> None:
-        """End the last message here, if it has no end yet."""
-        if self.begun and self.begun[-1].end is None:
-            self.begun[-1].end = at
+    def _end_last_message(self, offset: int) -> None:
+        if self._pending and self._pending[-1].end is None:
+            self._pending[-1].end = offset
 
     def take(self, *, whole: bool) -> list[CapturedMessage]:
-        """Remove and return messages.
+        """Remove and return the complete messages.
 
-        Unless `whole`, include what has arrived of a last one without a known end.
+        Unless `whole`, also return what has arrived of a last message whose end is unknown.
         """
-        taken = []
-        have = self.have
-        while self.begun:
-            end = self.begun[0].end
-            if (end is None and whole) or (end is not None and end > have):
+        messages = []
+        received = self._buffer.end
+        while self._pending:
+            end = self._pending[0].end
+            if end is None and not whole:
+                end = received
+            if end is None or end > received:
                 break
-            taken.append(self._cut_out(self.begun.popleft(), have if end is None else end))
-        if not self.begun:
-            self._forget(have if self.is_lost else min(have, self.reader.at))
-        return taken
+            messages.append(self._cut_out(self._pending.popleft(), end))
+        if not self._pending:
+            parsed = received if self._is_unreadable else min(received, self._reader.at)
+            self._buffer.discard_before(parsed)
+        return messages
 
-    def _cut_out(self, begun: _Begun, end: int) -> CapturedMessage:
-        start, message = begun.start, begun.message
-        self._forget(start)
-        known = min(end, self.gaps[0][0]) if self.gaps else end
-        data = _join_parts(bytes(self.data[: known - start]), message, begun.parts)
-        while len(self.times) > 1 and self.times[1][0] <= start:
-            self.times.popleft()
-        self._forget(end)
-        is_more = (message.kind, message.identity) == self.setup and not isinstance(
-            message.layout, tuple
-        )
-        fields = () if is_more else message.fields
-        sent = CapturedMessage(
-            link=self.connection.link,
-            wire=self.reader.wire.name,
-            direction=self.direction,
-            connection=self.connection.number,
+    def _cut_out(self, pending: _PendingMessage, end: int) -> CapturedMessage:
+        message = pending.message
+        raw, is_complete = self._buffer.cut(pending.start, end)
+        data = _join_parts(raw, message, pending.parts)
+
+        # A layout that is no tuple is computed on demand, which is slow for thousands of rows.
+        name = (message.kind, message.identity)
+        skips_fields = name == self._setup_reply and not isinstance(message.layout, tuple)
+        fields = () if skips_fields else message.fields
+        if not is_complete:
+            fields = tuple(_clip_fields(fields, len(data)))
+
+        captured = CapturedMessage(
+            link=self._connection.link,
+            wire=self._reader.wire.name,
+            direction=self._direction,
+            connection=self._connection.number,
             kind=message.kind,
             identity=message.identity or message.kind,
             data=data,
-            fields=fields if known == end else tuple(_clip_fields(fields, len(data))),
-            at=self.times[0][1],
-            turn=begun.turn,
+            fields=fields,
+            at=self._arrival_time(pending.start),
+            turn=pending.turn,
             error=message.error,
-            offset=start,
+            offset=pending.start,
         )
-        if self.connection.brief and self.direction is Direction.DOWN and not is_more:
-            self.setup = (
-                (message.kind, message.identity) if message.identity and is_setup(sent) else None
-            )
-        return sent
+        if self._connection.brief and self._direction is Direction.DOWN and not skips_fields:
+            self._setup_reply = name if message.identity and is_setup(captured) else None
+        return captured
 
-    def _forget(self, offset: int) -> None:
-        """Drop bytes before `offset`."""
-        while self.gaps and self.gaps[0][0] < offset:
-            at, count = self.gaps.popleft()
-            del self.data[: at - self.base]
-            self.base = at + count
-            self.missing -= count
-        if offset > self.base:
-            del self.data[: offset - self.base]
-            self.base = offset
+    def _arrival_time(self, offset: int) -> float:
+        """Return when the byte at `offset` arrived, and forget the times of earlier bytes."""
+        while len(self._arrivals) > 1 and self._arrivals[1][0] <= offset:
+            self._arrivals.popleft()
+        return self._arrivals[0][1]
 
 
 def _clip_fields(fields: Iterable[Field], size: int) -> Iterator[Field]:
-    """Yield the fields that begin in the first `size` bytes of a message,
-    without what lies beyond.
-    """
+    """Yield the fields that start in the first `size` bytes, cut off at that size."""
     for field in fields:
         if field.at < size:
             length = None if field.length is None else min(field.length, size - field.at)
@@ -305,24 +340,24 @@ def _clip_fields(fields: Iterable[Field], size: int) -> Iterator[Field]:
 
 
 def _join_parts(data: bytes, message: Message, parts: Iterable[Part]) -> bytes:
-    """Return the message without the separators between the parts of an open field,
-    such as the sizes of chunks.
-    """
+    """Return a message without the separators between its parts, such as chunk sizes."""
     if not message.open:
         return data
-    at = message.size or 0
-    joined = bytearray(data[:at])
+    offset = message.size or 0
+    joined = bytearray(data[:offset])
     for part in parts:
-        joined += data[at + part.at : at + part.at + part.length]
-        at += part.size
+        joined += data[offset + part.at : offset + part.at + part.length]
+        offset += part.size
     return bytes(joined)
 
 
-def is_setup(sent: CapturedMessage) -> bool:
+def is_setup(message: CapturedMessage) -> bool:
     """Return whether the message only sets up a connection."""
-    names = _setup_names(sent.wire)
-    is_named = sent.kind.upper() in names or sent.identity.partition(" ")[0].upper() in names
-    return is_named or about_wire(sent.wire).is_setup(sent)
+    names = _setup_names(message.wire)
+    verb = message.identity.partition(" ")[0]
+    if message.kind.upper() in names or verb.upper() in names:
+        return True
+    return about_wire(message.wire).is_setup(message)
 
 
 @cache

@@ -1,4 +1,4 @@
-"""The proxy process behind a check: links through it, what they carried, and one flip at a time."""
+"""The proxy process behind a check: its links, their traffic, and one flip at a time."""
 
 from __future__ import annotations
 
@@ -30,56 +30,62 @@ OBSERVE = [
     }
     for stream in STREAMS.values()
 ]
+"""The toxics that record both directions of a link."""
+
 FLIP = "flip"
 """The name of the only toxic that changes data."""
 
-DELIVERY_S = 0.25
-"""How long to wait until the receiver's kernel acknowledges a flipped byte,
-which it may delay by 40 ms.
-"""
-POLL_S = 0.002
-"""Pause between two checks."""
+DELIVERY_TIMEOUT_S = 0.25
+"""How long to wait for the acknowledgement of a flipped byte. A kernel may delay it by 40 ms."""
+
+POLL_INTERVAL_S = 0.002
+"""Pause between two requests for a receipt."""
 
 
 class ProxyProcess:
     """A proxy on loopback that stops when this object is closed, or when this process dies.
 
-    It knows the wires that were added to this process by then.
+    It knows the wires that this process had added when it was started.
     """
 
     def __init__(self) -> None:
-        owner, self._owned = os.pipe()
-        wires = added_wires()
-        options = ["--port", "0", "--owner-fd", str(owner), *(f"--wire={where}" for where in wires)]
-        path = {"PYTHONPATH": os.pathsep.join(filter(None, sys.path))} if wires else {}
+        # The proxy exits when the write end of this pipe is closed.
+        read_end, self._owned = os.pipe()
+        command = [sys.executable, "-P", "-m", "straybit_faults.proxy"]
+        command += ["--port", "0", "--owner-fd", str(read_end)]
+        # Without SSL_CERT_FILE, aiohttp would load every certificate.
+        environment = {**os.environ, "SSL_CERT_FILE": os.devnull}
+        if wires := added_wires():
+            command += [f"--wire={wire}" for wire in wires]
+            environment["PYTHONPATH"] = os.pathsep.join(filter(None, sys.path))
         self._process = subprocess.Popen(
-            [sys.executable, "-P", "-m", "straybit_faults.proxy", *options],
-            pass_fds=[owner],
-            env={
-                **os.environ,
-                **path,
-                "SSL_CERT_FILE": os.devnull,
-            },  # or aiohttp would load every certificate
+            command,
+            pass_fds=[read_end],
+            env=environment,
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
             start_new_session=True,  # so that Ctrl-C only reaches the tests
         )
-        os.close(owner)
+        os.close(read_end)
+        self.address = self._read_address()
+
+    def _read_address(self) -> Address:
+        """Wait for the proxy's first line, which ends in http://HOST:PORT."""
         assert self._process.stdout is not None
-        says = self._process.stdout.readline().decode()  # a line that ends in http://HOST:PORT
-        host, _, port = says.strip().rpartition("/")[2].rpartition(":")
+        first_line = self._process.stdout.readline().decode().strip()
+        host, _, port = first_line.rpartition("/")[2].rpartition(":")
         if not port:
             _, errors = self._process.communicate()
             raise ProxyError(f"the proxy did not start: {errors.decode(errors='replace').strip()}")
-        self.address: Address = (host, int(port))
+        return host, int(port)
 
     def disown(self) -> None:
         """In a forked child, leave the proxy to the parent."""
         os.close(self._owned)
 
     def close(self) -> None:
-        """Stop the proxy, and wait until it has ended."""
+        """Stop the proxy, and wait until it has exited."""
         os.close(self._owned)
         self._process.communicate()
 
@@ -96,9 +102,9 @@ class ProxyLinks:
         self.wires: dict[str, str] = {}
         """The protocols of links, where they are not recognised by their first bytes."""
         self._reader = TrafficReader(self.wires, brief=brief)
-        self._next = 0
+        self._next_event = 0
         self._next_receipt = 0
-        self._listens: dict[Address, Address] = {}
+        self._listen_addresses: dict[Address, Address] = {}
         self.armed: str | None = None
         """The link that has an armed flip."""
         self._receipt: Receipt | None = None
@@ -108,54 +114,62 @@ class ProxyLinks:
 
         The link is created on first use.
         """
-        if (host, port) not in self._listens:
-            listen = self._find(host, port)
-            self._listens = {
-                server: here for server, here in self._listens.items() if here != listen
+        if (host, port) not in self._listen_addresses:
+            listen_address = self._find_or_create(host, port)
+            # The link may have led to another server, which has exited since.
+            self._listen_addresses = {
+                server: address
+                for server, address in self._listen_addresses.items()
+                if address != listen_address
             }
-            self._listens[host, port] = listen
-        return self._listens[host, port]
+            self._listen_addresses[host, port] = listen_address
+        return self._listen_addresses[host, port]
 
     def leads_here(self, host: str, port: int) -> bool:
         """Return whether that is the address of the proxy itself, or of one of its links."""
-        return (host, port) == self.api or (host, port) in self._listens.values()
+        return (host, port) == self.api or (host, port) in self._listen_addresses.values()
 
     def has(self, host: str, port: int) -> bool:
         """Return whether there is a link to that server."""
-        return (host, port) in self._listens or next(
-            link_names(host, port)
-        ) in self.server.proxies()
+        if (host, port) in self._listen_addresses:
+            return True
+        first_name = next(link_names(host, port))
+        return first_name in self.server.proxies()
 
     def names(self, servers: Iterable[Address]) -> frozenset[str]:
         """Return the names of the links to these servers.
 
         Raises ValueError if one of them has no link.
         """
-        known = {proxy.upstream: name for name, proxy in self.server.proxies().items()}
-        wanted = [format_address(*server) for server in servers]
-        for missing in (text for text in wanted if text not in known):
-            raise ValueError(f"no test connects to {missing}; tests use {', '.join(sorted(known))}")
-        return frozenset(known[text] for text in wanted)
+        names = {proxy.upstream: name for name, proxy in self.server.proxies().items()}
+        upstreams = [format_address(*server) for server in servers]
+        for upstream in upstreams:
+            if upstream not in names:
+                in_use = ", ".join(sorted(names))
+                raise ValueError(f"no test connects to {upstream}; tests use {in_use}")
+        return frozenset(names[upstream] for upstream in upstreams)
 
-    def close(self, listens: Iterable[Address]) -> None:
+    def close(self, listen_addresses: Iterable[Address]) -> None:
         """Close the links that listen on these addresses, with all their connections."""
-        gone = set(listens)
+        to_close = set(listen_addresses)
         for name, proxy in self.server.proxies().items():
-            if proxy.address in gone:
+            if proxy.address in to_close:
                 self.server.enable(name, False)
 
-    def _find(self, host: str, port: int) -> Address:
-        """Return the link to that server:
-        an existing one, one whose server on a random port is gone, or a new one.
+    def _find_or_create(self, host: str, port: int) -> Address:
+        """Return the address of the link to that server.
+
+        A link whose server had a random port and has exited is reused, so that it keeps its name.
         """
         upstream = format_address(host, port)
-        known = self.server.proxies()
+        proxies = self.server.proxies()
         for name in link_names(host, port):
-            if name not in known:
+            if name not in proxies:
                 return self.server.create(name, upstream, wire="auto", toxics=OBSERVE).address
-            if known[name].upstream == upstream:
-                return known[name].address
-            if is_gone(host, int(known[name].upstream.rpartition(":")[2])):
+            if proxies[name].upstream == upstream:
+                return proxies[name].address
+            previous_port = int(proxies[name].upstream.rpartition(":")[2])
+            if is_gone(host, previous_port):
                 return self.server.lead(name, upstream).address
         raise AssertionError("a fixed port has one name")
 
@@ -167,27 +181,26 @@ class ProxyLinks:
         """
         return self.read(self.passages(), since=since)
 
-    def read(self, passages: Iterable[TrafficEvent], *, since: float = 0.0) -> Capture:
-        """Return the messages in these passages, which must be all since the last call."""
-        return self._reader.read(passages, since=since)
+    def read(self, events: Iterable[TrafficEvent], *, since: float = 0.0) -> Capture:
+        """Return the messages in these events, which must be all events since the last call."""
+        return self._reader.read(events, since=since)
 
     def passages(self) -> list[TrafficEvent]:
         """Return what passed the links since the last call, and remove an armed flip."""
-        armed, self.armed = self.armed, None
-        traffic = self.server.traffic(
-            self._next, self._next_receipt, remove=None if armed is None else (armed, FLIP)
-        )
+        armed_toxic = None if self.armed is None else (self.armed, FLIP)
+        self.armed = None
+        traffic = self.server.traffic(self._next_event, self._next_receipt, remove=armed_toxic)
         if traffic.passages:
-            self._next = traffic.passages[-1].seq + 1
+            self._next_event = traffic.passages[-1].seq + 1
         if traffic.receipts:
             self._next_receipt = traffic.receipts[-1].seq + 1
         self._receipt = next(iter(traffic.receipts), None)
         return traffic.passages
 
-    def arm(self, shot: PlannedFlip) -> None:
-        """Arm a flip in the next message that `shot` names."""
-        toxic_in(shot.wire, shot.flip).arm(self.server, FLIP)
-        self.armed = shot.link
+    def arm(self, planned: PlannedFlip) -> None:
+        """Arm a flip in the next message that `planned` names."""
+        toxic_in(planned.wire, planned.flip).arm(self.server, FLIP)
+        self.armed = planned.link
 
     def arm_at(self, link: str, direction: Direction, aim: Mapping[str, Any]) -> None:
         """Add a flip with these attributes."""
@@ -195,14 +208,15 @@ class ProxyLinks:
         self.armed = link
 
     def receipt(self) -> Receipt | None:
-        """The receipt of the flip that the last `exchange` removed,
-        if the changed bytes reached their receiver.
+        """Return the receipt of the flip that the last `exchange` removed.
+
+        Return None unless the changed bytes reached their receiver.
         """
-        deadline = time.monotonic() + DELIVERY_S
+        deadline = time.monotonic() + DELIVERY_TIMEOUT_S
         while self._receipt is not None and self._receipt.delivered is None:
             if time.monotonic() > deadline:
                 return None
-            time.sleep(POLL_S)
+            time.sleep(POLL_INTERVAL_S)
             self._receipt = self.server.receipts(since=self._receipt.seq)[0]
         return self._receipt
 

@@ -1,6 +1,5 @@
-"""What unharmed runs of a test have in common: the messages that can be flipped, and their kinds.
+"""Compare the baseline runs of a test, to find the messages that can be flipped; pure.
 
-Pure.
 The kind of a message is its identity with `*` for the parts that change, such as `SET order:*`.
 """
 
@@ -27,17 +26,17 @@ _StreamKey = tuple[str, Direction, str]
 
 _SEPARATORS = re.compile(r"([\s:/?&=,;|.#@_-]+)")
 _VERSION = re.compile(r"v\d{1,2}")
-_REPEATED = re.compile(r"\*(?:[-_.]\*)+")
+_ADJACENT_WILDCARDS = re.compile(r"\*(?:[-_.]\*)+")
 
 
 class Recording(msgspec.Struct, frozen=True, kw_only=True):
-    """The unharmed runs of one test.
+    """The baseline runs of one test.
 
     `exchanges` omits the first run, which only fills caches and pools.
-    `took_s` is the duration of the longest one.
+    `took_s` is the duration of the longest run.
     `targets` has the messages that all runs sent.
-    `not_reached` has the kinds of messages that only some runs sent, or that set up connections,
-    and the values that differ between runs.
+    `not_reached` names what is not flipped: messages that only some runs sent, messages that set
+    up connections, and values that differ between runs.
     """
 
     exchanges: tuple[Capture, ...]
@@ -49,134 +48,145 @@ class Recording(msgspec.Struct, frozen=True, kw_only=True):
 def record(
     test: str, runs: Sequence[tuple[Capture, float]], checksums: Collection[bytes] = ()
 ) -> Recording:
-    """Compare unharmed runs, given with their durations in seconds. The first run is not compared.
+    """Compare baseline runs, given with their durations in seconds. The first run is not compared.
 
-    `checksums` are those that the test's process computed; they are no data.
+    `checksums` are those that the test's process computed. They don't count as data.
     """
-    known, talks = Checksums(checksums), Conversations([exchange for exchange, _ in runs])
-    exchanges = [exchange for exchange, _ in runs[1:]]
-    streams = [_streams(exchange) for exchange in exchanges]
-    targets: list[Candidate] = []
-    varying: set[str] = set()
-    missed = {
-        (stream, generalise(sent.identity))
-        for stream, sents in _streams(runs[0][0]).items()
-        for sent in sents
-    }
-    for stream in sorted(set().union(*streams)):
-        found = _common(test, [one.get(stream, []) for one in streams], known, talks, varying)
-        missed |= {
-            (stream, generalise(sent.identity)) for one in streams for sent in one.get(stream, [])
-        }
-        missed -= {(stream, generalise(target.sent.identity)) for target in found}
-        targets += found
-    requests = {
-        f"{kind} ({display_name(link)})"
-        for (link, direction, _), kind in missed
-        if direction is Direction.UP
-    }
+    known_checksums = Checksums(checksums)
+    captures = [capture for capture, _ in runs]
+    conversations = Conversations(captures)
+    compared_runs = [_by_stream(capture) for capture in captures[1:]]
+
+    candidates: list[Candidate] = []
+    not_reached: set[str] = set()
+    for stream in sorted(set().union(*compared_runs)):
+        messages_by_run = [streams.get(stream, []) for streams in compared_runs]
+        for kind, ordinal, versions in _common_messages(messages_by_run):
+            varying = _varying_values(versions)
+            not_reached.update(f"{name} in {kind}" for name in varying)
+            message = versions[-1]
+            values = tuple(_flippable_values(message, varying, known_checksums, conversations))
+            candidates.append(
+                Candidate(test=test, kind=kind, ordinal=ordinal, sent=message, values=values)
+            )
+    not_reached |= _missed_requests(captures, candidates)
+
     return Recording(
-        exchanges=tuple(exchanges),
+        exchanges=tuple(captures[1:]),
         took_s=max(took_s for _, took_s in runs[1:]),
-        targets=tuple(targets),
-        not_reached=tuple(sorted(varying | requests)),
+        targets=tuple(candidates),
+        not_reached=tuple(sorted(not_reached)),
     )
 
 
-def _streams(exchange: Capture) -> dict[_StreamKey, list[CapturedMessage]]:
-    found: dict[_StreamKey, list[CapturedMessage]] = defaultdict(list)
-    for sent in exchange.messages:
-        found[sent.link, sent.direction, sent.kind].append(sent)
-    return found
+def _by_stream(capture: Capture) -> dict[_StreamKey, list[CapturedMessage]]:
+    streams: dict[_StreamKey, list[CapturedMessage]] = defaultdict(list)
+    for message in capture.messages:
+        streams[message.link, message.direction, message.kind].append(message)
+    return streams
 
 
-def _common(
-    test: str,
-    runs: Sequence[Sequence[CapturedMessage]],
-    checksums: Checksums,
-    talks: Conversations,
-    varying: set[str],
-) -> list[Candidate]:
-    """Return the messages of one stream that every run sent,
-    and add the values that differ to `varying`.
-    """
-    kinds = _kinds(runs)
-    last = runs[-1]
-    targets = []
-    for kind in sorted(set(kinds.values())):
-        equals = [
-            [place for place, sent in enumerate(run) if matches(kind, sent.identity)]
-            for run in runs
-        ]
-        for ordinal, place in enumerate(equals[-1][: min(map(len, equals))]):
-            if kinds[last[place].identity] == kind and not is_setup(
-                last[place]
-            ):  # `SET a:*` also matches `SET a:*:b`
-                equal = [run[found[ordinal]] for run, found in zip(runs, equals, strict=True)]
-                names = _varying(equal)
-                varying.update(f"{name} in {kind}" for name in names)
-                values = tuple(_values(last[place], names, checksums, talks))
-                targets.append(
-                    Candidate(
-                        test=test, kind=kind, ordinal=ordinal, sent=last[place], values=values
-                    )
-                )
-    return targets
+def _missed_requests(captures: Sequence[Capture], candidates: Sequence[Candidate]) -> set[str]:
+    """Return the names of the requests that some run sent, but that cannot be flipped."""
 
+    def key_of(message: CapturedMessage) -> tuple[str, Direction, str, str]:
+        return message.link, message.direction, message.kind, generalise(message.identity)
 
-def _varying(equal: Sequence[CapturedMessage]) -> set[str]:
-    """Return the names of the values that differ between these messages.
-
-    Encrypted data always does.
-    """
-    if all(sent.data == equal[-1].data for sent in equal):
-        return set()
-    *others, last = map(_contents, equal)
+    missed = set()
+    for capture in captures:
+        missed.update(map(key_of, capture.messages))
+    missed -= {key_of(candidate.sent) for candidate in candidates}
     return {
-        name for name, content in last.items() if any(one.get(name) != content for one in others)
-    } - {ENCRYPTED}
+        f"{kind} ({display_name(link)})"
+        for link, direction, _, kind in missed
+        if direction is Direction.UP
+    }
 
 
-def _values(
-    sent: CapturedMessage, varying: Collection[str], checksums: Checksums, talks: Conversations
+def _common_messages(
+    runs: Sequence[Sequence[CapturedMessage]],
+) -> Iterator[tuple[str, int, Sequence[CapturedMessage]]]:
+    """Yield the messages of one stream that every run sent, except those that set it up.
+
+    Each item has the kind, the ordinal among the messages of that kind, and the version of the
+    message in each run.
+    """
+    kinds = _kinds_by_identity(runs)
+    for kind in sorted(set(kinds.values())):
+        matching_by_run = [_matching(kind, run) for run in runs]
+        for ordinal, versions in enumerate(zip(*matching_by_run, strict=False)):
+            latest = versions[-1]
+            # `SET a:*` also matches `SET a:*:b`, which is a kind of its own.
+            if kinds[latest.identity] == kind and not is_setup(latest):
+                yield kind, ordinal, versions
+
+
+def _matching(kind: str, messages: Sequence[CapturedMessage]) -> list[CapturedMessage]:
+    return [message for message in messages if matches(kind, message.identity)]
+
+
+def _varying_values(versions: Sequence[CapturedMessage]) -> set[str]:
+    """Return the names of the values that differ between the versions of a message."""
+    if all(version.data == versions[-1].data for version in versions):
+        return set()
+    *earlier, latest = map(_contents, versions)
+    varying = set()
+    for name, content in latest.items():
+        if any(contents.get(name) != content for contents in earlier):
+            varying.add(name)
+    # Encrypted data always differs, and is flipped nevertheless.
+    return varying - {ENCRYPTED}
+
+
+def _flippable_values(
+    message: CapturedMessage,
+    varying: Collection[str],
+    checksums: Checksums,
+    conversations: Conversations,
 ) -> Iterator[Value]:
-    """Yield the data in a message, except what differs between runs, and checksums."""
-    if talks.is_login(sent):
+    """Yield the values in a message, except logins, checksums and what differs between runs."""
+    if conversations.is_login(message):
         return
-    label = talks.label(sent)
-    for value in data_in(sent):
-        if value.name not in varying:
-            named = (
-                msgspec.structs.replace(value, name=f"{value.name} of {label}") if label else value
-            )
-            yield from checksums.without(sent.data, named)
+    label = conversations.label(message)
+    for value in data_in(message):
+        if value.name in varying:
+            continue
+        name = f"{value.name} of {label}" if label else value.name
+        yield from checksums.without(message.data, msgspec.structs.replace(value, name=name))
 
 
-def _contents(sent: CapturedMessage) -> dict[str, bytes]:
-    """Return everything that belongs to each value."""
-    found: dict[str, bytes] = {}
-    for value in data_in(sent):
-        found[value.name] = (
-            found.get(value.name, b"") + b"\0" + sent.data[value.at : value.at + value.length]
-        )
-    return found
+def _contents(message: CapturedMessage) -> dict[str, list[bytes]]:
+    """Return the bytes of each value, which may occur several times."""
+    contents: dict[str, list[bytes]] = defaultdict(list)
+    for value in data_in(message):
+        contents[value.name].append(message.data[value.at : value.at + value.length])
+    return contents
 
 
-def _kinds(runs: Sequence[Sequence[CapturedMessage]]) -> dict[str, str]:
+def _kinds_by_identity(runs: Sequence[Sequence[CapturedMessage]]) -> dict[str, str]:
     """Return the kind of each identity.
 
-    If only one run has an identity, merge it with its counterparts in others.
+    An identity that some runs lack, such as one with a random name in it, is merged with its
+    counterparts in the other runs.
     """
-    kinds = {sent.identity: generalise(sent.identity) for run in runs for sent in run}
-    everywhere = set.intersection(*({kinds[one.identity] for one in run} for run in runs))
-    lonely = [
-        [one.identity for one in run if kinds[one.identity] not in everywhere] for run in runs
-    ]
-    for several in zip(*lonely, strict=False):
-        first, *others = map(kinds.__getitem__, several)
-        for other in others:
-            first = merge(first, other) or first
-        kinds.update((identity, first) for identity in several if matches(first, identity))
+    kinds: dict[str, str] = {}
+    kinds_by_run = []
+    for run in runs:
+        kinds_in_run = {message.identity: generalise(message.identity) for message in run}
+        kinds.update(kinds_in_run)
+        kinds_by_run.append(set(kinds_in_run.values()))
+    in_every_run = set.intersection(*kinds_by_run)
+
+    def unmatched(run: Sequence[CapturedMessage]) -> list[str]:
+        return [message.identity for message in run if kinds[message.identity] not in in_every_run]
+
+    for counterparts in zip(*map(unmatched, runs), strict=False):
+        merged = kinds[counterparts[0]]
+        for identity in counterparts[1:]:
+            merged = merge(merged, kinds[identity]) or merged
+        for identity in counterparts:
+            if matches(merged, identity):
+                kinds[identity] = merged
     return kinds
 
 
@@ -184,20 +194,20 @@ def _kinds(runs: Sequence[Sequence[CapturedMessage]]) -> dict[str, str]:
 def generalise(identity: str) -> str:
     """Write `*` for each part that has a digit: `GET order:7` becomes `GET order:*`."""
     verb, space, rest = identity.partition(" ")
-    parts = ["*" if _changes(part) else part for part in _SEPARATORS.split(rest)]
-    return verb + space + _REPEATED.sub("*", "".join(parts))
+    parts = ["*" if _is_variable(part) else part for part in _SEPARATORS.split(rest)]
+    return verb + space + _ADJACENT_WILDCARDS.sub("*", "".join(parts))
 
 
-def merge(one: str, other: str) -> str | None:
-    """Return the kind that includes both.
-
-    None if they differ in more than the values of some parts.
-    """
-    ours, theirs = _SEPARATORS.split(one), _SEPARATORS.split(other)
-    if len(ours) != len(theirs) or ours[0] != theirs[0] or ours[1::2] != theirs[1::2]:
+def merge(first: str, second: str) -> str | None:
+    """Return the kind that matches both, or None if their verbs or separators differ."""
+    # Words and separators alternate in these lists.
+    first_parts = _SEPARATORS.split(first)
+    second_parts = _SEPARATORS.split(second)
+    if first_parts[0] != second_parts[0] or first_parts[1::2] != second_parts[1::2]:
         return None
-    return "".join(a if a == b else "*" for a, b in zip(ours, theirs, strict=True))
+    pairs = zip(first_parts, second_parts, strict=True)
+    return "".join(part if part == other else "*" for part, other in pairs)
 
 
-def _changes(part: str) -> bool:
+def _is_variable(part: str) -> bool:
     return any(map(str.isdigit, part)) and not _VERSION.fullmatch(part)

@@ -10,12 +10,12 @@ from typing import Any
 
 from straybit.target import Address
 
+_LOOPBACK_ALIASES = {"localhost": "127.0.0.1", "": "127.0.0.1", "0.0.0.0": "127.0.0.1", "::": "::1"}
+
 
 def usual_name(host: str) -> str:
     """Return the same name for all names of this machine, since servers are told apart by name."""
-    return {"localhost": "127.0.0.1", "": "127.0.0.1", "0.0.0.0": "127.0.0.1", "::": "::1"}.get(
-        host, host
-    )
+    return _LOOPBACK_ALIASES.get(host, host)
 
 
 _DIRECT: ContextVar[bool] = ContextVar("direct", default=False)
@@ -31,19 +31,22 @@ def direct() -> Iterator[None]:
         _DIRECT.reset(token)
 
 
-_connected: set[int] = set()
+_redirected_descriptors: set[int] = set()
 """File descriptors of sockets that were redirected to a link; some may be closed."""
 
 
 def acknowledge() -> None:
-    """Make the kernel acknowledge received data at once, not up to 40 ms later,
-    because receipts depend on it.
+    """Make the kernel acknowledge received data now, and not up to 40 ms later.
+
+    A flip counts as delivered only when it was acknowledged.
     """
-    for descriptor in tuple(_connected) if hasattr(socket, "TCP_QUICKACK") else ():
+    if not hasattr(socket, "TCP_QUICKACK"):
+        return
+    for descriptor in tuple(_redirected_descriptors):
         try:
             sock = socket.socket(fileno=descriptor)
-        except OSError:  # closed, or something else by now
-            _connected.discard(descriptor)
+        except OSError:  # closed, or no longer a socket
+            _redirected_descriptors.discard(descriptor)
             continue
         with suppress(OSError):
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_QUICKACK, 1)
@@ -51,79 +54,79 @@ def acknowledge() -> None:
 
 
 class Redirect:
-    """While installed, redirects every TCP connection of a Python client as `route` says.
+    """While installed, sends every TCP connection to the address that `route` returns.
 
-    None leaves it unchanged.
-    If `route` raises OSError, the client gets that error.
+    If `route` returns None, the connection is left alone. If it raises OSError, the client gets
+    that error.
+
     This works for clients that use Python's sockets: redis-py, urllib3, asyncio and most drivers.
-    It does not work for libpq and other C libraries, or for uvloop,
-    which make their own connections.
+    It does not work for libpq and other C libraries, or for uvloop, which make their own
+    connections.
     """
 
     def __init__(self, route: Callable[[str, int], Address | None]) -> None:
         self.route = route
         self.others: set[str] = set()
         """Descriptions of connections that no link can carry."""
-        self._ours: set[Callable[..., Any]] = set()
-        self._usual: dict[tuple[type, str], Any] = {}
+        self._wrappers: set[Callable[..., Any]] = set()
+        self._originals: dict[tuple[type, str], Any] = {}
         """The original method of each class of sockets; None if the class inherits it."""
 
     @property
     def is_installed(self) -> bool:
         """Whether a new socket's connection would be redirected."""
-        return socket.socket.connect in self._ours
+        return socket.socket.connect in self._wrappers
 
     def install(self) -> None:
         """Replace `connect` and `connect_ex` of all sockets, and record datagrams.
 
-        Repeat this as often as you like.
-        Others replace the same methods:
-        gevent and eventlet bring their own class, pytest-socket restores the originals
+        It is safe to call this again, and often necessary, because libraries replace the same
+        methods: gevent and eventlet bring their own class, and pytest-socket restores the originals
         after each test. Their methods are then called with the new address.
         """
-        kind = socket.socket
-        for name, replace in (
-            ("connect", self._wrap_connect),
-            ("connect_ex", self._wrap_connect),
-            ("sendto", self._wrap_sendto),
-        ):
-            method = getattr(kind, name)
-            if method not in self._ours:
-                self._usual.setdefault((kind, name), vars(kind).get(name))
-                ours = replace(method)
-                self._ours.add(ours)
-                setattr(kind, name, ours)
+        socket_class = socket.socket
+        wrap_by_name = {
+            "connect": self._wrap_connect,
+            "connect_ex": self._wrap_connect,
+            "sendto": self._wrap_sendto,
+        }
+        for name, wrap in wrap_by_name.items():
+            method = getattr(socket_class, name)
+            if method not in self._wrappers:
+                self._originals.setdefault((socket_class, name), vars(socket_class).get(name))
+                wrapper = wrap(method)
+                self._wrappers.add(wrapper)
+                setattr(socket_class, name, wrapper)
 
     def remove(self) -> None:
         """Put the previous methods back."""
-        for (kind, name), method in self._usual.items():
+        for (socket_class, name), method in self._originals.items():
             if method is not None:
-                setattr(kind, name, method)
-            elif name in vars(kind):
-                delattr(kind, name)
-        self._usual.clear()
+                setattr(socket_class, name, method)
+            elif name in vars(socket_class):
+                delattr(socket_class, name)
+        self._originals.clear()
 
     def _wrap_connect(self, connect: Callable[..., Any]) -> Callable[..., Any]:
-        def redirected(sock: socket.socket, address: Any) -> Any:  # noqa: ANN401 - as socket has it
+        def redirected(sock: socket.socket, address: Any) -> Any:  # noqa: ANN401 - as in socket
             return connect(sock, self._translate(sock, address))
 
         return redirected
 
     def _wrap_sendto(self, sendto: Callable[..., Any]) -> Callable[..., Any]:
-        def noted(sock: socket.socket, data: Any, *rest: Any) -> Any:  # noqa: ANN401 - flags may come first
+        def recorded(sock: socket.socket, data: Any, *rest: Any) -> Any:  # noqa: ANN401 - flags may come first
             if sock.type != socket.SOCK_STREAM:
                 self._translate(sock, rest[-1])
             return sendto(sock, data, *rest)
 
-        return noted
+        return recorded
 
-    def _translate(self, sock: socket.socket, address: Any) -> Any:  # noqa: ANN401 - as socket has it
+    def _translate(self, sock: socket.socket, address: Any) -> Any:  # noqa: ANN401 - as in socket
         if _DIRECT.get():
             return address
         if sock.family == socket.AF_UNIX:
-            self.others.add(
-                f"the Unix socket {address if isinstance(address, str) else '(unnamed)'}"
-            )
+            path = address if isinstance(address, str) else "(unnamed)"
+            self.others.add(f"the Unix socket {path}")
             return address
         if sock.family not in (socket.AF_INET, socket.AF_INET6):
             return address
@@ -131,8 +134,14 @@ class Redirect:
         if sock.type != socket.SOCK_STREAM:
             self.others.add(f"{host}:{port} over UDP")
             return address
-        found = self.route(host, port)
-        if found is None:
+        link_address = self.route(host, port)
+        if link_address is None:
             return address
-        _connected.add(sock.fileno())
-        return found if sock.family == socket.AF_INET else (f"::ffff:{found[0]}", found[1], 0, 0)
+        _redirected_descriptors.add(sock.fileno())
+        return link_address if sock.family == socket.AF_INET else _as_ipv6(link_address)
+
+
+def _as_ipv6(address: Address) -> tuple[str, int, int, int]:
+    """Return the mapped address through which an IPv6 socket reaches a link, which has IPv4."""
+    host, port = address
+    return (f"::ffff:{host}", port, 0, 0)
