@@ -92,7 +92,7 @@ def _missed_requests(captures: Sequence[Capture], candidates: Sequence[Candidate
     def key_of(message: CapturedMessage) -> tuple[str, Direction, str, str]:
         return message.link, message.direction, message.kind, generalise(message.identity)
 
-    missed = set()
+    missed: set[tuple[str, Direction, str, str]] = set()
     for capture in captures:
         missed.update(map(key_of, capture.messages))
     missed -= {key_of(candidate.sent) for candidate in candidates}

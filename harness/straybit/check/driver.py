@@ -61,7 +61,9 @@ class CheckDriver:
                 continue
             if not runs:
                 continue
-            checksums = {digest for run in runs for digest in run.seen.noted.made}
+            checksums: set[bytes] = set()
+            for run in runs:
+                checksums |= run.seen.noted.made
             traffic = [(run.exchange, run.took_s) for run in runs]
             self.recordings[subject] = record(subject, traffic, checksums)
             self.listed[subject] = max(run.seen.listed for run in runs)
@@ -142,8 +144,8 @@ class CheckDriver:
         limit_s = self._limit_s(subject)
         trouble = self._rerun.restore(subject, limit_s, remedies=remedies, find_damage=find_damage)
         if trouble:
-            why = "no longer passes without a flip, even in a new process"
-            self._skip(subject, f"{why}; a flip may have left lasting damage: {trouble}")
+            reason = "no longer passes without a flip, even in a new process"
+            self._skip(subject, f"{reason}; a flip may have left lasting damage: {trouble}")
 
     def _watch_baseline(self, *, follows: bool = False) -> None:
         if self.inside is not None:
@@ -177,6 +179,6 @@ class CheckDriver:
     def _limit_s(self, subject: str) -> float:
         return max(MIN_HANG_S, HANG_FACTOR * self.recordings[subject].took_s)
 
-    def _skip(self, subject: str, why: str) -> None:
+    def _skip(self, subject: str, reason: str) -> None:
         self.recordings.pop(subject, None)
-        self.skipped.append(Skipped(subject, why))
+        self.skipped.append(Skipped(subject, reason))

@@ -99,9 +99,9 @@ class FlipJudge:
     def _explain_watched(self, probe: Probe[TracedFlip], run: SubjectRun) -> Explained:
         """Explain a run of a test by tracing its checksums and exceptions."""
         flip = probe.fault.flip
-        listed = self._driver.listed[probe.subject]
+        baseline_listed = self._driver.listed[probe.subject]
         saw_damage = bool(run.seen.noted.of_damage)
-        if not (run.evidence.has_effect or saw_damage or run.seen.listed > listed):
+        if not (run.evidence.has_effect or saw_damage or run.seen.listed > baseline_listed):
             return run, True
         key = (probe.subject, flip.value_key, run.end, saw_damage, run.seen.listed)
         explanation = self._explanations.get(key)
@@ -109,8 +109,8 @@ class FlipJudge:
             explanation = yield from explain(
                 probe,
                 run,
-                listed=listed,
-                usual=lambda: self._driver.baseline_exceptions(probe.subject),
+                listed=baseline_listed,
+                baseline_exceptions=lambda: self._driver.baseline_exceptions(probe.subject),
             )
             self._explanations[key] = explanation
         completed = run.with_evidence(

@@ -1,6 +1,4 @@
-"""The evidence of a repetition, its outcome by the table of all trials,
-and what reports of checks call that; pure.
-"""
+"""The evidence about one flip, its outcome, and the name that a check gives that outcome; pure."""
 
 from __future__ import annotations
 
@@ -13,7 +11,7 @@ from straybit.outcome import Evidence, Outcome, judge
 
 
 class FlipResult(StrEnum):
-    """What became of one flipped bit."""
+    """The effect of one flipped bit."""
 
     INVALID = "invalid"
     HUNG = "hung"
@@ -24,18 +22,17 @@ class FlipResult(StrEnum):
 
 
 class FlipEvidence(msgspec.Struct, frozen=True, kw_only=True):
-    """What was observed in one repetition.
+    """What was observed in one run with a flip.
 
-    `wire` describes what the links showed but did not show in any unharmed run.
-    `raised` names exceptions that no unharmed run raised, even if something caught them.
-    `check` names the check that noticed the damage, because it can tell damage from data.
-    `is_wrong` means that the test received the wrong value;
-    whatever it did then says nothing about the product.
-    `is_impartial` means that the subject doesn't know the right values, such as a command.
-    `is_harmless` means that everything that a command prints
-    and leaves behind is right in spite of the flip.
-    `is_unread` means that the value was sent with a checksum, or over TLS,
-    and nobody had a chance to verify it.
+    `wire` describes events on the links that no baseline run had.
+    `raised` names exceptions that no baseline run raised, even if something caught them.
+    `check` names the integrity check that noticed the damage.
+    `is_wrong` means that the test received the wrong value. Whatever it did then says nothing
+    about the product.
+    `is_impartial` means that the subject doesn't know the right values, as is true of a command.
+    `is_harmless` means that a command's output and state are right in spite of the flip.
+    `is_unread` means that the value was sent with a checksum or over TLS, but was never read, so
+    nothing could verify it.
     """
 
     delivered: bool
@@ -52,7 +49,7 @@ class FlipEvidence(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def has_effect(self) -> bool:
-        """Whether anything differed from unharmed runs, even if the flip was not delivered."""
+        """Whether anything differed from baseline runs, even if the flip was not delivered."""
         return self.hung or bool(self.wire) or self.failure is not None or self.state_differs
 
     @property
@@ -62,14 +59,13 @@ class FlipEvidence(msgspec.Struct, frozen=True, kw_only=True):
             return (self.check,)
         if self.is_wrong:
             return ()
-        failed = (self.failure.what,) if self.failure is not None and self.failure.notices else ()
-        return (*self.wire, *self.raised, *failed)
+        if self.failure is not None and self.failure.notices:
+            return (*self.wire, *self.raised, self.failure.what)
+        return (*self.wire, *self.raised)
 
     @property
     def by_check(self) -> bool:
-        """Whether a check noticed, and not luck:
-        it would have caught any other bit of the value as well.
-        """
+        """Whether a check noticed, which would also catch any other bit. The opposite is luck."""
         return bool(self.check) or (self.failure is not None and self.failure.by_check)
 
 
@@ -77,9 +73,10 @@ ENDINGS = {
     "invalid": "no receipt proves that the flip was delivered; never counted",
     "noticed by a check": "TLS, a checksum or an exception that you listed told damage from data",
     "hung": "the test took over 10 times as long as usual, and at least 2 s",
-    "noticed by luck": "there was an error reply, a lost connection, "
-    "a repeated request or an exception "
-    "that did not occur without a flip",
+    "noticed by luck": (
+        "there was an error reply, a lost connection, a repeated request or an exception "
+        "that did not occur without a flip"
+    ),
     "returned wrong data": "the test failed because it received wrong data",
     "stored wrong data": "the test passed, but left different data behind",
     "pass": "the test passed, even if it received wrong data",
@@ -88,21 +85,19 @@ ENDINGS = {
 
 
 def outcome_of(evidence: FlipEvidence) -> Outcome:
-    """Return the outcome of a repetition.
-
-    The connections of a subject that hangs are cut,
-    so its errors and its state then say nothing about the flip.
-    """
+    """Return the outcome of a run with a flip, by the same table as for trials."""
     if evidence.hung and not evidence.by_check:
+        # straybit closed the subject's connections, so its errors and state prove nothing.
         return judge(Evidence(delivered=evidence.delivered, hung=True))
-    by = evidence.noticed_by or ("a check",) * evidence.by_check
-    served = evidence.failure is not None and not by
+    detected_by = evidence.noticed_by
+    if evidence.by_check and not detected_by:
+        detected_by = ("a check",)
     return judge(
         Evidence(
             delivered=evidence.delivered,
-            detected_by=by,
+            detected_by=detected_by,
             adopted=evidence.state_differs,
-            served=served,
+            served=evidence.failure is not None and not detected_by,
         )
     )
 

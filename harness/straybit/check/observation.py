@@ -15,15 +15,16 @@ from straybit_faults.receipt import Receipt
 
 
 class CallTrace(msgspec.Struct, frozen=True, kw_only=True):
-    """What one call of a test showed from the inside.
+    """What was traced inside the process during one call of a test.
 
-    `listed` counts the exceptions that `straybit_integrity_errors` lists,
-    even if something caught them.
-    `errors` says where each exception that pytest reported was raised, and `texts` what it said.
+    `noted` has the checksums that were computed.
+    `listed` counts the exceptions that `straybit_integrity_errors` lists, even if they were caught.
+    `errors` says where each exception that pytest reported was raised, and `texts` has its message.
     `is_own` means that the test itself raised all of them, by an assertion or a lookup.
-    `raised` has the exceptions that were raised in functions which the test called,
-    and `reached` says whether one
-    of these functions returned the damaged value. Both are known only if the call was followed.
+
+    Two more are known only if function calls were traced:
+    `raised` has the exceptions that were raised in functions that the test called.
+    `reached` says whether one of these functions returned the damaged value to the test.
     """
 
     noted: Digests = Digests()
@@ -39,24 +40,25 @@ class Inside(Protocol):
     """Looks into the process of a subject, if that is possible; see `insight`."""
 
     def watch(self, damage: FlippedBytes | None, *, believes: bool, follows: bool) -> None:
-        """Watch a damaged value until the next `watch`.
+        """Watch for damaged bytes until the next `watch`.
 
-        With `believes`, checksum functions believe it.
+        With `believes`, checksums are computed as if the bit were intact.
+        With `follows`, function calls and exceptions are traced.
         """
 
     def seen(self) -> CallTrace | None:
-        """Return what happened since `watch`; None if the process is gone."""
+        """Return what happened since `watch`, or None if the process has exited."""
 
 
 class SubjectRun(msgspec.Struct, frozen=True, kw_only=True):
     """One run of a subject, with or without a flip.
 
-    It ended at `ended`, in seconds since the epoch.
-    `seen` is empty unless `was_watched`:
-    the process of a command cannot be watched, and that of a test may have died.
-    `sent` is the flipped message,
-    and `differences` says how `state` differs from that of unharmed runs.
-    `began_clean` means that the subject had passed a run without a flip since the previous flip.
+    `ended` is in seconds since the epoch.
+    `seen` is empty unless `was_watched`. The process of a command cannot be watched, and that of a
+    test may have died.
+    `sent` is the flipped message.
+    `differences` says how `state` differs from that of baseline runs.
+    `began_clean` means that the subject had passed a baseline run since the previous flip.
     """
 
     evidence: FlipEvidence
@@ -72,14 +74,13 @@ class SubjectRun(msgspec.Struct, frozen=True, kw_only=True):
     began_clean: bool = True
 
     def with_evidence(self, **changes: Any) -> SubjectRun:  # noqa: ANN401 - fields of FlipEvidence
-        """Return the same with other evidence."""
-        return msgspec.structs.replace(
-            self, evidence=msgspec.structs.replace(self.evidence, **changes)
-        )
+        """Return a copy in which these fields of the evidence are changed."""
+        evidence = msgspec.structs.replace(self.evidence, **changes)
+        return msgspec.structs.replace(self, evidence=evidence)
 
     @property
     def end(self) -> tuple[object, ...]:
-        """Return everything by which the ends of two runs can be compared, except for words."""
+        """A key for comparing how two runs ended, without the messages of exceptions."""
         if self.evidence.hung:
             return ("hung",)  # everything else depends on the moment at which it was stopped
         return (
@@ -91,5 +92,5 @@ class SubjectRun(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def refusals(self) -> tuple[str, ...]:
-        """Return the error replies that no unharmed run got."""
+        """The error replies that no baseline run got."""
         return tuple(text for text in self.evidence.wire if ANSWERED in text)

@@ -1,6 +1,4 @@
-"""What becomes of damage in each value that the product sends or receives:
-the judgement that counts; pure.
-"""
+"""The verdict on each value, from the results of all flips in it; pure."""
 
 from __future__ import annotations
 
@@ -15,15 +13,18 @@ from straybit.check.judge import FlipResult
 from straybit.check.result import Repetition
 
 ENOUGH = 5
-"""Number of flips that must all be noticed before a value counts as protected,
-unless it has fewer plausible ones.
+"""Number of flips that must all be noticed before a value counts as protected.
+
+Fewer will do if the value has fewer plausible bits.
 """
 
 MAX_FLIPS = 20
-"""Maximum number of flips in a value, if they do not arrive or no test reads it again."""
+"""Maximum number of flips in a value. It applies if flips are not delivered or never read."""
 
-LONG = 256
+MIN_LONG_FIELD_BYTES = 256
 """In a field of this many bytes or more, one harmless flip says nothing about the rest of it."""
+
+_UNNOTICED = (FlipResult.PASSED, FlipResult.RETURNED, FlipResult.STORED)
 
 
 class Protection(StrEnum):
@@ -44,12 +45,12 @@ class JudgedValue(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def name(self) -> str:
-        """Return the value's name."""
+        """The value's name."""
         return self.shot.value
 
     @property
     def noticed_by(self) -> str:
-        """Return what refused the damage."""
+        """What refused the damage; empty if the value lets it through."""
         if self.verdict is Protection.THROUGH:
             return ""
         if self.example.evidence.is_unread:
@@ -57,69 +58,80 @@ class JudgedValue(msgspec.Struct, frozen=True, kw_only=True):
         return "; ".join(self.example.evidence.noticed_by) or self.example.ending.value
 
 
-def lets_through(one: Repetition) -> bool:
-    """Return whether damage passed:
-    nothing noticed it, or only the test did, because it knows the right value.
-    """
-    if not one.confirmed or one.shot.control or one.evidence.is_harmless or one.evidence.is_unread:
+def lets_through(repetition: Repetition) -> bool:
+    """Return whether damage passed: nothing noticed it, or only the test did."""
+    evidence = repetition.evidence
+    if not repetition.confirmed or repetition.shot.control:
         return False
-    return (
-        one.ending in (FlipResult.PASSED, FlipResult.RETURNED, FlipResult.STORED)
-        or one.evidence.is_wrong
-    )
+    if evidence.is_harmless or evidence.is_unread:
+        return False
+    return repetition.ending in _UNNOTICED or evidence.is_wrong
 
 
 def judge_values(
     repetitions: Iterable[Repetition],
-    key: Callable[[PlannedFlip], object] = lambda shot: shot.value_key,
+    key: Callable[[PlannedFlip], object] = lambda flip: flip.value_key,
 ) -> tuple[JudgedValue, ...]:
-    """Judge each value that matters for the result,
-    in the order in which values were first flipped.
+    """Judge each value that matters for the result, in the order of their first flips.
 
     Flips with the same `key` count together.
     """
-    found: dict[object, list[Repetition]] = defaultdict(list)
-    for one in repetitions:
-        is_void = one.ending is FlipResult.INVALID or one.shot.control or one.evidence.is_harmless
-        if one.shot.value and not is_void:
-            found[key(one.shot)].append(one)
-    return tuple(_judge_value(flips) for flips in found.values())
+    flips_by_value: dict[object, list[Repetition]] = defaultdict(list)
+    for repetition in repetitions:
+        if _counts(repetition):
+            flips_by_value[key(repetition.shot)].append(repetition)
+    return tuple(_judge_value(flips) for flips in flips_by_value.values())
+
+
+def _counts(repetition: Repetition) -> bool:
+    """Return whether a flip really changed a value that the subject uses."""
+    if not repetition.shot.value or repetition.shot.control:
+        return False
+    return repetition.ending is not FlipResult.INVALID and not repetition.evidence.is_harmless
 
 
 def is_settled(flips: Sequence[Repetition]) -> bool:
     """Return whether another flip in the same value would tell nothing new."""
-    if any(lets_through(one) or (one.evidence.is_harmless and _is_short(one)) for one in flips):
-        return True
+    for flip in flips:
+        if lets_through(flip):
+            return True
+        if flip.evidence.is_harmless and _is_in_short_field(flip):
+            return True
     return sum(map(is_telling, flips)) >= ENOUGH or len(flips) >= MAX_FLIPS
 
 
-def is_telling(one: Repetition) -> bool:
+def is_telling(repetition: Repetition) -> bool:
     """Return whether the flip arrived, and a check had a chance to notice it."""
-    return one.evidence.delivered and not one.evidence.is_unread
+    return repetition.evidence.delivered and not repetition.evidence.is_unread
 
 
-def _is_short(one: Repetition) -> bool:
-    return one.receipt is None or (one.receipt.field_size or LONG) < LONG
+def _is_in_short_field(repetition: Repetition) -> bool:
+    if repetition.receipt is None:
+        return True
+    size = repetition.receipt.field_size or MIN_LONG_FIELD_BYTES
+    return size < MIN_LONG_FIELD_BYTES
 
 
-def _is_check(one: Repetition, flips: int) -> bool:
-    """Return whether a check noticed.
-
-    If a subject knows no right values, whatever refuses every flip is one.
-    """
-    return one.evidence.by_check or (
-        one.evidence.is_impartial and one.ending is FlipResult.NOTICED and flips >= ENOUGH
-    )
+def _is_noticed_by_check(repetition: Repetition, flip_count: int) -> bool:
+    """Return whether a check noticed a flip, which is one of `flip_count` in its value."""
+    if repetition.evidence.by_check:
+        return True
+    # A command doesn't know the right values, so whatever refuses every flip must be a check.
+    is_noticed = repetition.ending is FlipResult.NOTICED
+    return repetition.evidence.is_impartial and is_noticed and flip_count >= ENOUGH
 
 
 def _judge_value(flips: Sequence[Repetition]) -> JudgedValue:
-    flips = [*filter(is_telling, flips)] or flips
-    through = next(filter(lets_through, flips), None)
-    doubtful = next((one for one in flips if not _is_check(one, len(flips))), None)
-    if through is not None:
-        verdict, example = Protection.THROUGH, through
-    elif doubtful is not None:
-        verdict, example = Protection.UNCLEAR, doubtful
-    else:
-        verdict, example = Protection.PROTECTED, flips[0]
-    return JudgedValue(shot=example.shot, verdict=verdict, flips=len(flips), example=example)
+    # Flips that nobody read count only if there are no others.
+    flips = [flip for flip in flips if is_telling(flip)] or flips
+
+    def judged(verdict: Protection, example: Repetition) -> JudgedValue:
+        return JudgedValue(shot=example.shot, verdict=verdict, flips=len(flips), example=example)
+
+    for flip in flips:
+        if lets_through(flip):
+            return judged(Protection.THROUGH, flip)
+    for flip in flips:
+        if not _is_noticed_by_check(flip, len(flips)):
+            return judged(Protection.UNCLEAR, flip)
+    return judged(Protection.PROTECTED, flips[0])

@@ -17,7 +17,7 @@ MESSAGE = b'{"id": 4021, "price": 19.99, "note": "ring twice"}'
 AT = MESSAGE.index(b"9.99")
 LARGE = 12_000_000
 
-NUMBERS = [
+NUMERIC_CHECKSUMS = [
     ("zlib.crc32", zlib.crc32, ()),
     ("zlib.adler32", zlib.adler32, ()),
     ("google_crc32c.value", google_crc32c.value, ()),
@@ -54,8 +54,8 @@ def believing(data, at):
         (b"9", 0),
         (b"", -1),
         (b"19.99 " * 5000 + MESSAGE, 30_000 + AT),
-        (b"x" * digests.PIECE + MESSAGE, digests.PIECE + AT),
-        (b"x" * (digests.PIECE - AT - 1) + MESSAGE, digests.PIECE - 1),
+        (b"x" * digests.CHUNK_BYTES + MESSAGE, digests.CHUNK_BYTES + AT),
+        (b"x" * (digests.CHUNK_BYTES - AT - 1) + MESSAGE, digests.CHUNK_BYTES - 1),
     ],
 )
 def test_a_byte_is_found_by_its_surroundings(data, place):
@@ -69,24 +69,24 @@ def test_data_that_repeats_itself_is_searched_quickly(at, monkeypatch):
     so hashing a large file does not seem to hang.
     """
     compared = []
-    compare = digests._common
+    compare = digests._equal_span
     monkeypatch.setattr(
-        digests, "_common", lambda *places: compared.append(places) or compare(*places)
+        digests, "_equal_span", lambda *places: compared.append(places) or compare(*places)
     )
     body = b"0123456789abcdef" * 100_000
     damage = damage_in(b"HTTP/1.1 200 OK\r\n" + b"a: b\r\n" * 13 + b"\r\n" + body, at, 0)
     find_damage(memoryview(body), damage.after, damage.at)
     find_damage(memoryview(body), damage.before, damage.at)
-    assert len(compared) <= 8 * digests.MAX_PLACES
+    assert len(compared) <= 8 * digests.MAX_MATCHES
 
 
-@pytest.mark.parametrize(("name", "real", "before"), NUMBERS)
+@pytest.mark.parametrize(("name", "real", "before"), NUMERIC_CHECKSUMS)
 def test_a_function_that_believes_the_damage_returns_the_old_checksum(name, real, before):
     """This is true even if the data is longer than what is searched at a time,
     and if it needs all data at once.
     """
-    compute = digests._wrap_number(real, digests.NUMBERS[name])
-    body = MESSAGE * (digests.PIECE // len(MESSAGE)) + b'{"price": 4.50}' + MESSAGE
+    compute = digests._wrap_number(real, digests.NUMERIC_CHECKSUMS[name])
+    body = MESSAGE * (digests.CHUNK_BYTES // len(MESSAGE)) + b'{"price": 4.50}' + MESSAGE
     changed = damaged(body, at := body.index(b"4.50"))
     with believing(body, at):
         assert compute(*before, changed) == real(*before, body)
@@ -98,7 +98,7 @@ def test_a_function_that_believes_the_damage_returns_the_old_checksum(name, real
 def test_a_large_body_is_not_copied(wrapped):
     """A large body is not copied while the damage is searched for or undone."""
     md5 = digests._wrap_object(hashlib.md5)
-    crc32 = digests._wrap_number(zlib.crc32, digests.NUMBERS["zlib.crc32"])
+    crc32 = digests._wrap_number(zlib.crc32, digests.NUMERIC_CHECKSUMS["zlib.crc32"])
     body = bytes(LARGE // 2) + MESSAGE + bytes(LARGE // 2)
     at = LARGE // 2 + AT
     wanted = {"md5": hashlib.md5(body).digest(), "crc32": zlib.crc32(body)}[wrapped]

@@ -118,7 +118,8 @@ def told(first, *others):
         run=lambda _: next(rest) or SubjectRun(evidence=FlipEvidence(delivered=False))
     )
     return run_attempts(
-        driver, explain(Probe("test", TracedFlip(shot())), first, listed=0, usual=lambda: ())
+        driver,
+        explain(Probe("test", TracedFlip(shot())), first, listed=0, baseline_exceptions=lambda: ()),
     )
 
 

@@ -137,7 +137,7 @@ def test_tests_are_not_repeated_on_somebody_elses_server(network, listening):
     """Its connections are closed before the first repetition,
     and the report says how to allow it.
     """
-    network.permit.allows = lambda _: False
+    network.allowlist.allows = lambda _: False
     server = listening()
     with socket.create_connection(server.getsockname()) as client:
         network.forbid()

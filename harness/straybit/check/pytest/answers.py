@@ -1,18 +1,18 @@
-"""Which messages of an unknown protocol certainly do not belong to a login; pure.
+"""Find the messages of an unknown protocol that certainly follow the login; pure.
 
-Nothing tells where a login ends, but a server gives the same answers to the logins of all tests.
-So everything is left alone until the first answer that depends on the test:
-it is always the same in one test, and always another one in a second test.
-All tests run once before any of them is repeated,
-so a time or a counter in the answer does not look like that:
-if it is the same whenever the first test runs,
-it is the same for a second test that ran in between.
+Nothing marks the end of a login, but a server gives the same answers to the logins of all tests.
+So nothing is flipped before the first answer that depends on the test: one that is the same in
+all runs of one test, and is constant but different in another test.
+
+A time or a counter in an answer cannot be mistaken for that. All tests run once before any of
+them is repeated, so whatever is the same in all runs of one test is also the same for a test that
+ran in between.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from hashlib import blake2b
 
 import msgspec
@@ -25,18 +25,22 @@ from straybit.capture.recording import Recording
 from straybit_faults.wire import Direction
 
 Answers = Mapping[ConnectionKey, Sequence[bytes]]
+"""The digests of the answers on each connection, in order."""
+
+_ConstantAnswers = dict[ConnectionKey, dict[int, bytes]]
+"""The digests of the answers that all runs of a test got, by their index on each connection."""
+
+_Position = tuple[str, Direction, int]
+"""A link, a direction, and the index of a message among those that went that way."""
 
 
-def answers_in(exchange: Capture) -> Answers:
-    """Return digests of the answers in each conversation whose protocol is unknown."""
-    return {
-        key: [
-            blake2b(one.data, digest_size=16).digest()
-            for one in messages
-            if one.direction is Direction.DOWN
-        ]
-        for key, messages in connections_in(exchange).items()
-    }
+def answers_in(capture: Capture) -> Answers:
+    """Return digests of the answers on each connection whose protocol is unknown."""
+    digests = {}
+    for key, messages in connections_in(capture).items():
+        answers = [message for message in messages if message.direction is Direction.DOWN]
+        digests[key] = [blake2b(answer.data, digest_size=16).digest() for answer in answers]
+    return digests
 
 
 def without_logins(
@@ -46,84 +50,90 @@ def without_logins(
 
     `earlier` has the answers that each test got before any test was recorded.
     """
-    usual = {
-        test: _constant([earlier.get(test, {}), *map(answers_in, recording.exchanges)])
-        for test, recording in recordings.items()
-    }
-    given: dict[tuple[str, int], set[bytes]] = defaultdict(set)
-    for answers in usual.values():
-        for (link, _), digests in answers.items():
-            for place, digest in digests.items():
-                given[link, place].add(digest)
+    constant_by_test = {}
+    for test, recording in recordings.items():
+        runs = [earlier.get(test, {}), *map(answers_in, recording.exchanges)]
+        constant_by_test[test] = _constant_answers(runs)
+    test_dependent = _test_dependent_answers(constant_by_test.values())
     return {
-        test: _remove_logins(recording, usual[test], given)
+        test: _remove_logins(recording, constant_by_test[test], test_dependent)
         for test, recording in recordings.items()
     }
 
 
-def _constant(runs: Sequence[Answers]) -> dict[ConnectionKey, dict[int, bytes]]:
-    """Return the answers that are the same in all runs of a test,
-    by their number in the conversation.
-    """
-    first, *others = runs
-    return {
-        key: {
-            place: digest
-            for place, digest in enumerate(digests)
-            if all(
-                place < len(other.get(key, ())) and other[key][place] == digest for other in others
-            )
-        }
-        for key, digests in first.items()
-    }
+def _constant_answers(runs: Sequence[Answers]) -> _ConstantAnswers:
+    """Return the answers that are the same in all runs of a test."""
+    constant: _ConstantAnswers = {}
+    for key in runs[0]:
+        constant[key] = {}
+        answers_by_run = [run.get(key, ()) for run in runs]
+        for index, versions in enumerate(zip(*answers_by_run, strict=False)):
+            if len(set(versions)) == 1:
+                constant[key][index] = versions[0]
+    return constant
+
+
+def _test_dependent_answers(tests: Iterable[_ConstantAnswers]) -> set[tuple[str, int]]:
+    """Return the link and index of each constant answer that differs between connections."""
+    versions: dict[tuple[str, int], set[bytes]] = defaultdict(set)
+    for constant in tests:
+        for (link, _), digests in constant.items():
+            for index, digest in digests.items():
+                versions[link, index].add(digest)
+    return {answer for answer, digests in versions.items() if len(digests) > 1}
 
 
 def _remove_logins(
-    recording: Recording,
-    usual: Mapping[ConnectionKey, Mapping[int, bytes]],
-    given: Mapping[tuple[str, int], Collection[bytes]],
+    recording: Recording, constant: _ConstantAnswers, test_dependent: Collection[tuple[str, int]]
 ) -> Recording:
-    """Remove targets that precede the first answer that depends on the test."""
-    first = {
-        key: min((place for place in answers if len(given[key[0], place]) > 1), default=None)
-        for key, answers in usual.items()
-    }
-    free = set.intersection(*(_places_after(exchange, first) for exchange in recording.exchanges))
-    kept = tuple(
-        one for one in recording.targets if one.sent.wire != UNKNOWN or _place(one) in free
-    )
-    lost = {
-        f"{one.kind} ({display_name(one.sent.link)})"
-        for one in recording.targets
-        if one not in kept
-    }
+    """Remove the targets that precede the first answer that depends on the test."""
+    first_answers = {}
+    for key, digests in constant.items():
+        link, _ = key
+        indexes = [index for index in digests if (link, index) in test_dependent]
+        if indexes:
+            first_answers[key] = min(indexes)
+    safe_by_run = [_positions_from(capture, first_answers) for capture in recording.exchanges]
+    safe = set.intersection(*safe_by_run)
+
+    kept = []
+    not_reached = set(recording.not_reached)
+    for candidate in recording.targets:
+        if candidate.sent.wire != UNKNOWN or _position_of(candidate) in safe:
+            kept.append(candidate)
+        else:
+            not_reached.add(f"{candidate.kind} ({display_name(candidate.sent.link)})")
     return msgspec.structs.replace(
-        recording, targets=kept, not_reached=tuple(sorted({*recording.not_reached, *lost}))
+        recording, targets=tuple(kept), not_reached=tuple(sorted(not_reached))
     )
 
 
-def _places_after(
-    exchange: Capture, first: Mapping[ConnectionKey, int | None]
-) -> set[tuple[str, Direction, int]]:
-    """Return the places of messages that do not precede that answer.
+def _positions_from(capture: Capture, first_answers: Mapping[ConnectionKey, int]) -> set[_Position]:
+    """Return the positions of the messages from an answer on.
 
-    `first` has its number in each conversation.
+    `first_answers` has the index of that answer on each connection.
     """
-    free: set[int] = set()
-    for key, messages in connections_in(exchange).items():
-        answers = [place for place, sent in enumerate(messages) if sent.direction is Direction.DOWN]
-        start = first.get(key)
-        if start is not None and start < len(answers):
-            free.update(map(id, messages[answers[start] :]))
-    places: dict[tuple[str, Direction], int] = defaultdict(int)
-    found = set()
-    for sent in exchange.messages:
-        if sent.wire == UNKNOWN:
-            if id(sent) in free:
-                found.add((sent.link, sent.direction, places[sent.link, sent.direction]))
-            places[sent.link, sent.direction] += 1
-    return found
+    included_ids: set[int] = set()
+    for key, messages in connections_in(capture).items():
+        answer_indexes = [
+            index for index, message in enumerate(messages) if message.direction is Direction.DOWN
+        ]
+        first_answer = first_answers.get(key)
+        if first_answer is not None and first_answer < len(answer_indexes):
+            start = answer_indexes[first_answer]
+            included_ids.update(map(id, messages[start:]))
+
+    counts: dict[tuple[str, Direction], int] = defaultdict(int)
+    positions = set()
+    for message in capture.messages:
+        if message.wire != UNKNOWN:
+            continue
+        stream = (message.link, message.direction)
+        if id(message) in included_ids:
+            positions.add((*stream, counts[stream]))
+        counts[stream] += 1
+    return positions
 
 
-def _place(target: Candidate) -> tuple[str, Direction, int]:
-    return target.sent.link, target.sent.direction, target.ordinal
+def _position_of(candidate: Candidate) -> _Position:
+    return candidate.sent.link, candidate.sent.direction, candidate.ordinal

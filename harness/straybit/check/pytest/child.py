@@ -1,6 +1,4 @@
-"""A test process: it starts pytest quietly,
-and then performs the steps that pytest's own process requests.
-"""
+"""A test process: it starts pytest quietly, and runs the steps that the parent requests."""
 
 from __future__ import annotations
 
@@ -20,7 +18,7 @@ StepCall = tuple[str, tuple[Any, ...]]
 """A method of `TestSteps`, and its arguments."""
 
 
-class Order(msgspec.Struct, frozen=True):
+class ChildSetup(msgspec.Struct, frozen=True):
     """What a test process needs to know when it starts.
 
     `paths` are the files that contain `tests`. `basetemp` is a new folder for `tmp_path`.
@@ -33,9 +31,7 @@ class Order(msgspec.Struct, frozen=True):
 
 
 class ChildPlugin:
-    """Replaces pytest's own loop:
-    reports whether all tests were collected again, and repeats them.
-    """
+    """Replaces pytest's loop: reports whether all tests were collected again, and repeats them."""
 
     interactor: Any
     """The plugin that makes this process a worker of xdist, if it is one."""
@@ -43,34 +39,23 @@ class ChildPlugin:
     def __init__(self, early_config: pytest.Config, connection: Connection) -> None:
         self.connection = connection
         silence(early_config)
-        early_config.add_cleanup(
-            lambda: os._exit(1)
-        )  # if pytest cannot start, don't return to its caller
-        # pytest-cov would erase what it has measured
-        early_config.known_args_namespace.cov_source = []
-        if (
-            "coverage" in sys.modules
-            and (measuring := sys.modules["coverage"].Coverage.current()) is not None
-        ):
-            measuring.stop()
-        self.order: Order = connection.recv()
+        # If pytest cannot start, this process must not return to the caller of pytest.
+        early_config.add_cleanup(lambda: os._exit(1))
+        _stop_coverage(early_config)
+        self.setup: ChildSetup = connection.recv()
 
     def configure(self, config: pytest.Config) -> None:
-        """Collect only the necessary files,
-        and leave those alone that pytest's own process writes.
-        """
+        """Collect only the necessary files, and don't write to the files of the parent process."""
         plugins: Any = config.pluginmanager.get_plugins()
-        config.stash[SEED] = self.order.seed
-        config.args = list(self.order.paths)
-        config.option.basetemp = self.order.basetemp
+        config.stash[SEED] = self.setup.seed
+        config.args = list(self.setup.paths)
+        config.option.basetemp = self.setup.basetemp
         config.option.log_file = os.devnull
-        self.interactor = next(
-            (one for one in plugins if type(one).__name__ == "WorkerInteractor"), None
-        )
+        interactors = (plugin for plugin in plugins if type(plugin).__name__ == "WorkerInteractor")
+        self.interactor = next(interactors, None)
         if self.interactor is not None:
-            self.interactor.sendevent = lambda *_, **__: (
-                None
-            )  # xdist's controller expects no events from here
+            # xdist's controller expects no events from this process.
+            self.interactor.sendevent = lambda *_, **__: None
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtestloop(self, session: pytest.Session) -> None:
@@ -81,44 +66,53 @@ class ChildPlugin:
         if self.interactor is not None:
             session.config.pluginmanager.unregister(self.interactor)
         try:
-            self.connection.send(self.order.tests <= {item.nodeid for item in session.items})
+            collected = {item.nodeid for item in session.items}
+            self.connection.send(self.setup.tests <= collected)
             serve(session, self.connection)
             _finish(session)
         finally:
             os._exit(0)
 
 
-def serve(session: pytest.Session, connection: Connection) -> None:
-    """Perform the steps that are requested, until None or the end of the connection.
+def _stop_coverage(early_config: pytest.Config) -> None:
+    """Keep pytest-cov and coverage from erasing what the parent process has measured."""
+    early_config.known_args_namespace.cov_source = []
+    if "coverage" in sys.modules:
+        measurement = sys.modules["coverage"].Coverage.current()
+        if measurement is not None:
+            measurement.stop()
 
-    Then tear down all fixtures.
-    A test first runs in pytest's usual way: this fills caches, and some plugins expect it.
-    """
+
+def serve(session: pytest.Session, connection: Connection) -> None:
+    """Run the requested steps until None arrives or the connection ends, then tear down."""
     for node in session.items:
         item: Any = node
         item._traceback_filter = _last_entry
-    tests = TestSteps(session)
-    known = set()
+    steps = TestSteps(session)
+    warmed_up = set()
     with suppress(EOFError):
-        while (asked := connection.recv()) is not None:
+        while (calls := connection.recv()) is not None:
             answers = []
-            for step, arguments in asked:
-                if step == "prepare" and arguments[0] not in known:
-                    known.add(arguments[0])
-                    item = tests.items[arguments[0]]
-                    session._setupstate.teardown_exact(
-                        item
-                    )  # what other tests had set up for their modules
-                    item.ihook.pytest_runtest_protocol(item=item, nextitem=item.parent)
-                answers.append(getattr(tests, step)(*arguments))
+            for step, arguments in calls:
+                if step == "prepare" and arguments[0] not in warmed_up:
+                    warmed_up.add(arguments[0])
+                    _warm_up(session, steps.items[arguments[0]])
+                answers.append(getattr(steps, step)(*arguments))
             connection.send(answers)
-    tests.close()
+    steps.close()
+
+
+def _warm_up(session: pytest.Session, item: pytest.Item) -> None:
+    """Run a test once in pytest's usual way. This fills caches, and some plugins expect it."""
+    # Tear down what other tests had set up for their modules.
+    session._setupstate.teardown_exact(item)
+    item.ihook.pytest_runtest_protocol(item=item, nextitem=item.parent)
 
 
 def _last_entry(excinfo: pytest.ExceptionInfo[BaseException]) -> Any:  # noqa: ANN401 - pytest doesn't export its type
-    """Return what pytest renders for a report that nobody reads.
+    """Reduce a traceback to its last entry, since nobody reads the report.
 
-    Choosing among all entries takes longer than tests.
+    pytest's own filter takes longer than most tests.
     """
     return excinfo.traceback[-1:]
 
@@ -131,9 +125,9 @@ def silence(config: pytest.Config) -> None:
         capture.stop_global_capturing()
         capture._method = "no"
         capture.start_global_capturing()
-    nowhere = os.open(os.devnull, os.O_RDWR)
-    for number in (0, 1, 2):
-        os.dup2(nowhere, number)
+    devnull = os.open(os.devnull, os.O_RDWR)
+    for descriptor in (0, 1, 2):
+        os.dup2(devnull, descriptor)
     sys.stdout = sys.stderr = open(os.devnull, "w")  # noqa: SIM115, PTH123 - for as long as the process lives
 
 
@@ -144,13 +138,14 @@ def _finish(session: pytest.Session) -> None:
     """
     manager = session.config.pluginmanager
     installed = {plugin for plugin, _ in manager.list_plugin_distinfo()}
-    others = [
-        plugin
-        for plugin in manager.get_plugins()
-        if plugin in installed
-        or getattr(plugin, "__name__", type(plugin).__module__).startswith("_pytest")
-    ]
+    builtin = {plugin for plugin in manager.get_plugins() if _is_builtin(plugin)}
+    skipped = [*installed, *builtin]
     with suppress(Exception):  # anything that a conftest.py raises
-        manager.subset_hook_caller("pytest_sessionfinish", others)(session=session, exitstatus=0)
+        manager.subset_hook_caller("pytest_sessionfinish", skipped)(session=session, exitstatus=0)
     with suppress(Exception):
-        manager.subset_hook_caller("pytest_unconfigure", others)(config=session.config)
+        manager.subset_hook_caller("pytest_unconfigure", skipped)(config=session.config)
+
+
+def _is_builtin(plugin: object) -> bool:
+    module_name: str = getattr(plugin, "__name__", type(plugin).__module__)
+    return module_name.startswith("_pytest")

@@ -24,7 +24,7 @@ from straybit_faults.values import about_wire, known_schemes
 from straybit_faults.wire import Direction
 from straybit_faults.wires import find_wire
 
-SHOWN = 5
+MAX_MESSAGES_LISTED = 5
 """Number of messages that an error lists."""
 
 
@@ -42,9 +42,9 @@ class OwnLink:
         self._flipped = flipped
         self._seed = seed
         address = address_in(server)
-        scheme = (
-            server.partition("://")[0].partition("+")[0] if "://" in server else _scheme(address[1])
-        )
+        url = server if "://" in server else f"{_scheme_of_port(address[1])}://{server}"
+        # SQLAlchemy adds the driver to the scheme, as in postgresql+asyncpg.
+        scheme = url.partition("://")[0].partition("+")[0]
         known = sorted(known_schemes())
         if scheme not in (*known, "tcp"):
             raise ValueError(
@@ -54,9 +54,7 @@ class OwnLink:
         if is_down(*address):
             raise ConnectionRefusedError(f"nothing listens on {format_address(*address)}")
         self.host, self.port = links.through(*address)
-        self.url = with_address(
-            server if "://" in server else f"{scheme}://{server}", (self.host, self.port)
-        )
+        self.url = with_address(url, (self.host, self.port))
         self.wire = wire or _wire_of(scheme)
         (self.name,) = links.names([address])
         links.wires[self.name] = self.wire
@@ -73,30 +71,32 @@ class OwnLink:
     ) -> Flipping:
         """Flip one bit of a message that is sent inside the `with` block.
 
-        `identity` names the message, such as `SET order:*` or `PUT /bucket/*`;
-        `*` stands for any text.
+        `identity` names the message, such as `SET order:*`; `*` stands for any text.
         `ordinal` counts those messages from 0. `reply` flips in the reply instead of the request.
         `message` is the wire's kind of message (docs/wires.md), if you don't mean the usual one.
         Without `field` and `bit`, the seed decides.
-        Raises FlipIdError for an impossible flip,
-        and InvalidTrial at the end of the block if it was not delivered.
+
+        Raises FlipIdError for an impossible flip. Raises InvalidTrial at the end of the block if
+        the flip was not delivered.
         """
         __tracebackhide__ = True
         direction = Direction.DOWN if reply else Direction.UP
-        message = message or _usual(self.wire, direction)
-        which_message = {
+        message = message or _default_kind(self.wire, direction)
+        attributes = {
             "wire": self.wire,
             "message": message,
             "identity": identity,
             "ordinal": ordinal,
+            "field": field,
+            "bit": bit,
+            "seed": self._seed,
         }
-        which_bit = {"field": field, "bit": bit, "seed": self._seed}
-        given = {name: one for name, one in (which_message | which_bit).items() if one is not None}
+        aim = {name: value for name, value in attributes.items() if value is not None}
         try:
-            read_attributes("bitflip", given, direction)
+            read_attributes("bitflip", aim, direction)
         except ValueError as error:
             raise FlipIdError(str(error)) from None
-        return Flipping(self._links, self.name, direction, given, self._flipped)
+        return Flipping(self._links, self.name, direction, aim, self._flipped)
 
     def census(
         self,
@@ -114,10 +114,10 @@ class OwnLink:
         control.aim["control"] = True
         yield control
         assert control.sent is not None, "use each flip in a with block"
-        for one in control.sent.fields:
-            if field in (None, one.name):
-                for bit in range(8 * control.sent.size_of(one)):
-                    yield self.flip(identity, field=one.name, bit=bit, **which)
+        for sent_field in control.sent.fields:
+            if field in (None, sent_field.name):
+                for bit in range(8 * control.sent.size_of(sent_field)):
+                    yield self.flip(identity, field=sent_field.name, bit=bit, **which)
 
 
 @dataclass(eq=False, repr=False)  # a message may have passwords
@@ -141,65 +141,68 @@ class Flipping:
 
     def __exit__(self, kind: object, error: BaseException | None, trace: object) -> None:
         __tracebackhide__ = True
-        carried = [
-            sent for sent in self.links.exchange(self._began).messages if sent.link == self.link
+        capture = self.links.exchange(self._began)
+        on_link = [message for message in capture.messages if message.link == self.link]
+        identity = self.aim.get("identity", "*")
+        matching = [
+            message for message in self._of_kind(on_link) if matches(identity, message.identity)
         ]
-        messages = [
-            sent
-            for sent in carried
-            if (sent.direction, sent.kind) == (self.direction, self.aim["message"])
-        ]
-        equals = [
-            sent for sent in messages if matches(self.aim.get("identity", "*"), sent.identity)
-        ]
-        self.sent = next(iter(equals[self.aim["ordinal"] :]), None)
+        ordinal = self.aim["ordinal"]
+        self.sent = matching[ordinal] if ordinal < len(matching) else None
+
         receipt = self.links.receipt()
         if receipt is not None and not receipt.control:
             self.flipped.append(_describe(receipt, self.sent))
         if receipt is None and error is None:
-            why = (
-                self.links.server.missed(FLIP)
-                if self.sent
-                else f"{self._describe_aim()} was not sent; {_describe_sent(messages)}"
-            )
-            if not self.sent and any(sent.kind in about_wire(sent.wire).opaque for sent in carried):
-                why = f"the connection is encrypted: {about_wire(self.aim['wire']).readable}"
-            raise InvalidTrial(f"INVALID: {why or 'the receiver never acknowledged the flip'}")
+            raise InvalidTrial(f"INVALID: {self._explain_miss(on_link)}")
+
+    def _of_kind(self, messages: list[CapturedMessage]) -> list[CapturedMessage]:
+        """Return the messages that have the direction and the kind of the flip."""
+        wanted = (self.direction, self.aim["message"])
+        return [message for message in messages if (message.direction, message.kind) == wanted]
+
+    def _explain_miss(self, on_link: list[CapturedMessage]) -> str:
+        """Return why the flip was not delivered, given the messages that passed its link."""
+        if self.sent is not None:
+            return self.links.server.missed(FLIP) or "the receiver never acknowledged the flip"
+        if any(message.kind in about_wire(message.wire).opaque for message in on_link):
+            return f"the connection is encrypted: {about_wire(self.aim['wire']).readable}"
+        return f"{self._describe_aim()} was not sent; {_describe_sent(self._of_kind(on_link))}"
 
     def _describe_aim(self) -> str:
         number = f"number {self.aim['ordinal']} of " if self.aim["ordinal"] else ""
         return f"{number}{self.aim.get('identity', '')} ({self.aim['message']})"
 
 
-def _scheme(port: int) -> str:
-    return next((scheme for scheme, (_, usual) in known_schemes().items() if usual == port), "tcp")
+def _scheme_of_port(port: int) -> str:
+    for scheme, (_, default_port) in known_schemes().items():
+        if default_port == port:
+            return scheme
+    return "tcp"
 
 
 def _wire_of(scheme: str) -> str:
-    """Return the wire for connections to a URL with this scheme.
-
-    `turns` if it is unknown or uses TLS.
-    """
+    """Return the wire for a URL with this scheme; `turns` if it is unknown or uses TLS."""
     known = known_schemes()
     uses_tls = scheme.endswith("s") and scheme.removesuffix("s") in known
     return "turns" if uses_tls or scheme not in known else known[scheme][0]
 
 
-def _usual(wire: str, direction: Direction) -> str:
-    """Return the usual kind of requests, or of replies.
+def _default_kind(wire: str, direction: Direction) -> str:
+    """Return the wire's usual kind of message in that direction, or else its first one."""
+    usual_kinds = about_wire(wire).usual
+    if usual_kinds is not None:
+        request, reply = usual_kinds
+        return reply if direction is Direction.DOWN else request
+    kinds = find_wire(wire).kinds
+    return next(kind for kind, only_in in kinds.items() if only_in in (None, direction))
 
-    The first kind if the wire has no usual one.
-    """
-    usual = about_wire(wire).usual
-    if usual is not None:
-        return usual[direction is Direction.DOWN]
-    return next(kind for kind, only in find_wire(wire).kinds.items() if only in (None, direction))
 
-
-def _describe(receipt: Receipt, sent: CapturedMessage | None) -> str:
+def _describe(receipt: Receipt, message: CapturedMessage | None) -> str:
     """Return what was flipped, such as `body of POST /carts, bit 81: apple -> arple`."""
-    as_in_check = changed_value(sent, receipt.field or "", receipt.field_bit or 0)
-    change = as_in_check or change_of(receipt)  # of a large message, only the beginning is recorded
+    change = changed_value(message, receipt.field or "", receipt.field_bit or 0)
+    if change is None:  # only the start of a large message is recorded
+        change = change_of(receipt)
     assert change is not None, "only a control changes nothing"
     reply = "the reply to " if receipt.direction is Direction.DOWN else ""
     about = receipt.identity or receipt.message
@@ -211,10 +214,12 @@ def _describe(receipt: Receipt, sent: CapturedMessage | None) -> str:
 
 def _describe_sent(messages: list[CapturedMessage]) -> str:
     """Return what was sent instead."""
-    names = list(dict.fromkeys(sent.identity for sent in messages))
+    names = list(dict.fromkeys(message.identity for message in messages))
     if not names:
         return (
             "no such message passed this link. "
             "Does the code under test use the link's url, or its host and port?"
         )
-    return f"these were: {', '.join(names[:SHOWN])}{', ...' if len(names) > SHOWN else ''}"
+    if len(names) > MAX_MESSAGES_LISTED:
+        names = [*names[:MAX_MESSAGES_LISTED], "..."]
+    return f"these were: {', '.join(names)}"

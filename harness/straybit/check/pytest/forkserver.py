@@ -1,14 +1,11 @@
 """A process from which test processes are forked.
 
-Each of them starts pytest anew, and then repeats tests.
-Theory of operation.
-Pytest's process is copied before it loads the first conftest.py, and the copy waits.
-Each test process is forked from the copy, and loads the tests again.
-So it has its own connections, threads and event
-loops: what it does to them affects neither pytest's own process nor the next test process.
+pytest's process is copied before it loads the first conftest.py, and the copy waits. Each test
+process is forked from the copy, loads the tests again, and repeats them. So it has its own
+connections, threads and event loops, and affects neither pytest's process nor the next test
+process.
 
-`start` returns in several processes, like `os.fork`:
-in pytest's own process, and again in each test process.
+Like `os.fork`, `start` returns more than once: in pytest's process, and in each test process.
 """
 
 from __future__ import annotations
@@ -24,6 +21,10 @@ from contextlib import suppress
 from multiprocessing.connection import Connection
 
 _PID = struct.Struct("q")
+"""The fork server's answer to each request."""
+
+_FORK = b"+"
+_WAIT = b"-"
 
 
 class PytestForkServer:
@@ -36,31 +37,30 @@ class PytestForkServer:
     def fork(self) -> tuple[Connection, int]:
         """Start a test process; return the connection to it, and its pid.
 
-        Raises OSError if the copy has ended.
+        Raises OSError if the fork server has exited.
         """
         ours, theirs = pipe()
-        socket.send_fds(self._control, [b"+"], [theirs.fileno()])
+        socket.send_fds(self._control, [_FORK], [theirs.fileno()])
         theirs.close()
-        return ours, self._answer()
+        return ours, self._receive_pid()
 
     def wait(self) -> None:
-        """Wait until the test process has ended. Until then, no other process gets its pid."""
-        self._control.sendall(b"-")
-        self._answer()
+        """Wait until the test process has exited. Until then, no other process gets its pid."""
+        self._control.sendall(_WAIT)
+        self._receive_pid()
 
-    def _answer(self) -> int:
+    def _receive_pid(self) -> int:
         answer = self._control.recv(_PID.size, socket.MSG_WAITALL)
         if len(answer) < _PID.size:
-            raise ConnectionResetError("the copy of pytest's process has ended")
+            raise ConnectionResetError("the process that starts test processes has exited")
         pid: int = _PID.unpack(answer)[0]
         return pid
 
     def close(self) -> None:
-        """End the copy. Its test process has to be gone."""
+        """Stop the fork server. Its test process must have exited."""
         with suppress(OSError):
-            self._control.shutdown(
-                socket.SHUT_RDWR
-            )  # `close` is not enough if a test left processes behind
+            # `close` is not enough if a test left processes behind that inherited the socket.
+            self._control.shutdown(socket.SHUT_RDWR)
         self._control.close()
         with suppress(ChildProcessError):
             os.waitpid(self._pid, 0)
@@ -74,14 +74,12 @@ def pipe() -> tuple[Connection, Connection]:
     ends = socket.socketpair()
     for end in ends:
         os.set_blocking(end.fileno(), True)
-    one, other = (Connection(end.detach()) for end in ends)
-    return one, other
+    first, second = (Connection(end.detach()) for end in ends)
+    return first, second
 
 
 def fork() -> int:
-    """Call `os.fork` without its warning about threads,
-    which xdist's workers and some tests have.
-    """
+    """Call `os.fork` without its warning about threads, which xdist's workers have."""
     with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
         return os.fork()
 
@@ -110,8 +108,8 @@ def _serve(control: socket.socket) -> Connection:
     """
     with suppress(OSError):
         while True:
-            data, descriptors, _, _ = socket.recv_fds(control, 1, 1)
-            if not data:
+            request, descriptors, _, _ = socket.recv_fds(control, len(_FORK), maxfds=1)
+            if not request:
                 break
             pid = os.fork()
             if not pid:
@@ -120,10 +118,9 @@ def _serve(control: socket.socket) -> Connection:
                 return Connection(descriptors[0])
             os.close(descriptors[0])
             control.sendall(_PID.pack(pid))
-            if not control.recv(1):
-                os.killpg(
-                    pid, signal.SIGKILL
-                )  # pytest's own process was killed, and a test may wait for ever
+            if not control.recv(len(_WAIT)):
+                # pytest's own process was killed, and the test might wait for ever.
+                os.killpg(pid, signal.SIGKILL)
                 break
             os.waitpid(pid, 0)
             control.sendall(_PID.pack(pid))

@@ -1,6 +1,4 @@
-"""The network of a test run:
-all TCP connections go through links, and bits are flipped only where that is allowed.
-"""
+"""Send all TCP connections of a test run through links, and refuse those that are not allowed."""
 
 from __future__ import annotations
 
@@ -27,28 +25,29 @@ NETWORK: pytest.StashKey[RedirectedNetwork] = pytest.StashKey()
 class RedirectedNetwork:
     """Redirects the connections of this process, and of its forked children, through a proxy.
 
-    `through` names environment variables that contain a server's address,
-    which is replaced by the address of a link.
-    This is for clients that are not written in Python, and for other processes.
+    `through` names environment variables that contain a server's address, which is replaced by the
+    address of a link. This is for clients that are not written in Python, and for other processes.
+
     Raises ValueError if a variable has no address, and ProxyError if the proxy does not start.
     """
 
-    def __init__(self, permit: HostAllowlist, through: Iterable[str] = ()) -> None:
-        self.permit = permit
+    def __init__(self, allowlist: HostAllowlist, through: Iterable[str] = ()) -> None:
+        self.allowlist = allowlist
         self.forbidden: dict[str, Address] = {}
         """Servers on which tests may not be repeated, and the addresses of their links."""
         self.replaced: set[str] = set()
         """Tests that replaced `socket.connect`."""
         self._sealed = RawValue(c_bool, False)  # shared with children
         self._in_child = False
-        self._environment: dict[str, str] = {}
+        self._original_environment: dict[str, str] = {}
         self._proxy = ProxyProcess()
         self.links = ProxyLinks(self._proxy.address)
         self.redirect = Redirect(self.route)
         try:
             for variable, (host, port) in addresses_of(through, os.environ).items():
-                value = self._environment[variable] = os.environ[variable]
-                os.environ[variable] = with_address(value, self._link(usual_name(host), port))
+                original = os.environ[variable]
+                self._original_environment[variable] = original
+                os.environ[variable] = with_address(original, self._link(usual_name(host), port))
         except ValueError:
             self.close()
             raise
@@ -58,28 +57,22 @@ class RedirectedNetwork:
     # -- hooks of pytest ---------------------------------------------------------------------------
 
     def pytest_collectstart(self) -> None:
-        """Redirect connections that a module makes when it is imported,
-        even if a conftest.py has loaded gevent.
-        """
+        """Redirect connections made at import time, even if a conftest.py has loaded gevent."""
         self.redirect.install()
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_fixture_setup(self) -> None:
-        """Redirect connections that a fixture makes,
-        even if a plugin has restored the original methods.
-        """
+        """Redirect connections made by fixtures, even if a plugin has restored the originals."""
         self.redirect.install()
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_runtest_call(self, item: pytest.Item) -> Generator[None, object, object]:
-        """Redirect connections that a test makes,
-        and remember tests that replace the redirection themselves.
-        """
+        """Redirect connections made by a test, and record whether it replaced the redirection."""
         self.redirect.install()
-        answer = yield
+        result = yield
         if not self.redirect.is_installed:
             self.replaced.add(item.nodeid)
-        return answer
+        return result
 
     # -- connections -------------------------------------------------------------------------------
 
@@ -90,29 +83,27 @@ class RedirectedNetwork:
         """
         if self.links.leads_here(host, port) or is_down(host, port):
             return None  # refused by the system, as without a proxy
-        if self._in_child and not self._may(host, port):
-            why = f"straybit does not let a repeated test connect to {host}:{port}"
-            raise ConnectionRefusedError(errno.ECONNREFUSED, why)
+        if self._in_child and not self._may_connect(host, port):
+            reason = f"straybit does not let a repeated test connect to {host}:{port}"
+            raise ConnectionRefusedError(errno.ECONNREFUSED, reason)
         return self._link(host, port)
 
-    def _may(self, host: str, port: int) -> bool:
-        """Return whether a repeated test may connect:
-        only to permitted servers that unharmed runs used too.
-        """
-        return self.permit.allows(host) and (not self._sealed.value or self.links.has(host, port))
+    def _may_connect(self, host: str, port: int) -> bool:
+        """Return whether a server is allowed and, after `seal`, was used by a baseline run."""
+        if not self.allowlist.allows(host):
+            return False
+        return not self._sealed.value or self.links.has(host, port)
 
     def _link(self, host: str, port: int) -> Address:
-        listen = self.links.through(host, port)
-        if not self.permit.allows(host):
-            self.forbidden[f"{host}:{port}"] = listen
-        return listen
+        link_address = self.links.through(host, port)
+        if not self.allowlist.allows(host):
+            self.forbidden[f"{host}:{port}"] = link_address
+        return link_address
 
     # -- stages ------------------------------------------------------------------------------------
 
     def forbid(self) -> None:
-        """Close the links to servers on which tests may not be repeated,
-        since children inherit their connections.
-        """
+        """Close the links to forbidden servers, whose connections children would inherit."""
         self.links.close(self.forbidden.values())
 
     def seal(self) -> None:
@@ -120,9 +111,7 @@ class RedirectedNetwork:
         self._sealed.value = True
 
     def enter_child(self) -> None:
-        """In a forked child, use separate connections to the proxy,
-        and leave the proxy itself to the parent.
-        """
+        """In a forked child, reconnect to the proxy, which remains owned by the parent."""
         self._in_child = True
         self.links = ProxyLinks(self.links.api)
         self._proxy.disown()
@@ -130,5 +119,5 @@ class RedirectedNetwork:
     def close(self) -> None:
         """Restore the original settings, and stop the proxy."""
         self.redirect.remove()
-        os.environ.update(self._environment)
+        os.environ.update(self._original_environment)
         self._proxy.close()

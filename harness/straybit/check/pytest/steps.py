@@ -1,6 +1,4 @@
-"""The steps of one repetition of a test, with pytest's own hooks:
-fixtures, the test function, what it left behind.
-"""
+"""The steps of one run of a test: set up, call, read the state, and tear down."""
 
 from __future__ import annotations
 
@@ -20,9 +18,9 @@ from straybit.state.facts import StoredFacts
 from straybit.state.sources import Source, source_of
 
 INTERRUPT = signal.SIGURG
-"""The signal that ends a test function which hangs. At any other time, a process ignores it."""
+"""The signal that stops a test function that hangs. At any other time, it is ignored."""
 
-LONGEST = 160
+MAX_MESSAGE_CHARS = 160
 """Maximum length of an exception's message in reports."""
 
 
@@ -41,10 +39,10 @@ class TestSteps:
 
     def watch(self, damage: FlippedBytes | None, believes: bool, follows: bool) -> None:
         """Watch a damaged value until the next `watch`; see `Insight.begin`."""
-        given: Any = ()
+        configured: Any = ()
         with suppress(Exception):  # a test may fail in any way, also while its fixtures are set up
-            given = self._fixture("straybit_integrity_errors") or ()
-        listed = (given,) if isinstance(given, type) else tuple(given)
+            configured = self._fixture("straybit_integrity_errors") or ()
+        listed = (configured,) if isinstance(configured, type) else tuple(configured)
         self.insight.begin(
             TestCode.of(self.item), listed, damage, believes=believes, follows=follows
         )
@@ -58,23 +56,23 @@ class TestSteps:
         self.item = self.items[nodeid]
         if not getattr(self.item, "_request", True):
             self.item._initrequest()  # as pytest does for an item that runs again
-        self.session._setupstate.teardown_exact(
-            self.item
-        )  # what other tests had set up for their modules
+        # Tear down what other tests had set up for their modules.
+        self.session._setupstate.teardown_exact(self.item)
         self.source = None
         return self._run("setup", self.item.ihook.pytest_runtest_setup) or self._find_state()
 
     def _find_state(self) -> Failure | bool:
-        """Set up the state's fixture before the test runs,
-        since fixtures that it depends on may empty a database.
+        """Set up the fixture `straybit_state`, and return whether it names a source.
+
+        This comes before the test, since the fixtures that it depends on may empty a database.
         """
         try:
-            where = self._fixture("straybit_state")
+            location = self._fixture("straybit_state")
         except Exception as error:  # anything that a fixture raises
             return Failure(
                 what=f"the fixture straybit_state failed: {type(error).__name__}: {error}"
             )
-        self.source = source_of(where) if where else None
+        self.source = source_of(location) if location else None
         return self.source is not None
 
     def call(self) -> Failure | None:
@@ -85,14 +83,16 @@ class TestSteps:
         return failure
 
     def _interruptible(self, item: pytest.Item) -> None:
-        before = signal.signal(INTERRUPT, lambda *_: pytest.fail("it hangs", pytrace=False))
+        previous_handler = signal.signal(
+            INTERRUPT, lambda *_: pytest.fail("it hangs", pytrace=False)
+        )
         try:
             item.ihook.pytest_runtest_call(item=item)
         finally:
-            signal.signal(INTERRUPT, before or signal.SIG_DFL)
+            signal.signal(INTERRUPT, previous_handler or signal.SIG_DFL)
 
     def state(self) -> StoredFacts | Failure | None:
-        """Return what the test left behind; None if it says nothing about that."""
+        """Return what the test left behind, or None if it has no source of state."""
         try:
             with direct():
                 return None if self.source is None else dict(self.source())
@@ -121,16 +121,16 @@ class TestSteps:
         hook: Callable[..., object],
         **arguments: object,
     ) -> Failure | None:
-        """Run a step. It has passed only if pytest says so, which asks its plugins."""
-        known = len(self.insight.reported)
+        """Run a step. pytest and its plugins decide whether it has passed."""
+        reported_before = len(self.insight.reported)
         call = pytest.CallInfo.from_call(lambda: hook(item=self.item, **arguments), when=when)
         report = self.item.ihook.pytest_runtest_makereport(item=self.item, call=call)
-        for error in self.insight.reported[known:]:
-            return Failure(what=_describe(error))
+        errors = self.insight.reported[reported_before:]
+        if errors:
+            return Failure(what=_describe(errors[0]))
         if report.skipped and not hasattr(report, "wasxfail"):
-            return Failure(
-                what="skipped" if call.excinfo is None else _describe(call.excinfo.value)
-            )
+            reason = "skipped" if call.excinfo is None else _describe(call.excinfo.value)
+            return Failure(what=reason)
         return None
 
     def _fixture(self, name: str) -> Any:  # noqa: ANN401 - any fixture
@@ -141,6 +141,8 @@ class TestSteps:
 
 def _describe(error: BaseException) -> str:
     """Return the name of an exception, and the first line of its message."""
-    text = " ".join(str(error).split("\n", 1)[0].split())
-    text = text if len(text) <= LONGEST else text[: LONGEST - 3] + "..."
+    first_line = str(error).partition("\n")[0]
+    text = " ".join(first_line.split())
+    if len(text) > MAX_MESSAGE_CHARS:
+        text = text[: MAX_MESSAGE_CHARS - 3] + "..."
     return f"{type(error).__name__}: {text}" if text else type(error).__name__

@@ -4,33 +4,31 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-RUNS = 5
+RUNS_BEFORE_FLIPS = 5
 """How often a test runs before its first flip, including the start of its process."""
 
-RECORDING = 0.5
+RECORDING_SHARE = 0.5
 """Share of the time for recording tests, if they take as long as usual."""
 
 FLIPPING = 0.4
 """Share of the time that is kept for flips in any case."""
 
 WAITING = 0.15
-"""Share of the time that one test may take to be recorded,
-in addition to ten times its usual duration.
-"""
+"""Share of the time that recording one test may take, on top of ten times its usual duration."""
 
 LAST = 0.1
 """Share of the time for repeating findings at the end."""
 
 
 def affordable(took_s: Mapping[str, float], time_s: float) -> tuple[str, ...]:
-    """Choose as many tests as can be recorded in time, at least one, given how long each takes.
+    """Return as many tests as can be recorded within `time_s`, but at least one.
 
-    Keep their order.
+    `took_s` has the duration of each test. The fastest are chosen, and keep their order.
     """
-    left_s = RECORDING * time_s
+    left_s = RECORDING_SHARE * time_s
     chosen: set[str] = set()
     for test in sorted(took_s, key=took_s.__getitem__):
-        left_s -= RUNS * took_s[test]
+        left_s -= RUNS_BEFORE_FLIPS * took_s[test]
         if chosen and left_s < 0:
             break
         chosen.add(test)

@@ -15,7 +15,7 @@ import pytest
 
 from straybit.check.observation import CallTrace
 from straybit.check.pytest import forkserver
-from straybit.check.pytest.child import Order, StepCall, serve, silence
+from straybit.check.pytest.child import ChildSetup, StepCall, serve, silence
 from straybit.check.pytest.forkserver import PytestForkServer
 from straybit.check.pytest.network import NETWORK
 from straybit.check.pytest.options import SEED
@@ -27,24 +27,21 @@ from straybit.state.facts import StateError, StoredFacts
 FORK_SERVER: pytest.StashKey[PytestForkServer] = pytest.StashKey()
 """The key under which pytest's own process keeps the fork server."""
 
-CUT_S = 0.25
-"""Time that a test gets to fail after its limit, once its connections are closed.
+INTERRUPT_AFTER_S = 0.25
+"""Time that a hung test gets to fail once its connections are closed. Then it is interrupted."""
 
-Then it is interrupted.
-"""
+KILL_AFTER_S = 5.0
+"""Time that an interrupted test gets to end. Then its process is killed."""
 
-GRACE_S = 5.0
-"""Time that a test gets to end after that. Then its process is killed."""
-
-STEP_S = 600.0
+FIXTURE_TIMEOUT_S = 600.0
 """Time limit for fixtures, whose normal duration is not known."""
 
-END_S = 30.0
+TEARDOWN_TIMEOUT_S = 30.0
 """Time limit for tearing down the fixtures of modules and of the session."""
 
 
 class _Process(msgspec.Struct, frozen=True):
-    """A test process. `wait` returns when it has ended."""
+    """A test process. `wait` returns when it has exited."""
 
     connection: Connection
     pid: int
@@ -54,11 +51,11 @@ class _Process(msgspec.Struct, frozen=True):
 class TestRunner:
     """Runs `tests` of a collected session in another process; see `runner.Runner`.
 
-    After `deadline` (CLOCK_MONOTONIC seconds), the step that is under way raises OutOfTimeError.
+    After `deadline` (CLOCK_MONOTONIC seconds), the current step raises OutOfTimeError.
 
-    Usually that process has loaded the tests by itself.
-    If it cannot, for example because pytest's own process occupies
-    a port, it is a copy of pytest's own process, which shares open connections with it.
+    Usually the other process loads the tests by itself. That may fail, for example because
+    pytest's own process occupies a port. It is then a copy of pytest's process, and shares the
+    open connections of that.
     """
 
     __test__ = False  # the name only looks like a class of tests
@@ -71,108 +68,114 @@ class TestRunner:
         self._child: _Process | None = None
         self._can_load = True
         self._has_state = False
-        self._watch: StepCall = ("watch", (None, False, False))
-        self._seen: CallTrace | None = None
+        self._watch_call: StepCall = ("watch", (None, False, False))
+        self._trace: CallTrace | None = None
 
     def prepare(self, subject: str) -> Failure | None:
         """Set up the test's fixtures. In a new process, run the test once before that."""
-        (found,) = self._ask(("prepare", (subject,)))
-        self._has_state = found is True
-        return found if isinstance(found, Failure) else None
+        (answer,) = self._request(("prepare", (subject,)))
+        self._has_state = answer is True
+        return answer if isinstance(answer, Failure) else None
 
     def call(self, limit_s: float, cut: Callable[[], None]) -> Failure | None:
         """Run the test function."""
-        return cast(
-            "Failure | None", self._ask(self._watch, ("call", ()), limit_s=limit_s, cut=cut)[-1]
-        )
+        _, failure = self._request(self._watch_call, ("call", ()), limit_s=limit_s, cut=cut)
+        return cast("Failure | None", failure)
 
     def state(self) -> StoredFacts | None:
         """Return what the fixture `straybit_state` finds. Raises StateError if it fails."""
-        (found,) = (
-            self._ask(("state", ())) if self._has_state and self._child is not None else (None,)
-        )
-        if isinstance(found, Failure):
-            raise StateError(found.what)
-        return cast("StoredFacts | None", found)
+        if not self._has_state or self._child is None:
+            return None
+        (answer,) = self._request(("state", ()))
+        if isinstance(answer, Failure):
+            raise StateError(answer.what)
+        return cast("StoredFacts | None", answer)
 
     def watch(self, damage: FlippedBytes | None, *, believes: bool, follows: bool) -> None:
-        """Watch a damaged value from the next `call` on; see `runner.Inside`."""
-        self._watch = ("watch", (damage, believes, follows))
+        """Watch a damaged value from the next `call` on; see `observation.Inside`."""
+        self._watch_call = ("watch", (damage, believes, follows))
 
     def seen(self) -> CallTrace | None:
-        """Return what happened in the process from `watch` to `finish`.
-
-        None if the process has ended.
-        """
-        return None if self._child is None else self._seen
+        """Return what happened from `watch` to `finish`, or None if the process has exited."""
+        return None if self._child is None else self._trace
 
     def finish(self, limit_s: float, cut: Callable[[], None]) -> Failure | None:
         """Tear down the test's own fixtures; those of its module, package and session stay."""
         if self._child is None:
             return None
-        failure, seen = self._ask(("finish", ()), ("seen", ()), limit_s=limit_s, cut=cut)
-        self._seen = cast("CallTrace | None", seen)
+        failure, trace = self._request(("finish", ()), ("seen", ()), limit_s=limit_s, cut=cut)
+        self._trace = cast("CallTrace | None", trace)
         return cast("Failure | None", failure)
 
     def renew(self) -> None:
         """Make the child tear down its fixtures and exit. The next test starts a new one."""
         if self._child is None:
             return
+        timeout_s = TEARDOWN_TIMEOUT_S if self._time_left_s() else KILL_AFTER_S
         with suppress(OSError, EOFError):
             self._child.connection.send(None)
-            if self._child.connection.poll(END_S if time.monotonic() < self.deadline else GRACE_S):
-                self._child.connection.recv()  # raises EOFError, as the process has ended
-        self._end()
+            if self._child.connection.poll(timeout_s):
+                self._child.connection.recv()  # raises EOFError, since the process has exited
+        self._kill_child()
 
     close = renew
 
-    def _ask(
-        self, *steps: StepCall, limit_s: float = STEP_S, cut: Callable[[], None] = lambda: None
+    def _request(
+        self,
+        *steps: StepCall,
+        limit_s: float = FIXTURE_TIMEOUT_S,
+        cut: Callable[[], None] = lambda: None,
     ) -> Sequence[object]:
-        """Perform these steps in the test process, and return the answer to each.
+        """Run these steps in the test process, and return the answer to each.
 
-        They are sent together, because on a busy machine each switch between processes takes
-        as long as a test.
+        They are sent together, because on a busy machine each switch between processes takes as
+        long as a test.
         """
-        child = self._child = self._child or self._start()
-        left_s = max(0.0, self.deadline - time.monotonic())
+        if self._child is None:
+            self._child = self._start()
+        child = self._child
         try:
             child.connection.send(steps)
-            if not child.connection.poll(min(limit_s, left_s)):
+            if not child.connection.poll(min(limit_s, self._time_left_s())):
                 cut()
-                if not child.connection.poll(CUT_S):
+                if not child.connection.poll(INTERRUPT_AFTER_S):
                     os.kill(child.pid, INTERRUPT)
-            if child.connection.poll(GRACE_S):
+            if child.connection.poll(KILL_AFTER_S):
                 answers: Sequence[object] = child.connection.recv()
-                if time.monotonic() > self.deadline:
-                    raise OutOfTimeError
+                self._require_time()
                 return answers
-            why = f"still running after {limit_s:.0f} s"
+            reason = f"still running after {limit_s:.0f} s"
         except (EOFError, OSError):
-            why = "the test process ended"
-        self._end()
+            reason = "the test process exited"
+        self._kill_child()
+        self._require_time()
+        return [Failure(what=reason, notices=True)] * len(steps)
+
+    def _time_left_s(self) -> float:
+        return max(0.0, self.deadline - time.monotonic())
+
+    def _require_time(self) -> None:
         if time.monotonic() > self.deadline:
             raise OutOfTimeError
-        return [Failure(what=why, notices=True)] * len(steps)
 
     # -- processes ---------------------------------------------------------------------------------
 
     def _start(self) -> _Process:
         """Start a process that loads the tests by itself, or else a copy of this one."""
         if self._can_load:
-            child = self._child = self._load()
-            left_s = max(0.0, self.deadline - time.monotonic())
+            child = self._child = self._start_fresh()
             with suppress(EOFError, OSError):
-                if not child.connection.poll(left_s):
-                    self._end()
+                if not child.connection.poll(self._time_left_s()):
+                    self._kill_child()
                     raise OutOfTimeError
-                if child.connection.recv():
+                has_all_tests = child.connection.recv()
+                if has_all_tests:
                     return child
-            self._end()
+            self._kill_child()
             self._can_load = False
-        return self._copy()
+        return self._start_copy()
 
-    def _load(self) -> _Process:
+    def _start_fresh(self) -> _Process:
         config = self.session.config
         server = config.stash[FORK_SERVER]
         items = [item for item in self.session.items if item.nodeid in self.tests]
@@ -180,11 +183,11 @@ class TestRunner:
         folder = config._tmp_path_factory.mktemp("straybit-check")  # type: ignore[attr-defined]  # pytest has no other way
         connection, pid = server.fork()
         connection.send(
-            Order(config.stash[SEED], self.tests, tuple(paths), basetemp=str(folder / "tmp"))
+            ChildSetup(config.stash[SEED], self.tests, tuple(paths), basetemp=str(folder / "tmp"))
         )
         return _Process(connection, pid, server.wait)
 
-    def _copy(self) -> _Process:
+    def _start_copy(self) -> _Process:
         ours, theirs = forkserver.pipe()
         pid = forkserver.fork()
         if pid:
@@ -201,10 +204,11 @@ class TestRunner:
         finally:
             os._exit(0)
 
-    def _end(self) -> None:
+    def _kill_child(self) -> None:
         """Kill the child, if it is still running, and all processes that it started."""
         assert self._child is not None
-        child, self._child = self._child, None
+        child = self._child
+        self._child = None
         for kill in (os.killpg, os.kill):  # it may not have a group yet
             with suppress(ProcessLookupError, PermissionError):
                 kill(child.pid, signal.SIGKILL)

@@ -1,14 +1,12 @@
-"""Checksum functions of this process: which damage they see, and what happens if they believe it.
+"""Wrap the checksum functions of this process, to see whether they notice a flipped bit.
 
-Theory of operation.
-A check computes a checksum of the data that it received,
-and compares it with one that came with the data.
-If the function computes it as if the data were undamaged, the check accepts the damage,
+A check computes a checksum of the data that it received, and compares it with one that came with
+the data. If the checksum is computed as if the data were intact, the check accepts the damage,
 and the test ends differently.
-So the functions of hashlib,
-zlib and some libraries are wrapped before the project's own modules are imported.
-The wrappers only pass on their arguments, except while a flipped bit is watched:
-then they note each checksum, and undo the damage in their arguments if asked to.
+
+So the functions of hashlib, zlib and some libraries are wrapped before the project's own modules
+are imported. The wrappers only pass on their arguments, except while a flipped bit is watched.
+Then they record each checksum and, on request, undo the flip in their input.
 """
 
 from __future__ import annotations
@@ -28,68 +26,64 @@ from typing import Any
 import msgspec
 from google_crc32c import extend
 
-CONTEXT = 64
+CONTEXT_BYTES = 64
 """Number of bytes on each side of the flipped one that are compared to find the damage again."""
 
-CERTAIN = 9
-"""Number of equal bytes that cannot be chance.
+MIN_MATCH_BYTES = 9
+"""Number of equal bytes that rules out a match by chance.
 
 Fewer will do if they are a whole word, such as a price.
 """
 
-MAX_PLACES = 100
-"""Maximum number of similar places that are compared. Data that repeats itself has many."""
+MAX_MATCHES = 100
+"""Maximum number of matches that are compared. Repetitive data has many."""
 
 MAX_CHECKSUMS = 1_000
-"""Maximum number of checksums that are noted."""
+"""Maximum number of checksums that are recorded."""
 
-PIECE = 1_048_576
-"""Number of bytes that are searched at a time,
-so that memory does not depend on the size of a body.
-"""
+CHUNK_BYTES = 1_048_576
+"""Number of bytes that are searched at a time, so that a large body is never copied whole."""
 
 _WORD = re.compile(rb"[\w.+-]+")
 
-Continue = Callable[[Callable[..., int], int, Any], int]
-"""Continues a checksum with more data, given the function that began it,
-and the checksum so far.
-"""
+ContinueChecksum = Callable[[Callable[..., int], int, Any], int]
+"""Takes a checksum function, the checksum so far and more data; returns the new checksum."""
 
 
-def _with_start(real: Callable[..., int], found: int, data: Any) -> int:  # noqa: ANN401 - any buffer
-    return real(data, found)
+def _continue_with_start_value(function: Callable[..., int], so_far: int, data: Any) -> int:  # noqa: ANN401 - any buffer
+    return function(data, so_far)
 
 
-def _with_extend(_: Callable[..., int], found: int, data: Any) -> int:  # noqa: ANN401 - any buffer
-    continued: int = extend(found, data)
+def _continue_with_extend(_: Callable[..., int], so_far: int, data: Any) -> int:  # noqa: ANN401 - any buffer
+    continued: int = extend(so_far, data)
     return continued
 
 
-NUMBERS: Mapping[str, Continue | None] = {
-    "zlib.crc32": _with_start,
-    "zlib.adler32": _with_start,
-    "binascii.crc32": _with_start,
-    "google_crc32c.value": _with_extend,
-    "google_crc32c.extend": _with_extend,
-    "crc32c.crc32c": _with_start,
-    "awscrt.checksums.crc32": _with_start,
-    "awscrt.checksums.crc32c": _with_start,
-    "awscrt.checksums.crc64nvme": _with_start,
+NUMERIC_CHECKSUMS: Mapping[str, ContinueChecksum | None] = {
+    "zlib.crc32": _continue_with_start_value,
+    "zlib.adler32": _continue_with_start_value,
+    "binascii.crc32": _continue_with_start_value,
+    "google_crc32c.value": _continue_with_extend,
+    "google_crc32c.extend": _continue_with_extend,
+    "crc32c.crc32c": _continue_with_start_value,
+    "awscrt.checksums.crc32": _continue_with_start_value,
+    "awscrt.checksums.crc32c": _continue_with_start_value,
+    "awscrt.checksums.crc64nvme": _continue_with_start_value,
     "xxhash.xxh32_intdigest": None,
     "xxhash.xxh64_intdigest": None,
     "xxhash.xxh3_64_intdigest": None,
     "mmh3.hash": None,
 }
-"""Functions that return a checksum as a number, and how they continue; some need all data at once.
+"""Functions that return a checksum as a number, and how to continue it with more data.
 
-Libraries are wrapped only if they are installed.
+None means that the function needs all data at once. Libraries that are not installed are skipped.
 """
 
 
 class FlippedBytes(msgspec.Struct, frozen=True):
     """The bytes around a flipped bit, before and after the flip.
 
-    `at` is the place of the flipped byte in both.
+    `at` is the offset of the flipped byte in both.
     """
 
     before: bytes
@@ -102,11 +96,13 @@ class FlippedBytes(msgspec.Struct, frozen=True):
 
 
 def damage_in(data: bytes, byte: int, bit: int) -> FlippedBytes:
-    """Return what flipping that bit does to its surroundings."""
-    start = max(0, byte - CONTEXT)
-    before = data[start : byte + CONTEXT + 1]
+    """Return the bytes around that bit, before and after it is flipped."""
+    start = max(0, byte - CONTEXT_BYTES)
+    before = data[start : byte + CONTEXT_BYTES + 1]
     at = byte - start
-    return FlippedBytes(before, before[:at] + bytes([before[at] ^ 1 << bit]) + before[at + 1 :], at)
+    after = bytearray(before)
+    after[at] ^= 1 << bit
+    return FlippedBytes(before, bytes(after), at)
 
 
 def word_around(data: bytes, at: int) -> re.Match[bytes] | None:
@@ -114,106 +110,121 @@ def word_around(data: bytes, at: int) -> re.Match[bytes] | None:
     return next((word for word in _WORD.finditer(data) if word.start() <= at < word.end()), None)
 
 
-def find_damage(data: memoryview, near: bytes, at: int) -> int:
-    """Return where `data` has the byte that is at `at` in `near`, judging by its surroundings.
+def find_damage(data: memoryview, context: bytes, at: int) -> int:
+    """Return the offset in `data` of the byte `context[at]`, recognised by the bytes around it.
 
-    -1 if it hasn't.
+    Return -1 if it is not there. Of several partial matches, the longest wins.
     """
-    best, found = 0, -1
-    for start in range(0, len(data), PIECE):
-        first = max(0, start - CONTEXT)
-        piece = bytes(data[first : start + PIECE + CONTEXT])
-        whole = piece.find(near)
-        if whole >= 0:
-            return first + whole + at
-        for place in _find_by_context(piece, near, at) or _find_by_neighbours(piece, near, at):
-            left, right = _common(piece, place, near, at)
-            is_certain = right - left >= CERTAIN or right - left == len(data)
-            if right - left > best and (
-                is_certain or _has_word(piece, place, near, at, left, right)
-            ):
-                best, found = right - left, first + place
-    return found
+    best_length = 0
+    best_offset = -1
+    for start in range(0, len(data), CHUNK_BYTES):
+        # Chunks overlap, so that a match on their border is found.
+        chunk_start = max(0, start - CONTEXT_BYTES)
+        chunk = bytes(data[chunk_start : start + CHUNK_BYTES + CONTEXT_BYTES])
+        exact_match = chunk.find(context)
+        if exact_match >= 0:
+            return chunk_start + exact_match + at
+        offsets = _find_by_context(chunk, context, at) or _find_by_neighbours(chunk, context, at)
+        for offset in offsets:
+            left, right = _equal_span(chunk, offset, context, at)
+            length = right - left
+            if length <= best_length:
+                continue
+            is_certain = length >= MIN_MATCH_BYTES or length == len(data)
+            if is_certain or _has_word(chunk, offset, context, at, left, right):
+                best_length = length
+                best_offset = chunk_start + offset
+    return best_offset
 
 
-def _find_by_context(data: bytes, near: bytes, at: int) -> set[int]:
-    """Return the places of that byte at which half of its surroundings are equal.
+def _find_by_context(data: bytes, context: bytes, at: int) -> set[int]:
+    """Return the offsets of `context[at]` in `data` where a long stretch on one side is equal.
 
-    There are few, even in long lists.
+    There are few of these, even in long lists.
     """
-    start, stop = at - CONTEXT // 2, at + CONTEXT // 2
-    found = (
-        set()
-        if start < 0
-        else {place + at - start for place in _find_all(data, near[start : at + 1])}
-    )
-    return found if stop > len(near) else found | set(_find_all(data, near[at:stop]))
+    start = at - CONTEXT_BYTES // 2
+    stop = at + CONTEXT_BYTES // 2
+    spans = []
+    if start >= 0:
+        spans.append((start, at + 1))
+    if stop <= len(context):
+        spans.append((at, stop))
+    return _find_by_spans(data, context, at, spans)
 
 
-def _find_by_neighbours(data: bytes, near: bytes, at: int) -> set[int]:
-    """Return possible places of that byte:
-    in a few bytes that stand around it in `near`, or in the same word.
-    """
-    parts = {
-        (start, start + CERTAIN)
-        for start in range(max(0, at - CERTAIN + 1), min(at, len(near) - CERTAIN) + 1)
-    }
-    parts |= {word.span() for word in _WORD.finditer(near) if word.start() <= at < word.end()}
-    if len(data) < CERTAIN:
-        start = near.find(data, max(0, at - len(data) + 1), at + len(data))
-        parts |= {(start, start + len(data))} if start >= 0 else set()
-    return {
-        place + at - start for start, stop in parts for place in _find_all(data, near[start:stop])
-    }
+def _find_by_neighbours(data: bytes, context: bytes, at: int) -> set[int]:
+    """Return the offsets of `context[at]` in `data` where a few bytes or its word are equal."""
+    first_start = max(0, at - MIN_MATCH_BYTES + 1)
+    last_start = min(at, len(context) - MIN_MATCH_BYTES)
+    spans = {(start, start + MIN_MATCH_BYTES) for start in range(first_start, last_start + 1)}
+    if word := word_around(context, at):
+        spans.add(word.span())
+    if len(data) < MIN_MATCH_BYTES:
+        # Data that is shorter than a span matches if all of it is in the context.
+        start = context.find(data, max(0, at - len(data) + 1), at + len(data))
+        if start >= 0:
+            spans.add((start, start + len(data)))
+    return _find_by_spans(data, context, at, spans)
+
+
+def _find_by_spans(
+    data: bytes, context: bytes, at: int, spans: Iterable[tuple[int, int]]
+) -> set[int]:
+    """Return the offsets of `context[at]` in `data` where one of these spans of `context` is."""
+    offsets = set()
+    for start, stop in spans:
+        for match in _find_all(data, context[start:stop]):
+            offsets.add(match + at - start)
+    return offsets
 
 
 def _find_all(data: bytes, part: bytes) -> Iterator[int]:
-    place = data.find(part)
-    for _ in range(MAX_PLACES):
-        if place < 0:
+    offset = data.find(part)
+    for _ in range(MAX_MATCHES):
+        if offset < 0:
             break
-        yield place
-        place = data.find(part, place + 1)
+        yield offset
+        offset = data.find(part, offset + 1)
 
 
-def _common(data: bytes, place: int, near: bytes, at: int) -> tuple[int, int]:
-    """Return how far both are equal around these places, as offsets from them."""
-    left, right = 0, 1
-    while place + left > 0 and at + left > 0 and data[place + left - 1] == near[at + left - 1]:
+def _equal_span(data: bytes, offset: int, context: bytes, at: int) -> tuple[int, int]:
+    """Return how far `data` around `offset` equals `context` around `at`, as relative offsets."""
+    left = 0
+    right = 1
+    while offset + left > 0 and at + left > 0 and data[offset + left - 1] == context[at + left - 1]:
         left -= 1
     while (
-        place + right < len(data)
-        and at + right < len(near)
-        and data[place + right] == near[at + right]
+        offset + right < len(data)
+        and at + right < len(context)
+        and data[offset + right] == context[at + right]
     ):
         right += 1
     return left, right
 
 
-def _has_word(data: bytes, place: int, near: bytes, at: int, left: int, right: int) -> bool:
-    """Return whether the equal bytes include the whole word around that byte,
-    which is no part of a longer one.
-    """
-    word = word_around(near, at)
+def _has_word(data: bytes, offset: int, context: bytes, at: int, left: int, right: int) -> bool:
+    """Return whether the equal span has the whole word around `at`, as a word of its own."""
+    word = word_around(context, at)
     if word is None or left > word.start() - at or right < word.end() - at:
         return False
-    start, stop = place + word.start() - at, place + word.end() - at
-    return not _WORD.match(data, stop) and not (start and _WORD.match(data, start - 1))
+    start = offset + word.start() - at
+    stop = offset + word.end() - at
+    continues_left = start > 0 and _WORD.match(data, start - 1) is not None
+    continues_right = _WORD.match(data, stop) is not None
+    return not (continues_left or continues_right)
 
 
-def _pieces(data: memoryview, place: int, byte: int) -> Iterator[bytes]:
-    """Yield the data, with another byte in that place."""
-    for start in range(0, len(data), PIECE):
-        piece = bytearray(data[start : start + PIECE])
-        if 0 <= place - start < PIECE:
-            piece[place - start] = byte
-        yield bytes(piece)
+def _chunks_with_byte(data: memoryview, offset: int, byte: int) -> Iterator[bytes]:
+    """Yield the data in chunks, with `byte` instead of the one at `offset`."""
+    for start in range(0, len(data), CHUNK_BYTES):
+        chunk = bytearray(data[start : start + CHUNK_BYTES])
+        if 0 <= offset - start < CHUNK_BYTES:
+            chunk[offset - start] = byte
+        yield bytes(chunk)
 
 
 class DigestOf(IntEnum):
-    """What a checksum was computed of:
-    anything, data with the original value, or data with the damaged one.
-    """
+    """What a checksum was computed of: the original value, the damaged one, or other data."""
 
     OTHER = 0
     ORIGINAL = 1
@@ -221,12 +232,12 @@ class DigestOf(IntEnum):
 
 
 class Digests(msgspec.Struct, frozen=True, kw_only=True):
-    """What the checksum functions did while a damaged value was watched.
+    """The checksums that were computed while a damaged value was watched.
 
-    `made` has all checksums, and `of_original` those of data with the original value.
-    `of_damage` has those of damaged data, in order;
-    if the functions believed the damage, they are the original ones.
-    `by_product` says whether any code but the test's own computed one of the latter.
+    `made` has all of them, and `of_original` those of data with the original value.
+    `of_damage` has those of damaged data, in order. If checksums were computed as if the bit were
+    intact, these equal the original ones.
+    `by_product` says whether code other than the test's computed one of `of_damage`.
     """
 
     made: frozenset[bytes] = frozenset()
@@ -249,18 +260,17 @@ class ChecksumWatch:
         believes: bool = False,
         is_test: Callable[[FrameType], bool] = lambda _: False,
     ) -> None:
-        """Note checksums and this damage from now on.
+        """Record checksums from now on, and watch for `damage` in their input.
 
-        With `believes`, compute checksums as if there were none.
-        `is_test` says whether a caller of a checksum function belongs to the test.
+        With `believes`, compute checksums as if the bit were intact.
+        `is_test` says whether the caller of a checksum function belongs to the test.
         """
         self.is_on = True
-        self._damage, self._believes, self._is_test, self._by_product = (
-            damage,
-            believes,
-            is_test,
-            False,
-        )
+        self._damage = damage
+        self._undoes_damage = believes
+        self._is_test = is_test
+        self._by_product = False
+        # The inner dictionaries serve as ordered sets.
         self._made: dict[DigestOf, dict[bytes, None]] = {origin: {} for origin in DigestOf}
 
     def noted(self) -> Digests:
@@ -273,38 +283,43 @@ class ChecksumWatch:
         )
 
     def read(self, data: Any) -> tuple[Iterable[Any], DigestOf]:  # noqa: ANN401 - any buffer
-        """Return the data that a checksum is computed of, in one or more pieces, and what it is."""
-        if self._damage is None:
+        """Return the chunks that a checksum function gets instead of `data`, and their origin."""
+        damage = self._damage
+        if damage is None:
             return (data,), DigestOf.OTHER
-        given = memoryview(data).cast("B")
-        if len(given) <= PIECE:
-            content = bytes(given)
-            for origin in (
-                DigestOf.DAMAGE,
-                DigestOf.ORIGINAL,
-            ):  # a checksum of checksums, such as an HMAC
-                if any(
-                    digest in content for digest in tuple(self._made[origin])
-                ):  # other threads add some
-                    return (data,), origin
-        place = find_damage(given, self._damage.after, self._damage.at)
-        if place < 0:
-            has_original = find_damage(given, self._damage.before, self._damage.at) >= 0
+        view = memoryview(data).cast("B")
+        inherited = self._origin_of_digests_in(view)
+        if inherited is not DigestOf.OTHER:
+            return (data,), inherited
+
+        offset = find_damage(view, damage.after, damage.at)
+        if offset < 0:
+            has_original = find_damage(view, damage.before, damage.at) >= 0
             return (data,), DigestOf.ORIGINAL if has_original else DigestOf.OTHER
-        self._by_product = self._by_product or not self._is_test(_caller())
-        if not self._believes:
+        if not self._is_test(_caller()):
+            self._by_product = True
+        if not self._undoes_damage:
             return (data,), DigestOf.DAMAGE
-        return _pieces(given, place, self._damage.before[self._damage.at]), DigestOf.DAMAGE
+        return _chunks_with_byte(view, offset, damage.before[damage.at]), DigestOf.DAMAGE
+
+    def _origin_of_digests_in(self, data: memoryview) -> DigestOf:
+        """Return the origin of a recorded checksum in `data`. An HMAC hashes such a checksum."""
+        if len(data) > CHUNK_BYTES:
+            return DigestOf.OTHER
+        content = bytes(data)
+        for origin in (DigestOf.DAMAGE, DigestOf.ORIGINAL):
+            digests = tuple(self._made[origin])  # a copy, since other threads may add to it
+            if any(digest in content for digest in digests):
+                return origin
+        return DigestOf.OTHER
 
     def origin_of(self, digest: bytes) -> DigestOf:
-        """Return what a noted checksum was computed of."""
-        return max(
-            (origin for origin, made in self._made.items() if digest in made),
-            default=DigestOf.OTHER,
-        )
+        """Return what a recorded checksum was computed of."""
+        origins = [origin for origin, digests in self._made.items() if digest in digests]
+        return max(origins, default=DigestOf.OTHER)
 
     def note(self, digest: bytes, origin: DigestOf) -> None:
-        """Note a checksum."""
+        """Record a checksum."""
         if self.is_on and len(self._made[origin]) < MAX_CHECKSUMS:
             self._made[origin][digest] = None
 
@@ -314,26 +329,22 @@ WATCH = ChecksumWatch()
 
 def _caller() -> FrameType:
     """Return the frame that called a checksum function."""
+    wrapping_modules = (__name__, "hashlib", "hmac")
     frame = sys._getframe()
-    while frame.f_back is not None and frame.f_globals.get("__name__") in (
-        __name__,
-        "hashlib",
-        "hmac",
-    ):
+    while frame.f_back is not None and frame.f_globals.get("__name__") in wrapping_modules:
         frame = frame.f_back
     return frame
 
 
 class _Builtin:
-    """A wrapper that, like the function in C that it replaces,
-    does not become a method if a class refers to it.
-    """
+    """A wrapper that behaves like a C function: as a class attribute, it is not a method."""
 
     def __init__(self, wrapper: Callable[..., Any], name: str) -> None:
         update_wrapper(self, wrapper)
-        self._wrapper, self._name = wrapper, name
+        self._wrapper = wrapper
+        self._name = name
 
-    def __call__(self, /, *arguments: Any, **options: Any) -> Any:  # noqa: ANN401 - as the function has it
+    def __call__(self, /, *arguments: Any, **options: Any) -> Any:  # noqa: ANN401 - any signature
         return self._wrapper(*arguments, **options)
 
     def __reduce__(self) -> tuple[object, ...]:
@@ -341,27 +352,27 @@ class _Builtin:
 
 
 class _Hash:
-    """An object of hashlib that reads through the watch."""
+    """A hash object of hashlib whose input passes the watch."""
 
     def __init__(self, real: Any, origin: DigestOf = DigestOf.OTHER) -> None:  # noqa: ANN401 - C types without a name
         self._real = real
         self._origin = origin
-        self._searched = 0
+        self._bytes_hashed = 0
 
     def update(self, data: Any, /) -> None:  # noqa: ANN401 - any buffer
-        is_known = (
-            self._origin is not DigestOf.OTHER and self._searched > PIECE
-        )  # the rest of a large body
-        pieces, origin = ((data,), self._origin) if is_known else WATCH.read(data)
-        self._searched += memoryview(data).nbytes
-        self._origin = max(self._origin, origin)
-        for piece in pieces:
-            self._real.update(piece)
+        chunks: Iterable[Any] = (data,)
+        # The rest of a large body is not searched once the value was found in it.
+        if self._origin is DigestOf.OTHER or self._bytes_hashed <= CHUNK_BYTES:
+            chunks, origin = WATCH.read(data)
+            self._origin = max(self._origin, origin)
+        self._bytes_hashed += memoryview(data).nbytes
+        for chunk in chunks:
+            self._real.update(chunk)
 
     def digest(self, *size: int) -> bytes:
-        found: bytes = self._real.digest(*size)
-        WATCH.note(found, self._origin)
-        return found
+        digest: bytes = self._real.digest(*size)
+        WATCH.note(digest, self._origin)
+        return digest
 
     def hexdigest(self, *size: int) -> str:
         return self.digest(*size).hex()
@@ -373,107 +384,120 @@ class _Hash:
         return getattr(self._real, name)
 
 
-def _wrap_number(real: Callable[..., int], more: Continue | None) -> Callable[..., int]:
-    """Wrap a function that returns a checksum as a number.
-
-    Its data is the first argument that is no number.
-    """
+def _wrap_number(
+    real: Callable[..., int], continue_with: ContinueChecksum | None
+) -> Callable[..., int]:
+    """Wrap a function that returns a checksum as a number."""
 
     @wraps(real)
-    def checksum(*arguments: Any, **options: Any) -> int:  # noqa: ANN401 - as the function has it
-        place = next(
-            (place for place, one in enumerate(arguments) if not isinstance(one, int | str)), None
-        )
-        if not WATCH.is_on or place is None:
+    def checksum(*arguments: Any, **options: Any) -> int:  # noqa: ANN401 - any signature
+        index = _index_of_data(arguments)
+        if not WATCH.is_on or index is None:
             return real(*arguments, **options)
-        pieces, origin = WATCH.read(arguments[place])
-        found = None
-        for piece in (b"".join(pieces),) if more is None else pieces:
-            if more is None or found is None:
-                found = real(*arguments[:place], piece, *arguments[place + 1 :], **options)
-            else:
-                found = more(real, found, piece)
-        assert found is not None
-        so_far = [
-            WATCH.origin_of(_digest(one))
-            for one in (*arguments, *options.values())
-            if isinstance(one, int)
-        ]
-        WATCH.note(_digest(found), max([origin, *so_far]))
-        return found
+
+        def compute(data: Any) -> int:  # noqa: ANN401 - any buffer
+            return real(*arguments[:index], data, *arguments[index + 1 :], **options)
+
+        chunks, origin = WATCH.read(arguments[index])
+        if continue_with is None:
+            result = compute(b"".join(chunks))
+        else:
+            remaining = iter(chunks)
+            result = compute(next(remaining))
+            for chunk in remaining:
+                result = continue_with(real, result, chunk)
+
+        # A numeric argument may be the checksum of earlier data, which this call continues.
+        for argument in (*arguments, *options.values()):
+            if isinstance(argument, int):
+                origin = max(origin, WATCH.origin_of(_number_as_bytes(argument)))
+        WATCH.note(_number_as_bytes(result), origin)
+        return result
 
     return checksum
 
 
-def _digest(found: int) -> bytes:
+def _index_of_data(arguments: Iterable[object]) -> int | None:
+    """Return the index of the first argument that is neither a number nor a string."""
+    for index, argument in enumerate(arguments):
+        if not isinstance(argument, int | str):
+            return index
+    return None
+
+
+def _number_as_bytes(checksum: int) -> bytes:
     """Return a checksum of 32 or 64 bits, which may be negative, as bytes."""
-    number = found & 0xFFFFFFFFFFFFFFFF if found >> 32 > 0 else found & 0xFFFFFFFF
-    return number.to_bytes(8 if number >> 32 else 4)
+    mask = 0xFFFF_FFFF_FFFF_FFFF if checksum > 0xFFFF_FFFF else 0xFFFF_FFFF
+    unsigned = checksum & mask
+    return unsigned.to_bytes(8 if unsigned > 0xFFFF_FFFF else 4)
 
 
 def _wrap_object(real: Callable[..., Any]) -> Callable[..., Any]:
-    """Wrap a function that returns an object of hashlib."""
-    named = real is hashlib.new  # its first argument is the name of the algorithm
+    """Wrap a function that returns a hash object of hashlib."""
+    # The first argument of `hashlib.new` is the name of the algorithm.
+    data_index = 1 if real is hashlib.new else 0
 
     @wraps(real)
-    def make(*arguments: Any, **options: Any) -> Any:  # noqa: ANN401 - as the function has it
+    def make(*arguments: Any, **options: Any) -> Any:  # noqa: ANN401 - any signature
         if not WATCH.is_on:
             return real(*arguments, **options)
-        names, data = (arguments[:1], arguments[1:]) if named else ((), arguments)
-        made = _Hash(
-            real(
-                *names,
-                **{name: one for name, one in options.items() if name not in ("data", "string")},
-            )
-        )
-        for one in (*data, *(options[name] for name in ("data", "string") if name in options)):
-            made.update(one)
-        return made
+        initial_data = list(arguments[data_index:])
+        for keyword in ("data", "string"):
+            if keyword in options:
+                initial_data.append(options.pop(keyword))
+        hash_object = _Hash(real(*arguments[:data_index], **options))
+        for data in initial_data:
+            hash_object.update(data)
+        return hash_object
 
     return make
 
 
 def install() -> None:
     """Wrap the checksum functions wherever modules of this process refer to them."""
-    wrapped: dict[int, Any] = {}
-    for name, more in NUMBERS.items():
+    wrappers: dict[int, Any] = {}
+    for name, continue_with in NUMERIC_CHECKSUMS.items():
         with suppress(Exception):  # not installed, or broken
             real = pkgutil.resolve_name(name)
-            wrapped.setdefault(id(real), _Builtin(_wrap_number(real, more), name))
+            wrappers.setdefault(id(real), _Builtin(_wrap_number(real, continue_with), name))
     for name in ("new", *hashlib.algorithms_guaranteed):
         real = getattr(hashlib, name, None)
         if real is not None:
-            wrapped[id(real)] = _Builtin(_wrap_object(real), f"hashlib.{name}")
-    _replace(wrapped)
+            wrappers[id(real)] = _Builtin(_wrap_object(real), f"hashlib.{name}")
+    _replace_in_modules(wrappers)
     _wrap_hmac()
 
 
-def _replace(wrapped: dict[int, Any]) -> None:
-    own = {__name__, "random", "_hashlib", "_sha2", "_md5"}
-    for module in [module for name, module in list(sys.modules.items()) if name not in own]:
+def _replace_in_modules(wrappers: dict[int, Any]) -> None:
+    """Replace functions in all loaded modules. `wrappers` maps the `id` of each to its wrapper."""
+    skipped = {__name__, "random", "_hashlib", "_sha2", "_md5"}
+    for module_name, module in list(sys.modules.items()):
+        if module_name in skipped:
+            continue
         with suppress(Exception):  # sys.modules may hold any object
             for name, value in list(vars(module).items()):
-                if id(value) in wrapped:
-                    setattr(module, name, wrapped[id(value)])
+                if id(value) in wrappers:
+                    setattr(module, name, wrappers[id(value)])
 
 
 def _wrap_hmac() -> None:
-    """Make hmac use the wrapped functions of hashlib while a value is watched,
-    instead of OpenSSL's own.
-    """
-    new, at_once = hmac.new, hmac.digest
+    """Make hmac use the wrapped functions of hashlib, not OpenSSL's, while a value is watched."""
+    real_new = hmac.new
+    real_digest = hmac.digest
 
-    def seen(kind: Any) -> Any:  # noqa: ANN401 - a name or a function
-        return (
-            getattr(hashlib, kind.lower().replace("-", ""), kind)
-            if isinstance(kind, str) and WATCH.is_on
-            else kind
-        )
+    def watched(algorithm: Any) -> Any:  # noqa: ANN401 - a name or a function
+        if WATCH.is_on and isinstance(algorithm, str):
+            return getattr(hashlib, algorithm.lower().replace("-", ""), algorithm)
+        return algorithm
 
-    def make(key: Any, msg: Any = None, digestmod: Any = "") -> hmac.HMAC:  # noqa: ANN401 - as hmac has it
-        return new(key, msg, seen(digestmod))
+    @wraps(real_new)
+    def new(key: Any, msg: Any = None, digestmod: Any = "") -> hmac.HMAC:  # noqa: ANN401 - as in hmac
+        return real_new(key, msg, watched(digestmod))
 
-    def shot(key: Any, msg: Any, digest: Any) -> bytes:  # noqa: ANN401 - as hmac has it
-        return at_once(key, msg, digest) if not WATCH.is_on else make(key, msg, digest).digest()
+    @wraps(real_digest)
+    def digest_at_once(key: Any, msg: Any, digest: Any) -> bytes:  # noqa: ANN401 - as in hmac
+        if not WATCH.is_on:
+            return real_digest(key, msg, digest)
+        return new(key, msg, digest).digest()
 
-    _replace({id(new): wraps(new)(make), id(at_once): wraps(at_once)(shot)})
+    _replace_in_modules({id(real_new): new, id(real_digest): digest_at_once})

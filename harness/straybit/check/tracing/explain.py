@@ -1,28 +1,24 @@
-"""Find out who noticed a damaged value:
-a check, which can tell damage from data, or somebody else by luck; pure.
+"""Find out whether an integrity check noticed a damaged value, or something else by luck; pure.
 
-Theory of operation.
-The words of an exception, its class and its file say nothing reliable about that:
-a business rule may refuse a wrong price,
-and a web framework may turn the exception of a check into an ordinary reply.
-Instead, the same flip is repeated
-while the checksum functions of the test's process believe the damage (`digests`).
-If the test then ends differently, a checksum had made the difference.
-It counts as a check only if the product compared it with something that it received:
+The message, class and file of an exception don't tell: a business rule may refuse a wrong price,
+and a web framework may turn the exception of a check into an ordinary reply. Instead, the same
+flip is repeated while the test's process computes checksums as if the bit were intact (see
+`digests`). If the test then ends differently, a checksum made the difference.
 
-- The checksum of the undamaged data must have travelled.
-  One that is only logged, or chooses a shard, has not.
-- The checksum of the damaged data must not have travelled.
-  A program that passes it on has accepted the damage.
+That checksum counts as a check only if the product compared it with something that it received:
+
+- The checksum of the intact data must have travelled. One that is only logged, or that selects a
+  shard, has not.
+- The checksum of the damaged data must not have travelled. A program that passes it on has
+  accepted the damage.
 - The test must not be the only one that computes it, in order to assert something.
 
-A server's checksum functions are out of reach.
-If it refuses a request that has a checksum, the sender computes that
-checksum as if its data had the flipped bit.
-If the server then answers differently, it verifies the checksum.
+A server's checksum functions are out of reach. If it refuses a request that has a checksum, the
+flip is repeated while the sender computes that checksum as if its data had the flipped bit. If
+the server then answers differently, it verifies the checksum.
 
-If no check noticed the damage, the test may have received the wrong value:
-it failed because it knows the right one.
+If no check noticed the damage, the test may have received the wrong value, and failed only
+because it knows the right one.
 """
 
 from __future__ import annotations
@@ -51,8 +47,9 @@ TLS = "TLS"
 
 
 class ChecksumOverride(Enum):
-    """Whose checksum fits in spite of a flip:
-    the receiver's ignores the damage, or the sender's includes it.
+    """Whose checksum is made to fit a flip.
+
+    The receiver's is computed as if the bit were intact, the sender's as if it were flipped.
     """
 
     NOBODY = auto()
@@ -85,56 +82,57 @@ def explain(
     first: SubjectRun,
     *,
     listed: int,
-    usual: Callable[[], Collection[str]],
+    baseline_exceptions: Callable[[], Collection[str]],
 ) -> Attempts[TracedFlip, SubjectRun, Explanation]:
     """Find out who noticed a flip that had an effect, or that a checksum function saw.
 
     `listed` is the number of listed exceptions in baseline runs.
-    `usual` returns all exceptions in one of them.
+    `baseline_exceptions` returns all exceptions that a baseline run raises.
     """
     if first.seen.listed > listed:
         return Explanation(check=LISTED)
     if first.refusals and _carries(first.exchange.messages, first.seen.noted.of_original):
-        fitting = yield _followed(probe, ChecksumOverride.SENDER)
-        if _is_traced(fitting) and fitting.refusals != first.refusals:
+        fitting = yield _traced(probe, ChecksumOverride.SENDER)
+        if _has_trace(fitting) and fitting.refusals != first.refusals:
             return Explanation(check=SERVER)
-    return (yield from _ask_receiver(probe, first, usual))
+    return (yield from _explain_by_receiver(probe, first, baseline_exceptions))
 
 
-def _ask_receiver(
-    probe: Probe[TracedFlip], first: SubjectRun, usual: Callable[[], Collection[str]]
+def _explain_by_receiver(
+    probe: Probe[TracedFlip], first: SubjectRun, baseline_exceptions: Callable[[], Collection[str]]
 ) -> Attempts[TracedFlip, SubjectRun, Explanation]:
-    """Find out whether a checksum in the test's own process noticed the flip, or who else did."""
+    """Find out whether a checksum in the test's own process noticed the flip."""
     overridden = None
     if first.seen.noted.of_damage:
-        overridden = yield _followed(probe, ChecksumOverride.RECEIVER)
-        if not _is_traced(overridden):
+        overridden = yield _traced(probe, ChecksumOverride.RECEIVER)
+        if not _has_trace(overridden):
             return Explanation(is_certain=False)
         if not _differs(first, overridden):
-            return _blame(overridden, usual, is_certain=_harm(first) == _harm(overridden))
+            is_certain = _harm(first) == _harm(overridden)
+            return _explain_without_check(overridden, baseline_exceptions, is_certain=is_certain)
         if overridden.end != first.end and _is_compared(first, overridden):
             return Explanation(check=CHECKSUM)
-    plain = _followed(probe, ChecksumOverride.NOBODY)
-    is_certain, second = yield from happens_again(plain, first, _harm, is_valid=_is_traced)
-    if not _is_traced(second):
+    plain = _traced(probe, ChecksumOverride.NOBODY)
+    is_certain, second = yield from happens_again(plain, first, _harm, is_valid=_has_trace)
+    if not _has_trace(second):
         return Explanation(is_certain=False)
     if overridden is not None and _only_the_override_mattered(first, overridden, second):
         return Explanation(check=CHECKSUM)
-    return _blame(second, usual, is_certain=is_certain)
+    return _explain_without_check(second, baseline_exceptions, is_certain=is_certain)
 
 
-def _followed(probe: Probe[TracedFlip], override: ChecksumOverride) -> Probe[TracedFlip]:
+def _traced(probe: Probe[TracedFlip], override: ChecksumOverride) -> Probe[TracedFlip]:
     return Probe(probe.subject, TracedFlip(probe.fault.flip, override, follows=True))
 
 
-def _is_traced(run: SubjectRun) -> bool:
+def _has_trace(run: SubjectRun) -> bool:
     return run.evidence.delivered and run.was_watched
 
 
 def _differs(first: SubjectRun, overridden: SubjectRun) -> bool:
     """Return whether a test behaved differently when its checksum functions ignored the flip."""
-    has_other_words = overridden.seen.texts != first.seen.texts
-    return overridden.end != first.end or has_other_words or overridden.seen.reached
+    has_other_messages = overridden.seen.texts != first.seen.texts
+    return overridden.end != first.end or has_other_messages or overridden.seen.reached
 
 
 def _only_the_override_mattered(
@@ -144,9 +142,9 @@ def _only_the_override_mattered(
 
     Both can also vary by chance, so `second`, without the override, must be like `first`.
     """
-    changed_the_words = overridden.seen.texts != first.seen.texts == second.seen.texts
+    changed_the_messages = overridden.seen.texts != first.seen.texts == second.seen.texts
     let_the_value_through = overridden.seen.reached and not second.seen.reached
-    return _is_compared(first, overridden) and (changed_the_words or let_the_value_through)
+    return _is_compared(first, overridden) and (changed_the_messages or let_the_value_through)
 
 
 def explain_from_outside(
@@ -158,115 +156,122 @@ def explain_from_outside(
 ) -> FlipEvidence:
     """Complete the evidence about a command, whose process cannot be watched.
 
-    `is_compared` tells whether what it leaves behind is known.
-    If it reports success and the result is wrong, nobody noticed:
-    an error page that is saved as a file is damage, too.
-    A test whose message names both the wrong value and the right one has compared them.
+    `is_compared` says whether the state that the command leaves behind is known.
     """
     failure = evidence.failure
-    is_accepted = evidence.state_differs if failure is None else failure.silent
-    has_compared = (
-        not is_impartial
-        and failure is not None
-        and change is not None
-        and all(len(text) > 1 and text in failure.what for text in (change.before, change.after))
-    )
+    if failure is None:
+        is_accepted = evidence.state_differs
+        is_wrong = False
+    else:
+        is_accepted = failure.silent
+        has_compared = not is_impartial and _quotes_both_values(failure.what, change)
+        is_wrong = has_compared or not (failure.notices or failure.silent)
+
+    # If the command reports success with a wrong result, error replies noticed nothing:
+    # an error page that is saved as a file is damage, too.
+    wire = () if is_accepted and not evidence.hung else evidence.wire
     return msgspec.structs.replace(
         evidence,
-        wire=() if is_accepted and not evidence.hung else evidence.wire,
+        wire=wire,
         is_impartial=is_impartial,
         is_harmless=is_impartial and is_compared and not evidence.has_effect,
-        is_wrong=has_compared
-        or (failure is not None and not failure.notices and not failure.silent),
+        is_wrong=is_wrong,
     )
 
 
-def flipped_bytes(sent: CapturedMessage | None, name: str, field_bit: int) -> FlippedBytes | None:
-    """Return what flipping a bit of the field `name` does to the bytes around it.
+def _quotes_both_values(text: str, change: ChangedValue | None) -> bool:
+    """Return whether a failure names the right value and the wrong one, as a comparison does."""
+    if change is None:
+        return False
+    # A single character could be in the text by chance.
+    return all(len(value) > 1 and value in text for value in (change.before, change.after))
 
-    None for a number in binary form.
+
+def flipped_bytes(
+    message: CapturedMessage | None, field_name: str, field_bit: int
+) -> FlippedBytes | None:
+    """Return the bytes around a bit of a field, before and after its flip.
+
+    Return None if the message has no such bit, or the field is a number in binary form.
     """
-    field = None if sent is None else sent.field(name)
-    if (
-        sent is None
-        or field is None
-        or field.is_number
-        or field.at + field_bit // 8 >= len(sent.data)
-    ):
+    if message is None:
         return None
-    return damage_in(sent.data, field.at + field_bit // 8, field_bit % 8)
+    field = message.field(field_name)
+    if field is None or field.is_number:
+        return None
+    offset = field.at + field_bit // 8
+    if offset >= len(message.data):
+        return None
+    return damage_in(message.data, offset, field_bit % 8)
 
 
 def is_unread(run: SubjectRun, damage: FlippedBytes | None) -> bool:
-    """Return whether the damaged value was sent together with its checksum,
-    and never came back to be verified.
-    """
-    sent, evidence = run.sent, run.evidence
-    if (
-        sent is None
-        or damage is None
-        or sent.direction is Direction.DOWN
-        or not run.seen.noted.of_original
-    ):
+    """Return whether the damaged value was sent with its checksum, and never read back."""
+    request = run.sent
+    if request is None or damage is None or request.direction is Direction.DOWN:
         return False
-    if evidence.failure or evidence.hung or evidence.wire or run.seen.noted.of_damage:
+    digests = run.seen.noted
+    if not digests.of_original or digests.of_damage:
         return False
-    known = Checksums(run.seen.noted.of_original)
-    is_sealed = any(
-        any(known.places(sent.data, one.at, one.at + one.length)) for one in data_in(sent)
-    )
-    replies = (one for one in run.exchange.messages if one.direction is Direction.DOWN)
-    return is_sealed and all(
-        find_damage(memoryview(one.data), damage.after, damage.at) < 0 for one in replies
+    if run.evidence.failure or run.evidence.hung or run.evidence.wire:
+        return False
+    if not _has_checksum_in_value(request, Checksums(digests.of_original)):
+        return False
+    return not any(
+        find_damage(memoryview(message.data), damage.after, damage.at) >= 0
+        for message in run.exchange.messages
+        if message.direction is Direction.DOWN
     )
 
 
-def _is_compared(first: SubjectRun, believing: SubjectRun) -> bool:
+def _has_checksum_in_value(message: CapturedMessage, checksums: Checksums) -> bool:
+    for value in data_in(message):
+        if any(checksums.places(message.data, value.at, value.at + value.length)):
+            return True
+    return False
+
+
+def _is_compared(first: SubjectRun, overridden: SubjectRun) -> bool:
     """Return whether the product could compare a checksum of the damaged data with the right one.
 
-    See the module.
+    The module's docstring lists the conditions.
     """
-    if first.seen.is_own and not believing.seen.noted.by_product:
+    if first.seen.is_own and not overridden.seen.noted.by_product:
         return False
-    accepted = [
-        message for message in first.exchange.messages if not error_in(message)
-    ]  # errors may quote it
-    return any(
-        _carries(believing.exchange.messages, [right]) and not _carries(accepted, [wrong])
-        for wrong, right in zip(
-            first.seen.noted.of_damage, believing.seen.noted.of_damage, strict=False
-        )
-    )
+    # An error reply may quote the wrong checksum without accepting it.
+    accepted = [message for message in first.exchange.messages if not error_in(message)]
+    wrong_digests = first.seen.noted.of_damage
+    right_digests = overridden.seen.noted.of_damage
+    for wrong, right in zip(wrong_digests, right_digests, strict=False):
+        if _carries(overridden.exchange.messages, [right]) and not _carries(accepted, [wrong]):
+            return True
+    return False
 
 
 def _carries(messages: Iterable[CapturedMessage], digests: Collection[bytes]) -> bool:
-    known = Checksums(digests)
-    return bool(digests) and any(any(known.places(message.data)) for message in messages)
+    checksums = Checksums(digests)
+    return any(any(checksums.places(message.data)) for message in messages)
 
 
-def _blame(
-    second: SubjectRun, usual: Callable[[], Collection[str]], *, is_certain: bool
+def _explain_without_check(
+    run: SubjectRun, baseline_exceptions: Callable[[], Collection[str]], *, is_certain: bool
 ) -> Explanation:
-    """Decide between luck and a test that received the wrong value,
-    after the same flip was repeated and followed.
-    """
-    raised = tuple(
-        dict.fromkeys(one.partition(" ")[0] for one in second.seen.raised if one not in usual())
-    )
-    refused = bool(second.evidence.wire or raised)
-    is_own = (
-        second.seen.is_own or second.evidence.hung
-    )  # a test that hangs ends when its connections are closed
-    is_wrong = is_own and (
-        second.seen.reached or (not refused and second.evidence.failure is not None)
-    )
+    """Decide from a traced run whether luck noticed the flip, or the test got the wrong value."""
+    new_exceptions = [error for error in run.seen.raised if error not in baseline_exceptions()]
+    class_names = [error.partition(" ")[0] for error in new_exceptions]
+    raised = tuple(dict.fromkeys(class_names))
+
+    was_refused = bool(run.evidence.wire or raised)
+    failed_without_refusal = run.evidence.failure is not None and not was_refused
+    # The errors of a test that hangs come from straybit, which closes its connections.
+    only_test_objected = run.seen.is_own or run.evidence.hung
+    is_wrong = only_test_objected and (run.seen.reached or failed_without_refusal)
     return Explanation(raised=raised, is_wrong=is_wrong, is_certain=is_certain)
 
 
 def _harm(run: SubjectRun) -> tuple[bool, bool, bool]:
-    """Return whether the test hung, whether it failed,
-    and whether it passed but left different data behind.
-    """
+    """Return whether the test hung, whether it failed, and whether it only stored wrong data."""
     evidence = run.evidence
     has_failed = evidence.failure is not None
-    return evidence.hung, has_failed, evidence.state_differs and not (has_failed or evidence.hung)
+    stored_wrong_data = evidence.state_differs and not (has_failed or evidence.hung)
+    return evidence.hung, has_failed, stored_wrong_data

@@ -1,11 +1,9 @@
-"""What a test did with a damaged value, seen from inside its process:
-exceptions, checksums, and what reached the test.
+"""Trace what a test does with a damaged value: exceptions, checksums and returned values.
 
-pytest only tells whether a test passed.
-That is not enough: a framework may have caught the exception of a check,
-and a test may fail because it knows the right value, which production code does not.
-So this module records every exception that pytest reports,
-and follows function calls while a flip is repeated.
+pytest only tells whether a test passed. That is not enough: a framework may have caught the
+exception of a check, and a test may fail because it knows the right value, which production code
+does not. So this module records every exception that pytest reports, and traces function calls
+while a flip is repeated.
 """
 
 from __future__ import annotations
@@ -15,7 +13,7 @@ import doctest
 import re
 import sys
 import threading
-from collections.abc import Generator, Iterator
+from collections.abc import Callable, Generator, Iterator
 from contextlib import contextmanager, suppress
 from decimal import Decimal
 from traceback import walk_tb
@@ -28,16 +26,16 @@ import pytest
 from straybit.check.observation import CallTrace
 from straybit.check.tracing.digests import WATCH, FlippedBytes, word_around
 
-LONGEST = 20_000
+MAX_TEXT_CHARS = 20_000
 """Number of characters of a text that are compared or searched."""
 
 MAX_ERRORS = 1_000
 """Maximum number of exceptions that are recorded for one call."""
 
-_PLAIN = (str, bytes, int, float, Decimal, dict, list, tuple, set)
+_DATA_TYPES = (str, bytes, int, float, Decimal, dict, list, tuple, set)
 """Types of data. Other objects, such as exceptions, may quote a value that was refused."""
 
-_FLOW = (
+_CONTROL_FLOW = (
     StopIteration,
     StopAsyncIteration,
     GeneratorExit,
@@ -47,7 +45,7 @@ _FLOW = (
 )
 """Exceptions that are used for control flow, and whose number depends on timing."""
 
-_ADDRESS = re.compile(r"0x[0-9a-f]{6,}")
+_MEMORY_ADDRESS = re.compile(r"0x[0-9a-f]{6,}")
 
 
 class TestCode(msgspec.Struct, frozen=True):
@@ -63,9 +61,8 @@ class TestCode(msgspec.Struct, frozen=True):
         """Return the code of a collected test. Each line of a doctest is a module of its own."""
         if hasattr(item, "dtest"):
             return cls("<doctest ", "<module>")
-        return cls(
-            str(item.path), getattr(item, "originalname", None) or item.name.partition("[")[0]
-        )
+        function = getattr(item, "originalname", None) or item.name.partition("[")[0]
+        return cls(str(item.path), function)
 
     def has(self, code: CodeType) -> bool:
         """Return whether that code is in the test's file."""
@@ -73,31 +70,81 @@ class TestCode(msgspec.Struct, frozen=True):
 
     def is_function(self, code: CodeType) -> bool:
         """Return whether that is the test function, or a comprehension in it."""
-        return (
-            self.has(code)
-            and re.sub(r"\.<locals>\.<.*", "", code.co_qualname).split(".")[-1] == self.function
-        )
+        if not self.has(code):
+            return False
+        enclosing_function = code.co_qualname.partition(".<locals>.<")[0]
+        return enclosing_function.rpartition(".")[2] == self.function
+
+
+class _CallTracer:
+    """Traces the function calls of one test: the exceptions in them, and what they return.
+
+    `raised` has the type and location of each exception in a function that the test called.
+    `reached` says whether the product returned the damaged value to the test's file.
+    `is_held` says whether the test function itself has received it.
+    """
+
+    def __init__(self, code: TestCode, damage: FlippedBytes | None) -> None:
+        self.raised: dict[str, None] = {}  # an ordered set
+        self.reached = False
+        self.is_held = False
+        self._code = code
+        self._damaged = None if damage is None else _damage_pattern(damage)
+
+    def handle(self, frame: FrameType, event: str, value: Any) -> None:  # noqa: ANN401 - as in sys.settrace
+        """Handle an event of `sys.settrace`."""
+        if event == "call":
+            frame.f_trace_lines = False
+        elif event == "exception":
+            error_type, _, traceback = value
+            self._on_exception(frame, error_type, traceback)
+        elif event == "return" and value is not None:
+            self._on_return(frame, value)
+
+    def _on_return(self, frame: FrameType, value: object) -> None:
+        caller = frame.f_back
+        if self._damaged is None or caller is None or not self._code.has(caller.f_code):
+            return
+        if _contains_damage(value, self._damaged) and not _is_test_tool(frame):
+            self.reached |= not self._code.has(frame.f_code)
+            self.is_held |= self._code.is_function(caller.f_code)
+
+    def _on_exception(
+        self, frame: FrameType, error_type: type[BaseException], traceback: TracebackType | None
+    ) -> None:
+        if traceback is not None and traceback.tb_next is not None:
+            return  # it only passes through this frame
+        if issubclass(error_type, _CONTROL_FLOW) or len(self.raised) >= MAX_ERRORS:
+            return
+        if self._code.has(frame.f_code):
+            return  # the test raised it
+        if _is_test_tool(frame) or _is_rewritten_assertion(frame, error_type):
+            return  # something asserted for the test
+        if self._is_called_by_test(frame):
+            location = f"{frame.f_code.co_filename}:{frame.f_lineno}"
+            self.raised[f"{error_type.__name__} {location}"] = None
+
+    def _is_called_by_test(self, frame: FrameType) -> bool:
+        """Return whether the test's file is among the callers, with no test tool in between."""
+        caller = frame.f_back
+        while caller is not None and not _is_test_tool(caller):
+            if self._code.has(caller.f_code):
+                return True
+            caller = caller.f_back
+        return False
 
 
 class Insight:
-    """Records what happens while a test runs.
-
-    It is a pytest plugin of the process that repeats tests.
-    """
+    """Records what happens while a test runs. It is a plugin of the process that repeats tests."""
 
     def __init__(self) -> None:
         self.reported: list[BaseException] = []
-        """The exceptions that pytest reported in this step,
-        also those of subtests and soft assertions.
-        """
+        """The exceptions that pytest reported, also those of subtests and soft assertions."""
         self._code = TestCode("", "")
-        self._damaged: re.Pattern[str] | None = None
-        self._follows = False
-        self._listed = 0
-        self._classes: set[type] = set()
-        self._raised: dict[str, None] = {}
-        self._reached = False
-        self._is_held = False  # whether the test function itself has received the damaged value
+        self._tracer = _CallTracer(self._code, None)
+        self._traces_calls = False
+        self._listed_classes: set[type] = set()
+        self._listed_count = 0
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_runtest_makereport(
@@ -105,10 +152,10 @@ class Insight:
     ) -> Generator[None, Any, Any]:
         """Record every failure that pytest reports."""
         report = yield
-        if report.failed:
-            self.reported.append(
-                AssertionError(report.longreprtext) if call.excinfo is None else call.excinfo.value
-            )
+        if report.failed and call.excinfo is not None:
+            self.reported.append(call.excinfo.value)
+        elif report.failed:
+            self.reported.append(AssertionError(report.longreprtext))
         return report
 
     def begin(
@@ -120,127 +167,107 @@ class Insight:
         believes: bool,
         follows: bool,
     ) -> None:
-        """Prepare for the next call.
+        """Prepare for the next call of a test, and count the `listed` exceptions in it.
 
-        With `believes`, checksum functions compute as if there were no damage.
+        See `Inside.watch` for the other arguments.
         """
-        self.reported, self._listed, self._raised, self._reached = [], 0, {}, False
-        self._code, self._follows, self._is_held = code, follows, False
-        self._damaged = None if damage is None else _pattern(damage)
-        for one in set(listed) - self._classes:
-            self._classes.add(one)
-            self._count(one)
+        self.reported = []
+        self._code = code
+        self._tracer = _CallTracer(code, damage)
+        self._traces_calls = follows
+        self._listed_count = 0
+        for error_class in set(listed) - self._listed_classes:
+            self._listed_classes.add(error_class)
+            self._count_instances(error_class)
         WATCH.begin(damage, believes=believes, is_test=self._is_test)
 
     def _is_test(self, frame: FrameType) -> bool:
-        """Return whether that is the test function,
-        or one of its helpers after it has received the damaged value.
+        """Return whether a frame counts as the test.
+
+        A helper counts only once the test function has received the damaged value.
         """
-        is_helper = self._code.has(frame.f_code) or "@pytest_ar" in frame.f_globals
-        return self._code.is_function(frame.f_code) or (is_helper and self._is_held)
+        if self._code.is_function(frame.f_code):
+            return True
+        is_helper = self._code.has(frame.f_code) or _is_rewritten_module(frame)
+        return is_helper and self._tracer.is_held
 
-    def _count(self, one: type[BaseException]) -> None:
-        """Count the instances of an exception from now on."""
-        begin = one.__init__
+    def _count_instances(self, error_class: type[BaseException]) -> None:
+        original_init = error_class.__init__
 
-        def __init__(error: BaseException, *args: Any, **kwargs: Any) -> None:  # noqa: N807, ANN401 - as it has it
-            self._listed += 1
-            begin(error, *args, **kwargs)
+        def counting_init(error: BaseException, *args: Any, **kwargs: Any) -> None:  # noqa: ANN401 - any signature
+            self._listed_count += 1
+            original_init(error, *args, **kwargs)
 
         with suppress(TypeError):  # an exception written in C counts only if pytest reports it
-            one.__init__ = __init__  # type: ignore[method-assign,assignment]
+            error_class.__init__ = counting_init  # type: ignore[method-assign,assignment]
 
     @contextmanager
     def following(self) -> Iterator[None]:
-        """Follow all function calls of the block, if that was asked for."""
-        if not self._follows:
+        """Trace all function calls in the block, if `begin` asked for that."""
+        if not self._traces_calls:
             yield
             return
-        before = sys.gettrace()
+        previous = sys.gettrace()
         threading.settrace(self._trace)
         sys.settrace(self._trace)
         try:
             yield
         finally:
-            sys.settrace(before)
-            threading.settrace(before)
+            sys.settrace(previous)
+            threading.settrace(previous)
 
-    def _trace(self, frame: FrameType, event: str, value: Any) -> Any:  # noqa: ANN401 - as sys.settrace has it
-        if event == "call":
-            frame.f_trace_lines = False
-        elif event == "exception":
-            self._note(frame, *value)
-        elif event == "return" and value is not None and self._damaged is not None:
-            back = frame.f_back
-            if (
-                back
-                and self._code.has(back.f_code)
-                and _shows(value, self._damaged)
-                and not _is_tool(frame)
-            ):
-                self._reached |= not self._code.has(frame.f_code)
-                self._is_held |= self._code.is_function(back.f_code)
+    def _trace(self, frame: FrameType, event: str, value: Any) -> Any:  # noqa: ANN401 - as in sys.settrace
+        # A thread may outlive the call that started it, so look up the current tracer each time.
+        self._tracer.handle(frame, event, value)
         return self._trace
-
-    def _note(
-        self,
-        frame: FrameType,
-        kind: type[BaseException],
-        error: object,
-        trace: TracebackType | None,
-    ) -> None:
-        """Record an exception where it is raised, if a function that the test called raises it."""
-        if trace is not None and trace.tb_next is not None:
-            return  # it only passes through this frame
-        if issubclass(kind, _FLOW) or len(self._raised) >= MAX_ERRORS:
-            return
-        if self._code.has(frame.f_code) or _is_tool(frame) or _is_rewritten(frame, kind):
-            return  # the test raised it, or a tool that asserts for it
-        caller = frame.f_back
-        while caller is not None and not self._code.has(caller.f_code) and not _is_tool(caller):
-            caller = caller.f_back
-        if caller is not None and not _is_tool(caller):
-            self._raised[f"{kind.__name__} {frame.f_code.co_filename}:{frame.f_lineno}"] = None
 
     def seen(self) -> CallTrace:
         """Return what happened since `begin`."""
-        leaves = [leaf for error in self.reported for leaf in _leaves(error)]
-        every = [one for error in self.reported for one in _tree(error, set())]
+        leaves: list[BaseException] = []
+        errors: list[BaseException] = []
+        for reported in self.reported:
+            leaves += _leaves(reported)
+            errors += _with_causes(reported, set())
+        listed_classes = tuple(self._listed_classes)
+        listed = self._listed_count or sum(isinstance(error, listed_classes) for error in errors)
         return CallTrace(
             noted=WATCH.noted(),
-            listed=self._listed or sum(isinstance(one, tuple(self._classes)) for one in every),
-            errors=tuple(map(_place, every)),
-            texts=tuple(_ADDRESS.sub("0x", _text(one)) for one in every),
-            is_own=all(_is_own(leaf, self._code) for leaf in leaves),
-            raised=tuple(self._raised),
-            reached=self._reached,
+            listed=listed,
+            errors=tuple(map(_type_and_location, errors)),
+            texts=tuple(_MEMORY_ADDRESS.sub("0x", _safe_text(error)) for error in errors),
+            is_own=all(_is_raised_by_test(leaf, self._code) for leaf in leaves),
+            raised=tuple(self._tracer.raised),
+            reached=self._tracer.reached,
         )
 
 
-def _pattern(damage: FlippedBytes) -> re.Pattern[str]:
-    """Return what the damaged word looks like in the representation of any data."""
-    word = word_around(damage.after, damage.at)
-    text = (damage.after[damage.at : damage.at + 1] if word is None else word[0]).decode(
-        errors="backslashreplace"
-    )
-    forms = {text}
+def _damage_pattern(damage: FlippedBytes) -> re.Pattern[str]:
+    """Return a pattern that finds the damaged word in the `repr` of any data."""
+    match = word_around(damage.after, damage.at)
+    word = damage.after[damage.at : damage.at + 1] if match is None else match[0]
+    text = word.decode(errors="backslashreplace")
+    spellings = {text}
     with suppress(ValueError):
-        forms.add(str(float(text)))
-    return re.compile("|".join(rf"(?<![\w.]){re.escape(form)}(?!\w)" for form in forms))
+        spellings.add(str(float(text)))  # 19.90 may have been parsed as 19.9
+    alternatives = "|".join(map(re.escape, spellings))
+    return re.compile(rf"(?<![\w.])(?:{alternatives})(?!\w)")
 
 
-def _shows(value: object, damaged: re.Pattern[str]) -> bool:
-    """Return whether that is data, or an object with data, and holds the damaged word."""
-    parts = [value] if isinstance(value, _PLAIN) else list(getattr(value, "__dict__", {}).values())
+def _contains_damage(value: object, damaged: re.Pattern[str]) -> bool:
+    """Return whether a value, or one of its attributes, is data with the damaged word."""
+    if isinstance(value, _DATA_TYPES):
+        return damaged.search(_safe_text(value, repr)) is not None
+    attributes = list(getattr(value, "__dict__", {}).values())
     return any(
-        isinstance(part, _PLAIN) and damaged.search(_text(part, repr)) is not None for part in parts
+        isinstance(attribute, _DATA_TYPES) and _contains_damage(attribute, damaged)
+        for attribute in attributes
     )
 
 
-def _text(value: object, write: Any = str) -> str:  # noqa: ANN401 - str or repr
+def _safe_text(value: object, convert: Callable[[object], str] = str) -> str:
     try:
-        return str(write(value))[:LONGEST]
-    except Exception:  # the project's own method
+        return convert(value)[:MAX_TEXT_CHARS]
+    except Exception:  # the project's own `__str__` or `__repr__` may raise anything
         return ""
 
 
@@ -248,62 +275,73 @@ def _text(value: object, write: Any = str) -> str:  # noqa: ANN401 - str or repr
 
 
 def _leaves(error: BaseException) -> Iterator[BaseException]:
-    """Yield the exceptions of a group, as asyncio, Hypothesis and doctests raise it.
+    """Yield the exceptions in a group, or the error itself if it is no group.
 
-    Otherwise the error itself.
+    asyncio, Hypothesis and doctests raise groups.
     """
     members = getattr(error, "exceptions", None) or getattr(error, "failures", None)
-    if isinstance(members, list | tuple) and all(isinstance(one, BaseException) for one in members):
-        for one in members:
-            yield from _leaves(one)
+    if isinstance(members, list | tuple) and all(
+        isinstance(member, BaseException) for member in members
+    ):
+        for member in members:
+            yield from _leaves(member)
     elif isinstance(error, doctest.UnexpectedException):
         yield error.exc_info[1]
     else:
         yield error
 
 
-def _tree(error: BaseException, known: set[int]) -> Iterator[BaseException]:
+def _with_causes(error: BaseException, visited: set[int]) -> Iterator[BaseException]:
     """Yield an exception with its causes, contexts and members."""
-    if id(error) in known or len(known) >= MAX_ERRORS:
+    if id(error) in visited or len(visited) >= MAX_ERRORS:
         return
-    known.add(id(error))
+    visited.add(id(error))
     yield error
-    for other in (error.__cause__, error.__context__, *_leaves(error)):
-        if other is not None:
-            yield from _tree(other, known)
+    for related in (error.__cause__, error.__context__, *_leaves(error)):
+        if related is not None:
+            yield from _with_causes(related, visited)
 
 
-def _place(error: BaseException) -> str:
+def _type_and_location(error: BaseException) -> str:
     """Return the exception's type, and where it was raised."""
-    places = [f" {frame.f_code.co_filename}:{line}" for frame, line in walk_tb(error.__traceback__)]
-    return type(error).__name__ + (places[-1] if places else "")
+    name = type(error).__name__
+    stack = list(walk_tb(error.__traceback__))
+    if not stack:
+        return name
+    frame, line = stack[-1]
+    return f"{name} {frame.f_code.co_filename}:{line}"
 
 
-def _is_own(error: BaseException, code: TestCode) -> bool:
-    """Return whether the test itself failed:
-    by an assertion in its file or a helper, or anything in its function.
+def _is_raised_by_test(error: BaseException, code: TestCode) -> bool:
+    """Return whether the test itself raised an error, and not the product.
+
+    Assertions count anywhere in the test's file and its helpers, other errors only in its function.
     """
     if isinstance(error, doctest.DocTestFailure):
         return True
-    frames = [frame for frame, _ in walk_tb(error.__traceback__) if not _is_tool(frame)]
+    frames = [frame for frame, _ in walk_tb(error.__traceback__) if not _is_test_tool(frame)]
     if not frames:  # pytest itself complains, for example about a test that should have failed
         return True
     if not code.has(frames[-1].f_code):
-        return _is_rewritten(frames[-1], type(error))
+        return _is_rewritten_assertion(frames[-1], type(error))
+    # `pytest.fail` raises an exception that does not derive from Exception.
     is_assertion = isinstance(error, AssertionError) or not isinstance(error, Exception)
     return is_assertion or frames[-1].f_code.co_name == code.function
 
 
-def _is_rewritten(frame: FrameType, kind: type[BaseException]) -> bool:
-    """Return whether that is an assertion that pytest rewrote,
-    as it does in conftest.py and registered helpers.
-    """
-    return issubclass(kind, AssertionError) and "@pytest_ar" in frame.f_globals
+def _is_rewritten_assertion(frame: FrameType, error_type: type[BaseException]) -> bool:
+    return issubclass(error_type, AssertionError) and _is_rewritten_module(frame)
 
 
-def _is_tool(frame: FrameType) -> bool:
-    """Return whether the frame belongs to a tool that asserts for the test,
-    by the marks that hide it in tracebacks.
+def _is_rewritten_module(frame: FrameType) -> bool:
+    """Return whether pytest rewrote the assertions, as in conftest.py and registered helpers."""
+    return "@pytest_ar" in frame.f_globals
+
+
+def _is_test_tool(frame: FrameType) -> bool:
+    """Return whether the frame belongs to a tool that asserts for the test.
+
+    Such tools are recognised by the marks that hide them in tracebacks.
     """
     is_pytest = str(frame.f_globals.get("__name__", "")).startswith("_pytest.")
     return (
