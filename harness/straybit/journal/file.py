@@ -27,11 +27,14 @@ from straybit.journal.records import (
     EVENTS,
     READERS,
     SCHEMA,
+    Campaign,
     JournalRecord,
     Phase,
     RunEnded,
     RunStarted,
+    SubRun,
 )
+from straybit.quoting import gate
 
 JOURNAL = "journal.ndjson"
 """The name of the journal in the folder of a run."""
@@ -77,13 +80,13 @@ class Journal(AbstractContextManager["Journal"]):
         return self._clock() - self.start
 
     def write(self, record: JournalRecord) -> None:
-        """Append one line and hand it to the kernel before returning.
+        """Append one line, with secrets masked, and hand it to the kernel before returning.
 
         Raises OSError, and ValueError if the journal is closed
         or the record is unreadable (a wrong type, a NaN).
         """
         name = _NAMES[type(record)]
-        members = _encode(record)[1:-1]
+        members = _encode(_mask(record))[1:-1]
         with self._lock:
             head = b'{"seq":%d,"t":%.6f,"event":"%s"' % (
                 self._seq,
@@ -116,6 +119,13 @@ class Journal(AbstractContextManager["Journal"]):
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+
+def _mask(record: JournalRecord) -> JournalRecord:
+    """Mask secrets, except in records that have no foreign text and must be read back exactly."""
+    if isinstance(record, Campaign | SubRun):
+        return record
+    return gate.mask_data(record)
 
 
 def _encode(record: JournalRecord) -> bytes:

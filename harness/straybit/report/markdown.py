@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 
-from straybit_faults.text import printable
+from straybit.quoting.gate import mask, quote
 
 _SPECIAL = re.compile(r"[\\`*\[<&|~]|(?<!\w)_|_(?!\w)")
 """Characters with a meaning inside a line of Markdown. An underscore inside a word has none."""
@@ -13,12 +13,14 @@ _SPECIAL = re.compile(r"[\\`*\[<&|~]|(?<!\w)_|_(?!\w)")
 
 def plain(text: str) -> str:
     """Return text as one line, escaped so that it creates no tags, links, styles or table cells."""
-    return _SPECIAL.sub(r"\\\g<0>", printable(" ".join(text.split())))
+    return _SPECIAL.sub(r"\\\g<0>", quote(" ".join(mask(text).split())))
 
 
 def code(text: str) -> str:
     """Return text formatted as code. Text that backticks cannot hold gets a `<code>` tag."""
-    return f"<code>{plain(text)}</code>" if set(text) & set("`\\|\n") else f"`{printable(text)}`"
+    if set(text) & set("`\\|\n"):
+        return f"<code>{plain(text)}</code>"
+    return f"`{quote(text)}`"
 
 
 def table(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> Iterator[str]:

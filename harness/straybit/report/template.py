@@ -7,6 +7,7 @@ from functools import cache
 
 from jinja2 import ChoiceLoader, Environment, PackageLoader, StrictUndefined, Template
 
+from straybit.quoting import gate
 from straybit.report.facts import seconds
 from straybit.report.markdown import code, plain
 from straybit_faults.text import printable
@@ -18,13 +19,15 @@ _LINE = re.compile("[^\n\t\u00a0]+")
 @cache
 def template(name: str, package: str = "straybit.report") -> Template:
     """Return the template of that name. It may extend and include the templates of the report."""
+    is_markdown = name.endswith(".md.j2")
     environment = Environment(
         loader=ChoiceLoader([PackageLoader(package), PackageLoader("straybit.report")]),
-        autoescape=not name.endswith(".md.j2"),
+        autoescape=not is_markdown,
         undefined=StrictUndefined,
         trim_blocks=True,
         lstrip_blocks=True,
-        finalize=_finalize,
+        # In Markdown the filters mask; masking again would damage their escapes.
+        finalize=_escape_controls if is_markdown else _finalize,
     )
     environment.filters |= {
         "seconds": _seconds,
@@ -37,9 +40,13 @@ def template(name: str, package: str = "straybit.report") -> Template:
 
 
 def _finalize(value: object) -> object:
-    """Show control and bidirectional characters of a message as escapes:
-    they could reorder the text around them.
-    """
+    """Mask secrets, and escape control characters, which could reorder the text around them."""
+    if type(value) is not str:  # a subclass is markup, whose parts have already passed here
+        return value
+    return _escape_controls(gate.mask(value))
+
+
+def _escape_controls(value: object) -> object:
     if type(value) is not str or value.isprintable():
         return value
     return _LINE.sub(lambda part: printable(part[0]), value)

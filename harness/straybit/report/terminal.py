@@ -13,8 +13,8 @@ from rich.text import Text
 from straybit.journal.records import Verdict
 from straybit.journal.result import RunResult
 from straybit.outcome import DANGEROUS, Outcome
+from straybit.quoting.gate import quote
 from straybit.report import facts, figures
-from straybit_faults.text import printable
 
 NARROW = 48
 """Minimum width of the terminal, in columns, for the table of phases."""
@@ -123,4 +123,4 @@ def _text(*parts: str | tuple[str, str]) -> Text:
     Control characters are escaped, since services may send any.
     """
     pairs = [(part, "") if isinstance(part, str) else part for part in parts]
-    return Text.assemble(*((printable(text), style) for text, style in pairs))
+    return Text.assemble(*((quote(text), style) for text, style in pairs))

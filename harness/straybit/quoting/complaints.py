@@ -1,0 +1,167 @@
+"""Recognise complaints in what programs write, and compare them with baseline runs; pure.
+
+There is one `Detector`. The three kinds of text that straybit reads differ only in its arguments.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Iterable
+
+import msgspec
+
+from straybit.quoting import gate
+from straybit.quoting.secrets import Secrets
+
+MAX_BRIEF_LENGTH = 100
+"""Number of characters of a complaint that a report shows."""
+
+_ERROR_WORDS = "error|exception|fail|fatal|panic|invalid|corrupt|mismatch"
+
+_CHECK_WORDS = re.compile(
+    r"\bTLS|\bSSL|checksum|\bcrc|\bdigest|\bhash\b|\bmd5\b|\bsha-?\d|\bhmac|\bMAC\b|signature"
+    r"|ciphertext|corrupted on transfer|integrity(?!Error)",
+    re.IGNORECASE,
+)
+
+_NO_KNOWN_SECRETS = Secrets()
+
+
+class Detector(msgspec.Struct, frozen=True, kw_only=True):
+    """Decides which lines are complaints, and which complaints are of the same kind.
+
+    A line is a complaint if it has one of the `words`.
+    Two lines are of the same kind if they differ only in what `varying` matches.
+    """
+
+    words: re.Pattern[str]
+    varying: re.Pattern[str]
+    skips_indented_lines: bool = False
+    """Indented lines continue an earlier one, like the frames of a traceback."""
+    secrets_vary: bool = False
+    """Whether lines that differ only in a token or a password are of the same kind."""
+    max_kind_length: int | None = None
+    """Number of characters at the start of a line that decide its kind; None for all."""
+
+    def with_pattern(self, pattern: str | None) -> Detector:
+        """Return a detector for exactly the lines that match a user's pattern, if there is one."""
+        if pattern is None:
+            return self
+        return msgspec.structs.replace(self, words=re.compile(pattern), skips_indented_lines=False)
+
+    def detect(self, line: str, service: str = "", *, at: float = 0.0) -> Complaint | None:
+        """Return the line as a complaint; None if it is not one."""
+        if self.skips_indented_lines and line[:1].isspace():
+            return None
+        if self.words.search(line) is None:
+            return None
+        return Complaint(service, line.strip(), at, detector=self)
+
+    def kind_of(self, line: str) -> str:
+        """Return the line without the parts that vary between runs."""
+        line = line.strip()
+        if self.secrets_vary:
+            # Not the gate: a line's kind must not change when another secret is learned.
+            line = _NO_KNOWN_SECRETS.mask(line)
+        if self.max_kind_length is None:
+            return self.varying.sub("0", line)
+        # Cut last, because numbers differ in length.
+        return self.varying.sub("0", line[: 4 * self.max_kind_length])[: self.max_kind_length]
+
+    def count_words(self, lines: Iterable[str]) -> Counter[str]:
+        """Return how often each of the `words` occurs."""
+        return Counter(match[0].lower() for line in lines for match in self.words.finditer(line))
+
+
+COMMAND_ERRORS = Detector(
+    words=re.compile(
+        rf"{_ERROR_WORDS}|cannot|can't|could not|unexpected|abort|warning", re.IGNORECASE
+    ),
+    varying=re.compile(r"\d+"),
+)
+"""For a command's standard error."""
+
+SERVICE_LOGS = Detector(
+    words=re.compile(
+        rf"{_ERROR_WORDS}|wrong|refus|reject|denied|warn|\bbad\b|damaged|discard|incorrect"
+        r"|malformed|not match",
+        re.IGNORECASE,
+    ),
+    varying=re.compile(r"\b(?=\w*\d)\w+|\b[a-f]{4}\b"),
+    skips_indented_lines=True,
+    secrets_vary=True,
+)
+"""For the logs of containers, which have request ids and UUIDs."""
+
+PROCESS_LOGS = Detector(
+    words=re.compile(_ERROR_WORDS, re.IGNORECASE),
+    varying=re.compile(r"[0-9a-f]*\d[0-9a-f]*", re.IGNORECASE),
+    max_kind_length=300,
+)
+"""For the logs of servers that straybit starts. Each system brings its own pattern."""
+
+
+class Complaint(msgspec.Struct, frozen=True):
+    """A line in which a service reports a problem, as the service wrote it.
+
+    `at` is a time of the log's clock. `code` is set if the complaint is an error reply.
+    """
+
+    service: str
+    words: str
+    at: float = 0.0
+    code: str = ""
+    detector: Detector = SERVICE_LOGS
+
+    @property
+    def kind(self) -> tuple[str, str]:
+        """What repetitions have in common: the service, and the words without numbers and ids."""
+        return self.service, self.code or self.detector.kind_of(self.words)
+
+    @property
+    def brief(self) -> str:
+        """The words with secrets masked; of a long line, those around the first alarming word."""
+        words = gate.mask(self.words)
+        match = self.detector.words.search(words)
+        start = match.start() - MAX_BRIEF_LENGTH // 3 if match else 0
+        start = max(0, min(start, len(words) - MAX_BRIEF_LENGTH))
+        return words[start : start + MAX_BRIEF_LENGTH]
+
+
+class KnownComplaints:
+    """The kinds of complaints seen so far, usually in baseline runs.
+
+    With `per_service=False`, a kind that one service wrote is known for all of them.
+    """
+
+    def __init__(self, complaints: Iterable[Complaint] = (), *, per_service: bool = True) -> None:
+        self._per_service = per_service
+        self._kinds: set[tuple[str, str]] = set()
+        self.add(complaints)
+
+    def add(self, complaints: Iterable[Complaint]) -> None:
+        """Remember the kinds of these complaints."""
+        self._kinds.update(map(self._key, complaints))
+
+    def new_among(self, complaints: Iterable[Complaint]) -> list[Complaint]:
+        """Return the complaints whose kind is not known."""
+        return [complaint for complaint in complaints if complaint not in self]
+
+    def __contains__(self, complaint: Complaint) -> bool:
+        return self._key(complaint) in self._kinds
+
+    def __len__(self) -> int:
+        return len(self._kinds)
+
+    def _key(self, complaint: Complaint) -> tuple[str, str]:
+        service, kind = complaint.kind
+        return (service if self._per_service else ""), kind
+
+
+def names_a_check(line: str) -> bool:
+    """Return whether a complaint comes from a checksum, a signature or encryption.
+
+    Such a check would notice any other bit as well.
+    """
+    return _CHECK_WORDS.search(line) is not None

@@ -1,0 +1,226 @@
+"""A set of known secrets, and masking them in text and in bytes; pure."""
+
+from __future__ import annotations
+
+import base64
+import json
+import re
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from urllib.parse import quote, unquote
+
+from straybit.quoting.patterns import (
+    COMMON_WORDS,
+    MASK,
+    find_secrets,
+    is_secret_name,
+    looks_random,
+    without_quotes,
+)
+
+MIN_SECRET_LENGTH = 4
+"""Shorter secrets are masked only beside their name: they occur in too many other texts."""
+
+FRAGMENT_LENGTH = 8
+"""Length of the parts by which a generated secret is recognised if it was cut or flipped."""
+
+MAX_FRAGMENTS = 500_000
+"""Limit on memory. Secrets that are learned after that are masked only where they are whole."""
+
+MAX_SECRET_LENGTH = 8192
+"""Of a longer secret, only this many characters are remembered."""
+
+_PUBLIC_SETTING = re.compile(r"(?:user|user.?name|db|database|db.?name|host)$", re.IGNORECASE)
+_USER_AND_HOST = re.compile(r"://([\w.-]{0,256}):[^\s/]{0,1024}@([\w.-]{1,256})")
+_SHORT_NUMBER = re.compile(r"[\d.,:-]{1,7}")
+_COOKIE = re.compile(r"(?:^|;) ?([\w.-]+)=([^;\s]+)")
+_SESSION_COOKIE = re.compile(r"sess|sid$|auth|login|jwt", re.IGNORECASE)
+_COOKIE_ATTRIBUTES = frozenset({"domain", "expires", "max-age", "path", "samesite"})
+_SIGNATURE = re.compile(r'(?:signature|response)="?(\w+)', re.IGNORECASE)
+_WORD = re.compile(rf"[A-Za-z0-9]{{{FRAGMENT_LENGTH},}}")
+
+Span = tuple[int, int]
+
+
+class Secrets:
+    """Secrets that are known by their value.
+
+    A value that says nothing, such as `postgres`, `1234` or the name of a service,
+    is not masked by its value. It is still masked beside its name and in a URL.
+    """
+
+    def __init__(self) -> None:
+        self.values: set[str] = set()
+        self.revision = 0
+        """Grows whenever something is learned that may change the result of `mask`."""
+        self._public: set[str] = set()
+        # Looking up each position of a text here takes the same time for any number of secrets.
+        self._lengths_by_prefix: dict[str, set[int]] = {}
+        self._fragments: set[str] = set()
+
+    # -- learning ----------------------------------------------------------------------------------
+
+    def learn(self, name: str, value: str) -> None:
+        """Learn from a variable, a header or a field: by its name, and from what is inside it."""
+        if name.lower().endswith(("cookie", "authorization")):
+            header = "cookie" if name.lower().endswith("cookie") else "authorization"
+            self.learn_from_text(f"{header}: {value}")
+            return
+        is_path_of_credentials = name.lower().endswith("credentials") and value.startswith("/")
+        if is_secret_name(name) and not is_path_of_credentials:
+            self.add(value)
+        elif _PUBLIC_SETTING.search(name[-20:]) and not looks_random(value):
+            self.add_public([value[:MAX_SECRET_LENGTH]])
+        self.learn_from_text(value)
+
+    def learn_from_text(self, text: str) -> None:
+        """Learn the secrets that a text gives away, such as a URL, a command or a request."""
+        for match in _USER_AND_HOST.finditer(text):
+            self.add_public(match.groups())
+        for start, end, kind in find_secrets(text):
+            value = without_quotes(text[start:end])
+            if kind == "cookies":
+                self._add_cookies(value)
+            elif kind == "authorization":
+                self._add_authorization(value)
+            elif kind == "certain" or looks_random(value):
+                # The other rules may be wrong: ?key=apples is more likely the key of a record.
+                self.add(value)
+
+    def add(self, secret: str) -> None:
+        """Remember a secret, in the spellings of URLs and JSON too."""
+        secret = secret[:MAX_SECRET_LENGTH]
+        if secret in self.values or not _is_distinctive(secret):
+            return
+        for spelling in filter(_is_distinctive, _spellings(secret)):
+            self.values.add(spelling)
+            prefix = spelling[:MIN_SECRET_LENGTH]
+            self._lengths_by_prefix.setdefault(prefix, set()).add(len(spelling))
+        if len(self._fragments) < MAX_FRAGMENTS:
+            for word in _WORD.findall(secret):
+                self._fragments.update(filter(looks_random, _fragments_of(word)))
+        self.revision += 1
+
+    def add_public(self, names: Iterable[str]) -> None:
+        """Remember names that reports need, even if somebody uses one as a password."""
+        if new_names := set(names) - self._public:
+            self._public |= new_names
+            self.revision += 1
+
+    def _add_cookies(self, header: str) -> None:
+        for name, quoted_value in _COOKIE.findall(header):
+            value = without_quotes(quoted_value)
+            if name.lower() in _COOKIE_ATTRIBUTES:
+                continue
+            # Cookies also hold preferences, such as currency=EUR.
+            if is_secret_name(name) or _SESSION_COOKIE.search(name) or looks_random(value):
+                self.add(value)
+
+    def _add_authorization(self, credentials: str) -> None:
+        if signature := _SIGNATURE.search(credentials):
+            self.add(signature[1])
+            return
+        self.add(credentials)
+        with suppress(ValueError):  # only the scheme Basic has user:password in base64
+            user, _, password = base64.b64decode(credentials, validate=True).decode().partition(":")
+            if password:
+                self.add_public([user])
+            self.add(password or user)
+
+    # -- masking -----------------------------------------------------------------------------------
+
+    def mask(self, text: str) -> str:
+        """Return the text with `***` for each secret."""
+        pieces = []
+        position = 0
+        for start, end in _merge(self._spans(text)):
+            pieces += [text[position:start], MASK]
+            position = end
+        return "".join([*pieces, text[position:]])
+
+    def mask_bytes(self, data: bytes, *, is_excerpt: bool = False) -> bytes:
+        """Return the data with `*` for each byte of a secret, so that offsets stay the same.
+
+        An excerpt may begin or end in the middle of a secret.
+        """
+        text = data.decode("latin-1")
+        spans = list(self._spans(text))
+        if is_excerpt:
+            spans += self._cut_secrets(text)
+        masked = bytearray(data)
+        for start, end in spans:
+            masked[start:end] = b"*" * (end - start)
+        return bytes(masked)
+
+    def _spans(self, text: str) -> Iterator[Span]:
+        for start, end, _ in find_secrets(text):
+            yield start, end
+        if self.values:
+            yield from self._whole_secrets(text)
+        if self._fragments:
+            for word in _WORD.finditer(text):
+                is_known = not self._fragments.isdisjoint(_fragments_of(word[0]))
+                if is_known and word[0] not in self._public:
+                    yield word.span()
+
+    def _whole_secrets(self, text: str) -> Iterator[Span]:
+        for start in range(len(text) - MIN_SECRET_LENGTH + 1):
+            prefix = text[start : start + MIN_SECRET_LENGTH]
+            for length in tuple(self._lengths_by_prefix.get(prefix, ())):
+                candidate = text[start : start + length]
+                if candidate not in self.values or candidate in self._public:
+                    continue
+                if not _is_part_of_a_word(text, start, start + len(candidate)):
+                    yield start, start + len(candidate)
+
+    def _cut_secrets(self, text: str) -> Iterator[Span]:
+        """Yield the end of a secret at the start of the text, and the start of one at its end."""
+        head, tail = text[:MIN_SECRET_LENGTH], text[-MIN_SECRET_LENGTH:]
+        for secret in self.values - self._public:
+            if head not in secret and tail not in secret:
+                continue
+            if text in secret:
+                yield 0, len(text)
+            for length in range(MIN_SECRET_LENGTH, min(len(secret), len(text))):
+                if secret.endswith(text[:length]):
+                    yield 0, length
+                if secret.startswith(text[-length:]):
+                    yield len(text) - length, len(text)
+
+
+def _is_distinctive(secret: str) -> bool:
+    """Return whether a value is unlikely to appear anywhere except as this secret."""
+    if len(secret.strip("* ")) < MIN_SECRET_LENGTH:
+        return False
+    return secret.lower() not in COMMON_WORDS and not _SHORT_NUMBER.fullmatch(secret)
+
+
+def _is_part_of_a_word(text: str, start: int, end: int) -> bool:
+    """Return whether a secret of only letters, or only digits, is just a part of a longer word."""
+    secret = text[start:end]
+    if len(secret) >= 12 or not (secret.isalpha() or secret.isdigit()):
+        return False
+    return text[start - 1 : start].isalnum() or text[end : end + 1].isalnum()
+
+
+def _spellings(secret: str) -> set[str]:
+    data = secret.encode(errors="backslashreplace")
+    in_bytes = data.decode("latin-1")  # as `mask_bytes` sees it
+    return {secret, unquote(secret), quote(data, safe=""), json.dumps(secret)[1:-1], in_bytes}
+
+
+def _fragments_of(word: str) -> Iterator[str]:
+    for start in range(len(word) - FRAGMENT_LENGTH + 1):
+        yield word[start : start + FRAGMENT_LENGTH]
+
+
+def _merge(spans: Iterable[Span]) -> list[Span]:
+    """Return the spans in order, with those that overlap joined into one."""
+    merged: list[Span] = []
+    for start, end in sorted(spans):
+        if merged and start <= merged[-1][1]:
+            earlier_start, earlier_end = merged[-1]
+            merged[-1] = earlier_start, max(earlier_end, end)
+        else:
+            merged.append((start, end))
+    return merged
