@@ -259,7 +259,7 @@ def test_control_c_leaves_nothing_but_a_report(tmp_path, phase):
     assert any(temporary.iterdir())
     os.kill(run.pid, signal.SIGINT)
     _, said = run.communicate(timeout=60)
-    assert run.returncode == 2
+    assert run.returncode == 130
     assert (
         said.strip().splitlines()[-1]
         == "straybit: interrupted; everything it started has been stopped"

@@ -1,6 +1,4 @@
-"""A standing cluster: up, status, a poisoned view,
-a staged restore that is interrupted and repeated, down.
-"""
+"""A standing cluster: up, status, corrupted state, an interrupted restore, and down."""
 
 import contextlib
 import json
@@ -303,7 +301,7 @@ def test_poison_and_absence_are_shown_and_restored(straybit, up, folder, until):
         pass
     begun.send_signal(signal.SIGINT)
     _, err = begun.communicate(timeout=30)
-    assert begun.returncode == 2
+    assert begun.returncode == 130
     assert b"run the same command again" in err
     assert json.loads(straybit("cluster", "status", "--json", code=1))["ok"] is False
 

@@ -1,6 +1,4 @@
-"""The import arrows of the design:
-`harness` imports `faults` and `nodes`, `faults` imports neither.
-"""
+"""The direction of imports: between the three packages, and between the layers of the harness."""
 
 import ast
 import subprocess
@@ -27,9 +25,8 @@ def imports(source: str) -> set[str]:
     found: set[str] = set()
     nodes: list[ast.AST] = [ast.parse(source)]
     for node in nodes:
-        nodes += (
-            child for child in ast.iter_child_nodes(node) if not isinstance(child, ast.expr)
-        )  # no import there
+        # An expression cannot contain an import, so it is skipped.
+        nodes += (child for child in ast.iter_child_nodes(node) if not isinstance(child, ast.expr))
         if isinstance(node, ast.Import):
             found |= {alias.name for alias in node.names}
         elif isinstance(node, ast.ImportFrom) and node.module:
@@ -74,9 +71,7 @@ LAYERS = (
     FRONT_DOORS,
     ("cli", "pytest_plugin", "testing", "straybit"),
 )
-"""Folders and modules of `harness/straybit`, the lowest first:
-imports point downwards, or stay on one layer.
-"""
+"""The layers of `harness/straybit`, lowest first. Imports point down, or stay in their layer."""
 
 
 def modules_of(package: str) -> dict[str, Path]:
@@ -96,9 +91,7 @@ def is_other_front_door(module: str, imported: str) -> bool:
 
 
 def upwards(module: str, source: str, modules: Collection[str]) -> set[str]:
-    """Imports of `module` that point to a higher layer,
-    or to the reference cluster's programs from outside it.
-    """
+    """Imports of `module` from a higher layer, or from nodes where that is not allowed."""
     ranks = {name: rank for rank, names in enumerate(LAYERS) for name in names}
     rank = ranks[(module.split(".")[1:] or ["straybit"])[0]]
     knows_nodes = module.startswith(
@@ -122,9 +115,7 @@ def upwards(module: str, source: str, modules: Collection[str]) -> set[str]:
 
 
 def test_the_harness_imports_downwards():
-    """The harness imports only lower layers,
-    and only scenarios, commands and the reference target import nodes.
-    """
+    """The harness imports only lower layers, and only a few of its folders import nodes."""
     modules = modules_of("straybit")
     found = {
         line for name, path in modules.items() for line in upwards(name, path.read_text(), modules)
@@ -164,9 +155,7 @@ def test_a_stray_import_is_found():
 
 
 def test_nodes_ask_their_machine_for_time_and_random_numbers():
-    """Only `machine.py` imports `time` and `secrets`:
-    on virtual time nodes have a machine of another kind.
-    """
+    """Only `machine.py` imports `time` and `secrets`, so that the simulator can replace them."""
     nodes = ROOT / "nodes" / "straybit_nodes"
     own = {nodes / "machine.py", nodes / "__main__.py"}
     found = {

@@ -17,6 +17,7 @@ from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import TextIO
 
+from straybit_faults.json_files import to_utf8
 from straybit_faults.proxy.address import format_address
 from straybit_faults.proxy.api import Api
 from straybit_faults.proxy.bodies import ProxyBody, look_up_hosts, read_body
@@ -32,7 +33,7 @@ from straybit_faults.wires import UnknownWireError, add_wire
 DRAIN_S = 1.0
 """How long to drain in-flight bytes after SIGTERM."""
 
-ENOUGH = 65_536
+WANTED_DESCRIPTORS = 65_536
 """Number of file descriptors to request."""
 
 _SIGNALS = (signal.SIGTERM, signal.SIGINT)
@@ -79,9 +80,8 @@ def run_proxy(
             add_wire(wire)
     except UnknownWireError as error:
         raise ProxyStartError(str(error)) from error
-    logging.getLogger().addHandler(
-        logging.NullHandler()
-    )  # a full stderr pipe would block the proxy
+    # Log nothing: a full stderr pipe would block the proxy.
+    logging.getLogger().addHandler(logging.NullHandler())
     with ExitStack() as stack:
         for number in _SIGNALS:
             stack.callback(signal.signal, number, signal.getsignal(number))
@@ -125,32 +125,30 @@ def _bind(host: str, port: int) -> socket.socket:
     try:
         return listen("127.0.0.1" if host == "localhost" else host, port, 1024)
     except (OSError, OverflowError) as error:
-        why = (
-            os.strerror(error.errno).lower()
-            if isinstance(error, OSError) and error.errno
-            else error
-        )
-        where = f"{host}:{port}: {why}; choose another with --port"
+        reason = str(error)
+        if isinstance(error, OSError) and error.errno:
+            reason = os.strerror(error.errno).lower()
+        where = f"{host}:{port}: {reason}; choose another with --port"
         raise ProxyStartError(f"the proxy's API cannot listen on {where}") from error
 
 
 def _populate(server: Server, config: Path) -> None:
     try:
-        bodies = read_body(config.read_bytes(), list[ProxyBody])
+        bodies = read_body(to_utf8(config.read_bytes()), list[ProxyBody])
         look_up_hosts(bodies)
         server.populate(bodies)
     except OSError as error:
         raise ProxyStartError(
             f"the configuration {config} cannot be read: {error.strerror}"
         ) from error
-    except ApiError as error:
+    except (ApiError, ValueError) as error:
         raise ProxyStartError(f"the configuration {config} cannot be used: {error}") from error
 
 
 def _raise_descriptor_limit() -> None:
     """Raise the limit of file descriptors, since each connection needs two."""
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    for limit in (max(hard, ENOUGH), hard):
+    for limit in (max(hard, WANTED_DESCRIPTORS), hard):
         with suppress(ValueError, OSError):
             resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, limit), limit))
             return
@@ -181,9 +179,7 @@ CLOSE_S = 0.5
 
 
 class Console:
-    """Prints lines to the descriptor `fd` in a separate thread,
-    so that a slow reader never delays data.
-    """
+    """Prints lines to `fd` in a separate thread, so that a slow reader never delays data."""
 
     def __init__(self, fd: int) -> None:
         self._fd = fd
@@ -219,15 +215,14 @@ def describe_event(event: Event, receipts: Sequence[Receipt]) -> str:
 
 
 def _describe_flip(receipt: Receipt) -> str:
-    message = (
-        None
-        if receipt.message is None
-        else f"{receipt.message} {receipt.identity or receipt.ordinal}"
-    )
-    changes = [f"byte {at} {before:#04x} -> {after:#04x}" for at, before, after in receipt.bytes]
-    words = [
-        message,
-        receipt.field,
-        *(["control, nothing changed"] if receipt.control else changes),
-    ]
-    return ", ".join(word for word in words if word)
+    parts = []
+    if receipt.message is not None:
+        parts.append(f"{receipt.message} {receipt.identity or receipt.ordinal}")
+    if receipt.field:
+        parts.append(receipt.field)
+    if receipt.control:
+        parts.append("control, nothing changed")
+    else:
+        for offset, before, after in receipt.bytes:
+            parts.append(f"byte {offset} {before:#04x} -> {after:#04x}")
+    return ", ".join(parts)

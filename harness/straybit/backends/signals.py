@@ -1,5 +1,6 @@
-"""Requests to stop: handle SIGTERM and SIGHUP on the command line
-in the same orderly way as Ctrl-C.
+"""Requests to stop: Ctrl-C, SIGTERM, SIGHUP and the end of a time limit.
+
+All of them raise a KeyboardInterrupt in the main thread, so all of them clean up the same way.
 """
 
 from __future__ import annotations
@@ -12,47 +13,114 @@ from contextlib import ExitStack, contextmanager
 from types import FrameType
 
 STOP_SIGNALS = (signal.SIGTERM, signal.SIGHUP)
-TWICE_S = 1.0
-"""`timeout` signals its command and then the whole group.
+SAME_REQUEST_S = 1.0
+"""Signals within this time count as one request to stop.
 
-Signals within this time count as one request.
+`timeout` signals its command and then the whole group, and people press Ctrl-C twice.
 """
+
+_requests: list[KeyboardInterrupt] = []
+"""The exceptions that signals have raised in the current block of `raise_on_termination`."""
 
 
 class Terminated(KeyboardInterrupt):
-    """The process was told to stop.
-
-    Being a KeyboardInterrupt, this triggers the same cleanup as Ctrl-C.
-    """
+    """The process received SIGTERM or SIGHUP."""
 
     def __init__(self, number: int) -> None:
         super().__init__(signal.Signals(number).name)
         self.number = number
 
 
-@contextmanager
-def raise_on_termination() -> Iterator[list[Terminated]]:
-    """Raise Terminated in the main thread on SIGTERM and SIGHUP during the block.
+class TimeLimitReached(KeyboardInterrupt):
+    """The time that the user allowed for a run is over."""
 
-    Ignored signals stay ignored.
+    def __init__(self, limit_s: float) -> None:
+        super().__init__(f"the run was stopped at its time limit of {limit_s:g} s")
+
+
+@contextmanager
+def raise_on_termination() -> Iterator[list[KeyboardInterrupt]]:
+    """Raise Terminated on SIGTERM and SIGHUP, and KeyboardInterrupt on Ctrl-C, during the block.
+
+    Signals that are ignored or have a custom handler are left alone.
     Yields the list of exceptions raised so far, because not every later error is chained to them.
     """
-    received_at = -TWICE_S
-    raised: list[Terminated] = []
+    last_request_at = -SAME_REQUEST_S
 
     def handle(number: int, _: FrameType | None) -> None:
-        nonlocal received_at
-        before, received_at = received_at, time.monotonic()
-        if received_at - before >= TWICE_S:
-            raised.append(Terminated(number))
-            raise raised[-1]
+        nonlocal last_request_at
+        now = time.monotonic()
+        if now - last_request_at < SAME_REQUEST_S:
+            return
+        last_request_at = now
+        request = KeyboardInterrupt() if number == signal.SIGINT else Terminated(number)
+        _requests.append(request)
+        raise request
 
-    with ExitStack() as handlers:
-        for number in STOP_SIGNALS if threading.current_thread() is threading.main_thread() else ():
-            if signal.getsignal(number) is signal.SIG_DFL:
-                handlers.callback(signal.signal, number, signal.SIG_DFL)
-                signal.signal(number, handle)
-        yield raised
+    with ExitStack() as cleanup:
+        cleanup.callback(_requests.clear)
+        if threading.current_thread() is threading.main_thread():
+            for number in (signal.SIGINT, *STOP_SIGNALS):
+                previous = signal.getsignal(number)
+                if previous in (signal.SIG_DFL, signal.default_int_handler):
+                    cleanup.callback(signal.signal, number, previous)
+                    signal.signal(number, handle)
+        yield _requests
+
+
+class TimeLimit:
+    """A limit on wall-clock time, counted from its creation. `None` means no limit."""
+
+    def __init__(self, limit_s: float | None) -> None:
+        self._limit_s = limit_s
+        self._started_at = time.monotonic()
+
+    @contextmanager
+    def enforced(self) -> Iterator[None]:
+        """Raise TimeLimitReached in the block when the time is over. For the main thread only."""
+        limit_s = self._limit_s
+        if limit_s is None:
+            yield
+            return
+
+        remaining_s = self._started_at + limit_s - time.monotonic()
+        if remaining_s <= 0:
+            raise TimeLimitReached(limit_s)
+
+        # The timer sends SIGTERM rather than SIGALRM, because the backends already defer SIGTERM
+        # while they start or stop services.
+        previous = signal.getsignal(signal.SIGTERM)
+        main_thread = threading.get_ident()
+        timer_fired = threading.Event()
+        block_ended = threading.Event()
+
+        def expire() -> None:
+            timer_fired.set()
+            signal.pthread_kill(main_thread, signal.SIGTERM)
+
+        def handle(number: int, frame: FrameType | None) -> None:
+            if timer_fired.is_set():
+                timer_fired.clear()
+                # After Ctrl-C the run is already cleaning up, and must not be disturbed.
+                if not block_ended.is_set() and not _requests:
+                    raise TimeLimitReached(limit_s)
+            elif callable(previous):
+                previous(number, frame)
+            elif previous is not signal.SIG_IGN:
+                raise Terminated(number)
+
+        timer = threading.Timer(min(remaining_s, threading.TIMEOUT_MAX), expire)
+        timer.daemon = True
+        signal.signal(signal.SIGTERM, handle)
+        try:
+            timer.start()
+            yield
+        finally:
+            block_ended.set()
+            timer.cancel()
+            if timer.is_alive():
+                timer.join()
+            signal.signal(signal.SIGTERM, previous)
 
 
 def interruption(error: BaseException) -> KeyboardInterrupt | None:
@@ -60,21 +128,21 @@ def interruption(error: BaseException) -> KeyboardInterrupt | None:
 
     Terminated takes precedence over Ctrl-C.
     """
-    found = [each for each in chain(error) if isinstance(each, KeyboardInterrupt)]
-    return next(
-        (each for each in found if isinstance(each, Terminated)), found[0] if found else None
-    )
+    interrupts = [cause for cause in chain(error) if isinstance(cause, KeyboardInterrupt)]
+    for interrupt in interrupts:
+        if isinstance(interrupt, Terminated):
+            return interrupt
+    return interrupts[0] if interrupts else None
 
 
 def chain(error: BaseException) -> Iterator[BaseException]:
-    """Yield an error and all errors that it is chained to,
-    even if `from None` hides them from the traceback.
-    """
-    seen: dict[int, BaseException] = {}
+    """Yield an error and all errors that it is chained to, even those that `from None` hides."""
+    seen: set[int] = set()
     pending: list[BaseException | None] = [error]
     while pending:
-        each = pending.pop()
-        if each is not None and id(each) not in seen:
-            seen[id(each)] = each
-            pending += [each.__context__, each.__cause__]
-            yield each
+        current = pending.pop()
+        if current is None or id(current) in seen:
+            continue
+        seen.add(id(current))
+        pending += [current.__context__, current.__cause__]
+        yield current

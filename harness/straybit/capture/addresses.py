@@ -1,6 +1,4 @@
-"""Addresses of servers inside settings such as `postgresql://me@db:5432/shop`
-or `host=db port=5432`; pure.
-"""
+"""Addresses of servers in settings, such as `postgresql://db:5432/shop` or `host=db port=5432`."""
 
 from __future__ import annotations
 
@@ -18,12 +16,10 @@ _URL = re.compile(
     r"(?:(?:j|r2)dbc:(?=\w+:))?(?:(?P<scheme>[a-z]\w*)[\w+.:-]*://(?:[^/?#]*@)?)?"
     rf"{_SERVER}(?=[/?#;]|$)"
 )
-_CALL = re.compile(rf"(?:.*@)?tcp\({_SERVER}\)(?=[/?]|$)")
+_GO_MYSQL = re.compile(rf"(?:.*@)?tcp\({_SERVER}\)(?=[/?]|$)")
 """The form of Go's driver for MySQL: `user:password@tcp(host:port)/database`."""
 _KEY = r"(?<![^;\s])(?P<key>(?i:{}))\s*=\s*'?(?i:tcp:)?"
-"""The beginning of a setting in the forms of libpq (`host=db port=5432`)
-and .NET (`Server=db,1433`).
-"""
+"""The start of a setting as in libpq (`host=db port=5432`) and .NET (`Server=db,1433`)."""
 _HOST_KEYS = "host|hostaddr|server"
 _SETTING = re.compile(
     _KEY.format(f"{_HOST_KEYS}|data source|port")
@@ -38,24 +34,30 @@ _HOST_LIST = re.compile(
 Another URL or an option after a comma is no host.
 """
 
-_ABOUT_ADDRESS = re.compile(
+_ADDRESS_WORDS = re.compile(
     r"HOST|ADDR|URL|URI|SERVER|SERVICE|ENDPOINT|BROKER|BACKEND|UPSTREAM|NODE", re.I
 )
 """Words in the name of a variable whose value may be a host without a port."""
-_PORT_OF = re.compile(r"(?<=.)(?:HOSTNAME|HOST|ADDRESS|ADDR|SERVER)?$")
-"""The end of a variable's name that the variable with the port does not have:
-`DB_HOST` and `DB_PORT`.
-"""
+_HOST_SUFFIX = re.compile(r"(?<=.)(?:HOSTNAME|HOST|ADDRESS|ADDR|SERVER)?$")
+"""The part of a host variable's name that is PORT in its port variable: HOST in DB_HOST."""
 _HOST_OR_PORT_WORDS = re.compile(r"HOST_?NAME|HOST|ADDRESS|ADDR|SERVER|PORT|(?<![A-Z])IP(?![A-Z])")
 """Words by which the names of a server's host variable and port variable differ."""
 
 
 class _Place(NamedTuple):
-    """A part of a setting that names the server. `form` says how to write another address there."""
+    """A part of a setting that names the server. `form` is a template for another address."""
 
     start: int
     stop: int
     form: str
+
+
+class _Server(NamedTuple):
+    """A server, and the places in a setting that name it."""
+
+    host: str
+    port: int
+    places: list[_Place]
 
 
 def address_in(text: str) -> tuple[str, int]:
@@ -63,7 +65,7 @@ def address_in(text: str) -> tuple[str, int]:
 
     Raises ValueError.
     """
-    host, port, _ = _parts(text)
+    host, port, _ = _parse(text)
     return host, port
 
 
@@ -127,11 +129,15 @@ def _server_name(variable: str) -> str:
 
 def with_address(text: str, address: tuple[str, int]) -> str:
     """Return `text` with another host and port; it may be only one of them. Raises ValueError."""
-    if text.isdecimal() or re.fullmatch(_NAME, text):
-        return str(address[text.isdecimal()])
-    _, _, places = _parts(text)
-    for place in sorted(places, reverse=True):
-        text = text[: place.start] + place.form.format(*address) + text[place.stop :]
+    host, port = address
+    if text.isdecimal():
+        return str(port)
+    if _is_bare_host(text):
+        return host
+
+    _, _, places = _parse(text)
+    for place in sorted(places, reverse=True):  # from the end, so that the offsets stay valid
+        text = text[: place.start] + place.form.format(host=host, port=port) + text[place.stop :]
     return text
 
 
@@ -142,101 +148,134 @@ def hosts_in(variable: str, text: str) -> Iterator[str]:
     """
     for hosts in _HOST_LIST.findall(text):
         yield from (host.strip("[]") for host in re.findall(rf"(?:^|,)({_NAME})", hosts))
-    if call := _CALL.match(text):
+    if call := _GO_MYSQL.match(text):
         yield call["host"].strip("[]")
     if variable.upper().endswith("HOST"):
         yield from re.findall(r"^([\w-]+\.[\w.-]+)(?::\d+)?$", text)
-    yield from (
-        host for _, host in re.findall(_KEY.format(_HOST_KEYS) + r"([\w-]+\.[\w.-]+)", text)
-    )
+    for _, host in re.findall(_KEY.format(_HOST_KEYS) + r"([\w-]+\.[\w.-]+)", text):
+        yield host
 
 
 def find_ports(
     names: Sequence[str], settings: Mapping[str, str], default: int
 ) -> Iterator[tuple[int, str]]:
-    """Yield each port at which the settings name a host with one of these names,
-    and the words that do so.
+    """Yield each port that the settings give for a host with one of these names.
+
+    Each port comes with the part of the setting that mentions the host.
     """
-    plain = {name.upper().replace("_", ""): value for name, value in settings.items()}
-    for name, value in settings.items():
-        for found in _mentions(value, names):
-            is_host = found.span("host") == (0, len(value)) and _ABOUT_ADDRESS.search(name)
-            if not (found["port"] or found["scheme"] or found["user"] or found["key"] or is_host):
+    by_plain_name = {_plain_name(variable): value for variable, value in settings.items()}
+    for variable, value in settings.items():
+        for mention in _mentions(value, names):
+            if not _is_address(mention, variable):
                 continue
-            beside = plain.get(_PORT_OF.sub("PORT", name.upper().replace("_", ""), count=1), "")
-            if found["key"] and (
-                inside := re.search(_KEY.format("port") + r"(?P<port>\d+)", value)
-            ):
-                beside = inside["port"]
-            port = int(
-                found["port"]
-                or (beside if beside.isdigit() else _usual_port(found["scheme"]) or default)
-            )
-            if 0 < port < 65_536:
-                # Only the match is shown: the rest may have more secrets.
-                shown = found[0].replace(found["user"] or "@", "***@").replace("'", "")
-                yield port, f"{name}={shown}" if name else f"command: {shown}"
+            port_variable = _HOST_SUFFIX.sub("PORT", _plain_name(variable), count=1)
+            port = _port_of(mention, by_plain_name.get(port_variable, ""), default)
+            if not _is_valid_port(port):
+                continue
+
+            # Only the mention is shown, because the rest of the setting may hold secrets.
+            excerpt = mention[0].replace(mention["user"] or "@", "***@").replace("'", "")
+            source = f"{variable}=" if variable else "command: "
+            yield port, source + excerpt
+
+
+def _plain_name(variable: str) -> str:
+    return variable.upper().replace("_", "")
+
+
+def _is_valid_port(port: int) -> bool:
+    return 0 < port < 65_536
 
 
 def _mentions(text: str, names: Sequence[str]) -> Iterator[re.Match[str]]:
-    host, key = "|".join(map(re.escape, names)), _KEY.format(f"{_HOST_KEYS}|data source")
-    pattern = (
+    """Find each of these host names in `text`, with the scheme, user, key and port around it."""
+    any_name = "|".join(map(re.escape, names))
+    key = _KEY.format(f"{_HOST_KEYS}|data source")
+    address = (
         r"(?:(?P<scheme>[a-z][a-z0-9]*)(?:\+\w+)?://)?(?P<user>[^\s/@,'\"]*@)?(?:(?<=[/@])|"
-        rf"(?<![\w./-]))(?P<host>{host})(?:(?(key)[:,]|:)(?P<port>\d+))?(?![\w.-])"
+        rf"(?<![\w./-]))(?P<host>{any_name})(?:(?(key)[:,]|:)(?P<port>\d+))?(?![\w.-])"
     )
-    return re.finditer(
-        rf"(?:{key})?{pattern}(?![^\s/,;?'\"]*@)", text
-    )  # before an @, it is the name of a user
+    not_a_user_name = r"(?![^\s/,;?'\"]*@)"
+    return re.finditer(rf"(?:{key})?{address}{not_a_user_name}", text)
 
 
-def _usual_port(scheme: str | None) -> int:
+def _is_address(mention: re.Match[str], variable: str) -> bool:
+    """Return whether a host name is used as an address, and not as, say, a database's name."""
+    if mention["port"] or mention["scheme"] or mention["user"] or mention["key"]:
+        return True
+    is_whole_value = mention["host"] == mention.string
+    return is_whole_value and _ADDRESS_WORDS.search(variable) is not None
+
+
+def _port_of(mention: re.Match[str], port_variable_value: str, default: int) -> int:
+    """Return the port that belongs to the mention of a host."""
+    if mention["port"]:
+        return int(mention["port"])
+    if mention["key"]:
+        port_setting = re.search(_KEY.format("port") + r"(?P<port>\d+)", mention.string)
+        if port_setting:
+            return int(port_setting["port"])
+    if port_variable_value.isdigit():
+        return int(port_variable_value)
+    return _default_port(mention["scheme"]) or default
+
+
+def _default_port(scheme: str | None) -> int:
     """Return the port of URLs without a port; 0 if no wire knows the scheme."""
-    return known_schemes().get(scheme or "", ("", 0))[1]
+    _, port = known_schemes().get(scheme or "", ("", 0))
+    return port
 
 
-def _parts(text: str) -> tuple[str, int, list[_Place]]:
-    for host, port, places in (*_in_url(text), *_in_settings(text)):
-        if 0 < port < 65_536:
-            return host, port, places
+def _parse(text: str) -> _Server:
+    """Return the server in a URL or a connection string. Raises ValueError."""
+    for server in (_parse_url(text), _parse_connection_string(text)):
+        if server is not None and _is_valid_port(server.port):
+            return server
     raise ValueError(
         f"{without_password(text)!r} is neither HOST:PORT nor a URL or connection string with one "
         "host and a port"
     )
 
 
-def _in_url(text: str) -> Iterator[tuple[str, int, list[_Place]]]:
-    if found := _URL.match(text) or _CALL.match(text):
-        usual = _usual_port(found["scheme"] if found.re is _URL else "mysql")
-        stop = found.end("host") if found["port"] is None else found.end("port")
-        yield (
-            found["host"].strip("[]"),
-            int(found["port"] or usual),
-            [_Place(found.start("host"), stop, "{}:{}")],
-        )
+def _parse_url(text: str) -> _Server | None:
+    match = _URL.match(text) or _GO_MYSQL.match(text)
+    if match is None:
+        return None
+
+    if match["port"] is None:
+        scheme = match["scheme"] if match.re is _URL else "mysql"
+        port = _default_port(scheme)
+        end = match.end("host")
+    else:
+        port = int(match["port"])
+        end = match.end("port")
+    place = _Place(match.start("host"), end, "{host}:{port}")
+    return _Server(match["host"].strip("[]"), port, [place])
 
 
-def _in_settings(text: str) -> Iterator[tuple[str, int, list[_Place]]]:
-    found = {each["key"].lower(): each for each in _SETTING.finditer(text)}
-    port = found.pop("port", None)
-    if not found:
-        return
-    hosts = [_Place(*each.span("value"), "{}") for each in found.values()]
-    host = found.get("hostaddr", next(iter(found.values())))
-    if host["port"]:
-        yield (
-            host["value"],
-            int(host["port"][1:]),
-            [*hosts, _Place(host.start("port") + 1, host.end("port"), "{1}")],
-        )
-    elif port is not None:
-        if port["value"].isdigit():
-            yield host["value"], int(port["value"]), [*hosts, _Place(*port.span("value"), "{1}")]
-    elif (
-        "host" in found or "hostaddr" in found
-    ):  # PostgreSQL's drivers call it so; others have other usual ports
+def _parse_connection_string(text: str) -> _Server | None:
+    host_settings = {match["key"].lower(): match for match in _SETTING.finditer(text)}
+    port_setting = host_settings.pop("port", None)
+    if not host_settings:
+        return None
+
+    # libpq connects to `hostaddr` if it has both.
+    host_setting = host_settings.get("hostaddr") or next(iter(host_settings.values()))
+    if host_setting["port"]:  # as in `Server=db,1433`; the group includes the separator
+        port = int(host_setting["port"][1:])
+        port_place = _Place(host_setting.start("port") + 1, host_setting.end("port"), "{port}")
+    elif port_setting is not None:
+        if not port_setting["value"].isdigit():
+            return None
+        port = int(port_setting["value"])
+        port_place = _Place(*port_setting.span("value"), "{port}")
+    elif "host" in host_settings or "hostaddr" in host_settings:
+        # Only PostgreSQL's drivers use these keys, so the default port is known.
+        port = _default_port("postgres")
         separator = ";" if ";" in text else " "
-        yield (
-            host["value"],
-            _usual_port("postgres"),
-            [*hosts, _Place(len(text), len(text), f"{separator}port={{1}}")],
-        )
+        port_place = _Place(len(text), len(text), separator + "port={port}")
+    else:
+        return None
+
+    host_places = [_Place(*match.span("value"), "{host}") for match in host_settings.values()]
+    return _Server(host_setting["value"], port, [*host_places, port_place])

@@ -4,27 +4,24 @@ from __future__ import annotations
 
 import faulthandler
 import gc
-import os
 import sys
-import traceback
 from importlib import import_module
 
 import click
 
-from straybit.backends import BackendError
-from straybit.backends.signals import Terminated, chain, interruption, raise_on_termination
+from straybit.backends.signals import raise_on_termination
+from straybit.cli._exit import NO_VERDICT, exit_code_after, report_error
 from straybit.cli._pipe import ignore_closed_output
 from straybit_faults.names import suggest_alternatives
 
 __all__ = ["main"]
 
-NO_VERDICT = 2
 COMMANDS = {
     "demo": "replay both S3 incidents of 2008, without defences and with them",
     "run": "run one scenario",
     "init": "write a suite of chaos tests to a folder, to run and to adapt",
     "list": "list the names that other commands take",
-    "replay": "repeat one trial, by its id or its flip id",
+    "replay": "repeat a finding of any run, by its trial id or its flip id",
     "campaign": "flip every bit of a message, and draw a map of the dangerous ones",
     "check": "repeat any command, flipping one bit each time",
     "follow": "find out where a value could change without anybody noticing",
@@ -39,12 +36,17 @@ COMMANDS = {
     "image": "build the image that the reference cluster needs in containers",
     "doctor": "check what this machine can run, and say what is missing",
     "sweep": "remove containers that a killed run left behind",
-    "report": "regenerate a run's report from its journal",
+    "report": "write the files of any run again, from its journal",
 }
 """Each command is in the module of the same name.
 
 `straybit --help` reads this table and imports none of them.
 """
+SECTIONS = {
+    "Test your own system": ("check", "follow", "links", "campaign"),
+    "Explore the model of S3": ("demo", "run", "init", "cluster", "restore", "agree", "compose"),
+}
+"""The sections of `straybit --help`. All other commands are listed under "Tools"."""
 _NO_ARGUMENTS = getattr(click.exceptions, "NoArgsIsHelpError", ())
 """What a group raises if no command is given.
 
@@ -52,7 +54,9 @@ Before version 8.2, click prints the help itself and exits with 0.
 """
 
 
-class _Lazy(click.Group):
+class _LazyGroup(click.Group):
+    """A group that imports a command only when it is called."""
+
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         if not args and not ctx.resilient_parsing:  # wrong usage, with every version of click
             click.echo(ctx.get_help(), err=True)
@@ -64,28 +68,34 @@ class _Lazy(click.Group):
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command:
         if cmd_name not in COMMANDS:
-            there_is = suggest_alternatives(cmd_name, COMMANDS, "choose from")
-            raise click.UsageError(f"there is no command {cmd_name!r}; {there_is}")
+            alternatives = suggest_alternatives(cmd_name, COMMANDS, "choose from")
+            raise click.UsageError(f"there is no command {cmd_name!r}; {alternatives}")
         command: click.Command = import_module(f"straybit.cli.{cmd_name}").command
         return command
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        with formatter.section("Commands"):
-            formatter.write_dl([*COMMANDS.items()])
+        sections = dict(SECTIONS)
+        in_a_section = {name for names in SECTIONS.values() for name in names}
+        sections["Tools"] = tuple(name for name in COMMANDS if name not in in_a_section)
+
+        width = max(len(name) for name in COMMANDS)  # so that all sections line up
+        for title, names in sections.items():
+            with formatter.section(title):
+                formatter.write_dl([(name.ljust(width), COMMANDS[name]) for name in names])
 
 
 @click.group(
-    cls=_Lazy, context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 100}
+    cls=_LazyGroup,
+    context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 100},
 )
 @click.version_option(package_name="straybit")
 def cli() -> None:
-    """Flip one bit of one message, and report who noticed, how far the damage spread,
-    and how long recovery took.
+    """Flip one bit of one message, and report who noticed and how far the damage spread.
 
     Exit codes: 0 if every expectation was met, 1 if one was not, 2 if there is no verdict
-    (an invalid trial, wrong usage, or something missing on this machine).
+    (an invalid trial, wrong usage, or something missing on this machine), 130 after Ctrl-C.
     """
-    # the command has been imported; searching its modules for garbage would slow down the exit
+    # The command has been imported. Searching its modules for garbage would slow down the exit.
     gc.freeze()
 
 
@@ -93,20 +103,25 @@ def main() -> None:
     """Run the command line and exit. The exit code is 2 whenever there is no verdict.
 
     Every error is one line; the environment variable STRAYBIT_DEBUG adds the traceback.
-    SIGTERM and SIGHUP clean up as Ctrl-C does, and exit with 128 plus the signal's number.
+    Ctrl-C, SIGTERM and SIGHUP clean up, and exit with 128 plus the signal's number.
     If a library crashes the process, a traceback is printed.
     """
     if sys.__stderr__ is not None and not faulthandler.is_enabled():
         faulthandler.enable(sys.__stderr__)
     ignore_closed_output()
-    with raise_on_termination() as raised:
-        code = _run(raised)
+    with raise_on_termination() as stop_requests:
+        code = _run(stop_requests)
     sys.exit(code)
 
 
-def _run(raised: list[Terminated]) -> int:
+def _run(stop_requests: list[KeyboardInterrupt]) -> int:
+    """Run the command, and return its exit code."""
     try:
         code = cli.main(standalone_mode=False)
+    except SystemExit:
+        if not stop_requests:
+            raise
+        return exit_code_after(stop_requests[0])  # the command has reported the interrupt itself
     except _NO_ARGUMENTS as help_:
         help_.show()
         return NO_VERDICT
@@ -114,54 +129,5 @@ def _run(raised: list[Terminated]) -> int:
         sys.stderr.close()
         return NO_VERDICT
     except (KeyboardInterrupt, Exception) as error:
-        interrupt = raised[-1] if raised else interruption(error)
-        if isinstance(error, click.ClickException):
-            click.echo(f"Error: {' '.join(error.format_message().split())}", err=True)
-        elif interrupt is not None or isinstance(error, click.Abort):
-            click.echo(_describe_interruption(error, interrupt), err=True)
-        else:
-            _print_error(error)
-        return 128 + interrupt.number if isinstance(interrupt, Terminated) else NO_VERDICT
+        return report_error(error, stop_requests)
     return code if isinstance(code, int) else 0
-
-
-def _print_error(error: BaseException) -> None:
-    """Print an error in one line. An unexpected one is reported as a bug."""
-    if os.environ.get("STRAYBIT_DEBUG"):
-        traceback.print_exc()
-    known = isinstance(error, OSError | BackendError)
-    text = str(error) if known else f"a bug in straybit: {type(error).__name__}: {error}"
-    click.echo(f"straybit: {' '.join(text.split())}", err=True)
-
-
-def _describe_interruption(error: BaseException, interrupt: KeyboardInterrupt | None) -> str:
-    """Return a line that names the interruption,
-    and what may still be running if `error` stopped the cleanup.
-    """
-    how = f"ended by {interrupt}" if isinstance(interrupt, Terminated) else "interrupted"
-    failure = _find_failure(error)
-    if failure is None:
-        return f"straybit: {how}; everything it started has been stopped"
-    cause, left = failure
-    line = f"straybit: {how}, and cleaning up failed: {' '.join(str(cause).split())}"
-    if "`straybit sweep`" in line:
-        return line
-    return (
-        f"{line}; {left} may be left: "
-        "`straybit sweep` removes containers, and processes end by themselves"
-    )
-
-
-def _find_failure(error: BaseException) -> tuple[BaseException, str] | None:
-    """Return the outermost error of the cleanup, and what it left running."""
-    if isinstance(error, Exception) and not isinstance(error, click.Abort):
-        return error, next(
-            filter(None, (getattr(each, "left", "") for each in chain(error))), "something"
-        )
-    outermost = None
-    for each in chain(error):
-        if isinstance(each, BackendError):
-            outermost = outermost or each
-            if each.left:
-                return outermost, each.left
-    return None

@@ -13,13 +13,21 @@ from straybit.campaign.executors import ExecutorError
 from straybit.campaign.store import StoreError
 from straybit.trial.errors import TargetError
 
-_KNOWN = (BackendError, TargetError, ExecutorError, StoreError, ValueError, OSError, sqlite3.Error)
+_USER_ERRORS = (
+    BackendError,
+    TargetError,
+    ExecutorError,
+    StoreError,
+    ValueError,
+    OSError,
+    sqlite3.Error,
+)
 
 
 @contextmanager
 def one_line(*others: type[Exception]) -> Iterator[None]:
     """Turn known errors, and these `others`, into a usage error of one line, with exit code 2."""
-    errors: tuple[type[Exception], ...] = (*_KNOWN, *others)
+    errors: tuple[type[Exception], ...] = (*_USER_ERRORS, *others)
     try:
         yield
     except errors as error:

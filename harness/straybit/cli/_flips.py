@@ -1,135 +1,233 @@
-"""Replay flips: start a system, play one trial, and leave a run folder with its report."""
+"""Replay flips: start a system, run one trial, and write its journal and reports."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import AbstractContextManager, closing, contextmanager
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 import click
 
-from straybit.cli._options import bad_parameter, fresh_folder
-from straybit.cli._runs import record_run
-from straybit.cli._screen import Screen
+from straybit.backends.signals import TimeLimit
+from straybit.campaign.reference.player import Player
+from straybit.campaign.spec import Setup
+from straybit.cli._campaigns import compare_outcomes, find_spec
+from straybit.cli._errors import one_line
+from straybit.cli._exit import NO_VERDICT
+from straybit.cli._options import bad_parameter, emit, fresh_folder
+from straybit.cli._runs import record_run, reports_on_error
+from straybit.cli._screen import Screen, busy
+from straybit.journal import records
 from straybit.journal.head import run_id
-from straybit.journal.records import Expectation
 from straybit.journal.result import exit_code
 from straybit.outcome import DANGEROUS, Outcome
 from straybit.report.write import write_reports
 from straybit.target import System
 from straybit.targets.compose.target import Compose
 from straybit.targets.reference.backends import ClusterBackend, open_backend
-from straybit.targets.reference.settings import Settings, describe_cluster
+from straybit.targets.reference.settings import Settings, describe_cluster, describe_defences
 from straybit.targets.reference.system import ClusterSystem
 from straybit.targets.start import find_target, start_target
 from straybit.trial.errors import TargetError
-from straybit.trial.flips import check_flip
 from straybit.trial.trial import Trial
 from straybit.trial.trials import target_command
 from straybit_faults.flip import Flip
 
 
-def replay_on_cluster(
-    ids: Sequence[str], settings: Settings, *, aftershock: bool, out: Path | None, screen: Screen
-) -> int:
-    """Play one trial on the reference cluster; return the exit code.
+@dataclass(frozen=True, kw_only=True)
+class ReplayOptions:
+    """The options of `straybit replay` that apply to every kind of system."""
 
-    Raises click.BadParameter for impossible flips.
-    """
+    settings: Settings
+    aftershock: bool
+    time_limit: TimeLimit
+    out: Path | None
+    screen: Screen
+
+    def make_folder(self) -> Path:
+        """Create and return the folder of the run. Raises click.BadParameter."""
+        return fresh_folder(self.out, run_id("replay", self.settings.seed))
+
+
+def parse_flips(flip_ids: Sequence[str]) -> tuple[Flip, ...]:
+    """Parse flip ids. Raises click.BadParameter."""
     with bad_parameter("FLIP"):
-        flips = tuple(map(Flip.parse, ids))
-        for flip in flips:
-            check_flip(flip, settings.topology)
-    folder = fresh_folder(out, run_id("replay", settings.seed))
-    replay = settings.replay_command(flips) + (" --aftershock" if aftershock else "")
-    with open_backend(settings.backend) as runner:
-        head = describe_cluster(settings.topology, settings.defences)
-        head |= {"backend": settings.backend, "date": runner.clock.date(), "now": runner.clock.now}
-        start = _start_cluster(runner, settings, folder)
-        return _replay(
-            flips, start, settings, folder, screen, replay=replay, aftershock=aftershock, **head
+        return tuple(Flip.parse(flip_id) for flip_id in flip_ids)
+
+
+def replay_on_cluster(flips: Sequence[Flip], options: ReplayOptions) -> int:
+    """Run one trial on the reference cluster, and return the exit code."""
+    settings = options.settings
+    folder = options.make_folder()
+    replay = settings.replay_command(flips)
+    if options.aftershock:
+        replay += " --aftershock"
+
+    with open_backend(settings.backend) as backend:
+        return _run_trial(
+            flips,
+            _start_cluster(backend, settings, folder),
+            options,
+            folder,
+            replay=replay,
+            backend=settings.backend,
+            date=backend.clock.date(),
+            now=backend.clock.now,
+            **describe_cluster(settings.topology, settings.defences),
         )
 
 
-def replay_on_target(
-    ids: Sequence[str],
-    name: str,
-    settings: Settings,
-    *,
-    aftershock: bool,
-    out: Path | None,
-    screen: Screen,
-) -> int:
-    """Play one trial on the target `name`; return the exit code.
+def replay_on_target(flips: Sequence[Flip], name: str, options: ReplayOptions) -> int:
+    """Run one trial on the target `name`, and return the exit code.
 
-    Raises click.BadParameter for a target that cannot be found and for impossible flips.
+    Raises click.BadParameter if the target cannot be found.
     """
-    with bad_parameter("FLIP"):
-        flips = tuple(map(Flip.parse, ids))
     try:
         target = find_target(name)
     except TargetError as error:
         raise click.BadParameter(str(error)) from None
-    folder = fresh_folder(out, run_id("replay", settings.seed))
-    replay = target_command(name, flips, settings.seed, settings.budgets, aftershock=aftershock)
-    head = {"backend": "docker" if isinstance(target, Compose) else "process", "target": name}
-    start = start_target(target, name=name, seed=settings.seed, folder=folder)
-    return _replay(
-        flips, start, settings, folder, screen, replay=replay, aftershock=aftershock, **head
+
+    settings = options.settings
+    folder = options.make_folder()
+    replay = target_command(
+        name, flips, settings.seed, settings.budgets, aftershock=options.aftershock
+    )
+    return _run_trial(
+        flips,
+        start_target(target, name=name, seed=settings.seed, folder=folder),
+        options,
+        folder,
+        replay=replay,
+        backend="docker" if isinstance(target, Compose) else "process",
+        target=name,
     )
 
 
+def replay_stepped(
+    ids: tuple[str, ...], campaign: Path | None, setup: Setup, backend: str, options: ReplayOptions
+) -> int:
+    """Run a campaign's trial, or flips, step by step as a campaign does. Return the exit code.
+
+    An empty `backend` means the campaign's own, or `sim`.
+    """
+    with one_line():
+        spec, original, original_backend = find_spec(ids, campaign, setup)
+    backend = backend or original_backend or "sim"
+    folder = options.make_folder()
+
+    with (
+        reports_on_error(folder),
+        record_run(
+            folder,
+            "replay",
+            scenario="single",
+            backend=backend,
+            seed=spec.setup.seed,
+            target=spec.setup.target or "reference",
+            defences=spec.setup.defences,
+            defended=describe_defences(spec.setup.defences),
+        ) as journal,
+        busy("repeating the trial"),
+        closing(Player()) as player,
+        options.time_limit.enforced(),
+    ):
+        trial = player.attempts(backend, spec)[-1]
+        journal.write(trial)
+        if trial.outcome is not Outcome.INVALID:
+            journal.write(
+                _expect_harmless(trial) if original is None else _expect_same(original, trial)
+            )
+
+    result = write_reports(folder)
+    if not result.trials:
+        raise click.ClickException(f"no verdict: {result.reasons[0]}")
+    (trial,) = result.trials
+    screen = options.screen
+    if screen.as_json:
+        emit(trial)
+    screen.say(f"outcome {trial.outcome}: {trial.why}")
+    screen.say(f"report: {folder / 'report.html'}")
+    if original is not None:
+        return compare_outcomes(spec.id, original.outcome, trial.outcome, screen.say)
+    if trial.outcome is Outcome.INVALID:
+        return NO_VERDICT
+    return int(trial.outcome in DANGEROUS)
+
+
 @contextmanager
-def _start_cluster(runner: ClusterBackend, settings: Settings, folder: Path) -> Iterator[System]:
-    with runner.start(
+def _start_cluster(backend: ClusterBackend, settings: Settings, folder: Path) -> Iterator[System]:
+    with backend.start(
         settings.topology, defences=settings.defences, seed=settings.seed, folder=folder
     ) as cluster:
         yield ClusterSystem(cluster, checksum=settings.checksum)
 
 
-def _replay(
+def _run_trial(
     flips: Sequence[Flip],
-    start: AbstractContextManager[System],
-    settings: Settings,
+    start_system: AbstractContextManager[System],
+    options: ReplayOptions,
     folder: Path,
-    screen: Screen,
     *,
     replay: str,
-    aftershock: bool,
-    **head: Any,  # noqa: ANN401 - as for record_run
+    **run_facts: Any,  # noqa: ANN401 - as for record_run
 ) -> int:
-    """Play one trial on the system that `start` starts, and write its journal and reports.
-
-    Return the exit code.
-    """
-    budgets = settings.budgets
-    head |= {"scenario": "single", "seed": settings.seed, "budgets": budgets, "replay": replay}
+    """Start the system, run one trial on it and report the result. Return the exit code."""
+    screen = options.screen
+    budgets = options.settings.budgets
     with (
-        screen.live("replay", budgets) as progress,
-        record_run(folder, "replay", **head) as journal,
+        reports_on_error(folder),
+        screen.live("replay", budgets) as show_phase,
+        record_run(
+            folder,
+            "replay",
+            scenario="single",
+            seed=options.settings.seed,
+            budgets=budgets,
+            replay=replay,
+            **run_facts,
+        ) as journal,
+        options.time_limit.enforced(),
     ):
-        progress("starting the system")
-        with start as system:
-            progress("trial")
+        show_phase("starting the system")
+        with start_system as system:
+            show_phase("trial")
             trial = Trial(
                 system,
                 *flips,
                 budgets=budgets,
-                aftershock=aftershock,
+                aftershock=options.aftershock,
                 start=journal.start,
                 replay=replay,
                 raises=False,
             )
             with journal.phase("trial"):
                 record = trial.play()
-        journal.write(record)
-        if record.outcome is not Outcome.INVALID:
-            met = record.outcome not in DANGEROUS
-            detail = f"{record.outcome}: {record.why}"
-            journal.write(Expectation(text="the flip is not dangerous", met=met, detail=detail))
+            journal.write(record)
+            if record.outcome is not Outcome.INVALID:
+                journal.write(_expect_harmless(record))
+
     result = write_reports(folder)
     screen.show(result, folder)
-    for each in result.trials:
-        screen.say(f"outcome {each.outcome}: {each.why}")
+    for record in result.trials:
+        screen.say(f"outcome {record.outcome}: {record.why}")
     return exit_code(result.verdict)
+
+
+def _expect_harmless(trial: records.Trial) -> records.Expectation:
+    return records.Expectation(
+        text="the flip is not dangerous",
+        met=trial.outcome not in DANGEROUS,
+        detail=f"{trial.outcome}: {trial.why}",
+    )
+
+
+def _expect_same(original: records.Trial, trial: records.Trial) -> records.Expectation:
+    """Return the expectation that `trial` has the same outcome as `original`."""
+    return records.Expectation(
+        text=f"the outcome is {original.outcome} again",
+        met=trial.outcome is original.outcome,
+        detail=f"{trial.outcome}: {trial.why}",
+        about=(trial.id,),
+    )

@@ -37,7 +37,9 @@ def convert(parse: Callable[[str], Any]) -> Callable[[click.Context, click.Param
             return None
         try:
             with bad_parameter():
-                return tuple(map(parse, value)) if isinstance(value, tuple) else parse(value)
+                if isinstance(value, tuple):  # the option can be repeated
+                    return tuple(parse(text) for text in value)
+                return parse(value)
         except SystemExit:
             raise click.BadParameter(
                 f"{value} exits when it is loaded; it should only define a scenario"
@@ -51,19 +53,22 @@ def warn(text: str) -> None:
     click.echo(f"straybit: warning: {text}", err=True)
 
 
-class _Duration(click.ParamType):
+class _Duration(click.ParamType):  # type: ignore[type-arg]  # not generic in click 8.1
     """A duration such as `30s` or `5m`; the value is in seconds."""
 
     name = "duration"
+
+    def __init__(self, *, allow_zero: bool = False) -> None:
+        self.allow_zero = allow_zero
 
     def convert(
         self, value: object, param: click.Parameter | None, ctx: click.Context | None
     ) -> float:
         with bad_parameter():
-            return parse_duration(str(value))
+            return parse_duration(str(value), allow_zero=self.allow_zero)
 
 
-class Percentage(click.ParamType):
+class Percentage(click.ParamType):  # type: ignore[type-arg]  # not generic in click 8.1
     """A percentage such as `60%`; the value is a share from 0 to 1.
 
     An ambiguous number, such as 0.9, is read as `bare_fraction` says, and prints a warning.
@@ -88,6 +93,7 @@ class Percentage(click.ParamType):
 
 
 DURATION = _Duration()
+DURATION_OR_ZERO = _Duration(allow_zero=True)
 
 
 def read_share(text: str) -> float:
@@ -180,6 +186,6 @@ def fresh_folder(out: Path | None, name: str) -> Path:
             folder.mkdir(parents=True, exist_ok=True)
         except OSError as error:
             raise ValueError(
-                f"{folder} cannot be made: {error.strerror}; name another folder"
+                f"{folder} cannot be created: {error.strerror}; choose another folder"
             ) from None
     return folder

@@ -1,5 +1,6 @@
-"""Ignore a closed standard output, as in `straybit run ... | head`,
-so that the exit code is still the verdict.
+"""Ignore a closed standard output, so that the exit code is still the verdict.
+
+This happens in `straybit run ... | head`.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ if TYPE_CHECKING:
     from _typeshed import ReadableBuffer
 
 
-class _Output(io.FileIO):
+class _IgnoringOutput(io.FileIO):
     def write(self, data: ReadableBuffer, /) -> int:
         """Write, or drop the data if the reader is gone.
 
@@ -22,22 +23,25 @@ class _Output(io.FileIO):
         try:
             return super().write(data)
         except OSError as error:
-            nowhere = os.open(os.devnull, os.O_WRONLY)
-            os.dup2(nowhere, self.fileno())
-            os.close(nowhere)
+            devnull = os.open(os.devnull, os.O_WRONLY)
+            os.dup2(devnull, self.fileno())
+            os.close(devnull)
             if not isinstance(error, BrokenPipeError):
                 raise
             return len(memoryview(data))
 
 
 def ignore_closed_output() -> None:
-    """Drop what is printed once the reader of standard output is gone,
-    instead of ending with an error.
-    """
-    old = sys.stdout
-    if old is not None and old is sys.__stdout__ and isinstance(old, io.TextIOWrapper):
-        old.flush()
-        binary = io.BufferedWriter(_Output(old.fileno(), "wb", closefd=False))
-        sys.stdout = io.TextIOWrapper(
-            binary, encoding=old.encoding, errors=old.errors, line_buffering=old.line_buffering
-        )
+    """Drop output instead of raising an error once the reader of standard output is gone."""
+    original = sys.stdout
+    if original is not sys.__stdout__ or not isinstance(original, io.TextIOWrapper):
+        return  # standard output is missing, or a test has replaced it
+
+    original.flush()
+    raw_output = _IgnoringOutput(original.fileno(), "wb", closefd=False)
+    sys.stdout = io.TextIOWrapper(
+        io.BufferedWriter(raw_output),
+        encoding=original.encoding,
+        errors=original.errors,
+        line_buffering=original.line_buffering,
+    )

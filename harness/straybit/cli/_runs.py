@@ -1,15 +1,18 @@
-"""The journal of a run that a command records itself."""
+"""The journal and the reports of a run that a command records itself."""
 
 from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
+from straybit.backends.signals import TimeLimitReached
 from straybit.journal.file import JOURNAL, Journal
 from straybit.journal.head import command_line, describe_run
+from straybit.journal.records import Error
+from straybit.report.write import write_reports
 from straybit.scenarios.perform import record_errors
 
 
@@ -23,9 +26,23 @@ def record_run(
 ) -> Iterator[Journal]:
     """Begin the journal in `folder`, and end it after the block.
 
-    An error in the block is recorded under `what`.
+    An error in the block is recorded under `what`, and is not raised. Nor is TimeLimitReached.
     """
     with Journal(folder / JOURNAL, clock=now) as journal:
         journal.write(describe_run(command=command_line(), id=folder.name, **head))
         with record_errors(journal, what):
-            yield journal
+            try:
+                yield journal
+            except TimeLimitReached as timeout:
+                journal.write(Error(what=str(timeout)))
+
+
+@contextmanager
+def reports_on_error(folder: Path) -> Iterator[None]:
+    """Report what was finished if the block raises an error or is interrupted."""
+    try:
+        yield
+    except BaseException:
+        with suppress(OSError):  # do not hide the original error
+            write_reports(folder)
+        raise

@@ -8,9 +8,11 @@ from pathlib import Path
 
 from rich.console import Console
 from rich.progress import BarColumn, Progress, TextColumn, TimeElapsedColumn
+from rich.text import Text
 
 from straybit.cli._options import emit
 from straybit.journal.result import RunResult
+from straybit.quoting.gate import quote
 from straybit.report import facts
 from straybit.report.figures import budget_of
 from straybit.report.terminal import print_result
@@ -19,7 +21,9 @@ from straybit.report.terminal import print_result
 def busy(what: str) -> AbstractContextManager[object]:
     """Show on a terminal that `what` is under way; elsewhere, print nothing."""
     console = Console(stderr=True)
-    return console.status(what) if console.is_terminal else nullcontext()
+    if not console.is_terminal:
+        return nullcontext()
+    return console.status(Text(quote(what)))
 
 
 class Screen:
@@ -31,32 +35,31 @@ class Screen:
 
     @contextmanager
     def live(self, title: str, budgets: Mapping[str, float]) -> Iterator[Callable[[str], None]]:
-        """Yield a function that shows a phase and its budget:
-        in a live line on a terminal, elsewhere in a new line.
+        """Yield a function that shows a phase and its budget.
+
+        A terminal has one live line. Elsewhere, each phase is a new line.
         """
 
-        def text(phase: str) -> str:
-            budget = budget_of(phase, budgets)
-            return f"{title}: {phase}" + (
-                "" if budget is None else f", budget {facts.seconds(budget)}"
-            )
+        def describe(phase: str) -> str:
+            budget_s = budget_of(phase, budgets)
+            if budget_s is None:
+                return f"{title}: {phase}"
+            return f"{title}: {phase}, budget {facts.seconds(budget_s)}"
 
         if not self.console.is_terminal:
-            yield lambda phase: self.say(text(phase))
+            yield lambda phase: self.say(describe(phase))
             return
         columns = (TextColumn("{task.description}", markup=False), BarColumn(), TimeElapsedColumn())
         with Progress(*columns, console=self.console, transient=True) as progress:
-            task = progress.add_task(title, total=None)
-            yield lambda phase: progress.reset(task, description=text(phase), total=None)
+            task = progress.add_task(quote(title), total=None)
+            yield lambda phase: progress.reset(task, description=quote(describe(phase)), total=None)
 
     def say(self, text: str) -> None:
-        """Print a permanent line."""
-        self.console.print(text, soft_wrap=True, markup=False)
+        """Print a permanent line, with secrets masked and control characters escaped."""
+        self.console.print(Text(quote(text)), soft_wrap=True)
 
     def show(self, result: RunResult, folder: Path) -> None:
-        """Print the phases, the verdict and the report's path,
-        and the result as JSON if that was asked for.
-        """
+        """Print the phases, the verdict and the report's path, and with `--json` the result."""
         print_result(result, self.console, report=folder / "report.html")
         if self.as_json:
             emit(result)

@@ -18,6 +18,7 @@ from straybit.cli._options import (
     option,
     out_option,
     seed_option,
+    time_option,
     together,
 )
 from straybit.targets.reference.backends import BACKENDS
@@ -53,9 +54,10 @@ run_options = together(
         "budgets",
         multiple=True,
         callback=_read_budgets,
-        metavar="NAME=SECONDS",
-        help="Time limit for detected, recovered or staged; can be repeated.",
+        metavar="NAME=DURATION",
+        help="Time limit for detected, recovered or staged, as in recovered=5s; can be repeated.",
     ),
+    time_option,
     out_option,
     json_option,
 )
@@ -75,11 +77,11 @@ def as_settings(command: Callable[..., None]) -> Callable[..., None]:
     """Combine the options that describe a cluster and its run into one argument, `settings`."""
 
     @wraps(command)
-    def call(**given: Any) -> None:  # noqa: ANN401 - click passes anything
-        if "servers" in given:
-            given["topology"] = read_size(given.pop("servers"), given.pop("balancers"))
-        known = {name: given.pop(name) for name in Settings.__struct_fields__ if name in given}
-        command(settings=Settings(**known), **given)
+    def call(**options: Any) -> None:  # noqa: ANN401 - click passes anything
+        if "servers" in options:
+            options["topology"] = read_size(options.pop("servers"), options.pop("balancers"))
+        fields = {name: options.pop(name) for name in Settings.__struct_fields__ if name in options}
+        command(settings=Settings(**fields), **options)
 
     return call
 

@@ -7,16 +7,17 @@ import sys
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import AbstractContextManager
-from functools import partial
 from pathlib import Path
 
 import click
 from rich.console import Console
 from rich.table import Table
+from rich.text import Text
 
 from straybit.cli._options import emit, emit_or_print, json_option, option, seed_option
 from straybit.cli._screen import busy
 from straybit.cli._settings import as_settings, defences_option, size_options
+from straybit.quoting.gate import quote
 from straybit.targets.reference.backends import BACKENDS
 from straybit.targets.reference.cluster import Cluster
 from straybit.targets.reference.settings import Settings
@@ -25,14 +26,14 @@ from straybit.targets.reference.standing.cluster_file import FOLDER, Card
 from straybit.targets.reference.standing.lookup import find_cluster
 from straybit.targets.reference.standing.status import Status, read_status
 
-STANDING = [name for name in BACKENDS if name != "sim"]
+STANDING_BACKENDS = [name for name in BACKENDS if name != "sim"]
 """Backends whose clusters other processes can reach.
 
 Virtual time only advances while its own process waits.
 """
-SHOWN = 10
+MAX_PRINTED_DISAGREEMENTS = 10
 """Maximum number of disagreements to print; `--json` has all of them."""
-_FLIP = json.dumps(
+_EXAMPLE_FLIP = json.dumps(
     {
         "name": "one-bit",
         "type": "bitflip",
@@ -58,7 +59,7 @@ cluster_option = option(
 
 def open_cluster(folder: Path) -> AbstractContextManager[Cluster]:
     """Connect to the cluster that `--cluster` stands for; see `find_cluster`."""
-    return find_cluster(folder, say=partial(click.echo, err=True))
+    return find_cluster(folder, say=lambda text: click.echo(quote(text), err=True))
 
 
 @click.group("cluster")
@@ -70,7 +71,7 @@ def command() -> None:
 @cluster_option
 @defences_option
 @size_options
-@option("--backend", type=click.Choice(STANDING), default="process")
+@option("--backend", type=click.Choice(STANDING_BACKENDS), default="process")
 @seed_option
 @json_option
 @as_settings
@@ -103,24 +104,32 @@ def status(folder: Path, as_json: bool) -> None:
     The exit code is 0 if all is well, 1 if not, and 2 if there is no cluster.
     """
     with open_cluster(folder) as cluster:
-        found = read_status(cluster)
+        cluster_status = read_status(cluster)
     if as_json:
-        emit(found)
+        emit(cluster_status)
     else:
-        _print_status(found)
-    sys.exit(0 if found.ok else 1)
+        _print_status(cluster_status)
+    sys.exit(0 if cluster_status.ok else 1)
+
+
+def _url(address: tuple[str, int]) -> str:
+    host, port = address
+    return f"http://{host}:{port}"
 
 
 def _as_json(card: Card, folder: Path) -> dict[str, object]:
-    services = card.wanted.topology.services()
+    nodes = [
+        {"name": service.name, "kind": str(service.kind), "region": service.region}
+        for service in card.wanted.topology.services()
+    ]
     return {
         "endpoint": next(iter(card.endpoints.values()), ""),
         "endpoints": card.endpoints,
         "access_key": card.access_key,
         "secret_key": card.secret_key,
-        "nodes": [{"name": s.name, "kind": str(s.kind), "region": s.region} for s in services],
-        "proxy": "http://{}:{}".format(*card.proxy),
-        "network": "http://{}:{}".format(*(card.network or card.proxy)),
+        "nodes": nodes,
+        "proxy": _url(card.proxy),
+        "network": _url(card.network or card.proxy),
         "backend": card.wanted.backend,
         "defences": sorted(card.wanted.defences),
         "folder": str(folder),
@@ -129,19 +138,19 @@ def _as_json(card: Card, folder: Path) -> dict[str, object]:
 
 def _describe_cluster(card: Card, folder: Path) -> Iterator[str]:
     """Yield the lines that give the endpoint, the credentials, and commands to try."""
-    counts = Counter(str(s.kind) for s in card.wanted.topology.services())
-    url, *others = card.endpoints.values()
-    proxy = "http://{}:{}".format(*card.proxy)
-    yield (
-        f"The cluster is up: {', '.join(f'{n} {kind}' for kind, n in counts.items())}, "
-        "with a proxy on every link."
-    )
-    yield f"  endpoint    {url}{''.join(f', {other}' for other in others)}"
+    counts = Counter(str(service.kind) for service in card.wanted.topology.services())
+    services = ", ".join(f"{count} {kind}" for kind, count in counts.items())
+    endpoints = [*card.endpoints.values()]
+    url = endpoints[0]
+    proxy = _url(card.proxy)
+
+    yield f"The cluster is up: {services}, with a proxy on every link."
+    yield f"  endpoint    {', '.join(endpoints)}"
     yield f"  access key  {card.access_key}"
     yield f"  secret key  {card.secret_key}"
     yield f"  proxy       {proxy}"
     if card.network is not None:
-        yield "  network     http://{}:{}, Toxiproxy, for network faults".format(*card.network)
+        yield f"  network     {_url(card.network)}, Toxiproxy, for network faults"
     yield f"  defences    {', '.join(sorted(card.wanted.defences)) or 'none'}"
     yield f"  logs        {folder / 'logs'}"
     yield "Try:"
@@ -151,41 +160,41 @@ def _describe_cluster(card: Card, folder: Path) -> Iterator[str]:
     )
     yield f"  aws --endpoint-url {url} s3 mb s3://photos"
     yield f"  aws --endpoint-url {url} s3 cp README.md s3://photos/"
-    yield f"  curl -d '{_FLIP}' {proxy}/proxies/gossip-1:gossip-2/toxics"
-    where = "" if folder == FOLDER else f" --cluster {folder}"
-    yield f"  straybit cluster status{where}"
-    yield f"  straybit restore{where} --plan"
-    yield f"  straybit cluster down{where}"
+    yield f"  curl -d '{_EXAMPLE_FLIP}' {proxy}/proxies/gossip-1:gossip-2/toxics"
+    folder_option = "" if folder == FOLDER else f" --cluster {folder}"
+    yield f"  straybit cluster status{folder_option}"
+    yield f"  straybit restore{folder_option} --plan"
+    yield f"  straybit cluster down{folder_option}"
 
 
 def _print_status(status: Status) -> None:
     """Print the table of nodes, the disagreements and the alarms."""
     console = Console(highlight=False)
+    console.print(_tabulate_nodes(status))
+    for line in _describe_problems(status):
+        console.print(Text(quote(line)))
+    if status.ok:
+        console.print("All is well.")
+    else:
+        console.print("Something is wrong. If the state is corrupted, run `straybit restore`.")
+
+
+def _tabulate_nodes(status: Status) -> Table:
     table = Table("node", "region", "state", "knows", "wrong", "queued", "marked as failed")
     for node in status.nodes:
-        style = None if node.state == "running" and not node.wrong else "bold red"
-        cells = (
-            node.name,
-            node.region,
-            node.state,
-            str(node.knows),
-            str(node.wrong),
-            str(node.queued),
-        )
-        table.add_row(*cells, ", ".join(node.marked), style=style)
-    console.print(table)
-    for line in status.disagreements[:SHOWN]:
-        console.print(line, markup=False)
-    if len(status.disagreements) > SHOWN:
-        console.print(f"and {len(status.disagreements) - SHOWN} more: `--json` has all of them")
+        is_healthy = node.state == "running" and not node.wrong
+        marked = ", ".join(node.marked)
+        values = (node.name, node.region, node.state, node.knows, node.wrong, node.queued, marked)
+        cells = [Text(quote(str(value))) for value in values]
+        table.add_row(*cells, style=None if is_healthy else "bold red")
+    return table
+
+
+def _describe_problems(status: Status) -> Iterator[str]:
+    yield from status.disagreements[:MAX_PRINTED_DISAGREEMENTS]
+    omitted = len(status.disagreements) - MAX_PRINTED_DISAGREEMENTS
+    if omitted > 0:
+        yield f"and {omitted} more: `--json` has all of them"
     for alarm in status.alarms:
-        who = ", ".join(alarm.by)
-        console.print(
-            f"alarm {alarm.name}: {alarm.culprit}, raised by {who}, {alarm.ago_s:.0f} s ago",
-            markup=False,
-        )
-    console.print(
-        "All is well."
-        if status.ok
-        else "Something is wrong. If the state is corrupted, run `straybit restore`."
-    )
+        raised_by = ", ".join(alarm.by)
+        yield f"alarm {alarm.name}: {alarm.culprit}, raised by {raised_by}, {alarm.ago_s:.0f} s ago"

@@ -39,13 +39,14 @@ def command(
 ) -> None:
     """Write a compose file for the reference cluster."""
     try:
-        topology = (
-            Topology.gossip_only(gossip_only) if gossip_only else read_size(servers, balancers)
-        )
-        data = build_context() if proxy_context else compose_yaml(topology).encode()
+        if gossip_only:
+            topology = Topology.gossip_only(gossip_only)
+        else:
+            topology = read_size(servers, balancers)
+        content = build_context() if proxy_context else compose_yaml(topology).encode()
     except ValueError as error:
         raise click.UsageError(str(error)) from None
     if out is None:
-        click.echo(data, nl=False)
+        click.echo(content, nl=False)
     else:
-        out.write_bytes(data)
+        out.write_bytes(content)

@@ -8,19 +8,21 @@ import signal
 import sys
 from collections.abc import Iterator
 from concurrent.futures import Future, ProcessPoolExecutor
-from contextlib import contextmanager, suppress
-from multiprocessing import get_context
+from contextlib import contextmanager
+from multiprocessing import active_children, get_context
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import click
 import msgspec
 
+from straybit.backends.signals import Terminated, TimeLimit, raise_on_termination
 from straybit.cli._options import emit, fresh_folder
-from straybit.cli._runs import record_run
+from straybit.cli._runs import record_run, reports_on_error
 from straybit.cli._screen import Screen
 from straybit.cli._settings import as_settings, run_options
 from straybit.journal import records
+from straybit.journal.file import Journal
 from straybit.journal.head import command_line, run_id
 from straybit.journal.records import Verdict
 from straybit.journal.result import RunResult, exit_code
@@ -29,10 +31,13 @@ from straybit.report.write import write_reports
 from straybit.scenarios import find_scenario
 from straybit.scenarios.perform import perform, perform_attempts
 from straybit.scenarios.scenario import as_published
-from straybit.targets.reference.backends import open_backend
+from straybit.targets.reference.backends import ClusterBackend, open_backend
 from straybit.targets.reference.settings import Settings, sizes_of
 from straybit.trial.budgets import options_of
 from straybit_nodes.defences import parse_defences
+
+WORKER_STOPS_WITHIN_S = 10.0
+"""How long an interrupted worker may take to write its report before it is killed."""
 
 
 class DemoRun(NamedTuple):
@@ -40,7 +45,7 @@ class DemoRun(NamedTuple):
 
     scenario: str
     defences: str
-    shows: str
+    introduction: str
 
     @property
     def folder(self) -> str:
@@ -57,7 +62,7 @@ class DemoRun(NamedTuple):
         return msgspec.structs.replace(demo, defences=parse_defences(self.defences))
 
 
-PARTS = (
+RUNS = (
     DemoRun(
         "june-2008",
         "none",
@@ -83,20 +88,16 @@ PARTS = (
 @click.command("demo")
 @run_options
 @as_settings
-def command(settings: Settings, out: Path | None, as_json: bool) -> None:
-    """Replay both S3 incidents of 2008 on the reference cluster,
-    without defences and with those of 2008.
+def command(settings: Settings, time_s: float | None, out: Path | None, as_json: bool) -> None:
+    """Replay both S3 incidents of 2008, without defences and with those of 2008.
 
-    Exits with 0 if the undefended runs failed as in 2008 and the defended ones passed.
+    The exit code is 0 if the undefended runs failed as in 2008 and the defended ones passed.
     """
     folder = fresh_folder(out, run_id("demo", settings.seed))
     screen = Screen(as_json=as_json)
-    try:
-        _play_all(folder, settings, screen)
-    except BaseException:
-        with suppress(OSError):  # do not hide the original error
-            write_reports(folder)
-        raise
+    with reports_on_error(folder):
+        _record_demo(folder, settings, TimeLimit(time_s), screen)
+
     result = write_reports(folder)
     for reason in result.reasons:
         screen.say(f"no verdict: {reason}")
@@ -106,85 +107,113 @@ def command(settings: Settings, out: Path | None, as_json: bool) -> None:
     sys.exit(exit_code(result.verdict))
 
 
-def _play_all(folder: Path, settings: Settings, screen: Screen) -> None:
-    """Play the four runs in order, each in its own folder.
-
-    The demo's journal records their expected verdicts.
-    """
-    backend = open_backend(settings.backend)
-    head: dict[str, Any] = {
-        "backend": settings.backend,
-        "seed": settings.seed,
-        "budgets": settings.budgets,
-    }
-    replay = shlex.join(["straybit", "demo", *options_of(**head)])
-    servers = sizes_of(settings.topology)
+def _record_demo(folder: Path, settings: Settings, time_limit: TimeLimit, screen: Screen) -> None:
+    """Perform the four runs in order, and record their expected verdicts in the demo's journal."""
+    unopened_backend = open_backend(settings.backend)
+    replay_options = options_of(settings.backend, settings.seed, settings.budgets)
     with record_run(
-        folder, "demo", scenario="demo", servers=servers, replay=replay, **head
+        folder,
+        "demo",
+        scenario="demo",
+        servers=sizes_of(settings.topology),
+        replay=shlex.join(["straybit", "demo", *replay_options]),
+        backend=settings.backend,
+        seed=settings.seed,
+        budgets=settings.budgets,
     ) as journal:
-        played = 0
+        unfinished = [*RUNS]
         try:
-            with backend as runner, _begin_all(settings, folder) as begun:
-                for part in PARTS:
-                    screen.say(part.shows)
-                    journal.write(records.SubRun(folder=part.folder, expect=part.expect))
-                    with screen.live(
-                        f"{part.scenario}, defences {part.defences}", settings.budgets
-                    ) as line:
-                        if part in begun:
-                            result = begun[part].result()
-                        else:
-                            scenario, own = find_scenario(part.scenario), part.settings(settings)
-                            place = folder / part.folder
-                            result = perform_attempts(
-                                scenario,
-                                own,
-                                runner,
-                                place,
-                                command=command_line(),
-                                progress=line,
-                                say=screen.say,
-                            )
+            with (
+                unopened_backend as backend,
+                _start_in_parallel(settings, folder) as futures,
+                time_limit.enforced(),
+            ):
+                for run in RUNS:
+                    screen.say(run.introduction)
+                    journal.write(records.SubRun(folder=run.folder, expect=run.expect))
+                    result = _finish_run(run, futures.get(run), settings, backend, folder, screen)
                     print_verdict(result, screen.console)
-                    if part.expect is Verdict.NOT_MET and not result.reasons:
+                    if run.expect is Verdict.NOT_MET and not result.reasons:
                         journal.write(as_published(result))
-                    played += 1
+                    unfinished.remove(run)
         finally:
-            if played < len(PARTS):
-                left = ", ".join(part.folder for part in PARTS[played:])
-                journal.write(
-                    records.Error(
-                        what=f"only {played} of {len(PARTS)} runs finished; missing: {left}"
-                    )
-                )
+            if unfinished:
+                _record_unfinished(journal, unfinished)
+
+
+def _finish_run(
+    run: DemoRun,
+    future: Future[RunResult] | None,
+    settings: Settings,
+    backend: ClusterBackend,
+    folder: Path,
+    screen: Screen,
+) -> RunResult:
+    """Wait for a run that a worker has started, or else perform it here."""
+    title = f"{run.scenario}, defences {run.defences}"
+    with screen.live(title, settings.budgets) as show_phase:
+        if future is not None:
+            return future.result()
+        return perform_attempts(
+            find_scenario(run.scenario),
+            run.settings(settings),
+            backend,
+            folder / run.folder,
+            command=command_line(),
+            progress=show_phase,
+            say=screen.say,
+        )
+
+
+def _record_unfinished(journal: Journal, unfinished: list[DemoRun]) -> None:
+    finished_count = len(RUNS) - len(unfinished)
+    missing = ", ".join(run.folder for run in unfinished)
+    problem = f"only {finished_count} of {len(RUNS)} runs finished; missing: {missing}"
+    journal.write(records.Error(what=problem))
 
 
 @contextmanager
-def _begin_all(settings: Settings, folder: Path) -> Iterator[dict[DemoRun, Future[RunResult]]]:
-    """On virtual time, where runs cannot disturb each other,
-    start all of them at once in separate processes.
+def _start_in_parallel(
+    settings: Settings, folder: Path
+) -> Iterator[dict[DemoRun, Future[RunResult]]]:
+    """Start all runs in worker processes, if they are on virtual time.
+
+    In real time, runs would slow each other down, so none is started.
     """
     if settings.backend != "sim":
         yield {}
         return
-    with ProcessPoolExecutor(
-        min(len(PARTS), os.cpu_count() or 1), get_context("spawn"), _ignore_interrupts
-    ) as pool:
+
+    other_children = set(active_children())
+    worker_count = min(len(RUNS), os.cpu_count() or 1)
+    with ProcessPoolExecutor(worker_count, get_context("spawn"), _ignore_ctrl_c) as pool:
         try:
             yield {
-                part: pool.submit(_play_alone, part, settings, folder, command_line())
-                for part in PARTS
+                run: pool.submit(_perform_in_worker, run, settings, folder, command_line())
+                for run in RUNS
             }
-        finally:
-            pool.shutdown(wait=False, cancel_futures=True)
+        except BaseException:
+            # The pool cannot cancel a run that has begun.
+            workers = set(active_children()) - other_children
+            for worker in workers:
+                worker.terminate()
+            for worker in workers:
+                worker.join(WORKER_STOPS_WITHIN_S)
+                worker.kill()
+            raise
 
 
-def _ignore_interrupts() -> None:
-    """Ignore Ctrl-C; the parent process handles it."""
+def _ignore_ctrl_c() -> None:
+    """Ignore Ctrl-C in a worker; the parent process handles it."""
     signal.signal(signal.SIGINT, signal.SIG_IGN)
 
 
-def _play_alone(part: DemoRun, settings: Settings, folder: Path, command: str) -> RunResult:
-    with open_backend(settings.backend) as runner:
-        scenario, own = find_scenario(part.scenario), part.settings(settings)
-        return perform(scenario, own, runner, folder / part.folder, command=command)
+def _perform_in_worker(run: DemoRun, settings: Settings, folder: Path, command: str) -> RunResult:
+    scenario = find_scenario(run.scenario)
+    try:
+        with raise_on_termination(), open_backend(settings.backend) as backend:
+            return perform(
+                scenario, run.settings(settings), backend, folder / run.folder, command=command
+            )
+    except Terminated:
+        os._exit(1)  # the report is written; returning would start the next run

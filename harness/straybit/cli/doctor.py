@@ -8,6 +8,7 @@ import click
 
 from straybit.backends.doctor import Finding, examine
 from straybit.cli._options import emit_or_print, json_option
+from straybit.quoting.gate import quote
 from straybit.targets.reference.backends import BACKENDS
 
 
@@ -21,14 +22,17 @@ def command(backend: str | None, as_json: bool) -> None:
 
     The exit code is 2 if the chosen backend cannot run.
     """
-    found = [finding for finding in examine() if backend in (None, finding.backend)]
-    emit_or_print(found, map(_describe, found), as_json=as_json)
-    ready = {
-        name for name in BACKENDS if all(finding.ok for finding in found if finding.backend == name)
-    }
-    sys.exit(0 if (backend or "process") in ready else 2)
+    findings = [finding for finding in examine() if backend in (None, finding.backend)]
+    emit_or_print(findings, map(_describe, findings), as_json=as_json)
+
+    required_backend = backend or "process"
+    is_ready = all(finding.ok for finding in findings if finding.backend == required_backend)
+    sys.exit(0 if is_ready else 2)
 
 
 def _describe(finding: Finding) -> str:
-    line = f"{'ok' if finding.ok else 'missing':8}{finding.backend}: {finding.what}: {finding.seen}"
-    return f"{line}; {finding.help}" if finding.help else line
+    status = "ok" if finding.ok else "missing"
+    line = f"{status:8}{finding.backend}: {finding.what}: {finding.seen}"
+    if finding.help:
+        line += f"; {finding.help}"
+    return quote(line)

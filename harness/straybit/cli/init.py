@@ -18,9 +18,9 @@ SUFFIXES = (".py", ".ini", ".md")
 @click.command("init")
 @click.argument("folder", type=click.Path(path_type=Path, file_okay=False), default="chaos-tests")
 def command(folder: Path) -> None:
-    """Write the chaos suite to FOLDER (default: chaos-tests):
-    tests of MD5, CRC and recovery budgets.
+    """Write the chaos suite to FOLDER (default: chaos-tests).
 
+    The suite has tests of MD5, CRC and recovery budgets.
     If one of its files exists already, nothing is written, and the exit code is 2.
     """
     sources = sorted(path for path in bundled_path(SUITE).iterdir() if path.suffix in SUFFIXES)
@@ -36,7 +36,6 @@ def command(folder: Path) -> None:
         click.echo(f"Wrote {folder / source.name}")
     pytest = f"pytest {shlex.quote(str(folder))}"
     click.echo(f"Run it on processes:\n  {pytest}")
-    click.echo(
-        "or in containers, behind Toxiproxy:\n  straybit image\n"
-        f"  {pytest} --straybit-backend=docker"
-    )
+    click.echo("or in containers, behind Toxiproxy:")
+    click.echo("  straybit image")
+    click.echo(f"  {pytest} --straybit-backend=docker")

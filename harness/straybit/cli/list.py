@@ -11,6 +11,7 @@ from rich.table import Table
 from rich.text import Text
 
 from straybit.cli._options import emit, json_option
+from straybit.quoting.gate import quote
 from straybit.scenarios import SCENARIOS, find_scenario
 from straybit_faults.toxics import TOXICS
 from straybit_faults.wire import Wire
@@ -22,18 +23,25 @@ _Row = dict[str, object]
 
 
 def _scenarios() -> list[_Row]:
-    found = [find_scenario(name) for name in SCENARIOS]
-    return [{"name": s.name, "what": s.title, "incident": s.incident} for s in found]
+    scenarios = [find_scenario(name) for name in SCENARIOS]
+    return [
+        {"name": scenario.name, "what": scenario.title, "incident": scenario.incident}
+        for scenario in scenarios
+    ]
 
 
 def _defences() -> list[_Row]:
     return [
-        {"name": d.name, "of": d.of, "kind": str(d.kind), "what": d.what} for d in DEFENCES.values()
+        {"name": defence.name, "of": defence.of, "kind": str(defence.kind), "what": defence.what}
+        for defence in DEFENCES.values()
     ]
 
 
 def _links() -> list[_Row]:
-    return [{"name": s.name, "wire": s.wire, "role": str(s.role)} for s in Topology().links()]
+    return [
+        {"name": link.name, "wire": link.wire, "role": str(link.role)}
+        for link in Topology().links()
+    ]
 
 
 def _wires() -> Iterator[tuple[str, Wire]]:
@@ -42,7 +50,7 @@ def _wires() -> Iterator[tuple[str, Wire]]:
         try:
             yield name, find_wire(name)
         except UnknownWireError as error:
-            click.echo(f"{name} is left out: {error}", err=True)
+            click.echo(quote(f"{name} is left out: {error}"), err=True)
 
 
 def _messages() -> list[_Row]:
@@ -50,25 +58,35 @@ def _messages() -> list[_Row]:
 
 
 def _fields() -> list[_Row]:
-    return [
-        {"name": field, "message": kind, "wire": name, "class": str(cls), "bits": size}
-        for name, wire in _wires()
-        for kind in wire.kinds
-        for field, cls, size in wire.fields(kind)
-    ]
+    rows: list[_Row] = []
+    for wire_name, wire in _wires():
+        for message in wire.kinds:
+            for field, field_class, bits in wire.fields(message):
+                rows.append(
+                    {
+                        "name": field,
+                        "message": message,
+                        "wire": wire_name,
+                        "class": str(field_class),
+                        "bits": bits,
+                    }
+                )
+    return rows
 
 
 def _faults() -> list[_Row]:
-    titles = {
-        name: (sys.modules[toxic.__module__].__doc__ or "").partition("\n")[0]
-        for name, toxic in TOXICS.items()
-    }
-    return [
-        {"name": name, "what": title.partition(": ")[2].rstrip(".")}
-        for name, title in titles.items()
-    ]
+    rows: list[_Row] = []
+    for name, toxic in TOXICS.items():
+        # The docstring of a toxic's module begins with "name: what it does."
+        docstring = sys.modules[toxic.__module__].__doc__ or ""
+        summary = docstring.partition("\n")[0]
+        description = summary.partition(": ")[2]
+        rows.append({"name": name, "what": description.rstrip(".")})
+    return rows
 
 
+_FIELDS_HEADER = ["FIELD", "MESSAGE", "WIRE", "CLASS", "BITS"]
+"""Only the list of fields has a header. The columns of the others explain themselves."""
 LISTS = {
     "scenarios": _scenarios,
     "defences": _defences,
@@ -88,16 +106,33 @@ def command(what: str, as_json: bool) -> None:
     if as_json:
         emit(rows)
         return
-    cells = [["any" if value is None else str(value) for value in row.values()] for row in rows]
+
+    lines = [_format_cells(row) for row in rows]
+    if what == "fields":
+        lines.insert(0, _FIELDS_HEADER)
     console = Console(highlight=False)
-    if console.is_terminal:  # long texts are wrapped in their column
-        table = Table.grid(padding=(0, 2))
-        for line in cells:
-            table.add_row(*map(Text, line))
-        console.print(table)
-        return
-    widths = [max(map(len, column)) for column in zip(*cells, strict=True)]
-    for line in cells:
-        click.echo(
-            "  ".join(cell.ljust(width) for cell, width in zip(line, widths, strict=True)).rstrip()
-        )
+    if console.is_terminal:
+        _print_wrapped(lines, console)
+    else:
+        _print_aligned(lines)
+
+
+def _format_cells(row: _Row) -> list[str]:
+    return ["any" if value is None else str(value) for value in row.values()]
+
+
+def _print_wrapped(lines: list[list[str]], console: Console) -> None:
+    """Print a table in which long texts are wrapped in their column."""
+    table = Table.grid(padding=(0, 2))
+    for cells in lines:
+        table.add_row(*map(Text, cells))
+    console.print(table)
+
+
+def _print_aligned(lines: list[list[str]]) -> None:
+    """Print a table with one line for each row, for programs that read it."""
+    columns = zip(*lines, strict=True)
+    widths = [max(map(len, column)) for column in columns]
+    for cells in lines:
+        padded = [cell.ljust(width) for cell, width in zip(cells, widths, strict=True)]
+        click.echo("  ".join(padded).rstrip())

@@ -1,52 +1,48 @@
-"""`straybit replay`: play one trial again."""
+"""`straybit replay`: repeat a finding of any run, or run one trial with the given flips."""
 
 from __future__ import annotations
 
 import re
-import shlex
 import sys
-from contextlib import suppress
+from collections.abc import Sequence
 from pathlib import Path
 
 import click
 import msgspec
 
+from straybit.backends.signals import TimeLimit
 from straybit.campaign.spec import Setup
-from straybit.cli import cli
-from straybit.cli._campaigns import (
-    compare_outcomes,
-    is_campaign_trial,
-    list_folders,
+from straybit.cli._campaigns import is_campaign_trial
+from straybit.cli._findings import Finding, NotFoundError, find_flips, find_trial, repeat_finding
+from straybit.cli._flips import (
+    ReplayOptions,
+    parse_flips,
+    replay_on_cluster,
+    replay_on_target,
     replay_stepped,
 )
-from straybit.cli._flips import replay_on_cluster, replay_on_target
-from straybit.cli._options import bad_parameter, fresh_folder, is_given, option, refuse_options
+from straybit.cli._options import bad_parameter, is_given, option, refuse_options
 from straybit.cli._screen import Screen
 from straybit.cli._settings import as_settings, defences_option, run_options, size_options
 from straybit.compat.commands import own_target, scenario_option
-from straybit.journal.file import JOURNAL
-from straybit.journal.head import run_id
-from straybit.journal.records import Trial
-from straybit.journal.result import RunResult
-from straybit.outcome import Outcome
-from straybit.report.facts import replay_command
-from straybit.report.write import load_result
 from straybit.targets.reference.settings import Settings
+from straybit.trial.flips import check_flip
 from straybit.workload.s3_clients import CHECKSUMS, DEFAULT_CHECKSUM
+from straybit_faults.flip import Flip
 from straybit_nodes.topology import Topology
 
-_FLIP = re.compile(r"[0-9]+/")
+_FLIP_ID_START = re.compile(r"[0-9]+/")
 """The beginning of a flip id of any schema. No trial id begins like this."""
-_OF_THE_CLUSTER = ("defences", "servers", "balancers", "gossip_only", "checksum")
-_OF_THE_RUN = (*_OF_THE_CLUSTER, "seed", "backend", "budgets")
-"""Options that are taken from the trial's run."""
+_CLUSTER_OPTIONS = ("defences", "servers", "balancers", "gossip_only", "checksum")
+_RUN_OPTIONS = (*_CLUSTER_OPTIONS, "seed", "backend", "budgets")
+"""Options that a repeated trial takes from its run."""
 
 
 @click.command("replay")
 @click.argument("ids", nargs=-1, required=True, metavar="TRIAL|FLIP...")
 @option(
     "--run",
-    "run_",
+    "run_folder",
     type=click.Path(path_type=Path),
     help="Folder of the trial's run [default: the newest].",
 )
@@ -92,36 +88,43 @@ _OF_THE_RUN = (*_OF_THE_CLUSTER, "seed", "backend", "budgets")
 @as_settings
 def command(
     ids: tuple[str, ...],
-    run_: Path | None,
+    run_folder: Path | None,
     target: str | None,
     stepped: bool,
     rounds: int,
     aftershock: bool,
     gossip_only: int | None,
     settings: Settings,
+    time_s: float | None,
     out: Path | None,
     as_json: bool,
 ) -> None:
     """Repeat one trial and compare the outcome.
 
-    Give the id of a trial to repeat it with the options of its run.
+    Give the id of a trial, or a flip id that a check or follow printed.
+    The trial is looked up in the newest run that has it, and the command that repeats it is
+    printed and run. The exit code is 0 if the outcome is the same, and 1 if it is not.
     A trial of a campaign can be repeated on another --backend.
 
-    Give one or more flip ids to inject them together, in one trial, with the options below.
+    Flip ids of the reference cluster or of a --target are injected together, in one trial,
+    with the options below.
     """
-    screen = Screen(as_json=as_json)
     if target:
-        refuse_options(
-            (*_OF_THE_CLUSTER, "run_", "stepped", "rounds"),
-            "is for the reference cluster, not for a --target",
-        )
-        if settings.backend != "process":
-            raise click.UsageError(
-                f"a --target decides itself where it runs; leave out --backend {settings.backend}"
-            )
-        sys.exit(
-            replay_on_target(ids, target, settings, aftershock=aftershock, out=out, screen=screen)
-        )
+        _refuse_cluster_options(settings)
+    elif gossip_only is not None and not stepped:
+        with bad_parameter("--gossip-only"):
+            settings = msgspec.structs.replace(settings, topology=Topology.gossip_only(gossip_only))
+    options = ReplayOptions(
+        settings=settings,
+        aftershock=aftershock,
+        time_limit=TimeLimit(time_s),
+        out=out,
+        screen=Screen(as_json=as_json),
+    )
+
+    if target:
+        sys.exit(replay_on_target(parse_flips(ids), target, options))
+
     if stepped or (len(ids) == 1 and is_campaign_trial(ids[0])):
         setup = Setup(
             nodes=gossip_only or Setup().nodes,
@@ -130,57 +133,62 @@ def command(
             rounds=rounds,
             aftershock=aftershock or not is_given("aftershock"),
         )
-        sys.exit(
-            replay_stepped(
-                ids, run_, setup, settings.backend if is_given("backend") else "", as_json=as_json
-            )
-        )
-    if len(ids) == 1 and not _FLIP.match(ids[0]):
-        refuse_options(
-            _OF_THE_RUN, "needs a flip id: a trial is repeated with the options of its run"
-        )
-        sys.exit(_repeat_trial(ids[0], run_, out, screen))
-    if gossip_only is not None:
-        with bad_parameter("--gossip-only"):
-            settings = msgspec.structs.replace(settings, topology=Topology.gossip_only(gossip_only))
-    sys.exit(replay_on_cluster(ids, settings, aftershock=aftershock, out=out, screen=screen))
+        backend = settings.backend if is_given("backend") else ""
+        sys.exit(replay_stepped(ids, run_folder, setup, backend, options))
+
+    finding = _look_up(ids, run_folder, settings.topology)
+    if finding is None:
+        sys.exit(replay_on_cluster(parse_flips(ids), options))
+    sys.exit(repeat_finding(finding, out=out, time_s=time_s, screen=options.screen))
 
 
-def _repeat_trial(name: str, run: Path | None, out: Path | None, screen: Screen) -> int:
-    """Repeat the trial with the command in its record.
-
-    Return 0 if the outcome is the same, 1 if not, 2 if INVALID.
-    Raises click.UsageError if that is not a command of straybit.
-    """
-    before, then = _find(name, run)
-    line = replay_command(before, then)
-    program, *words = shlex.split(line)
-    if program != "straybit":
-        raise click.UsageError(f"trial {name} belongs to another command: repeat it with `{line}`")
-    folder = fresh_folder(out, run_id("replay", before.seed))
-    with suppress(SystemExit):
-        cli.main(
-            [*words, "--out", str(folder), *(["--json"] if screen.as_json else [])],
-            standalone_mode=False,
-        )
-    trials = load_result(folder).trials
-    now = next(
-        (trial.outcome for trial in trials if trial.id == name or len(trials) == 1), Outcome.INVALID
+def _refuse_cluster_options(settings: Settings) -> None:
+    """Raise click.UsageError if an option was given that does not apply to a `--target`."""
+    refuse_options(
+        (*_CLUSTER_OPTIONS, "run_folder", "stepped", "rounds"),
+        "is for the reference cluster, not for a --target",
     )
-    return compare_outcomes(name, then.outcome, now, screen.say)
+    if settings.backend != "process":
+        raise click.UsageError(
+            f"a --target decides itself where it runs; leave out --backend {settings.backend}"
+        )
 
 
-def _find(name: str, folder: Path | None) -> tuple[RunResult, Trial]:
-    """Return the trial and the run that has it, the newest one first. Raises click.BadParameter."""
-    if folder is not None and not (folder / JOURNAL).is_file():
-        raise click.BadParameter(f"{folder} has no {JOURNAL}", param_hint="--run")
-    why = f"no run in {folder or 'straybit-out'} has a trial {name!r}; its result.json lists them"
-    for place in list_folders(JOURNAL, folder):
-        whole = load_result(place)
-        for result in (whole, *whole.runs):
-            for trial in result.trials:
-                if trial.id == name:
-                    return result, trial
-        if damage := next((reason for reason in whole.reasons if JOURNAL in reason), None):
-            why = f"no intact line in {place} has a trial {name!r}: {damage}"
-    raise click.BadParameter(why, param_hint="TRIAL")
+def _look_up(ids: Sequence[str], run_folder: Path | None, topology: Topology) -> Finding | None:
+    """Return the earlier trial that `ids` name, or None for flips of the reference cluster.
+
+    Raises click.UsageError if they are neither.
+    """
+    if len(ids) == 1 and not _FLIP_ID_START.match(ids[0]):
+        refuse_options(
+            _RUN_OPTIONS, "needs a flip id: a trial is repeated with the options of its run"
+        )
+        try:
+            return find_trial(ids[0], run_folder)
+        except NotFoundError as error:
+            raise click.BadParameter(str(error), param_hint="TRIAL") from None
+
+    flips = parse_flips(ids)
+    problem = _problem_on_cluster(flips, topology)
+    if not problem:
+        return None
+    try:
+        finding = find_flips([str(flip) for flip in flips], run_folder)
+    except NotFoundError as error:
+        raise click.BadParameter(
+            f"on the reference cluster, {problem}. Also, {error}", param_hint="FLIP"
+        ) from None
+    refuse_options(
+        _RUN_OPTIONS, "does not apply: this flip is repeated with the options of its run"
+    )
+    return finding
+
+
+def _problem_on_cluster(flips: Sequence[Flip], topology: Topology) -> str:
+    """Return why the reference cluster cannot have these flips, or an empty string if it can."""
+    try:
+        for flip in flips:
+            check_flip(flip, topology)
+    except ValueError as error:
+        return str(error).rstrip(".")
+    return ""

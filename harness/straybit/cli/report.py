@@ -1,37 +1,37 @@
-"""`straybit report`: regenerate the reports from the journal."""
+"""`straybit report`: write the files of a run again, from its journal."""
 
 from __future__ import annotations
 
 import sys
+from contextlib import suppress
 from pathlib import Path
 
 import click
 
 from straybit.campaign.store import DATABASE
+from straybit.cli._findings import describe_missing_journal
+from straybit.cli._nested import run_command
 from straybit.cli._screen import Screen, busy
-from straybit.journal.file import JOURNAL
+from straybit.journal.file import JOURNAL, JournalError, read_journal
+from straybit.journal.records import Campaign, Detail, Trial
 from straybit.journal.result import exit_code
 from straybit.report.write import write_reports
 
 
 @click.command("report")
 @click.argument("folder", type=click.Path(path_type=Path), metavar="DIR")
-@click.option("--json", "as_json", is_flag=True, help="Print only result.json.")
+@click.option("--json", "as_json", is_flag=True, help="Print only the result, as JSON.")
 def command(folder: Path, as_json: bool) -> None:
-    """Regenerate result.json, report.html, summary.md and junit.xml of a run from its journal.
+    """Write result.json, report.html, summary.md and junit.xml of a run again, from its journal.
 
+    DIR is the folder of any run: a check, a campaign, a scenario, and so on.
     The exit code is that of the run, or 2 if the journal is damaged.
     """
-    if (folder / DATABASE).is_file():
-        raise click.UsageError(
-            f"{folder} belongs to a campaign; "
-            f"`straybit campaign --resume {folder}` regenerates its map"
-        )
-    if not (folder / JOURNAL).is_file():
-        raise click.UsageError(
-            f"{folder} has no {JOURNAL}: name a run's folder, such as straybit-out/RUN ID"
-        )
-    screen = Screen(as_json=as_json)
+    kind = _kind_of_run(folder)
+    if kind == "campaign":
+        json_flag = ["--json"] if as_json else []
+        sys.exit(run_command(["campaign", f"--rebuild={folder}", *json_flag]))
+
     try:
         with busy(f"reading {folder}"):  # a long run's journal takes a while
             result = write_reports(folder)
@@ -39,5 +39,26 @@ def command(folder: Path, as_json: bool) -> None:
         raise click.UsageError(
             f"{folder} cannot be written: {error.strerror}; copy it to another place"
         ) from None
-    screen.show(result, folder)
+    Screen(as_json=as_json).show(result, folder)
     sys.exit(exit_code(result.verdict))
+
+
+def _kind_of_run(folder: Path) -> str:
+    """Return `campaign`, `check` or `follow`, or "" for a run that has the common report.
+
+    Raises click.UsageError if the folder has no run.
+    """
+    if (folder / DATABASE).is_file():
+        return "campaign"
+    if not (folder / JOURNAL).is_file():
+        raise click.UsageError(describe_missing_journal(folder))
+
+    with suppress(JournalError):  # the common report says what is wrong with the journal
+        for record in read_journal(folder / JOURNAL):
+            if isinstance(record, Campaign):
+                return "campaign"
+            if isinstance(record, Detail):
+                return record.of
+            if isinstance(record, Trial):  # the records above come before the first trial
+                break
+    return ""

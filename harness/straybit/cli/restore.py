@@ -8,12 +8,16 @@ from pathlib import Path
 
 import click
 
-from straybit.cli._options import emit, emit_or_print, json_option, option
+from straybit.cli._options import DURATION_OR_ZERO, emit, emit_or_print, json_option, option
 from straybit.cli.cluster import cluster_option, open_cluster
+from straybit.quoting.gate import quote
 from straybit.targets.reference.restore import RestoreError, StageResult, restore
 from straybit.targets.reference.restore_plan import RestoreStep, staged_plan
 from straybit.targets.reference.standing import NoClusterError, read_card
 from straybit_nodes.topology import Topology
+
+MAX_NAMED_SERVICES = 6
+"""A stage of the plan with more services than this shows only their number."""
 
 
 @click.command("restore")
@@ -23,15 +27,15 @@ from straybit_nodes.topology import Topology
 @option(
     "--budget",
     "budget_s",
-    type=click.FloatRange(min=0),
-    default=60.0,
-    help="Time limit for all stages together, in seconds.",
+    type=DURATION_OR_ZERO,
+    default="60s",
+    help="Time limit for all stages together.",
 )
 @json_option
 def command(folder: Path, only_plan: bool, batch: int, budget_s: float, as_json: bool) -> None:
-    """Restore the cluster that `straybit cluster up` or `docker compose up` started,
-    after its state was corrupted.
+    """Restore a cluster whose state is corrupted.
 
+    This is the cluster that `straybit cluster up` or `docker compose up` started.
     All nodes are stopped and cleared, and start again a few at a time, the smaller region first.
     Each stage ends when its check succeeds.
     You can interrupt the command at any time and run it again.
@@ -53,21 +57,21 @@ def command(folder: Path, only_plan: bool, batch: int, budget_s: float, as_json:
         plan = staged_plan(cluster.topology, batch)
         try:
             restore(cluster, "staged", budget_s=budget_s, batch=batch, on_stage=on_stage)
-        except RestoreError as stopped:
-            error, culprits = str(stopped), stopped.culprits
+        except RestoreError as failure:
+            error = str(failure)
+            culprits = failure.culprits
         except KeyboardInterrupt:
-            done = stages[-1].name if stages else "nothing"
-            left = (
-                "services that were stopped stay stopped; "
+            last_stage = stages[-1].name if stages else "nothing"
+            raise click.ClickException(
+                f"interrupted after {last_stage}: services that were stopped stay stopped; "
                 "run the same command again to bring them back"
-            )
-            raise click.ClickException(f"interrupted after {done}: {left}") from None
+            ) from None
+
     if as_json:
         _emit(stages, error, culprits)
     elif error:
-        click.echo(
-            f"A check failed, and the restore stopped there. Cause: {', '.join(culprits) or error}"
-        )
+        cause = ", ".join(culprits) or error
+        click.echo(quote(f"A check failed, and the restore stopped there. Cause: {cause}"))
     else:
         click.echo(f"Restored in {stages[-1].ended - stages[0].began:.1f} s.")
     sys.exit(1 if error else 0)
@@ -81,19 +85,21 @@ def _read_topology(folder: Path) -> Topology:
             return cluster.topology
 
 
-def _describe_stage(stage: StageResult, number: int, of: int) -> str:
-    took = f"{stage.ended - stage.began:5.2f} s"
-    return (
-        f"{number:2}/{of} {took}  {'ok    ' if stage.ok else 'FAILED'}  {stage.name}: {stage.note}"
-    )
+def _describe_stage(stage: StageResult, number: int, total: int) -> str:
+    took_s = stage.ended - stage.began
+    status = "ok" if stage.ok else "FAILED"
+    return f"{number:2}/{total} {took_s:5.2f} s  {status:6}  {stage.name}: {quote(stage.note)}"
 
 
 def _describe_plan(plan: tuple[RestoreStep, ...]) -> Iterator[str]:
     for number, step in enumerate(plan, 1):
-        who = (
-            f"{len(step.services)} services" if len(step.services) > 6 else ", ".join(step.services)
-        )
-        yield f"{number:2}. {step.name} ({who})\n      step   {step.does}\n      check  {step.gate}"
+        if len(step.services) > MAX_NAMED_SERVICES:
+            services = f"{len(step.services)} services"
+        else:
+            services = ", ".join(step.services)
+        yield f"{number:2}. {step.name} ({services})"
+        yield f"      step   {step.does}"
+        yield f"      check  {step.gate}"
 
 
 def _emit(stages: list[StageResult], error: str, culprits: tuple[str, ...]) -> None:

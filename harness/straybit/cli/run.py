@@ -1,4 +1,4 @@
-"""`straybit run`: play one scenario."""
+"""`straybit run`: run one scenario."""
 
 from __future__ import annotations
 
@@ -7,11 +7,16 @@ from pathlib import Path
 
 import click
 
+from straybit.backends.signals import TimeLimit, TimeLimitReached
 from straybit.cli._options import convert, emit_or_print, fresh_folder, option
+from straybit.cli._runs import record_run
 from straybit.cli._screen import Screen
 from straybit.cli._settings import as_settings, defences_option, run_options, size_options
+from straybit.journal.file import JOURNAL
 from straybit.journal.head import command_line, run_id
-from straybit.journal.result import exit_code
+from straybit.journal.records import Error
+from straybit.journal.result import RunResult, exit_code
+from straybit.report.write import write_reports
 from straybit.scenarios import Scenario, load_scenario
 from straybit.scenarios.perform import perform_attempts
 from straybit.targets.reference.backends import open_backend
@@ -28,7 +33,12 @@ from straybit_nodes.topology import Topology
 @run_options
 @as_settings
 def command(
-    scenario: Scenario, settings: Settings, dry_run: bool, out: Path | None, as_json: bool
+    scenario: Scenario,
+    settings: Settings,
+    dry_run: bool,
+    time_s: float | None,
+    out: Path | None,
+    as_json: bool,
 ) -> None:
     """Run one scenario on the reference cluster.
 
@@ -38,25 +48,41 @@ def command(
         plan = _plan(scenario, settings.topology, settings.seed)
         emit_or_print(plan, plan, as_json=as_json)
         return
-    folder = fresh_folder(
-        out, run_id(scenario.name, settings.seed, defences_word(settings.defences))
-    )
+
+    name = run_id(scenario.name, settings.seed, defences_word(settings.defences))
+    folder = fresh_folder(out, name)
     screen = Screen(as_json=as_json)
-    with (
-        open_backend(settings.backend) as runner,
-        screen.live(scenario.name, settings.budgets) as progress,
-    ):
-        result = perform_attempts(
-            scenario,
-            settings,
-            runner,
-            folder,
-            command=command_line(),
-            progress=progress,
-            say=screen.say,
-        )
+    try:
+        result = _run_scenario(scenario, settings, folder, TimeLimit(time_s), screen)
+    except TimeLimitReached as timeout:
+        screen.say(f"{scenario.name}: {timeout}")
+        if not (folder / JOURNAL).exists():  # the time was over before the scenario began
+            with record_run(
+                folder, "run", scenario=scenario.name, backend=settings.backend, seed=settings.seed
+            ) as journal:
+                journal.write(Error(what=str(timeout)))
+        result = write_reports(folder)
     screen.show(result, folder)
     sys.exit(exit_code(result.verdict))
+
+
+def _run_scenario(
+    scenario: Scenario, settings: Settings, folder: Path, time_limit: TimeLimit, screen: Screen
+) -> RunResult:
+    with (
+        open_backend(settings.backend) as backend,
+        screen.live(scenario.name, settings.budgets) as show_phase,
+        time_limit.enforced(),
+    ):
+        return perform_attempts(
+            scenario,
+            settings,
+            backend,
+            folder,
+            command=command_line(),
+            progress=show_phase,
+            say=screen.say,
+        )
 
 
 def _plan(scenario: Scenario, topology: Topology, seed: int) -> tuple[str, ...]:

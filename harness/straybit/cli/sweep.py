@@ -10,6 +10,7 @@ import msgspec
 from straybit.backends.containers.engine import find_engine
 from straybit.backends.containers.leftovers import find_leftovers, remove
 from straybit.cli._options import emit, json_option
+from straybit.quoting.gate import quote
 
 
 @click.command("sweep")
@@ -30,32 +31,38 @@ def command(runs: tuple[str, ...], dry_run: bool, as_json: bool) -> None:
     The exit code is 2 if something could not be removed.
     """
     engine = find_engine(any_clock=True)
-    found = find_leftovers(engine)
-    told: list[dict[str, object]] = []
-    stuck: list[str] = []
-    for left in found:
-        dead = left.alive is False or left.run in runs
-        if dead and not dry_run:
-            stuck += remove(engine, left)
-        told.append({**msgspec.structs.asdict(left), "removed": dead and not dry_run})
-        what = (
-            f"{len(left.containers)} containers, {len(left.networks)} networks, "
-            f"{len(left.volumes)} volumes"
+    leftovers = find_leftovers(engine)
+    rows: list[dict[str, object]] = []
+    failures: list[str] = []
+    for leftover in leftovers:
+        is_removable = leftover.alive is False or leftover.run in runs
+        is_removed = is_removable and not dry_run
+        if is_removed:
+            failures += remove(engine, leftover)
+        rows.append({**msgspec.structs.asdict(leftover), "removed": is_removed})
+
+        counts = (
+            f"{len(leftover.containers)} containers, {len(leftover.networks)} networks, "
+            f"{len(leftover.volumes)} volumes"
         )
-        verb = ("would be removed" if dry_run else "removed") if dead else _why_left(left.alive)
-        click.echo(f"{left.run}: {what}: {verb}", err=as_json)
-    for name in sorted(set(runs) - {left.run for left in found}):
+        action = _describe_action(leftover.alive, is_removable=is_removable, dry_run=dry_run)
+        click.echo(quote(f"{leftover.run}: {counts}: {action}"), err=as_json)
+
+    for name in sorted(set(runs) - {leftover.run for leftover in leftovers}):
         click.echo(f"{name}: nothing found", err=as_json)
     if as_json:
-        emit(told)
-    elif not found:
+        emit(rows)
+    elif not leftovers:
         click.echo("nothing to remove")
-    for line in stuck:
-        click.echo(f"straybit: {line}", err=True)
-    sys.exit(2 if stuck else 0)
+    for failure in failures:
+        click.echo(quote(f"straybit: {failure}"), err=True)
+    sys.exit(2 if failures else 0)
 
 
-def _why_left(alive: bool | None) -> str:
+def _describe_action(alive: bool | None, *, is_removable: bool, dry_run: bool) -> str:
+    """Say what happens to a run's leftovers. `alive` is None if its process cannot be seen."""
+    if is_removable:
+        return "would be removed" if dry_run else "removed"
     if alive:
         return "in use, left alone"
     return "left alone, since its process may still be running; to remove it, name it with --run"

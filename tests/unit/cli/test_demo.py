@@ -17,7 +17,7 @@ from straybit.report.write import load_result, write_reports
 from straybit.scenarios import COMPARISON
 
 
-def told(folder, settings, *records, name="run"):
+def write_run(folder, settings, *records, name="run"):
     """Write a run's journal with these records, and its reports."""
     folder.mkdir(parents=True, exist_ok=True)
     with Journal(folder / "journal.ndjson") as journal:
@@ -38,9 +38,7 @@ def told(folder, settings, *records, name="run"):
 
 
 def as_published(settings):
-    """Return the records of a successful run:
-    the story without defences, a met expectation with them.
-    """
+    """Return the records of a run that ends as published, with or without defences."""
     if settings.defences:
         return (Expectation(text="it holds", met=True),)
     return (
@@ -51,8 +49,9 @@ def as_published(settings):
 
 @pytest.fixture
 def play(tmp_path, monkeypatch, capsys):
-    """Play the demo with stubbed runs:
-    `also` gives more records for a folder's name, or an exception to raise.
+    """Run the demo with stubbed runs.
+
+    `also` maps a run's folder to more records, or to an exception to raise.
     """
 
     def run(also):
@@ -61,7 +60,7 @@ def play(tmp_path, monkeypatch, capsys):
             if isinstance(more, BaseException):
                 raise more
             more = more() if callable(more) else more
-            return told(folder, settings, *as_published(settings), *more, name=scenario.name)
+            return write_run(folder, settings, *as_published(settings), *more, name=scenario.name)
 
         monkeypatch.setattr("straybit.scenarios.perform.perform", perform)
         monkeypatch.setattr(
@@ -77,9 +76,7 @@ def play(tmp_path, monkeypatch, capsys):
 
 
 def test_four_good_runs_are_green(play, tmp_path):
-    """If two runs fail as published and two pass,
-    the demo exits with 0 and has its own replay line.
-    """
+    """If two runs fail as published and two pass, the demo exits with 0."""
     code, result, _ = play({})
     assert (code, result["verdict"]) == (0, "met"), result
     assert len(result["runs"]) == 4
@@ -87,30 +84,30 @@ def test_four_good_runs_are_green(play, tmp_path):
     assert result["command"] == f"straybit demo --out {tmp_path / 'out'}"
 
 
-def test_a_run_in_which_the_host_stood_still_is_played_again(play, tmp_path):
+def test_a_run_in_which_the_host_stood_still_is_repeated(play, tmp_path):
     """The repeated attempt is kept in its own folder and reported in one line.
 
     The last attempt decides.
     """
     tries = iter([(Trial(id="t9", outcome=Outcome.INVALID, why=describe_stall(0.41), host=True),)])
-    code, result, said = play({"july-2008-none": lambda: next(tries, ())})
+    code, result, output = play({"july-2008-none": lambda: next(tries, ())})
     assert (code, result["verdict"]) == (0, "met"), result
     kept = tmp_path / "out" / "july-2008-none" / "try-1"
     assert (
         f"july-2008: no verdict, {describe_stall(0.41)}; repeated at half speed; "
         f"that attempt is kept in {kept}"
-    ) in said.out
+    ) in output.out
     assert [trial.id for trial in load_result(kept).trials] == ["t9"]
 
 
 def test_two_good_runs_and_a_crash_are_no_verdict(play, tmp_path):
     """There is no verdict, and the journal records both the error and the missing runs."""
-    code, result, said = play({"july-2008-none": RuntimeError("the disk is full")})
+    code, result, output = play({"july-2008-none": RuntimeError("the disk is full")})
     assert (code, result["verdict"]) == (2, "no-verdict")
     assert "only 2 of 4 runs finished; missing: july-2008-none, july-2008-2008" in result["reasons"]
     assert any("RuntimeError: the disk is full" in reason for reason in result["reasons"])
-    assert "no verdict: only 2 of 4" in said.out
-    assert "Traceback" not in said.err
+    assert "no verdict: only 2 of 4" in output.out
+    assert "Traceback" not in output.err
     written = read_journal(tmp_path / "out" / "journal.ndjson")
     assert [r.folder for r in written if isinstance(r, SubRun)] == [
         "june-2008-none",
@@ -120,11 +117,11 @@ def test_two_good_runs_and_a_crash_are_no_verdict(play, tmp_path):
 
 
 def test_control_c_is_no_verdict(play):
-    """An interrupted demo says so, exits 2, and leaves its reports."""
-    code, result, said = play({"june-2008-2008": KeyboardInterrupt()})
-    assert (code, result["verdict"]) == (2, "no-verdict")
+    """An interrupted demo says so, exits with 130, and leaves its reports."""
+    code, result, output = play({"june-2008-2008": KeyboardInterrupt()})
+    assert (code, result["verdict"]) == (130, "no-verdict")
     assert "the run was interrupted" in result["reasons"]
-    assert "interrupted" in said.err
+    assert "interrupted" in output.err
 
 
 @pytest.mark.parametrize(

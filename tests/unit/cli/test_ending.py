@@ -3,15 +3,17 @@
 import signal
 import subprocess
 import sys
+import threading
 from types import SimpleNamespace
 
 import click
 import pytest
 
 from straybit.backends import BackendError
+from straybit.backends.signals import TimeLimit, TimeLimitReached
 from straybit.cli import main
 
-GONE = "everything it started has been stopped"
+ALL_STOPPED = "everything it started has been stopped"
 
 
 @pytest.fixture
@@ -41,12 +43,12 @@ def play(monkeypatch, capsys):
 @pytest.mark.parametrize(
     ("number", "code", "how"),
     [
-        (signal.SIGINT, 2, "interrupted"),
-        (signal.SIGTERM, 143, "ended by SIGTERM"),
-        (signal.SIGHUP, 129, "ended by SIGHUP"),
+        (signal.SIGINT, 130, "interrupted"),
+        (signal.SIGTERM, 143, "stopped by SIGTERM"),
+        (signal.SIGHUP, 129, "stopped by SIGHUP"),
     ],
 )
-def test_whoever_is_told_to_end_cleans_up_and_says_so(play, number, code, how):
+def test_a_signal_cleans_up_and_sets_the_exit_code(play, number, code, how):
     """By Ctrl-C, by `timeout` or a job that is cancelled, by a terminal that is closed."""
     cleaned = []
 
@@ -56,11 +58,11 @@ def test_whoever_is_told_to_end_cleans_up_and_says_so(play, number, code, how):
         finally:
             cleaned.append(True)
 
-    assert play(work) == (code, f"straybit: {how}; {GONE}")
+    assert play(work) == (code, f"straybit: {how}; {ALL_STOPPED}")
     assert cleaned == [True]
 
 
-def test_being_told_twice_at_once_is_one_wish(play):
+def test_two_signals_at_once_are_one_request(play):
     """`timeout` signals its command and then the whole group.
 
     The second signal does not interrupt the cleanup.
@@ -78,6 +80,83 @@ def test_being_told_twice_at_once_is_one_wish(play):
     assert cleaned == [True]
 
 
+def test_a_quick_second_control_c_lets_the_cleanup_finish(play):
+    """Pressing Ctrl-C twice in a row counts once, so everything is really stopped."""
+    cleaned = []
+
+    def work():
+        try:
+            signal.raise_signal(signal.SIGINT)
+        finally:
+            signal.raise_signal(signal.SIGINT)
+            cleaned.append(True)
+
+    assert play(work) == (130, f"straybit: interrupted; {ALL_STOPPED}")
+    assert cleaned == [True]
+
+
+@pytest.mark.parametrize("first", ["Ctrl-C", "time limit"])
+def test_control_c_during_the_cleanup_does_not_claim_that_all_has_stopped(play, monkeypatch, first):
+    """A later Ctrl-C aborts the cleanup, and the last line says that something may be left."""
+    monkeypatch.setattr("straybit.backends.signals.SAME_REQUEST_S", 0)
+
+    def work():
+        try:
+            if first == "time limit":
+                raise TimeLimitReached(1)
+            signal.raise_signal(signal.SIGINT)
+        finally:
+            signal.raise_signal(signal.SIGINT)
+
+    code, errors = play(work)
+    assert code == 130
+    assert "interrupted again while cleaning up; something may still be running" in errors
+    assert ALL_STOPPED not in errors
+
+
+def test_a_command_that_reports_the_interrupt_itself_still_exits_with_130(play):
+    """The exit code is the signal's, whatever the verdict of the finished part was."""
+
+    def work():
+        try:
+            signal.raise_signal(signal.SIGINT)
+        except KeyboardInterrupt:
+            sys.exit(0)
+
+    assert play(work) == (130, "")
+
+
+def test_a_time_limit_interrupts_a_wait():
+    """The limit also ends a blocking call, and the earlier handler is restored."""
+    handler = signal.getsignal(signal.SIGTERM)
+    with pytest.raises(TimeLimitReached, match=r"0\.05 s"), TimeLimit(0.05).enforced():
+        threading.Event().wait(30)
+    assert signal.getsignal(signal.SIGTERM) is handler
+
+
+def test_sigterm_within_a_time_limit_is_not_taken_for_the_limit(play):
+    """The exit code is still that of the signal."""
+
+    def work():
+        with TimeLimit(60).enforced():
+            signal.raise_signal(signal.SIGTERM)
+
+    assert play(work) == (143, f"straybit: stopped by SIGTERM; {ALL_STOPPED}")
+
+
+def test_an_error_is_printed_without_secrets_and_control_characters(play):
+    """The text of an error may come from another program."""
+
+    def work():
+        raise BackendError("db wrote \x1b[2J about postgres://me:hunter2-x@db/shop")
+
+    code, errors = play(work)
+    assert code == 2
+    assert "db wrote" in errors
+    assert "\x1b" not in errors
+    assert "hunter2-x" not in errors
+
+
 def test_the_usual_handlers_are_back_and_an_ignored_signal_stays_so(play):
     """A command started by `nohup` survives the end of its terminal."""
     usual = signal.signal(signal.SIGHUP, signal.SIG_IGN)
@@ -89,9 +168,7 @@ def test_the_usual_handlers_are_back_and_an_ignored_signal_stays_so(play):
 
 
 def fails_to_clean_up(text, left="", *, number=signal.SIGINT, again=False):
-    """Return a command that gets a signal, fails to clean up,
-    and with `again` gets another signal.
-    """
+    """Return a command that gets a signal and fails to clean up; `again` sends a second one."""
 
     def work():
         try:
@@ -109,24 +186,24 @@ def fails_to_clean_up(text, left="", *, number=signal.SIGINT, again=False):
 
 
 @pytest.mark.parametrize("again", [False, True])
-def test_what_could_not_be_taken_down_is_told_with_what_removes_it(play, again):
+def test_leftovers_are_named_with_the_command_that_removes_them(play, again):
     """It does not matter whether the error or the interrupt came last."""
-    code, said = play(
+    code, errors = play(
         fails_to_clean_up("the engine is gone", "containers of the run straybit-1", again=again)
     )
-    assert code == 2
-    assert said == (
+    assert code == 130
+    assert errors == (
         "straybit: interrupted, and cleaning up failed: the engine is gone; "
         "containers of the run straybit-1 "
-        "may be left: `straybit sweep` removes containers, and processes end by themselves"
+        "may be left: `straybit sweep` removes containers, and processes exit by themselves"
     )
 
 
 def test_an_error_that_says_itself_what_to_do_is_enough(play):
     """The advice is not printed twice, and the exit code is the signal's."""
     text = "down failed; what is left carries the label straybit.run=x: `straybit sweep` removes it"
-    code, said = play(fails_to_clean_up(text, number=signal.SIGTERM))
-    assert (code, said) == (143, f"straybit: ended by SIGTERM, and cleaning up failed: {text}")
+    code, errors = play(fails_to_clean_up(text, number=signal.SIGTERM))
+    assert (code, errors) == (143, f"straybit: stopped by SIGTERM, and cleaning up failed: {text}")
 
 
 def test_an_error_before_the_interrupt_does_not_count(play):
@@ -141,7 +218,7 @@ def test_an_error_before_the_interrupt_does_not_count(play):
     def ask():
         raise BackendError("gossip-1 was not ready")
 
-    assert play(work) == (2, f"straybit: interrupted; {GONE}")
+    assert play(work) == (130, f"straybit: interrupted; {ALL_STOPPED}")
 
 
 def test_a_command_that_has_its_own_words_ends_with_the_signals_code(play):
@@ -169,7 +246,7 @@ def test_a_signal_is_not_forgotten_where_an_error_has_nothing_behind_it(play):
     assert play(work) == (
         143,
         (
-            "straybit: ended by SIGTERM, and cleaning up failed: down failed: "
+            "straybit: stopped by SIGTERM, and cleaning up failed: down failed: "
             "`straybit sweep` removes it"
         ),
     )
@@ -193,7 +270,7 @@ main()
 """
 
 
-def test_a_process_that_is_told_to_end_ends_so():
+def test_a_terminated_process_exits_with_143():
     """The exit code is checked from another process."""
     with subprocess.Popen(
         [sys.executable, "-c", WAITS], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
@@ -204,11 +281,11 @@ def test_a_process_that_is_told_to_end_ends_so():
     assert (process.returncode, out, errors.strip()) == (
         143,
         "cleaned up\n",
-        f"straybit: ended by SIGTERM; {GONE}",
+        f"straybit: stopped by SIGTERM; {ALL_STOPPED}",
     )
 
 
-FALLS = """
+CRASHES = """
 import os, signal
 from straybit import cli
 
@@ -217,10 +294,10 @@ cli.main()
 """
 
 
-def test_a_library_that_takes_the_process_down_is_named_by_where_it_did():
+def test_a_crash_in_a_library_prints_a_traceback():
     """A segmentation fault prints a traceback and keeps its own exit code."""
     done = subprocess.run(
-        [sys.executable, "-c", FALLS], capture_output=True, text=True, timeout=60, check=False
+        [sys.executable, "-c", CRASHES], capture_output=True, text=True, timeout=60, check=False
     )
     assert done.returncode == -signal.SIGSEGV
     assert "Segmentation fault" in done.stderr

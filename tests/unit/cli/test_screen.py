@@ -8,9 +8,7 @@ from straybit.cli._screen import Screen, busy
 
 
 def test_a_phase_is_shown_with_its_budget_where_it_has_one(capsys):
-    """Without a terminal, each phase is one plain line,
-    with the budget that matches its name or first word.
-    """
+    """Without a terminal, each phase is one plain line, with its budget if it has one."""
     with Screen(as_json=False).live("july-2008", {"staged": 15.0, "recovered": 5.0}) as line:
         for phase in ("flips", "staged restore", "recovered"):
             line(phase)

@@ -1,41 +1,23 @@
-"""The command line for a new user:
-help, lists, dry runs, and a one-line error for each kind of wrong input.
-"""
+"""The command line for a new user: help, lists, dry runs, and one-line errors."""
 
 import json
+import re
 import socket
+import subprocess
 import sys
 from pathlib import Path
-from types import SimpleNamespace
 
+import click
 import pytest
 
 from straybit.backends import BackendError
-from straybit.cli import main
-from straybit.cli.replay import _find
+from straybit.cli import COMMANDS, cli
+from straybit.cli._findings import find_trial
 from straybit.journal.file import Journal
 from straybit.journal.head import describe_run
 from straybit.journal.records import RunEnded, SubRun, Trial
+from straybit.trial.budgets import BUDGETS
 from straybit_faults.proxy.serve import ProxyStartError
-
-
-@pytest.fixture
-def straybit(tmp_path, monkeypatch, capsys):
-    """Run the command line in an empty folder.
-
-    Return the exit code, standard output and standard error.
-    """
-    monkeypatch.chdir(tmp_path)
-    monkeypatch.setenv("COLUMNS", "200")
-
-    def run(*args):
-        monkeypatch.setattr(sys, "argv", ["straybit", *args])
-        with pytest.raises(SystemExit) as ended:
-            main()
-        said = capsys.readouterr()
-        return SimpleNamespace(returncode=ended.value.code, stdout=said.out, stderr=said.err)
-
-    return run
 
 
 def test_help_names_every_command_and_the_exit_codes(straybit):
@@ -44,6 +26,63 @@ def test_help_names_every_command_and_the_exit_codes(straybit):
     assert done.returncode == 0
     for word in ("demo", "run", "list", "replay", "proxy", "report", "2 if there is no verdict"):
         assert word in done.stdout
+
+
+def test_help_groups_the_commands(straybit):
+    """Commands for one's own system come first, then the model of S3, then tools."""
+    sections = {}
+    for paragraph in straybit("--help").stdout.split("\n\n")[-3:]:
+        title, *rows = paragraph.splitlines()
+        sections[title] = re.findall(r"^  (\w+)", "\n".join(rows), re.MULTILINE)
+    own, model, tools = sections.values()
+    assert [*sections] == ["Test your own system:", "Explore the model of S3:", "Tools:"]
+    assert (own[0], model[0]) == ("check", "demo")
+    assert "replay" in tools
+    assert sorted(own + model + tools) == sorted(COMMANDS)
+
+
+@pytest.mark.parametrize(
+    ("budget", "expected"),
+    [
+        ("recovered=1m", {**BUDGETS, "recovered": 60}),
+        ("detected=500ms", {**BUDGETS, "detected": 0.5}),
+        ("staged=20", {**BUDGETS, "staged": 20}),
+        ("10ms", dict.fromkeys(BUDGETS, 0.01)),
+        ("2m", dict.fromkeys(BUDGETS, 120)),
+    ],
+)
+def test_a_budget_is_any_duration(budget, expected):
+    """A duration without a name sets all budgets."""
+    assert parse_options("demo", "--budget", budget)["budgets"] == expected
+
+
+@pytest.mark.parametrize(("budget", "seconds"), [("2m", 120), ("1.5", 1.5), ("0", 0)])
+def test_the_budget_of_a_restore_is_any_duration(budget, seconds):
+    """A bare number is still in seconds, and may still be zero."""
+    assert parse_options("restore", "--budget", budget)["budget_s"] == seconds
+
+
+def parse_options(name, *arguments):
+    """Return the values that a command reads from these arguments."""
+    with cli.get_command(click.Context(cli), name).make_context(name, [*arguments]) as context:
+        return context.params
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+def test_the_proxy_reads_its_configuration_in_any_unicode_encoding(tmp_path, encoding):
+    """A file that PowerShell saved creates its proxies."""
+    proxies = [{"name": "shop", "listen": "127.0.0.1:0", "upstream": "127.0.0.1:9"}]
+    config = tmp_path / "proxies.json"
+    config.write_bytes(json.dumps(proxies).encode(encoding))
+    command = [sys.executable, "-c", "from straybit.cli import main; main()", "proxy"]
+    with subprocess.Popen(
+        [*command, "--port=0", f"--config={config}"], stdout=subprocess.PIPE, text=True
+    ) as proxy:
+        try:
+            assert "listens on" in proxy.stdout.readline()
+            assert proxy.stdout.readline().startswith("shop: 127.0.0.1:")
+        finally:
+            proxy.terminate()
 
 
 def test_without_a_command_the_help_is_an_error(straybit):
@@ -177,9 +216,7 @@ def test_a_dry_run_prints_the_plan_and_starts_nothing(straybit, tmp_path):
 
 
 def test_a_dry_run_for_programs_is_an_array_and_nothing_else(straybit):
-    """`--dry-run --json` prints the lines of the plan as JSON,
-    also for a user's scenario with an empty plan.
-    """
+    """`--dry-run --json` prints the lines of the plan as JSON."""
     done = straybit("run", "july-2008", "--seed", "3", "--dry-run", "--json")
     lines = straybit("run", "july-2008", "--seed", "3", "--dry-run").stdout.splitlines()
     assert (done.returncode, json.loads(done.stdout), done.stderr) == (0, lines, "")
@@ -273,7 +310,7 @@ def test_a_trial_of_a_run_inside_a_run_is_found(tmp_path):
                 RunEnded(),
             ):
                 journal.write(line)
-    assert _find("t7", tmp_path)[0].scenario == "part"
+    assert find_trial("t7", tmp_path).run.scenario == "part"
 
 
 @pytest.mark.parametrize("options", [("--run", "straybit-out/run"), ()], ids=["named", "searched"])
@@ -312,6 +349,8 @@ def test_lists_are_for_people_and_for_programs(straybit, what):
     names = [row["name"] for row in json.loads(straybit("list", what, "--json").stdout)]
     assert names
     lines = straybit("list", what).stdout.splitlines()
+    if what == "fields":
+        assert lines.pop(0).split() == ["FIELD", "MESSAGE", "WIRE", "CLASS", "BITS"]
     assert [line.split()[0] for line in lines] == names
 
 
@@ -372,9 +411,7 @@ def test_the_proxy_refuses_a_wire_that_is_not_there(straybit, monkeypatch):
 
 
 def test_a_proxy_that_cannot_start_is_one_clear_line(straybit, monkeypatch):
-    """The proxy's error about an unreadable configuration is printed unchanged,
-    with exit code 2.
-    """
+    """The proxy's error about an unreadable configuration is printed unchanged."""
 
     def run_proxy(*_, config, **__):
         raise ProxyStartError(

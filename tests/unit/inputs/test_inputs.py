@@ -3,8 +3,10 @@
 import json
 
 import pytest
+from straybit.quoting.gate import quote_command
 
 from straybit.capture.addresses import addresses_of
+from straybit.inputs.commands import split_command
 from straybit.inputs.files import read_json_bytes
 from straybit.inputs.units import parse_duration, parse_share
 
@@ -110,3 +112,13 @@ def test_the_host_without_a_port_is_named():
     environment = {"DB_HOST": "db", "CACHE_HOST": "cache", "CACHE_PORT": "6379"}
     with pytest.raises(ValueError, match="DB_HOST has no port"):
         addresses_of(environment, environment)
+
+
+@pytest.mark.parametrize(
+    "word",
+    ["plain", "two words", "it's $'not' quoted", "print('a\\n')\nprint('ë€')", "\x1b[0m", ""],
+)
+def test_a_printed_command_is_read_back(word):
+    """A script of several lines, which is printed as $'...', is the same word again."""
+    words = ["python", "-c", word, "$HOME"]
+    assert split_command(quote_command(words)) == words

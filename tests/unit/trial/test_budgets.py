@@ -15,7 +15,7 @@ def test_a_budget_has_a_name_and_seconds(text, value):
 
 
 @pytest.mark.parametrize(
-    "text", ["", "recovered", "recovered=", "recovered=-1", "recovered=5m", "lunch=5s", "=5"]
+    "text", ["", "recovered", "recovered=", "recovered=-1", "recovered=5d", "lunch=5s", "=5"]
 )
 def test_anything_else_is_refused(text):
     """A budget that cannot be read is an error that shows the form."""

@@ -1,0 +1,45 @@
+"""Run pytest as a child process that does not outlive the command."""
+
+from __future__ import annotations
+
+import os
+import signal
+import subprocess
+import sys
+from collections.abc import Sequence
+from contextlib import suppress
+
+STOP_WITHIN_S = 15.0
+"""How long an interrupted pytest may take to clean up before it is killed."""
+_STDERR_FD = 2
+
+
+def run_pytest(arguments: Sequence[str], *, to_stderr: bool) -> None:
+    """Run the pytest of this installation, and wait for it.
+
+    With `to_stderr`, its output goes to standard error.
+    """
+    # In its own session, pytest gets an interrupt only from us, and not from the terminal too.
+    with subprocess.Popen(
+        [sys.executable, "-m", "pytest", *arguments],
+        stdin=subprocess.DEVNULL,
+        stdout=_STDERR_FD if to_stderr else None,
+        start_new_session=True,
+    ) as process:
+        try:
+            process.wait()
+        except BaseException:
+            _stop(process)
+            raise
+
+
+def _stop(process: subprocess.Popen[bytes]) -> None:
+    """Interrupt the process group as Ctrl-C would, and kill whatever is left after a while."""
+    try:
+        with suppress(ProcessLookupError, subprocess.TimeoutExpired):
+            os.killpg(process.pid, signal.SIGINT)
+            process.wait(STOP_WITHIN_S)
+    finally:
+        with suppress(ProcessLookupError, PermissionError):
+            os.killpg(process.pid, signal.SIGKILL)
+        process.wait()
