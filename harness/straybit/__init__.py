@@ -1,6 +1,4 @@
-"""Flips one bit of one message on its way,
-and says who noticed, how far it spread and how long recovery took.
-"""
+"""Flip one bit in transit, and report who noticed, how far it spread and how long recovery took."""
 
 from __future__ import annotations
 
@@ -52,7 +50,7 @@ __all__ = [
     "stepped",
 ]
 
-_HOMES = {
+_MODULE_OF = {
     "DANGEROUS": "straybit.outcome",
     "BitFlip": "straybit.trial.flips",
     "Compose": "straybit.targets.compose.target",
@@ -76,9 +74,9 @@ install()
 
 
 def __getattr__(name: str) -> object:
-    """Import a name when it is first used: the plugin brings this package into every pytest run."""
+    """Import names lazily, because the plugin imports this package in every pytest run."""
     from importlib import import_module  # noqa: PLC0415 - see the docstring
 
-    if name not in _HOMES:
+    if name not in _MODULE_OF:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    return getattr(import_module(_HOMES[name]), name)
+    return getattr(import_module(_MODULE_OF[name]), name)

@@ -1,6 +1,4 @@
-"""The environment that straybit provides to a system under test,
-and what it adds to the object for the system.
-"""
+"""The interfaces that straybit provides to a system under test: backend, clock and links."""
 
 from __future__ import annotations
 
@@ -21,15 +19,16 @@ Address = tuple[str, int]
 ERRORS = (
     r'\b(ERROR|FATAL|PANIC|CRITICAL)\b|\[(ERR|FTL|error|crit)\]|level"?[=:] ?"?(error|fatal|panic)'
 )
-"""How the usual formats of logs mark an error."""
+"""A regular expression that matches error lines in common log formats."""
 
 
 class Exit(msgspec.Struct, frozen=True):
-    """The end of a service: its exit code, or minus the number of the signal that killed it.
+    """The exit of a service at the monotonic time `t`.
 
+    `status` is its exit code, or minus the number of the signal that killed it.
     `host` gives the cause if it was not the service itself, such as a lack of memory.
     Such an exit proves nothing about a flip.
-    `words` are the last line of its log, if that is known.
+    `words` is the last line of its log, if that is known.
     """
 
     t: float
@@ -40,9 +39,7 @@ class Exit(msgspec.Struct, frozen=True):
 
 
 class Watch(AbstractContextManager["Watch"], Protocol):
-    """A context manager that watches the machine,
-    because a slow machine looks like a broken system.
-    """
+    """A context manager that monitors the machine, which can make a healthy system look broken."""
 
     late_s: float
     """The longest stall of the machine so far."""
@@ -108,30 +105,22 @@ class Backend(Protocol):
 
     @property
     def fronted(self) -> bool:
-        """Whether another proxy sits between callers and this one,
-        which hides whether a caller received a message.
-        """
+        """Whether callers connect through a second proxy, which hides whether a reply arrived."""
 
     def server(self, service: str) -> str:
-        """Return the name of the machine that a service runs on;
-        services on one machine count as damaged together.
-        """
+        """Return the name of a service's machine. Damage is counted per machine."""
 
     def exits(self) -> tuple[Exit, ...]:
-        """Return the services that ended without being asked to, in order."""
+        """Return the services that exited without being asked to, in order."""
 
     def away(self) -> tuple[str, ...]:
-        """Return a line for each service that a test paused, stopped or ended."""
+        """Return a line for each service that a test paused, stopped or killed."""
 
     def doubts(self) -> tuple[str, ...]:
-        """Return the reasons why no trial can begin,
-        such as leftover toxics or services that are not running.
-        """
+        """Return any reasons why a trial cannot begin, such as leftover toxics."""
 
     def watch_host(self) -> Watch:
-        """Return a watch on the machine,
-        because a slow machine looks as if every service had failed.
-        """
+        """Return a new monitor for stalls and overload of the machine."""
 
 
 class Host(Backend, Protocol):
@@ -198,9 +187,7 @@ class Managed:
     is_stepped = False
     """Whether nothing happens between two calls, so that there is nothing to wait for."""
     found_as = ""
-    """The name by which `--target` finds the system, such as `shop:Shop`;
-    set by the code that started it.
-    """
+    """The system's name for `--target`, such as `shop:Shop`; set by the code that started it."""
     is_own = False
     """Whether the system is part of straybit.
 
@@ -209,7 +196,7 @@ class Managed:
     trials: Callable[..., Any] | None = None
     """The function that creates trials for `trial`; set by the code that started the system."""
 
-    def trial(self, *flips: Flip, title: str = "", aftershock: bool = False) -> Any:  # noqa: ANN401 - a Trial, which knows systems
+    def trial(self, *flips: Flip, title: str = "", aftershock: bool = False) -> Any:  # noqa: ANN401 - importing Trial would be circular
         """Return a `straybit.Trial` of these flips, for use in a `with` block.
 
         With `aftershock`, the trial ends with an ordinary event that reveals latent damage,
@@ -223,9 +210,7 @@ class Managed:
         return self.trials(*flips, title=title, aftershock=aftershock)
 
     def apart(self) -> Self:
-        """Return an object through which one trial calls the system,
-        so that other trials can run at the same time.
-        """
+        """Return a view of the system for one trial, so that several trials can run at once."""
         return self
 
     def turn(self) -> AbstractContextManager[None]:
@@ -239,7 +224,7 @@ class Managed:
     def why_blind(self, check: str) -> str:
         """Return why a check or an algorithm cannot notice anything in this trial.
 
-        Empty if it can.
+        Return an empty string if it can.
         """
         return ""
 

@@ -1,6 +1,4 @@
-"""The possible outcomes of a trial, worst first,
-and the pure function that assigns exactly one to each trial.
-"""
+"""The possible outcomes of a trial, and the pure function that assigns one to each trial."""
 
 from __future__ import annotations
 
@@ -45,7 +43,7 @@ Another bit might have passed.
 """
 
 
-_DID = {
+_OUTCOME_PHRASES = {
     Outcome.INVALID: "proved nothing",
     Outcome.SPREAD: "spread wrong values to other servers",
     Outcome.LATENT: "left damage that appeared later",
@@ -61,16 +59,20 @@ _DID = {
 
 def describe_outcome(outcome: Outcome, count: int = 1) -> str:
     """Return the end of a sentence that says what `count` corrupted messages did."""
-    they, were = ("it", "was") if count == 1 else ("they", "were")
-    return _DID[outcome].format(they=they, were=were)
+    phrase = _OUTCOME_PHRASES[outcome]
+    if count == 1:
+        return phrase.format(they="it", were="was")
+    return phrase.format(they="they", were="were")
 
 
 class Evidence(msgspec.Struct, frozen=True, kw_only=True):
     """The facts observed in one trial.
 
-    `spread` counts nodes that never received the flipped message
-    but held the wrong value at any time,
-    because a peer protocol passed it on. The replicas of one client write count as its receiver.
+    `delivered`: every flip reached its receiver.
+    `golden_ok`: the system was steady before the flip, and nothing else casts doubt on the trial.
+    `host_ok`: the machine neither stopped a service nor lost evidence.
+    `spread`: how many nodes got the wrong value from a peer, not from the flipped message.
+    All replicas of one client write count as its receiver.
     `adopted`: the receiver held or stored the wrong value.
     `served`: a client or a state read returned it.
     `latent`: nothing differed until the aftershock revealed the damage.
@@ -99,7 +101,7 @@ class Evidence(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def wrong(self) -> bool:
-        """Whether something differs from the golden run, at the receiver or in what it served."""
+        """Whether something differs from the baseline, at the receiver or in what it served."""
         return self.adopted or self.served
 
 
@@ -117,12 +119,12 @@ TABLE: tuple[Row, ...] = (
         "the trial proves nothing: the flip was not delivered, "
         "the system was not steady before it, "
         "or the machine was overloaded; never counted, and never a success",
-        lambda e: not (e.delivered and e.golden_ok and e.host_ok),
+        lambda evidence: not (evidence.delivered and evidence.golden_ok and evidence.host_ok),
     ),
     Row(
         Outcome.SPREAD,
         "a server that never received the flipped message holds the wrong value",
-        lambda e: e.spread > 0,
+        lambda evidence: evidence.spread > 0,
     ),
     Row(
         Outcome.LATENT,
@@ -130,30 +132,34 @@ TABLE: tuple[Row, ...] = (
             "nothing differed at first, but an ordinary event later, such as a restart, "
             "revealed the damage"
         ),
-        lambda e: e.latent,
+        lambda evidence: evidence.latent,
     ),
     Row(
         Outcome.SILENT,
         "wrong data was stored or returned to a client, and nobody noticed",
-        lambda e: e.wrong and not e.detected_by,
+        lambda evidence: evidence.wrong and not evidence.detected_by,
     ),
     Row(
         Outcome.NOTICED,
         "wrong data was stored or returned to a client, but somebody noticed",
-        lambda e: e.wrong,
+        lambda evidence: evidence.wrong,
     ),
-    Row(Outcome.CRASH, "a process exited", lambda e: bool(e.crashed)),
-    Row(Outcome.HANG, "no progress within the time limit", lambda e: e.hung),
+    Row(Outcome.CRASH, "a process exited", lambda evidence: bool(evidence.crashed)),
+    Row(Outcome.HANG, "no progress within the time limit", lambda evidence: evidence.hung),
     Row(
         Outcome.DEGRADED,
         "all data is right, but a request got no answer, the system did not recover in time, "
         "or it treats a healthy server as failed",
-        lambda e: bool(e.degraded) or not e.recovered or (e.lost and not e.detected_by),
+        lambda evidence: (
+            bool(evidence.degraded)
+            or not evidence.recovered
+            or (evidence.lost and not evidence.detected_by)
+        ),
     ),
     Row(
         Outcome.DETECTED,
         "a defence or a client noticed the flip, and no wrong data was used",
-        lambda e: bool(e.detected_by),
+        lambda evidence: bool(evidence.detected_by),
     ),
     Row(Outcome.MASKED, "nothing differs, and nobody noticed anything", lambda _: True),
 )

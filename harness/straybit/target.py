@@ -26,14 +26,16 @@ __all__ = [
     "Backend",
     "Exit",
     "Host",
+    "Late",
     "Links",
     "Notice",
     "State",
     "Step",
     "System",
     "Target",
+    "Time",
+    "Watch",
 ]
-__all__ += ["Late", "Time", "Watch"]
 
 State = Mapping[str, Mapping[str, object] | None]
 """The facts that each service holds, by service and name of the fact.
@@ -44,15 +46,15 @@ Step = tuple[str, ...] | None
 """The services that have just exchanged messages, if known."""
 
 QUIET_S = 1.0
-LOOKS = 5
+"""How long a trial waits by default for damage to spread."""
+_STEPS_PER_QUIET_PERIOD = 5
 
 
 class Late(dict[str, object]):
-    """The state of a service that is behind,
-    such as a replica that has not received the last write yet.
+    """The state of a service that is behind, such as a replica that lacks the last write.
 
-    That is no damage, but the system has not recovered until the service has caught up.
-    If it never does, it hangs.
+    This is not damage, but the system has not recovered until the service has caught up.
+    A service that never catches up counts as hanging.
     """
 
 
@@ -108,9 +110,7 @@ class System(Managed):
     """A running system. All times that it reports are on the clock `backend.clock`."""
 
     steady_s = 2.0
-    """How long nothing may be wrong before the system counts as recovered from a trial,
-    in seconds.
-    """
+    """How many seconds the system must stay healthy before it counts as recovered."""
     checks: Collection[str] = ()
     """Names of all checks that can notice a corrupted message, for `expect_detected(by=NAME)`.
 
@@ -121,7 +121,7 @@ class System(Managed):
     sent_within_s = 5.0
     """How long a trial waits for the message to flip, in seconds.
 
-    To record a message, a campaign waits twice that.
+    A campaign waits twice as long when it records a message.
     """
     call_within_s = 30.0
     """How long one call of a method may take, in seconds.
@@ -134,8 +134,9 @@ class System(Managed):
     Tests set their own.
     """
     drives_after = 0
-    """How often `drive` is called after the flip,
-    since some damage shows only with the next request.
+    """How many more times `drive` is called after the flip.
+
+    Some damage shows only with the next request.
     """
     application_replicas: Collection[str] | None = None
     """In an application, the services that copy data from another one.
@@ -157,8 +158,7 @@ class System(Managed):
     # -- optional ----------------------------------------------------------------------------------
 
     def prepare(self, flips: Sequence[Flip]) -> Iterable[str]:
-        """Prepare the system for a trial of these flips,
-        and return the reasons why the trial cannot begin.
+        """Prepare for a trial of these flips, and return any reasons why it cannot begin.
 
         Only what happens after this call counts as evidence.
         """
@@ -173,29 +173,31 @@ class System(Managed):
         return {}
 
     def golden(self) -> State:
-        """Return what `state` should return while nothing is wrong.
+        """Return the baseline: what `state` should return while nothing is wrong.
 
         Called right before the flips are armed.
         """
         return self.state()
 
     def notices(self) -> Iterable[Notice]:
-        """Return everything that was noticed since the last call,
-        from log lines, counters and alarms.
+        """Return everything that was noticed since the last call.
 
-        By default, these are the errors in the output of services, as `log`.
+        Typical sources are log lines, counters and alarms.
+        By default, each error in the output of a service is a notice by the check `log`.
         """
-        log = getattr(getattr(self, "backend", None), "error_log", None)
+        backend = getattr(self, "backend", None)
+        error_log = getattr(backend, "error_log", None)
+        if not error_log:
+            return []
         return [
-            Notice(by="log", service=name, at=self.backend.clock.now(), about=line)
-            for name, line in (log.take() if log else ())
+            Notice(by="log", service=service, at=self.backend.clock.now(), about=line)
+            for service, line in error_log.take()
         ]
 
     def felt(self, receipt: Receipt) -> float | None:
-        """Return when the receiver processed the changed message,
-        or None if the system cannot tell.
+        """Return when the receiver processed the changed message.
 
-        Return infinity if the system could tell and the receiver has not processed the message.
+        Return infinity if it has not done so, and None if the system cannot tell.
         """
         return None
 
@@ -207,17 +209,16 @@ class System(Managed):
         return ""
 
     def lost(self) -> Iterable[str]:
-        """Return a line for each gap in the evidence,
-        such as log lines that could not be written.
-        """
+        """Return a line for each gap in the evidence, such as log lines that were dropped."""
         return ()
 
     def go_on(self) -> Iterator[Step]:
         """Let time pass so that damage can spread. `state` is compared after each step."""
         clock = self.backend.clock
         began = clock.now()
-        for look in range(1, LOOKS + 1):
-            clock.pause(max(0.0, began + look * QUIET_S / LOOKS - clock.now()))
+        for step in range(1, _STEPS_PER_QUIET_PERIOD + 1):
+            due = began + step * QUIET_S / _STEPS_PER_QUIET_PERIOD
+            clock.pause(max(0.0, due - clock.now()))
             yield None
 
     def reread(self) -> Iterable[Answer]:
@@ -225,8 +226,9 @@ class System(Managed):
         return ()
 
     def aftershock(self) -> Iterator[Step]:
-        """Cause an ordinary event that reveals latent damage,
-        such as a restart or a failover, step by step.
+        """Cause an ordinary event that reveals latent damage, such as a restart or a failover.
+
+        `state` is compared after each step.
         """
         yield from ()
 
@@ -237,9 +239,8 @@ class System(Managed):
 class Target(Protocol):
     """A system under test that straybit can start.
 
-    An optional attribute `start_within_s` limits `start`,
-    and then the wait for a steady system, to so many seconds
-    each. The default is 60.
+    The optional attribute `start_within_s` (default: 60) is the time limit for `start`.
+    The wait for a steady system, which follows, has the same limit.
     """
 
     def start(self, backend: Host) -> System:

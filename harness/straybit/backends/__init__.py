@@ -1,6 +1,4 @@
-"""Backends run services and provide their clock:
-as processes, in containers, or in virtual time.
-"""
+"""Backends run services as processes, in containers or in virtual time, and provide a clock."""
 
 from __future__ import annotations
 
@@ -30,10 +28,9 @@ def clean_up_on_error(clean_up: Callable[[], object]) -> Iterator[None]:
     except BaseException as error:
         try:
             clean_up()
-        except BackendError as second:
-            both = BackendError(
-                f"{str(error) or type(error).__name__}; cleaning up failed, too: {second}"
-            )
-            both.left = second.left
-            raise both from error
+        except BackendError as cleanup_error:
+            reason = str(error) or type(error).__name__
+            combined = BackendError(f"{reason}; cleaning up failed, too: {cleanup_error}")
+            combined.left = cleanup_error.left
+            raise combined from error
         raise

@@ -1,4 +1,4 @@
-"""Files from outside the packages that the wheel carries along; pyproject.toml lists them."""
+"""Files from outside the packages that are included in the wheel, as listed in pyproject.toml."""
 
 from __future__ import annotations
 

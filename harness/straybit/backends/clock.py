@@ -1,6 +1,6 @@
-"""How a run waits and works concurrently: in real time here, in virtual time in `sim`.
+"""The real-time clock, through which a run waits and does concurrent work.
 
-Scenarios do not depend on this, so one scenario file runs on every backend.
+The `sim` backend replaces it with virtual time, so one scenario file runs on every backend.
 """
 
 from __future__ import annotations
@@ -29,9 +29,7 @@ class Clock:
     """
 
     def now(self) -> float:
-        """Return seconds of a monotonic clock,
-        which the cluster's views, logs and receipts also use.
-        """
+        """Return the monotonic time in seconds. Logs and receipts use the same clock."""
         return time.monotonic()
 
     def pause(self, seconds: float) -> None:
@@ -51,10 +49,7 @@ class Clock:
         return Workers(size, name)
 
     def watch_host(self, stall_s: float) -> HostWatch:
-        """Return a watch on the machine, not yet started.
-
-        It reports stalls of more than `stall_s`.
-        """
+        """Return an unstarted monitor that reports machine stalls of more than `stall_s`."""
         return HostWatch(stall_s)
 
     def wait_until(
@@ -62,7 +57,7 @@ class Clock:
     ) -> bool:
         """Return whether `done()` became true within `within_s`.
 
-        It is called at least once, and `every_s` apart.
+        It is called at least once, and then every `every_s` seconds.
         """
         deadline = self.now() + within_s
         retrying = tenacity.Retrying(
@@ -81,26 +76,28 @@ class Clock:
 
         Raises the first error.
         """
-        with closing(self.workers(at_once or len(calls) or 1, "straybit-together")) as workers:
+        size = at_once or len(calls) or 1
+        with closing(self.workers(size, "straybit-together")) as workers:
             return tuple(workers.each(lambda call: call(), calls))
 
     @contextmanager
-    def often(self, look: Callable[[], object], every_s: float) -> Iterator[None]:
-        """Call `look` every `every_s` seconds during the block, one at a time.
+    def often(self, callback: Callable[[], object], every_s: float) -> Iterator[None]:
+        """Call `callback` every `every_s` seconds during the block.
 
-        Raises the first error at the end.
+        Calls never overlap. An error stops them, and is raised when the block ends.
         """
-        stop, workers = self.event(), self.workers(1, "straybit-often")
+        stop = self.event()
+        workers = self.workers(1, "straybit-often")
         errors: list[Exception] = []
 
-        def watch() -> None:
+        def repeat() -> None:
             try:
                 while not stop.wait(every_s):
-                    look()
+                    callback()
             except Exception as error:
                 errors.append(error)
 
-        workers.submit(watch)
+        workers.submit(repeat)
         try:
             yield
         finally:
@@ -111,3 +108,4 @@ class Clock:
 
 
 LIVE = Clock()
+"""The clock of every backend that runs in real time."""

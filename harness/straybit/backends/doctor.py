@@ -1,6 +1,4 @@
-"""Check what this machine can run:
-whether each backend has what it needs, and what to do if not.
-"""
+"""Check whether this machine has what each backend needs, and say what to do if not."""
 
 from __future__ import annotations
 
@@ -24,13 +22,11 @@ from straybit.backends.containers.engine import (
 from straybit.backends.containers.images import image_doubts, images
 
 OLDEST_API = "1.41"
-"""The API of engine 20.10, the oldest one that was tried."""
+"""The API of engine 20.10, the oldest one that was tested."""
 
 
 class Finding(msgspec.Struct, frozen=True):
-    """The result of one check:
-    whether it is `ok`, what was found, and what to do about it, if anything.
-    """
+    """The result of one check. `seen` is what was found, and `help` any advice."""
 
     backend: str
     what: str
@@ -41,86 +37,91 @@ class Finding(msgspec.Struct, frozen=True):
 
 def examine() -> tuple[Finding, ...]:
     """Run all checks. A missing program is reported in the result and raises no exception."""
-    return (_python(), *_docker())
+    return (_check_python(), *_check_docker())
 
 
-def _python() -> Finding:
-    seen = ".".join(map(str, sys.version_info[:3]))
-    linux = sys.platform == "linux"
-    note = (
-        ""
-        if linux
-        else "without epoll the proxy is slower, and a killed harness leaves its processes longer"
-    )
-    return Finding("process", "python", True, f"{seen} on {sys.platform}", note)
+def _check_python() -> Finding:
+    version = ".".join(map(str, sys.version_info[:3]))
+    note = ""
+    if sys.platform != "linux":
+        note = "without epoll the proxy is slower, and services outlive a killed straybit longer"
+    return Finding("process", "python", True, f"{version} on {sys.platform}", note)
 
 
-def _docker() -> tuple[Finding, ...]:
+def _check_docker() -> tuple[Finding, ...]:
     client = shutil.which("docker")
     if client is None:
         return (Finding("docker", "client", False, "no `docker` on the path", "install Docker"),)
-    found = [Finding("docker", "client", True, client), _compose()]
+    compose = _check_compose()
+    findings = [Finding("docker", "client", True, client), compose]
     try:
         engine = find_engine(any_clock=True)
     except BackendError as error:
-        return (*found, _missing("engine", str(error)))
+        return (*findings, _failure_from("engine", str(error)))
     try:
-        about_engine = (one for one in _engine(engine) if one.backend == "docker" or found[-1].ok)
-        return (*found, *about_engine, *_images(engine))
+        engine_findings = list(_check_engine(engine))
+        if not compose.ok:  # without the plugin, no compose application can run
+            engine_findings = [
+                finding for finding in engine_findings if finding.backend != "compose"
+            ]
+        return (*findings, *engine_findings, *_check_images(engine))
     except BackendError as error:
-        return (*found, Finding("docker", "engine", False, str(error), "restart the engine"))
+        return (*findings, Finding("docker", "engine", False, str(error), "restart the engine"))
     finally:
         engine.close()
 
 
-def _missing(what: str, line: str) -> Finding:
-    """Split an error message of the backend:
-    the problem comes before the last semicolon, the advice after it.
-    """
-    seen, _, help_ = line.rpartition("; ")
-    return Finding("docker", what, False, seen or line, help_ if seen else "")
+def _failure_from(what: str, message: str) -> Finding:
+    """Return the failed check for an error message of the form `PROBLEM; ADVICE`."""
+    problem, _, advice = message.rpartition("; ")
+    if not problem:
+        return Finding("docker", what, False, message)
+    return Finding("docker", what, False, problem, advice)
 
 
-def _compose() -> Finding:
+def _check_compose() -> Finding:
     try:
         return Finding("docker", "compose plugin", True, compose_version())
     except BackendError as error:
-        found = _missing("compose plugin", str(error))
+        failure = _failure_from("compose plugin", str(error))
     return msgspec.structs.replace(
-        found, help=f"install the compose plugin, version {OLDEST_COMPOSE} or newer"
+        failure, help=f"install the compose plugin, version {OLDEST_COMPOSE} or newer"
     )
 
 
-def _engine(engine: Engine) -> Iterator[Finding]:
+def _check_engine(engine: Engine) -> Iterator[Finding]:
     info = engine.info()
-    yield _version(engine, info)
-    if any("rootless" in option for option in info.get("SecurityOptions") or []):
-        limited = bool(info.get("MemoryLimit")) and bool(info.get("PidsLimit"))
-        help_ = (
-            ""
-            if limited
-            else "delegate the cgroup controllers memory and pids to your user, or run it as root"
-        )
-        yield Finding("docker", "rootless", limited, "the engine runs without root", help_)
-    if doubt := explain_other_clock(info):
-        yield _missing("clock", doubt)
-    why = explain_no_proxies(engine)
-    works = (
-        "`straybit follow` works, but no trials" if doubt else "`straybit follow` and trials work"
-    )
-    yield Finding("compose", "your own application", not why, why or works)
+    yield _check_version(engine, info)
+    security_options = info.get("SecurityOptions") or []
+    if any("rootless" in option for option in security_options):
+        yield _check_rootless(info)
+
+    supported = "`straybit follow` and trials work"
+    if clock_problem := explain_other_clock(info):
+        yield _failure_from("clock", clock_problem)
+        supported = "`straybit follow` works, but no trials"
+    obstacle = explain_no_proxies(engine)
+    yield Finding("compose", "your own application", not obstacle, obstacle or supported)
 
 
-def _version(engine: Engine, info: Mapping[str, Any]) -> Finding:
-    seen = f"{info.get('ServerVersion')} at {engine.host}"
-    speaks = engine.version().get("ApiVersion") or ""
-    if not is_older(speaks, OLDEST_API):
-        return Finding("docker", "engine", True, seen)
-    help_ = f"API {OLDEST_API} is the oldest that is supported: install engine 20.10 or newer"
-    return Finding("docker", "engine", False, f"{seen} speaks API {speaks}", help_)
+def _check_rootless(info: Mapping[str, Any]) -> Finding:
+    has_limits = bool(info.get("MemoryLimit") and info.get("PidsLimit"))
+    advice = ""
+    if not has_limits:
+        advice = "delegate the cgroup controllers memory and pids to your user, or run it as root"
+    return Finding("docker", "rootless", has_limits, "the engine runs without root", advice)
 
 
-def _images(engine: Engine) -> Iterator[Finding]:
-    doubts = image_doubts(engine)
+def _check_version(engine: Engine, info: Mapping[str, Any]) -> Finding:
+    description = f"{info.get('ServerVersion')} at {engine.host}"
+    api_version = engine.version().get("ApiVersion") or ""
+    if not is_older(api_version, OLDEST_API):
+        return Finding("docker", "engine", True, description)
+    advice = f"API {OLDEST_API} is the oldest that is supported: install engine 20.10 or newer"
+    return Finding("docker", "engine", False, f"{description} has API {api_version}", advice)
+
+
+def _check_images(engine: Engine) -> Iterator[Finding]:
+    problems = image_doubts(engine)
     for name in images().values():
-        yield Finding("docker", f"image {name}", name not in doubts, doubts.get(name, "there"))
+        yield Finding("docker", f"image {name}", name not in problems, problems.get(name, "there"))

@@ -1,4 +1,4 @@
-"""Which services run, and how the others ended. Pure, except for locks and the time."""
+"""Track which services are running, and how the others exited."""
 
 from __future__ import annotations
 
@@ -10,37 +10,37 @@ from dataclasses import dataclass
 
 from straybit.target import Exit
 
-OUTSIDE = frozenset({signal.SIGKILL, signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGQUIT})
-"""Signals that a crashing process does not send itself:
-they come from a user, or from a kernel short of memory.
-"""
+EXTERNAL_SIGNALS = frozenset(
+    {signal.SIGKILL, signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGQUIT}
+)
+"""Signals that come from a user or from a kernel short of memory, never from a crash."""
 
 
 def ended_from_outside(status: int) -> str:
-    """Return the external cause of a service's unexpected end,
-    or an empty string if the service itself caused it.
+    """Describe the external cause of an unexpected exit, or return an empty string for a crash.
 
     `status` is as in `Exit`. A node exits with 0 only if it is told to stop.
-    Shells and Java exit with 128 plus the number of the signal that ended their child,
-    or themselves.
+    Shells and Java exit with 128 plus the number of the signal that killed them or their child.
     """
     if status == 0:
         return "somebody else ended it"
-    number = status - 128 if status > 128 else -status
-    return f"somebody else ended it with {signal.Signals(number).name}" if number in OUTSIDE else ""
+    signal_number = status - 128 if status > 128 else -status
+    if signal_number in EXTERNAL_SIGNALS:
+        return f"somebody else ended it with {signal.Signals(signal_number).name}"
+    return ""
 
 
 @dataclass
-class _Life:
+class _ServiceState:
     """The state of a service since its last start.
 
-    `asked` means that the harness has told it to end.
+    `exit_expected` means that the harness has told it to stop.
     """
 
     since: float = float("-inf")
     starts: int = 0
     exit: Exit | None = None
-    asked: bool = False
+    exit_expected: bool = False
     paused: bool = False
     short_of_memory: bool = False
 
@@ -58,7 +58,7 @@ class ExitTracker:
         self._harness = frozenset(harness)
         self._mutex = threading.RLock()  # reentrant: see straybit.backends.threads on Ctrl-C
         self._changed = threading.Condition(self._mutex)
-        self._lives: dict[str, _Life] = {}
+        self._states: dict[str, _ServiceState] = {}
         self._exits: list[Exit] = []
         self._closing = False
         self.lost = False
@@ -69,20 +69,20 @@ class ExitTracker:
     def running(self, name: str) -> bool:
         """See Services.running."""
         with self._mutex:
-            life = self._lives.get(name)
-            return not self.lost and life is not None and life.exit is None and not life.paused
+            state = self._states.get(name)
+            return not self.lost and state is not None and state.exit is None and not state.paused
 
     def ended(self, name: str) -> Exit | None:
         """Return the exit of the service's last start, or None if it is still running."""
         with self._mutex:
-            life = self._lives.get(name)
-            return life.exit if life is not None else None
+            state = self._states.get(name)
+            return state.exit if state is not None else None
 
     def taken_away(self, name: str) -> bool:
-        """Return whether a service is paused, or has ended because it was told to."""
+        """Return whether a service is paused, or has exited because it was told to."""
         with self._mutex:
-            life = self._lives[name]
-            return life.paused or (life.asked and life.exit is not None)
+            state = self._states[name]
+            return state.paused or (state.exit_expected and state.exit is not None)
 
     def exits(self) -> tuple[Exit, ...]:
         """See Services.exits."""
@@ -90,38 +90,40 @@ class ExitTracker:
             return tuple(self._exits)
 
     def starts(self, name: str) -> int:
-        """Return how often a service was started again."""
-        return self._lives[name].starts
+        """Return how many starts of the service have been recorded."""
+        return self._states[name].starts
 
     def wait(self, names: Iterable[str], within_s: float) -> bool:
-        """Return whether all of these services end in time.
+        """Return whether all of these services exit in time.
 
-        If the engine is lost, they count as ended.
+        If the engine is lost, they count as having exited.
         """
-        wanted = list(names)
+        services = list(names)
+
+        def all_exited() -> bool:
+            return self.lost or all(map(self.ended, services))
+
         with self._mutex:
-            return self._changed.wait_for(
-                lambda: self.lost or all(map(self.ended, wanted)), within_s
-            )
+            return self._changed.wait_for(all_exited, within_s)
 
     def wait_past(self, name: str, start: int, within_s: float) -> bool:
-        """Return whether, within `within_s`,
-        that start of the service ends or the whole system begins to stop.
+        """Wait until a service exits or restarts, or the whole system begins to stop.
+
+        `start` is the value of `starts` for the process to wait for.
+        Return False if none of this happens within `within_s` seconds.
         """
+
+        def is_over() -> bool:
+            if self.lost or self._closing:
+                return True
+            return self.ended(name) is not None or self.starts(name) != start
+
         with self._mutex:
-            return self._changed.wait_for(
-                lambda: (
-                    self.lost
-                    or self._closing
-                    or self.ended(name) is not None
-                    or self.starts(name) != start
-                ),
-                within_s,
-            )
+            return self._changed.wait_for(is_over, within_s)
 
     def add(self, names: Iterable[str]) -> None:
-        """Keep track of services that run already."""
-        self._lives |= {name: _Life() for name in names}
+        """Track services that are already running."""
+        self._states |= {name: _ServiceState() for name in names}
 
     # -- what the harness does ---------------------------------------------------------------------
 
@@ -131,8 +133,10 @@ class ExitTracker:
         Later events about its previous start are ignored.
         """
         with self._mutex:
-            earlier = self._lives.get(name, _Life())
-            self._lives[name] = _Life(since=t or time.monotonic(), starts=earlier.starts + 1)
+            earlier = self._states.get(name, _ServiceState())
+            self._states[name] = _ServiceState(
+                since=t or time.monotonic(), starts=earlier.starts + 1
+            )
             self._changed.notify_all()
 
     def ending(self, name: str) -> bool:
@@ -141,14 +145,16 @@ class ExitTracker:
         Return whether it was paused.
         """
         with self._mutex:
-            life = self._lives[name]
-            life.asked, life.paused, was = True, False, life.paused
-            return was
+            state = self._states[name]
+            was_paused = state.paused
+            state.exit_expected = True
+            state.paused = False
+            return was_paused
 
     def set_paused(self, name: str, paused: bool) -> None:
-        """Record that a service is paused, or is not any more."""
+        """Record that a service was paused or resumed."""
         with self._mutex:
-            self._lives[name].paused = paused
+            self._states[name].paused = paused
 
     def closing(self) -> None:
         """Record that everything is about to be stopped."""
@@ -159,54 +165,50 @@ class ExitTracker:
     # -- events ------------------------------------------------------------------------------------
 
     def short_of_memory(self, name: str, t: float) -> None:
-        """Record that the kernel killed a process of the service for lack of memory,
-        at `t` on the monotonic clock.
-        """
+        """Record that the kernel killed a process of the service at `t` for lack of memory."""
         with self._mutex:
-            life = self._lives.get(name)
-            if life is not None and t >= life.since:
-                life.short_of_memory = True
+            state = self._states.get(name)
+            if state is not None and t >= state.since:
+                state.short_of_memory = True
 
-    def is_news(self, name: str, t: float) -> bool:
-        """Return whether an exit at `t` would be of the service's last start, unexpected,
-        and not known yet.
-        """
+    def is_unexpected(self, name: str, t: float) -> bool:
+        """Return whether an exit at `t` is unexpected, not yet known, and of the latest start."""
         with self._mutex:
-            life = self._lives.get(name)
-            return life is not None and t >= life.since and life.exit is None and not life.asked
+            state = self._states.get(name)
+            return (
+                state is not None
+                and t >= state.since
+                and state.exit is None
+                and not state.exit_expected
+            )
 
     def died(self, name: str, status: int, t: float, *, oom: bool = False) -> None:
-        """Record that a service ended at `t`; `status` is as in `Exit`.
+        """Record that a service exited at `t`; `status` is as in `Exit`.
 
         Exits of an earlier start are ignored.
         """
         with self._mutex:
-            life = self._lives.get(name)
-            if life is None or t < life.since or life.exit is not None:
+            state = self._states.get(name)
+            if state is None or t < state.since or state.exit is not None:
                 return
-            host = self.cause(name, status)
-            if status == -signal.SIGKILL and (oom or life.short_of_memory):
-                host = "killed for memory"
-            life.exit = Exit(t, name, status, host)
-            if not life.asked:
-                self._exits.append(life.exit)
+            external_cause = self.cause(name, status)
+            if status == -signal.SIGKILL and (oom or state.short_of_memory):
+                external_cause = "killed for memory"
+            state.exit = Exit(t, name, status, external_cause)
+            if not state.exit_expected:
+                self._exits.append(state.exit)
             self._changed.notify_all()
-        if not life.asked:
-            self.on_exit(life.exit)
+        if not state.exit_expected:
+            self.on_exit(state.exit)
 
     def cause(self, name: str, status: int) -> str:
-        """Return why an unexpected exit proves nothing about a flip.
-
-        Empty if the service has crashed.
-        """
-        return (
-            "it is part of straybit, and ended unexpectedly"
-            if name in self._harness
-            else ended_from_outside(status)
-        )
+        """Return why an unexpected exit says nothing about a flip; empty for a real crash."""
+        if name in self._harness:
+            return "it is part of straybit, and exited unexpectedly"
+        return ended_from_outside(status)
 
     def lose(self, name: str, why: str) -> None:
-        """Record the loss of evidence that verdicts need, although `name` has not ended."""
+        """Record that evidence from `name` was lost. This counts as an exit caused by the host."""
         with self._mutex:
             exit = Exit(time.monotonic(), name, -1, why)
             self._exits.append(exit)

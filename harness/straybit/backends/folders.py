@@ -13,27 +13,26 @@ from straybit.backends import BackendError
 
 DATA_VARIABLE = "STRAYBIT_DATA"
 """Environment variable that names the parent folder of data folders."""
-MEMORY = Path("/dev/shm")
-ENOUGH = 1 << 30
-"""Minimum free space there, in bytes; the reference scenarios write about ten MiB."""
+RAM_DISK = Path("/dev/shm")
+MIN_FREE_RAM_DISK_BYTES = 1 << 30
+"""With less free space, data goes to disk. The reference scenarios write about 10 MiB."""
 
-Tidy = Callable[[Path], None]
-"""Called with the path of a temporary folder before it is created,
-so that it is removed even if we are killed.
-"""
+CleanupRegistrar = Callable[[Path], None]
+"""Called before a temporary folder is created, so that it is removed even after a kill."""
 
 
-def cluster_folder(folder: Path | None, tidy: Tidy = lambda _: None) -> Path:
+def cluster_folder(
+    folder: Path | None, register_cleanup: CleanupRegistrar = lambda _: None
+) -> Path:
     """Return the cluster's folder, with a subfolder for logs.
 
-    None creates a temporary folder. Raises BackendError.
+    If `folder` is None, create a temporary one. Raises BackendError.
     """
     try:
-        home = (
-            _temporary("straybit-", tempfile.gettempdir(), tidy)
-            if folder is None
-            else folder.resolve()
-        )
+        if folder is None:
+            home = _create_temporary("straybit-", tempfile.gettempdir(), register_cleanup)
+        else:
+            home = folder.resolve()
         (home / "logs").mkdir(parents=True, exist_ok=True)
     except OSError as error:
         raise BackendError(
@@ -42,7 +41,9 @@ def cluster_folder(folder: Path | None, tidy: Tidy = lambda _: None) -> Path:
     return home
 
 
-def data_folder(home: Path, tidy: Tidy = lambda _: None, *, keep: bool) -> Path:
+def data_folder(
+    home: Path, register_cleanup: CleanupRegistrar = lambda _: None, *, keep: bool
+) -> Path:
     """Return a folder for the services' data. Raises BackendError.
 
     With `keep`, it is inside the cluster's folder;
@@ -55,27 +56,29 @@ def data_folder(home: Path, tidy: Tidy = lambda _: None, *, keep: bool) -> Path:
     """
     root = os.environ.get(DATA_VARIABLE) or None
     try:
-        if keep or (root is None and not _has_room(MEMORY)):
+        if keep or (root is None and not _has_room(RAM_DISK)):
             data = home / "data"
-            tidy(data)
+            register_cleanup(data)
             data.mkdir(exist_ok=True)
             return data
-        return _temporary("straybit-data-", root or MEMORY, tidy)
+        return _create_temporary("straybit-data-", root or RAM_DISK, register_cleanup)
     except OSError as error:
         raise BackendError(
             f"the folder for data cannot be made: {error}; name another in {DATA_VARIABLE}"
         ) from None
 
 
-def _temporary(prefix: str, root: str | Path, tidy: Tidy) -> Path:
+def _create_temporary(prefix: str, root: str | Path, register_cleanup: CleanupRegistrar) -> Path:
     folder = Path(root, prefix + secrets.token_hex(8)).resolve()
-    tidy(folder)
+    register_cleanup(folder)
     folder.mkdir(mode=0o700)
     return folder
 
 
 def _has_room(folder: Path) -> bool:
     try:
-        return os.access(folder, os.W_OK) and shutil.disk_usage(folder).free >= ENOUGH
+        return (
+            os.access(folder, os.W_OK) and shutil.disk_usage(folder).free >= MIN_FREE_RAM_DISK_BYTES
+        )
     except OSError:
         return False

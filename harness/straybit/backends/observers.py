@@ -1,6 +1,4 @@
-"""Collect observations of a cluster, from its logs and other sources,
-in a list that callers can wait on.
-"""
+"""Collect a cluster's log lines and exits in one list, which callers can wait on."""
 
 from __future__ import annotations
 
@@ -15,9 +13,9 @@ import msgspec
 from straybit.backends.clock import LIVE, Clock
 from straybit.target import Exit
 
-LOOK_EVERY_S = 0.02
+POLL_INTERVAL_S = 0.02
 """Interval for reading the logs during a wait. Reading 20 files takes about 0.2 ms."""
-LIMIT = 1_000_000
+MAX_OBSERVATIONS = 1_000_000
 """Maximum number of observations to keep.
 
 The oldest tenth is dropped first, and counted in `dropped`.
@@ -25,7 +23,7 @@ The oldest tenth is dropped first, and counted in `dropped`.
 READ_BYTES = 1 << 20
 """Maximum number of bytes to read from one file at a time; the rest is read next time."""
 
-_FIELDS = msgspec.json.Decoder(dict[str, Any])
+_LINE_DECODER = msgspec.json.Decoder(dict[str, Any])
 
 
 class Observation(msgspec.Struct, frozen=True):
@@ -45,7 +43,7 @@ class Follower:
     """Reads what was appended to each service's NDJSON log since the last call.
 
     A file may be created later.
-    With `news`, what exists already is skipped, except for the last `tail_bytes` of each file.
+    With `news`, existing content is skipped, except for the last `tail_bytes` of each file.
     Lines of one file stay in order; an incomplete line is left for later.
     `gaps` counts, for each service, how often its log had been truncated, or could not be read.
     """
@@ -55,39 +53,45 @@ class Follower:
     ) -> None:
         self._files = dict(files)
         self.gaps: Counter[str] = Counter()
-        self._at = {
-            service: max(0, _size(path) - tail_bytes) if news else 0
-            for service, path in files.items()
-        }
+        self._offsets = dict.fromkeys(files, 0)
+        if news:
+            for service, path in files.items():
+                self._offsets[service] = max(0, _size(path) - tail_bytes)
 
     def look(self) -> Iterator[Observation]:
         """Yield the new complete lines, service by service."""
         for service, path in self._files.items():
-            for raw in self._new(service, path):
+            for raw in self._read_new_lines(service, path):
                 yield _parse(service, raw)
 
-    def _new(self, service: str, path: Path) -> list[bytes]:
+    def _read_new_lines(self, service: str, path: Path) -> list[bytes]:
         try:
             size = path.stat().st_size
-            if size < self._at[service]:
+            if size < self._offsets[service]:
                 self.gaps[service] += 1
-                self._at[service] = 0
-            if size == self._at[service]:
+                self._offsets[service] = 0
+            if size == self._offsets[service]:
                 return []
             with path.open("rb", buffering=0) as file:
-                file.seek(self._at[service])
+                file.seek(self._offsets[service])
                 data = file.read(READ_BYTES) or b""
         except OSError as error:
-            is_new = self._at[service] == 0 and isinstance(error, FileNotFoundError)
-            self.gaps[service] += not is_new
+            is_not_created_yet = self._offsets[service] == 0 and isinstance(
+                error, FileNotFoundError
+            )
+            if not is_not_created_yet:
+                self.gaps[service] += 1
             return []
-        whole, newline, _ = data.rpartition(b"\n")
-        if (
-            not newline and len(data) == READ_BYTES
-        ):  # of a line that is too long, each piece counts as unreadable
-            whole = data
-        self._at[service] += len(whole) + len(newline)
-        return whole.split(b"\n") if whole or newline else []
+
+        complete, newline, _ = data.rpartition(b"\n")
+        if newline:
+            self._offsets[service] += len(complete) + len(newline)
+            return complete.split(b"\n")
+        if len(data) == READ_BYTES:
+            # The line is too long. Each piece of it becomes an unreadable observation.
+            self._offsets[service] += len(data)
+            return [data]
+        return []
 
 
 class Observers:
@@ -101,46 +105,48 @@ class Observers:
         self._follower = follower
         self.gaps = follower.gaps
         self._clock = clock
-        self._seen: list[Observation] = []
+        self._observations: list[Observation] = []
         self._lock = threading.RLock()
         self.dropped = 0
 
     def exited(self, exit: Exit) -> None:
         """Add the exit of a service."""
-        fields = {"status": exit.status, **({"host": exit.host} if exit.host else {})}
+        fields: dict[str, Any] = {"status": exit.status}
+        if exit.host:
+            fields["host"] = exit.host
         self.add([Observation(exit.t, exit.service, "exit", fields)])
 
     def mark(self) -> int:
         """Return the current end of the list, to pass as `since` later."""
         with self._lock:
             self.catch_up()
-            return self.dropped + len(self._seen)
+            return self.dropped + len(self._observations)
 
     def seen(
         self, kind: str | None = None, source: str | None = None, *, since: int = 0
     ) -> list[Observation]:
-        """Return the observations from `since` on,
-        in order of arrival, optionally of one kind or source.
-        """
+        """Return the observations from `since` on, optionally only those of one kind or source."""
         with self._lock:
             self.catch_up()
-            part = self._seen[max(0, since - self.dropped) :]
-        return [o for o in part if kind in (None, o.kind) and source in (None, o.source)]
+            recent = self._observations[max(0, since - self.dropped) :]
+        return [
+            observation
+            for observation in recent
+            if kind in (None, observation.kind) and source in (None, observation.source)
+        ]
 
     def wait_for(
         self, predicate: Callable[[Observation], bool], timeout_s: float, *, since: int = 0
     ) -> Observation | None:
-        """Return the first observation from `since` on that `predicate` accepts,
-        or None after `timeout_s`.
-        """
-        found: list[Observation] = []
+        """Return the first matching observation from `since` on, or None after `timeout_s`."""
+        matches: list[Observation] = []
 
-        def look() -> bool:
-            found[:] = filter(predicate, self.seen(since=since))
-            return bool(found)
+        def has_match() -> bool:
+            matches.extend(filter(predicate, self.seen(since=since)))
+            return bool(matches)
 
-        self._clock.wait_until(look, timeout_s, every_s=LOOK_EVERY_S)
-        return found[0] if found else None
+        self._clock.wait_until(has_match, timeout_s, every_s=POLL_INTERVAL_S)
+        return matches[0] if matches else None
 
     def catch_up(self) -> None:
         """Collect every line that is in the logs now."""
@@ -151,10 +157,10 @@ class Observers:
     def add(self, observations: list[Observation]) -> None:
         """Add observations."""
         with self._lock:
-            self._seen.extend(observations)
-            if len(self._seen) > LIMIT:
-                del self._seen[: LIMIT // 10]
-                self.dropped += LIMIT // 10
+            self._observations.extend(observations)
+            if len(self._observations) > MAX_OBSERVATIONS:
+                del self._observations[: MAX_OBSERVATIONS // 10]
+                self.dropped += MAX_OBSERVATIONS // 10
 
 
 def _size(path: Path) -> int:
@@ -166,8 +172,9 @@ def _size(path: Path) -> int:
 
 def _parse(service: str, raw: bytes) -> Observation:
     try:
-        fields = _FIELDS.decode(raw)
-        t, event = float(fields.pop("t")), str(fields.pop("event"))
+        fields = _LINE_DECODER.decode(raw)
+        t = float(fields.pop("t"))
+        event = str(fields.pop("event"))
     except (msgspec.DecodeError, KeyError, ValueError, TypeError):
         return Observation(0.0, service, "unreadable", {"line": raw[:200].decode(errors="replace")})
     fields.pop("service", None)

@@ -1,6 +1,6 @@
-"""The share of processor time that other programs take on this machine, from /proc.
+"""Measure the share of processor time that other programs take.
 
-0 where there is no /proc.
+The figures come from /proc. Without /proc, the share is always 0.
 """
 
 from __future__ import annotations
@@ -13,32 +13,28 @@ from pathlib import Path
 import msgspec
 
 PROC = Path("/proc")
-ENGINES = ("containerd", "dockerd")
-"""Beginnings of the names of container engines.
+ENGINE_PREFIXES = ("containerd", "dockerd")
+"""How the process names of container engines begin.
 
 What runs in containers may be part of the system under test.
 """
-KERNEL = "kthreadd"
+KERNEL_THREAD_PARENT = "kthreadd"
 """The parent of the kernel's threads.
 
-They write and reclaim what the system under test has used.
+Their work, such as writing to disk, is mostly done for the system under test.
 """
-QUEUED = 2.0
-"""Average number of our processes that wait for a processor,
-above which neighbours count as other programs.
-"""
+MAX_AVERAGE_QUEUE_LENGTH = 2.0
+"""If more of our processes wait for a processor on average, neighbours count as other programs."""
 
 
-class Spent(msgspec.Struct, frozen=True):
-    """Processor time since the machine started, in ticks:
-    `busy` and `idle` in all, and by process id.
+class ProcessorTime(msgspec.Struct, frozen=True):
+    """Processor time since the machine started, in ticks, as measured at the monotonic time `at`.
 
-    `ours` are this process, container engines, the kernel, and all that these started.
-    `neighbours` are the rest of this process group and all that they started,
-    such as other workers of pytest-xdist.
-    The time of a process includes that of its children that have ended.
-    `waited_s` is how long this process and its descendants had waited
-    for a processor at the monotonic time `at`.
+    `busy` and `idle` are totals. The other fields are by process id:
+    `ours` has this process, container engines, the kernel, and their descendants.
+    `neighbours` has the rest of this process group, such as other workers of pytest-xdist,
+    and their descendants. The time of a process includes that of children that have exited.
+    `waited_s` has the seconds that this process and its descendants waited for a processor.
     """
 
     busy: int = 0
@@ -48,24 +44,28 @@ class Spent(msgspec.Struct, frozen=True):
     waited_s: Mapping[int, float] = {}
     at: float = 0.0
 
-    def others_since(self, before: Spent) -> float:
+    def others_since(self, before: ProcessorTime) -> float:
         """Return the share of all processors, from 0 to 1, that other programs took since `before`.
 
         Neighbours are always busy in a parallel run,
         so they count only if our processes had to queue.
         """
-        busy, idle = self.busy - before.busy, self.idle - before.idle
-        have_queued = _growth(self.waited_s, before.waited_s) > QUEUED * (self.at - before.at)
-        known = {**before.ours, **before.neighbours}
-        ours = _growth(self.ours, known) + (0 if have_queued else _growth(self.neighbours, known))
+        busy = self.busy - before.busy
+        idle = self.idle - before.idle
+        ticks_before = {**before.ours, **before.neighbours}
+        ours = _growth(self.ours, ticks_before)
+        waited_s = _growth(self.waited_s, before.waited_s)
+        if waited_s <= MAX_AVERAGE_QUEUE_LENGTH * (self.at - before.at):
+            ours += _growth(self.neighbours, ticks_before)
         return max(0, busy - ours) / max(1, busy + idle)
 
-    def idle_since(self, before: Spent) -> float:
+    def idle_since(self, before: ProcessorTime) -> float:
         """Return the share of all processors, from 0 to 1, that was idle since `before`.
 
-        1 if that is unknown.
+        Return 1 if that is unknown.
         """
-        busy, idle = self.busy - before.busy, self.idle - before.idle
+        busy = self.busy - before.busy
+        idle = self.idle - before.idle
         return idle / (busy + idle) if busy + idle else 1.0
 
 
@@ -73,44 +73,72 @@ def _growth(now: Mapping[int, float], before: Mapping[int, float]) -> float:
     return sum(max(0, value - before.get(pid, 0)) for pid, value in now.items())
 
 
-def measure_time(proc: Path = PROC, *, on_process: Callable[[], object] = lambda: None) -> Spent:
+def measure_time(
+    proc: Path = PROC, *, on_process: Callable[[], object] = lambda: None
+) -> ProcessorTime:
     """Return the processor time spent so far. Call `on_process` before reading each process."""
     try:
-        user, nice, system, idle, waiting, *rest = map(
-            int, (proc / "stat").read_text().splitlines()[0].split()[1:9]
-        )
+        totals = (proc / "stat").read_text().splitlines()[0].split()[1:9]
     except OSError:
-        return Spent()
-    parents, ticks, group, helpers = {}, {}, set(), set()
-    for pid in map(int, filter(str.isdigit, os.listdir(proc))):  # noqa: PTH208 - pathlib takes longer than the reading
-        on_process()
-        head, _, tail = _read(f"{proc}/{pid}/stat").rpartition(")")
-        if fields := tail.split():
-            parents[pid] = int(fields[1])
-            ticks[pid] = sum(map(int, fields[11:15]))
-            if int(fields[2]) == os.getpgrp():
-                group.add(pid)
-            if head.partition("(")[2].startswith((KERNEL, *ENGINES)):
-                helpers.add(pid)
-    own = _with_descendants({os.getpid()}, parents)
-    ours = own | _with_descendants(helpers, parents)
+        return ProcessorTime()
+    user, nice, system, idle, io_wait, *other_busy = map(int, totals)
+
+    processes = _read_processes(proc, on_process)
+    parents = {pid: process.parent for pid, process in processes.items()}
+    own_group = os.getpgrp()
+    group = {pid for pid, process in processes.items() if process.group == own_group}
+    helpers = {pid for pid, process in processes.items() if process.is_kernel_or_engine}
+    descendants = _with_descendants({os.getpid()}, parents)
+    ours = descendants | _with_descendants(helpers, parents)
+    neighbours = _with_descendants(group, parents) - ours
+
     waited_s = {}
-    for pid in own:
+    for pid in descendants:
         on_process()
         if fields := _read(f"{proc}/{pid}/schedstat").split():
             waited_s[pid] = int(fields[1]) / 1e9
-    return Spent(
-        busy=user + nice + system + sum(rest),
-        idle=idle + waiting,
-        ours={pid: ticks[pid] for pid in ours},
-        neighbours={pid: ticks[pid] for pid in _with_descendants(group, parents) - ours},
+    return ProcessorTime(
+        busy=user + nice + system + sum(other_busy),
+        idle=idle + io_wait,
+        ours={pid: processes[pid].ticks for pid in ours},
+        neighbours={pid: processes[pid].ticks for pid in neighbours},
         waited_s=waited_s,
         at=time.monotonic(),
     )
 
 
+class _Process(msgspec.Struct, frozen=True):
+    name: str
+    parent: int
+    group: int
+    ticks: int
+
+    @property
+    def is_kernel_or_engine(self) -> bool:
+        return self.name.startswith((KERNEL_THREAD_PARENT, *ENGINE_PREFIXES))
+
+
+def _read_processes(proc: Path, on_process: Callable[[], object]) -> dict[int, _Process]:
+    """Return all processes by their id. See proc(5) for the format."""
+    processes = {}
+    for entry in os.listdir(proc):  # noqa: PTH208 - pathlib takes longer than the reading
+        if not entry.isdigit():
+            continue
+        on_process()
+        # The name is in parentheses, and may itself contain spaces and parentheses.
+        head, _, tail = _read(f"{proc}/{entry}/stat").rpartition(")")
+        if fields := tail.split():
+            processes[int(entry)] = _Process(
+                name=head.partition("(")[2],
+                parent=int(fields[1]),
+                group=int(fields[2]),
+                ticks=sum(map(int, fields[11:15])),  # utime, stime, cutime, cstime
+            )
+    return processes
+
+
 def _read(path: str) -> str:
-    """Return the text of a small file, or an empty string if its process has just ended."""
+    """Return the text of a small file, or an empty string if its process has just exited."""
     try:
         with open(path, "rb", buffering=0) as file:  # noqa: PTH123 - pathlib takes longer than the reading
             return file.read(4096).decode(errors="replace")
@@ -120,7 +148,9 @@ def _read(path: str) -> str:
 
 def _with_descendants(roots: set[int], parents: Mapping[int, int]) -> set[int]:
     """Return those of `roots` that exist, and every process that descends from one."""
-    found = roots & parents.keys()
-    while children := {pid for pid, parent in parents.items() if parent in found} - found:
-        found |= children
-    return found
+    family = roots & parents.keys()
+    while True:
+        children = {pid for pid, parent in parents.items() if parent in family}
+        if children <= family:
+            return family
+        family |= children

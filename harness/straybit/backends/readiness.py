@@ -1,6 +1,4 @@
-"""Wait for services to start:
-poll at short intervals, within a time limit, and give up if a service dies.
-"""
+"""Poll a service until it is ready, it exits, or time runs out."""
 
 from __future__ import annotations
 
@@ -18,7 +16,7 @@ POLL_S = 0.01
 
 
 class Watched(Protocol):
-    """Knows whether a service is still running."""
+    """A source of the exits and the output of services."""
 
     def ended(self, name: str) -> Exit | None:
         """Return the service's exit, or None if it is still running."""
@@ -35,30 +33,33 @@ def await_proxy(
 
 
 def await_call(
-    look: Callable[[], object],
+    probe: Callable[[], object],
     name: str,
     watched: Watched,
     budget_s: float,
     every_s: float,
     error: type[Exception],
 ) -> None:
-    """Return when `look` no longer raises `error`.
+    """Return when `probe` no longer raises `error`.
 
-    Raises BackendError if the service dies or `budget_s` pass.
+    Raises BackendError if the service exits, or after `budget_s` seconds.
     """
 
-    def gives_up(state: RetryCallState) -> bool:
+    def should_stop(state: RetryCallState) -> bool:
         return stop_after_delay(budget_s)(state) or watched.ended(name) is not None
 
+    retrying = Retrying(
+        retry=retry_if_exception_type(error),
+        wait=wait_fixed(every_s),
+        stop=should_stop,
+        reraise=True,
+    )
     try:
-        Retrying(
-            retry=retry_if_exception_type(error),
-            wait=wait_fixed(every_s),
-            stop=gives_up,
-            reraise=True,
-        )(look)
-    except error as reason:
-        exit = watched.ended(name)
-        late = f"was not ready within {budget_s:g} s ({reason})"
-        why = f"ended with {exit.status} before it was ready" if exit else late
-        raise BackendError(f"{name} {why}; its last words:\n{watched.last_words(name)}") from None
+        retrying(probe)
+    except error as last_error:
+        if exit := watched.ended(name):
+            problem = f"ended with {exit.status} before it was ready"
+        else:
+            problem = f"was not ready within {budget_s:g} s ({last_error})"
+        output = watched.last_words(name)
+        raise BackendError(f"{name} {problem}; its last output:\n{output}") from None

@@ -30,21 +30,19 @@ class Services(Protocol):
         """Ask the service to stop, and kill it if that takes too long."""
 
     def start(self, name: str) -> None:
-        """Start a service that has ended, with the same ports and data.
+        """Start a service that has exited, with the same ports and data.
 
         It is running when this returns.
         """
 
     def pid(self, name: str) -> int:
-        """Return the process id of the service's last process,
-        or of the proxy server, on this machine.
-        """
+        """Return the id of the latest process of a service, or of the proxy server."""
 
     def exits(self) -> tuple[Exit, ...]:
-        """Return the services that ended without being asked to, in order."""
+        """Return the services that exited without being asked to, in order."""
 
     def running(self, name: str) -> bool:
-        """Return whether the service has not ended and is not paused."""
+        """Return whether the service has neither exited nor been paused."""
 
     def end(self) -> None:
         """Stop all services; logs and data are kept."""

@@ -1,6 +1,4 @@
-"""Watch the machine: if it stalls or is busy with other programs,
-healthy services look as if they had failed.
-"""
+"""Detect stalls and overload of the machine, which make healthy services look broken."""
 
 from __future__ import annotations
 
@@ -13,32 +11,30 @@ from straybit.backends.processor_time import measure_time
 from straybit.compat.clusters import WatchAttributes
 
 TICK_S = 0.02
+"""How often the watching thread wakes up."""
 STALL = 0.6
-"""Fraction of a timeout. After a longer stall, a timeout may have expired for no reason."""
-LOOK_S = 1.0
+"""The longest harmless stall, as a fraction of a timeout. A longer one may make it expire."""
+SAMPLE_INTERVAL_S = 1.0
 """Interval for measuring the processor time that other programs take."""
-TAKEN = 0.3
-"""Share of the processors.
-
-If other programs take more, a timeout may have expired for no reason.
-"""
-SPARE = 0.05
-"""Share of the processors. While less is idle, requests queue up for them."""
-FULL_S = 3.0
+MAX_SHARE_OF_OTHER_PROGRAMS = 0.3
+"""If other programs take more of the processors, they may make a timeout expire."""
+MIN_IDLE_SHARE = 0.05
+"""If less of the processors is idle, they count as fully busy."""
+OVERLOAD_AFTER_S = 3.0
+"""How long the processors must be fully busy for the machine to count as overloaded."""
 
 
 def describe_stall(seconds: float) -> str:
-    """Return the reason for a stall of this length, in words."""
+    """Return the message that reports a stall of this length."""
     return f"the machine stalled for {seconds:.2f} s, as long as a timeout"
 
 
 class HostWatch(WatchAttributes):
     """Measures how late a thread wakes up, and how much processor time other programs take.
 
-    `late_s` is the longest delay, and so the longest stall of this machine;
-    one of more than `stall_s` is an `excuse`.
-    `taken` is the largest share of the processors that other programs took between two looks,
-    `look_s` apart.
+    `late_s` is the longest stall of this machine. `excuse` reports it if it exceeds `stall_s`.
+    `taken` is the largest share of the processors that other programs took between two samples.
+    Samples are `look_s` seconds apart.
     `full_s` is the longest time without idle processors.
     `sleep` waits up to the given seconds and returns whether to stop; `clock` returns seconds.
     Both are for tests.
@@ -48,7 +44,7 @@ class HostWatch(WatchAttributes):
         self,
         stall_s: float,
         *,
-        look_s: float = LOOK_S,
+        look_s: float = SAMPLE_INTERVAL_S,
         sleep: Callable[[float], bool] | None = None,
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
@@ -76,9 +72,9 @@ class HostWatch(WatchAttributes):
         """Why the machine may have caused a delay, in words; empty if it cannot have."""
         if self.late_s > self.stall_s:
             return describe_stall(self.late_s)
-        return (
-            f"other programs took {self.taken:.0%} of the processors" if self.taken > TAKEN else ""
-        )
+        if self.taken > MAX_SHARE_OF_OTHER_PROGRAMS:
+            return f"other programs took {self.taken:.0%} of the processors"
+        return ""
 
     @property
     def overload(self) -> str:
@@ -86,26 +82,27 @@ class HostWatch(WatchAttributes):
 
         A system whose servers all share this machine can fail for that reason alone.
         """
-        return (
-            f"the processors were fully busy for {self.full_s:.0f} s"
-            if self.full_s >= FULL_S
-            else ""
-        )
+        if self.full_s >= OVERLOAD_AFTER_S:
+            return f"the processors were fully busy for {self.full_s:.0f} s"
+        return ""
 
     def _watch(self) -> None:
-        before, looked = None, self._clock()
-        idle_at = looked
-        self._due = looked + TICK_S
+        previous = None
+        sampled_at = last_idle_at = self._clock()
+        self._due = sampled_at + TICK_S
         while not self._sleep(TICK_S):
             now = self._tick()
-            if now - looked >= self._look_s:
-                after = measure_time(on_process=self._tick)
-                self._tick()
-                self.taken = max(self.taken, after.others_since(before or after))
-                if after.idle_since(before or after) > SPARE:
-                    idle_at = now
-                self.full_s = max(self.full_s, now - idle_at)
-                before, looked = after, now
+            if now - sampled_at < self._look_s:
+                continue
+            sample = measure_time(on_process=self._tick)
+            self._tick()
+            previous = previous or sample
+            self.taken = max(self.taken, sample.others_since(previous))
+            if sample.idle_since(previous) > MIN_IDLE_SHARE:
+                last_idle_at = now
+            self.full_s = max(self.full_s, now - last_idle_at)
+            previous = sample
+            sampled_at = now
 
     def _tick(self) -> float:
         """Measure the delay since the last call, and return the time.

@@ -1,16 +1,13 @@
 """Concurrent calls on threads that Ctrl-C can interrupt safely at any time.
 
-Python can raise KeyboardInterrupt between any two steps of Python code,
-even when a thread pool has just taken
-an internal lock and is not yet prepared to release it.
-A worker then waits for that lock for ever, and so does
-everyone who waits for the worker.
-Therefore, Ctrl-C is deferred while work is submitted, which takes microseconds,
+Python can raise KeyboardInterrupt between any two bytecodes. That includes the moment when a thread
+pool has taken an internal lock, but is not yet prepared to release it. A worker then waits for
+that lock for ever, and so does everyone who waits for the worker.
+(`with condition:` has the same gap. `with lock:` does not, for the interpreter's own locks.)
+
+Ctrl-C is therefore deferred while work is submitted, which takes microseconds,
 and allowed while waiting for results.
-It is also deferred during the cleanup of a cluster, so that a second Ctrl-C
-leaves nothing behind.
-`with condition:` has the same gap.
-`with lock:` does not, if the lock is one of the interpreter's own.
+It is also deferred during the cleanup of a cluster, so that a second Ctrl-C leaves nothing behind.
 """
 
 from __future__ import annotations
@@ -23,7 +20,7 @@ from queue import SimpleQueue
 from types import FrameType
 from typing import Self, TypeVar
 
-HELD = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+DEFERRED_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 """Signals that tell a run to stop."""
 
 T = TypeVar("T")
@@ -39,10 +36,10 @@ class HeldBack:
 
     def __enter__(self) -> Self:
         self._pending: list[int] = []
-        self._usual: dict[int, Callable[[int, FrameType | None], object]] = {}
+        self._original_handlers: dict[int, Callable[[int, FrameType | None], object]] = {}
         if threading.current_thread() is threading.main_thread():
             try:
-                self._hold()
+                self._replace_handlers()
             except BaseException:  # a signal arrived before all were deferred
                 self._restore_handlers()
                 raise
@@ -54,27 +51,25 @@ class HeldBack:
         finally:
             self._deliver()
 
-    def _hold(self) -> None:
-        for number in HELD:
-            usual = signal.getsignal(number)
-            if callable(usual):
-                self._usual[number] = usual
-                signal.signal(number, self._note)
+    def _replace_handlers(self) -> None:
+        for number in DEFERRED_SIGNALS:
+            handler = signal.getsignal(number)
+            if callable(handler):
+                self._original_handlers[number] = handler
+                signal.signal(number, self._defer)
 
     def _restore_handlers(self) -> None:
         try:
-            while self._usual:
-                number, usual = next(iter(self._usual.items()))
-                signal.signal(number, usual)
-                del self._usual[number]
+            while self._original_handlers:
+                number, handler = next(iter(self._original_handlers.items()))
+                signal.signal(number, handler)
+                del self._original_handlers[number]
         finally:
-            if self._usual:
+            if self._original_handlers:
                 self._restore_handlers()
 
     def _deliver(self) -> None:
-        """Deliver every deferred signal, even if a handler raises;
-        later exceptions are chained to earlier ones.
-        """
+        """Deliver every deferred signal, even if a handler raises. Exceptions are chained."""
         try:
             if self._pending:
                 signal.raise_signal(self._pending.pop(0))
@@ -82,7 +77,7 @@ class HeldBack:
             if self._pending:
                 self._deliver()
 
-    def _note(self, number: int, _: FrameType | None) -> None:
+    def _defer(self, number: int, _: FrameType | None) -> None:
         if number not in self._pending:
             self._pending.append(number)
 
@@ -98,13 +93,13 @@ class Workers:
 
         Waits for all calls, then raises the first error in that order.
         """
-        ended: SimpleQueue[Future[U]] = SimpleQueue()
+        finished: SimpleQueue[Future[U]] = SimpleQueue()
         with HeldBack():
             futures = [self._pool.submit(work, item) for item in items]
             for future in futures:
-                future.add_done_callback(ended.put)
+                future.add_done_callback(finished.put)
         for _ in futures:
-            ended.get()
+            finished.get()  # unlike `Future.result`, this wait is safe to interrupt
         return [future.result() for future in futures]
 
     def submit(self, work: Callable[[], object]) -> None:

@@ -1,6 +1,5 @@
-"""Forms of the interface that only earlier versions document,
-so that programs written for them keep working.
+"""Backward compatibility, so that programs written for earlier versions keep working.
 
-Each module names the version that an entry is for, and translates it into today's form.
-The code that does the work knows nothing of this, apart from the one line that calls it.
+Each entry names the version that it is for, and translates that interface into the current one.
+The rest of the code refers to an entry in only one line.
 """

@@ -1,4 +1,4 @@
-"""Files of campaigns."""
+"""The campaign databases of version 0.1."""
 
 from __future__ import annotations
 
@@ -17,16 +17,16 @@ _JSON = msgspec.json.Decoder()
 def records_of(database: Path) -> Iterator[JournalRecord]:
     """Yield the plan and the trials of a campaign's database, as its journal has them.
 
-    0.1: the database can be read without the journal.
-    Later ones have no plan, and nothing is yielded.
+    A database of version 0.1 can be read without the journal.
+    Later databases contain no plan, so nothing is yielded for them.
     """
     if not database.is_file():
         return
-    with closing(sqlite3.connect(f"{database.resolve().as_uri()}?mode=ro", uri=True)) as opened:
+    with closing(sqlite3.connect(f"{database.resolve().as_uri()}?mode=ro", uri=True)) as connection:
         try:
-            head = dict(opened.execute("SELECT key, value FROM meta"))
+            meta = dict(connection.execute("SELECT key, value FROM meta"))
         except sqlite3.DatabaseError:
             return
-        yield Campaign(backend=head["backend"], plan=_JSON.decode(head["plan"]))
-        for (record,) in opened.execute("SELECT record FROM trials ORDER BY number"):
+        yield Campaign(backend=meta["backend"], plan=_JSON.decode(meta["plan"]))
+        for (record,) in connection.execute("SELECT record FROM trials ORDER BY number"):
             yield READERS["trial"].decode(record)

@@ -1,6 +1,4 @@
-"""Earlier methods of the reference cluster and of a scenario's run,
-and trials that take a cluster.
-"""
+"""The interfaces of clusters, scenario runs and trials in version 0.1."""
 
 from __future__ import annotations
 
@@ -45,7 +43,7 @@ class RunAttributes:
 
     @property
     def pace(self: Any) -> float:
-        """Return how many times as long as usual everything takes."""
+        """Return the factor by which the run is slowed down."""
         return float(self.slowed(1.0))
 
 
@@ -56,6 +54,16 @@ class WatchAttributes:
     def stalled(self: Any) -> bool:
         """Return whether the machine stalled for too long."""
         return bool(self.late_s > self.stall_s)
+
+
+def _system_of(cluster: Any, traffic: Any, steady: Any) -> Any:
+    """Return the cluster's system, or a variant of it with other traffic or another probe."""
+    default = cluster.system
+    if traffic is None and steady is None:
+        return default
+    variant = type(default)(cluster, traffic=traffic, steady=steady)
+    variant.trials = default.trials
+    return variant
 
 
 def accepts_cluster(init: F) -> F:
@@ -71,13 +79,7 @@ def accepts_cluster(init: F) -> F:
         **options: Any,
     ) -> None:
         if not isinstance(system, System):
-            of_test = system.system
-            system = (
-                of_test
-                if traffic is steady is None
-                else type(of_test)(system, traffic=traffic, steady=steady)
-            )
-            system.trials = of_test.trials
+            system = _system_of(system, traffic, steady)
         init(trial, system, *flips, **options)
 
     return create  # type: ignore[return-value]  # it has every argument of `init`

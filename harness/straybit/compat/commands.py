@@ -8,12 +8,12 @@ from typing import Any
 import click
 
 rebuild_option = click.option("--rebuild", type=click.Path(path_type=Path), hidden=True)
-"""0.1: `campaign --rebuild DIR` writes the map and the database again, and plays no trial."""
+"""0.1: `campaign --rebuild DIR` writes the map and the database again, and runs no trial."""
 
 scenario_option = click.option(
     "--scenario", type=click.Choice(["single"]), hidden=True, expose_value=False
 )
-"""0.1: `replay --scenario single`, which is all that the option could say."""
+"""0.1: `replay --scenario single`, the only value that the option accepted."""
 
 
 def own_target(_: click.Context, __: click.Parameter, name: Any) -> Any:

@@ -1,4 +1,4 @@
-"""Modules that had other names, or more names in them."""
+"""Keep the import paths of earlier versions working."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ MOVED = {
     "straybit.traffic": "compat.traffic",
     "straybit.trial": "trial.trial trial.errors",
 }
-"""The modules in which the names of an earlier module are today."""
+"""For each earlier module, the modules that now contain its names, separated by spaces."""
 
 RENAMED = {
     # 0.1
@@ -59,29 +59,33 @@ RENAMED = {
     "straybit.restore.Stage": "StageResult",
     "straybit.runner.started": "describe_run",
 }
-"""Today's names of what had another one."""
+"""The current name of each class or function that was renamed."""
 
 
 def finder_of(module: str) -> Callable[[str], object]:
     """Return a `__getattr__` for a module of `MOVED`, which finds its earlier names."""
 
     def find(name: str) -> object:
-        today = RENAMED.get(f"{module}.{name}", name)
-        for home in [] if name.startswith("__") else MOVED[module].split():
-            found = import_module(f"straybit.{home}")
-            if hasattr(found, today):
-                return getattr(found, today)
+        current_name = RENAMED.get(f"{module}.{name}", name)
+        # Python asks for names such as `__path__`, which must not come from another module.
+        if not name.startswith("__"):
+            for path in MOVED[module].split():
+                current_module = import_module(f"straybit.{path}")
+                if hasattr(current_module, current_name):
+                    return getattr(current_module, current_name)
         raise AttributeError(f"module {module!r} has no attribute {name!r}")
 
     return find
 
 
-class _Moved:
+class _MovedModuleImporter:
     """Imports a module of `MOVED` that no longer has a file."""
 
     @staticmethod
     def find_spec(name: str, path: object = None, target: object = None) -> ModuleSpec | None:
-        return spec_from_loader(name, _Moved, is_package=True) if name in MOVED else None  # type: ignore[arg-type]
+        if name not in MOVED:
+            return None
+        return spec_from_loader(name, _MovedModuleImporter, is_package=True)  # type: ignore[arg-type]
 
     @staticmethod
     def create_module(spec: ModuleSpec) -> None:
@@ -93,6 +97,6 @@ class _Moved:
 
 
 def install() -> None:
-    """Let Python find the modules of `MOVED` after it has looked for a file."""
-    if _Moved not in sys.meta_path:
-        sys.meta_path.append(_Moved)
+    """Make the modules of `MOVED` importable. A module that still has a file takes precedence."""
+    if _MovedModuleImporter not in sys.meta_path:
+        sys.meta_path.append(_MovedModuleImporter)

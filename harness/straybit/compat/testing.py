@@ -11,8 +11,8 @@ class Clusters:
     """Keeps one reference cluster running."""
 
     def __init__(self) -> None:
-        self._home = import_module("straybit.targets.reference.clusters")
-        self._clusters = self._home.Clusters()
+        self._module = import_module("straybit.targets.reference.clusters")
+        self._clusters = self._module.Clusters()
         self._cluster: Any = None
 
     def __enter__(self) -> Self:
@@ -27,12 +27,12 @@ class Clusters:
         Otherwise, start a new one.
         """
         self._cluster = self._clusters.cluster(
-            self._home.wanted_cluster(backend, topology, defences, seed)
+            self._module.wanted_cluster(backend, topology, defences, seed)
         )
         return self._cluster
 
     def trials(self, **options: Any) -> Any:
-        """Return what creates trials on the cluster."""
+        """Return a factory of trials on the cluster."""
         return Trials(self._cluster, **options)
 
 
@@ -45,7 +45,7 @@ def Trials(  # noqa: N802 - it was a class
     steady: Callable[[Any], Iterable[str]] | None = None,
     on_trial: Callable[[str], None] = lambda _: None,
 ) -> Any:
-    """Return what creates trials on this cluster."""
+    """Return a factory of trials on this cluster."""
     system = type(cluster.system)(cluster, traffic=traffic, steady=steady)
     trials = type(system.trials)(system, id=id, budgets=budgets, on_trial=on_trial)
     system.trials = trials

@@ -1,6 +1,4 @@
-"""`straybit.traffic` of 0.1:
-traffic that keeps its clients' answers, and reads again with `scan`.
-"""
+"""`straybit.traffic` of 0.1, in which traffic kept its answers and had `scan` for `reread`."""
 
 from __future__ import annotations
 
@@ -11,6 +9,8 @@ from typing import Any, Protocol
 import msgspec
 
 from straybit import target
+
+_TRAFFIC_MODULE = "straybit.targets.reference.traffic"
 
 
 class Answer(msgspec.Struct, frozen=True):
@@ -37,32 +37,37 @@ class Traffic(Protocol):
         """Close connections."""
 
 
-class _Today:
-    """Traffic of 0.1 in today's form."""
+class _FromOldInterface:
+    """Gives traffic that was written for 0.1 the current interface."""
 
     def __init__(self, traffic: Any) -> None:
         self._traffic = traffic
-        self._told = 0
+        self._reported_count = 0
 
     def step(self) -> Iterable[target.Answer]:
         self._traffic.step()
         answers = list(self._traffic.answers()) if hasattr(self._traffic, "answers") else []
-        new, self._told = answers[self._told :], len(answers)
-        return map(_answer, new)
+        new_answers = answers[self._reported_count :]
+        self._reported_count = len(answers)
+        return map(_convert_answer, new_answers)
 
     def reread(self) -> Iterable[target.Answer]:
-        return map(_answer, (self._traffic.scan() or ()) if hasattr(self._traffic, "scan") else ())
+        if not hasattr(self._traffic, "scan"):
+            return ()
+        return map(_convert_answer, self._traffic.scan() or ())
 
 
 def today(traffic: Any) -> Any:
-    """Return traffic that has `reread`, or None if there is none."""
-    return traffic if traffic is None or hasattr(traffic, "reread") else _Today(traffic)
+    """Return `traffic` with the current interface. None is returned unchanged."""
+    if traffic is None or hasattr(traffic, "reread"):
+        return traffic
+    return _FromOldInterface(traffic)
 
 
-def _answer(answer: Any) -> target.Answer:
+def _convert_answer(answer: Any) -> target.Answer:
     if isinstance(answer, target.Answer):
         return answer
-    wrong: dict[str, str] = import_module(_HOME).WRONG
+    wrong: dict[str, str] = import_module(_TRAFFIC_MODULE).WRONG
     return target.Answer(
         request=answer.identity,
         wrong=wrong.get(answer.verdict, ""),
@@ -71,11 +76,8 @@ def _answer(answer: Any) -> target.Answer:
     )
 
 
-_HOME = "straybit.targets.reference.traffic"
-
-
-class _Earlier:
-    """Today's traffic in the form of 0.1."""
+class _ToOldInterface:
+    """Gives current traffic the interface of 0.1."""
 
     def __init__(self, traffic: Any) -> None:
         self._traffic = traffic
@@ -88,23 +90,24 @@ class _Earlier:
         return tuple(self._answers)
 
     def scan(self) -> tuple[target.Answer, ...]:
-        self._answers += (found := tuple(self._traffic.reread()))
-        return found
+        answers = tuple(self._traffic.reread())
+        self._answers += answers
+        return answers
 
     def close(self) -> None:
-        """The cluster closes its clients."""
+        """Do nothing, because the cluster closes its clients."""
 
 
-def GossipTraffic(cluster: Any, link: Any) -> _Earlier:  # noqa: N802 - it was a class
+def GossipTraffic(cluster: Any, link: Any) -> _ToOldInterface:  # noqa: N802 - it was a class
     """Return gossip exchanges over `link`."""
-    return _Earlier(import_module(_HOME).GossipTraffic(cluster, link))
+    return _ToOldInterface(import_module(_TRAFFIC_MODULE).GossipTraffic(cluster, link))
 
 
-def S3Traffic(cluster: Any, balancers: Iterable[str], *, name: str) -> _Earlier:  # noqa: N802 - it was a class
+def S3Traffic(cluster: Any, balancers: Iterable[str], *, name: str) -> _ToOldInterface:  # noqa: N802 - it was a class
     """Return writes and reads through these balancers."""
-    return _Earlier(import_module(_HOME).S3Traffic(cluster, balancers, name=name))
+    return _ToOldInterface(import_module(_TRAFFIC_MODULE).S3Traffic(cluster, balancers, name=name))
 
 
-def traffic_for(cluster: Any, link: Any, *, name: str) -> _Earlier:
+def traffic_for(cluster: Any, link: Any, *, name: str) -> _ToOldInterface:
     """Return traffic that sends messages over `link`."""
-    return _Earlier(import_module(_HOME).traffic_for(cluster, link, name=name))
+    return _ToOldInterface(import_module(_TRAFFIC_MODULE).traffic_for(cluster, link, name=name))

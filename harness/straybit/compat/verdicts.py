@@ -11,29 +11,44 @@ from straybit_faults.wire import Direction
 
 R = TypeVar("R", bound=msgspec.Struct)
 
-LATER_RULES = ("no trial has an unexpected dangerous outcome", "every control trial is INVALID")
-"""Beginnings of expectations and reasons that 0.1 did not know."""
+RULES_ADDED_AFTER_0_1 = (
+    "no trial has an unexpected dangerous outcome",
+    "every control trial is INVALID",
+)
+"""How the expectations and reasons begin that version 0.1 did not have."""
 
 
 def as_judged(result: R, started: RunStarted, damage: str) -> R:
     """Return the result with the verdict that the run had when it ended.
 
-    0.1: only the scenario's own expectations decided, even if another trial was INVALID.
+    `damage` describes what is wrong with the journal, if anything.
+    In 0.1, only the scenario's own expectations decided, even if another trial was INVALID.
     """
     if started.services or not started.servers:  # later versions also list the services
         return result
-    known: Any = result
-    expectations = tuple(one for one in known.expectations if not one.text.startswith(LATER_RULES))
-    reasons = tuple(reason for reason in known.reasons if not reason.startswith(LATER_RULES))
-    verdict = Verdict.NO_VERDICT if damage or reasons else Verdict.MET
-    if not damage and not all(one.met for one in expectations):
+    untyped: Any = result
+    expectations = tuple(
+        expectation
+        for expectation in untyped.expectations
+        if not expectation.text.startswith(RULES_ADDED_AFTER_0_1)
+    )
+    reasons = tuple(
+        reason for reason in untyped.reasons if not reason.startswith(RULES_ADDED_AFTER_0_1)
+    )
+    if damage:
+        verdict = Verdict.NO_VERDICT
+    elif not all(expectation.met for expectation in expectations):
         verdict = Verdict.NOT_MET
+    elif reasons:
+        verdict = Verdict.NO_VERDICT
+    else:
+        verdict = Verdict.MET
     return msgspec.structs.replace(
         result, verdict=verdict, expectations=expectations, reasons=reasons
     )
 
 
-class Shot(msgspec.Struct, frozen=True):
+class _FlipPosition(msgspec.Struct, frozen=True):
     """Where a bit was flipped."""
 
     kind: str
@@ -45,7 +60,7 @@ class Shot(msgspec.Struct, frozen=True):
 class Kept(msgspec.Struct, frozen=True):
     """A flip, and what noticed it."""
 
-    shot: Shot
+    shot: _FlipPosition  # the key in the stored file
     noticed_by: str
 
 
@@ -63,7 +78,7 @@ def read_flips(data: bytes) -> tuple[Kept, ...]:
     0.2: a baseline kept the flips that a check had noticed, instead of values.
     """
     try:
-        found = _BASELINE.decode(data)
+        baseline = _BASELINE.decode(data)
     except msgspec.MsgspecError:
         return ()
-    return found.flips if found.schema == 1 else ()
+    return baseline.flips if baseline.schema == 1 else ()

@@ -3,12 +3,14 @@
 A defence names the message that it rejected:
 a gossip frame by the CRC32C of its bytes, a request by its target.
 A receipt contains the same name, so most notices are matched by name.
-This fails for two kinds of flips: a flip by offset, whose receipt does not identify a message,
-and a flip in a frame that was rejected before all of it had arrived.
-These are matched by elimination.
-A check of bytes in transit rejects only changed bytes, and the proxy keeps
-a receipt for every change.
-So a notice that matches no receipt belongs to the receiver's flip that has no notice.
+Two kinds of flips cannot be matched by name:
+
+- a flip by offset, whose receipt does not identify a message;
+- a flip in a frame that was rejected before all of it had arrived.
+
+These are matched by elimination. A checksum rejects only changed bytes, and the proxy keeps
+a receipt for every change. So if a notice matches no receipt, it belongs to a flip
+that went to the same service and has no notice yet.
 """
 
 from __future__ import annotations
@@ -21,15 +23,17 @@ from straybit_faults.wire import Direction
 
 
 def names_of(receipt: Receipt) -> frozenset[str]:
-    """Return the names of this message in notices:
-    what a request is about, and the checksum of its bytes.
-    """
-    about = Answer(request=receipt.identity or "").about
-    return frozenset({about, "" if receipt.crc is None else f"crc {receipt.crc}"} - {""})
+    """Return the names by which a notice can refer to this message: its target and its checksum."""
+    names = set()
+    if target := Answer(request=receipt.identity or "").about:
+        names.add(target)
+    if receipt.crc is not None:
+        names.add(f"crc {receipt.crc}")
+    return frozenset(names)
 
 
 def receiver_of(receipt: Receipt) -> str:
-    """Return the service at the end of the link that the changed message was sent to."""
+    """Return the service to which the changed message was sent."""
     caller, _, callee = receipt.proxy.partition(":")
     return callee if receipt.direction == Direction.UP else caller
 
@@ -39,32 +43,40 @@ def attribute(
     receipts: Sequence[Receipt],
     notices: Iterable[Notice],
     *,
-    known: Collection[str],
-    whole: Collection[int],
+    changed_names: Collection[str],
+    recognized: Collection[int],
 ) -> dict[int, list[Notice]]:
     """Return the notices for each receipt, by its `seq` and in order of time.
 
     `names` maps the `seq` of each receipt to its names.
-    `known` contains the names of all changed messages.
-    `whole` contains the `seq` of each receipt whose message the receiver read under the same name.
+    `changed_names` are the names of all changed messages, including those of other trials.
+    `recognized` has the `seq` of each message that its receiver read under the same name.
     Notices from before a message was sent are ignored.
     """
-    left = sorted(notices, key=lambda notice: notice.at)
-    found: dict[int, list[Notice]] = {}
+    in_order = sorted(notices, key=lambda notice: notice.at)
+    attributed: dict[int, list[Notice]] = {receipt.seq: [] for receipt in receipts}
+
+    # First, by name.
     for receipt in receipts:
-        after = (
-            [] if receipt.sent is None else [notice for notice in left if notice.at >= receipt.sent]
-        )
-        found[receipt.seq] = [n for n in after if n.is_sure or n.about in names[receipt.seq]]
-    unexplained = [n for n in left if n.is_damage and n.about not in known]
+        for notice in in_order:
+            is_match = notice.is_sure or notice.about in names[receipt.seq]
+            if is_match and _was_sent_before(receipt, notice):
+                attributed[receipt.seq].append(notice)
+
+    # Then, by elimination.
+    unexplained = [
+        notice for notice in in_order if notice.is_damage and notice.about not in changed_names
+    ]
     for receipt in receipts:
-        if found[receipt.seq] or receipt.sent is None or receipt.seq in whole:
+        if attributed[receipt.seq] or receipt.seq in recognized:
             continue
-        here = (
-            n for n in unexplained if n.service == receiver_of(receipt) and n.at >= receipt.sent
-        )
-        first = next(here, None)
-        if first is not None:
-            unexplained.remove(first)
-            found[receipt.seq] = [first]
-    return found
+        for notice in unexplained:
+            if notice.service == receiver_of(receipt) and _was_sent_before(receipt, notice):
+                unexplained.remove(notice)
+                attributed[receipt.seq].append(notice)
+                break
+    return attributed
+
+
+def _was_sent_before(receipt: Receipt, notice: Notice) -> bool:
+    return receipt.sent is not None and receipt.sent <= notice.at

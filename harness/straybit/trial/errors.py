@@ -1,5 +1,6 @@
-"""Exceptions of a trial: a failure if an expectation was not met,
-an error if the trial proves nothing.
+"""The exceptions of a trial.
+
+A trial *fails* if an expectation was not met. It ends with an *error* if it proves nothing.
 """
 
 from __future__ import annotations
@@ -32,6 +33,4 @@ class TargetError(InvalidTrial):
 
 
 class UnknownCheckError(ValueError):
-    """An expectation names a check that the system does not have,
-    or an outcome that does not exist.
-    """
+    """An expectation names an unknown check or outcome."""

@@ -1,4 +1,4 @@
-"""The evidence of one trial: receipts, messages that were read, notices, and damage."""
+"""The evidence of one trial: receipts, answers, notices, wrong values and exits."""
 
 from __future__ import annotations
 
@@ -10,358 +10,288 @@ import msgspec
 
 from straybit.journal.records import Detection
 from straybit.target import Answer, Backend, Exit, Notice, Step, System
+from straybit.trial.answers import ClientAnswers
+from straybit.trial.answers import damage_in as damage_in  # noqa: PLC0414 - re-exported
 from straybit.trial.attribution import attribute, names_of, receiver_of
+from straybit.trial.delivery import Delivery
 from straybit.trial.flips import ToxicRequest
 from straybit.trial.spread import Damage, Spread
-from straybit_faults.receipt import Receipt
-from straybit_faults.wire import Direction
+
+_UNNOTICED_FLIPS: WeakKeyDictionary[Backend, list[str]] = WeakKeyDictionary()
+"""The flips that went unnoticed so far in each running system of a user."""
 
 
-class _Past(msgspec.Struct):
-    """What earlier trials on a system left behind:
-    flips that nobody noticed, and damage that clients found.
+class _Start(msgspec.Struct, frozen=True):
+    """The situation when a trial began."""
 
-    `damage` maps the request and what was wrong with its answer to whether
-    that trial had written what was read.
-    """
-
-    flips: list[str] = []
-    damage: dict[tuple[str, str], bool] = {}
+    at: float = math.inf
+    exit_count: int = 0
+    unnoticed_flips: tuple[str, ...] = ()
 
 
-def damage_in(answer: Answer) -> str:
-    """Return what is still wrong with the answer to a client that reads again,
-    or an empty string.
-    """
-    return answer.wrong or (f"is refused by {answer.noticed_by}" if answer.noticed_by else "")
+class _End(msgspec.Struct, frozen=True):
+    """The situation when a trial ended."""
 
-
-_PAST: WeakKeyDictionary[Backend, _Past] = WeakKeyDictionary()
+    at: float
+    host_problems: tuple[str, ...]
+    crashed: tuple[str, ...]
 
 
 class Collector:
     """Collects the evidence of one trial from `begin` to `end`.
 
-    `toxics` are the trial's toxics by name,
-    and `receivers` the services that receive the changed messages.
-    Each toxic name is used only once in the life of a system,
-    so a receipt belongs to exactly one trial.
+    `toxics` are the trial's toxics by name.
+    `receivers` are the services that receive the flipped messages.
     """
 
     def __init__(
         self, system: System, toxics: Mapping[str, ToxicRequest], receivers: Collection[str]
     ) -> None:
         self._system = system
-        self._backend = system.backend
-        self._past = _PAST.setdefault(self._backend, _Past())
-        self._toxics = toxics
-        self._receivers = receivers
-        self.links = sorted({toxic.link for toxic in toxics.values()})
-        self._exits: int
-        self._began = math.inf
-        self._until = math.inf
-        self._troubles: tuple[str, ...] = ()
-        self._crashed: tuple[str, ...] = ()
-        self._notices: list[Notice] = []
-        self._whole: set[int] = set()
-        self.deaf: set[str] = set()
-        """The `unread` receivers that report what they read, so they did not read the flip;
-        set by `all_felt`.
-        """
-        self.receipts: tuple[Receipt, ...] = ()
-        self.felt: dict[int, float] = {}
-        self.answers: list[Answer] = []
-        """What clients got from `drive`."""
-        self.reread: tuple[Answer, ...] = ()
-        """What they got when they read again, after the fault was removed."""
-        self.is_doubtful = False
-        """Whether clients found damage that an earlier trial left,
-        but that this trial may also have caused.
-        """
-        self._old: tuple[Answer, ...] = ()
-        self._before: dict[tuple[str, str], bool] = {}
-        self.suspects: tuple[str, ...] = ()
-        """Flips of earlier trials on a system of a user that nobody noticed.
-
-        They may do damage late.
-        """
+        self.receivers = tuple(receivers)
+        self.delivery = Delivery(system, toxics)
+        self.answers = ClientAnswers(system)
         self.spread = Spread({}, ())
+        self.not_read_by: set[str] = set()
+        """The receivers that report not having read their message, as of the last `all_read`."""
+        self._notices: list[Notice] = []
+        self._start = _Start()
+        self._end: _End | None = None
+
+    @property
+    def _backend(self) -> Backend:
+        return self._system.backend
 
     def begin(self) -> None:
-        """Record the current state. Only what happens after this call counts as evidence."""
-        self._exits = len(self._backend.exits())
-        self._began = self._backend.clock.now()
-        self._before, self.suspects = dict(self._past.damage), tuple(self._past.flips)
-        for _ in self._system.notices():
-            pass
-        self.spread = Spread(self._system.golden(), self._receivers, self._server)
-        if log := getattr(self._backend, "error_log", None):
-            log.begin()
-
-    def _server(self, service: str) -> str:
-        replicas = self._system.application_replicas
-        return (
-            self._backend.server(service)
-            if replicas is None or service in replicas
-            else "the application"
+        """Record the baseline state. Only what happens after this call counts as evidence."""
+        self._start = _Start(
+            exit_count=len(self._backend.exits()),
+            at=self._backend.clock.now(),
+            unnoticed_flips=tuple(_UNNOTICED_FLIPS.get(self._backend, ())),
         )
+        self.answers.begin()
+        list(self._system.notices())  # discard what was noticed before the trial
+        self.spread = Spread(self._system.golden(), self.receivers, self._server_of)
+        if error_log := getattr(self._backend, "error_log", None):
+            error_log.begin()
+
+    def _server_of(self, service: str) -> str:
+        replicas = self._system.application_replicas
+        if replicas is None or service in replicas:
+            return self._backend.server(service)
+        return "the application"
 
     def end(self) -> None:
         """Collect the evidence that is available now, and ignore everything that happens later."""
         self.refresh()
-        self.all_felt()
-        self._troubles, self._crashed = self.host_troubles(), self.crashed()
-        self._until = self._backend.clock.now()
-        if not self._system.is_own and not self.detections():
-            changed = (
-                one.flip for one in self.receipts if one.is_about_content and not one.control
-            )
-            self._past.flips += changed
+        self.all_read()
+        self._end = _End(
+            host_problems=self.host_problems(),
+            crashed=self.crashed(),
+            at=self._backend.clock.now(),
+        )
+        if self._system.is_own or self.detections():
+            return
+        unnoticed_flips = _UNNOTICED_FLIPS.setdefault(self._backend, [])
+        for receipt in self.delivery.receipts:
+            if receipt.is_about_content and not receipt.control:
+                unnoticed_flips.append(receipt.flip)
+
+    @property
+    def earlier_unnoticed_flips(self) -> tuple[str, ...]:
+        """The flips of earlier trials that went unnoticed, and so may still cause damage."""
+        return self._start.unnoticed_flips
+
+    # -- delivery ----------------------------------------------------------------------------------
+
+    def refresh(self) -> None:
+        """Update the receipts. Raises ProxyError."""
+        self.delivery.fetch_receipts()
+        self.spread.add_receivers(map(receiver_of, self.delivery.receipts))
+        if not self.delivery.is_complete:
+            self.all_read()
+            self.delivery.count_reads_as_delivered()
+
+    def all_read(self) -> bool:
+        """Ask the receivers whether they read their flipped message, and return whether all did."""
+        delivery = self.delivery
+        not_read_by = delivery.check_reads(self.answers.driven)
+
+        # A receiver that noticed the message has evidently read it.
+        notices = self._notices_by_receipt()
+        for receipt in delivery.receipts:
+            receiver = receiver_of(receipt)
+            times = [notice.at for notice in notices[receipt.seq] if notice.service == receiver]
+            if times:
+                delivery.read_at.setdefault(receipt.seq, min(times))
+
+        self.not_read_by = not_read_by.intersection(delivery.unconfirmed_receivers())
+        return len(delivery.read_at) == len(delivery.receipts)
 
     # -- clients -----------------------------------------------------------------------------------
 
-    def drive(self, link: str) -> None:
-        """Send a little traffic over `link` and keep what its clients got."""
-        self.answers += (self._stamp(answer, link) for answer in self._system.drive(link))
-
     def read_again(self) -> tuple[Answer, ...]:
-        """Read again what was written, and return the answers that show damage.
-
-        Damage that was already found after an earlier trial is ignored,
-        unless this trial used the same resource.
-        """
-        written = {answer.about for answer in self.answers}.union(*map(names_of, self.receipts))
-        found = [self._stamp(answer, "") for answer in self._system.reread()]
-        self._old = tuple(
-            a for a in found if (a.request, damage_in(a)) in self._before and a.about not in written
-        )
-        self.is_doubtful = not all(
-            self._before[answer.request, damage_in(answer)] for answer in self._old
-        )
-        new = tuple(answer for answer in found if answer not in self._old)
-        self.reread += new
-        damaged = tuple(filter(damage_in, new))
-        self._past.damage |= {
-            (answer.request, damage_in(answer)): answer.about in written for answer in damaged
-        }
-        return damaged
+        """Read back what was written, and return the answers that show new damage."""
+        return self.answers.read_again(self.delivery.message_names)
 
     @property
-    def lost(self) -> tuple[Answer, ...]:
-        """The requests that got no answer since the first flip was sent."""
-        return tuple(answer for answer in self._affected() if answer.lost)
+    def lost_requests(self) -> tuple[Answer, ...]:
+        """The requests that got no answer after the first flip was sent."""
+        return tuple(answer for answer in self._answers_after_flip() if answer.lost)
 
     @property
-    def hung(self) -> tuple[Answer, ...]:
-        """The requests since the first flip whose client had to be killed."""
-        return tuple(answer for answer in self._affected() if answer.hung)
+    def hung_requests(self) -> tuple[Answer, ...]:
+        """The requests whose client had to be killed after the first flip was sent."""
+        return tuple(answer for answer in self._answers_after_flip() if answer.hung)
 
-    def _affected(self) -> list[Answer]:
-        """Return the answers from `drive` and `reread` that came after the first flip was sent."""
-        sent = min((r.sent for r in self.receipts if r.sent is not None), default=math.inf)
-        return [answer for answer in (*self.answers, *self.reread) if (answer.at or 0.0) >= sent]
+    def _answers_after_flip(self) -> list[Answer]:
+        sent_at = self.delivery.first_sent_at
+        return [answer for answer in self.answers if (answer.at or 0.0) >= sent_at]
 
-    def _stamp(self, answer: Answer, link: str) -> Answer:
-        at = self._backend.clock.now() if answer.at is None else answer.at
-        return msgspec.structs.replace(answer, at=at, link=answer.link or link)
-
-    # -- the proxy's receipts ----------------------------------------------------------------------
-
-    def refresh(self) -> None:
-        """Fetch the receipts of this trial from the proxy. Raises ProxyError."""
-        found = [r for link in self.links for r in self._backend.proxy.receipts(link)]
-        mine = sorted((r for r in found if r.toxic in self._toxics), key=lambda r: r.seq)
-        self.receipts = tuple(map(self._drop_front_ack, mine))
-        self.spread.add_receivers(map(receiver_of, mine))
-        if not self.delivered:
-            self.all_felt()
-            self.receipts = tuple(
-                msgspec.structs.replace(r, delivered=r.delivered or self.felt.get(r.seq))
-                for r in self.receipts
-            )
-
-    def _drop_front_ack(self, receipt: Receipt) -> Receipt:
-        """Drop an acknowledgement by another proxy in front of the caller:
-        it does not prove delivery to the caller.
-
-        A receiver that closes the connection at once may not acknowledge a message
-        that it did read.
-        """
-        if not self._backend.fronted or receipt.direction == Direction.UP:
-            return receipt
-        return msgspec.structs.replace(receipt, delivered=None)
-
-    @property
-    def delivered(self) -> bool:
-        """Whether every flip had left the proxy and was acknowledged, as of the last `refresh`."""
-        return not self.unsent and all(r.delivered is not None for r in self.receipts)
-
-    @property
-    def unsent(self) -> frozenset[str]:
-        """Names of the toxics that have found no message to flip."""
-        return frozenset(self._toxics) - {r.toxic for r in self.receipts}
-
-    # -- what receivers read -----------------------------------------------------------------------
-
-    def all_felt(self) -> bool:
-        """Ask the receivers whether they read the changed message,
-        and return whether all of them did.
-        """
-        deaf = {
-            receiver_of(r) for r in self.receipts if r.seq not in self._whole and not self._feel(r)
-        }
-        notices = self._match_notices()
-        for receipt in self.receipts:
-            named = [n.at for n in notices[receipt.seq] if n.service == receiver_of(receipt)]
-            if named and receipt.seq not in self.felt:
-                self.felt[receipt.seq] = min(named)
-        self.deaf = deaf.intersection(self.unread())
-        return len(self.felt) == len(self.receipts)
-
-    def _feel(self, receipt: Receipt) -> bool:
-        """Record when the message was read.
-
-        Return False if the receiver is known not to have read it.
-        """
-        if (
-            receipt.bytes and receipt.sent is None
-        ):  # any answer belongs to another request of the same name
-            return True
-        about = (receipt.proxy, receipt.identity)
-        replies = (a.at for a in self.answers if (a.link, a.request) == about and not a.lost)
-        moment = next(
-            (at for at in replies if at is not None and at >= (receipt.sent or 0.0)), None
-        )
-        if moment is None:
-            can_be_read = receipt.is_about_content and not receipt.dropped
-            moment = self._system.felt(receipt) if can_be_read else receipt.sent
-        if moment is not None and moment < math.inf:
-            self.felt[receipt.seq] = moment
-            self._whole.add(receipt.seq)
-        return moment != math.inf
-
-    def unread(self) -> tuple[str, ...]:
-        """Return the receivers that acknowledged a changed message
-        but are not known to have read it.
-        """
-        return tuple(sorted({receiver_of(r) for r in self.receipts if r.seq not in self.felt}))
-
-    # -- who noticed -------------------------------------------------------------------------------
+    # -- notices -----------------------------------------------------------------------------------
 
     def detections(self) -> tuple[Detection, ...]:
-        """Return everyone who noticed a flipped message, in order of time; `at_s` is monotonic."""
-        found = {notice for notices in self._match_notices().values() for notice in notices}
-        return tuple(
-            Detection(by=n.by, service=n.service, at_s=n.at, detail=n.about, algorithm=n.algorithm)
-            for n in sorted(found, key=lambda n: (n.at, n.service, n.by))
+        """Return the detections of flipped messages in order of time; `at_s` is monotonic."""
+        notices = sorted(
+            self._attributed_notices(), key=lambda notice: (notice.at, notice.service, notice.by)
         )
+        return tuple(map(_as_detection, notices))
 
     def noticed_after(self, by: str | None = None) -> tuple[float | None, ...]:
-        """Return, for each receipt, the seconds until it was noticed; None if it was not.
+        """Return, for each receipt, the seconds until it was noticed, or None if it was not.
 
         `by` names a check or an algorithm. By default, any check counts.
         """
-        notices = self._match_notices()
-        times = [
-            [n.at for n in notices[r.seq] if by in (None, n.by, n.algorithm or None)]
-            for r in self.receipts
-        ]
-        return tuple(
-            min(at) - (r.sent or 0.0) if at else None
-            for r, at in zip(self.receipts, times, strict=True)
-        )
+        notices = self._notices_by_receipt()
+        delays: list[float | None] = []
+        for receipt in self.delivery.receipts:
+            times = [notice.at for notice in notices[receipt.seq] if _is_by(notice, by)]
+            if times:
+                delays.append(min(times) - (receipt.sent or 0.0))
+            else:
+                delays.append(None)
+        return tuple(delays)
 
     def unattributed(self) -> tuple[str, ...]:
-        """Return a line for everything that was reported during the trial
-        and that no flip of it explains.
+        """Describe everything that was reported during the trial but not caused by its flips."""
+        notices, changed_names = self._gather_notices()
+        attributed = self._attributed_notices()
+        changed_by_other_trials = changed_names - self.delivery.message_names
+        lines = []
+        for notice in notices:
+            if notice in attributed or notice.about in changed_by_other_trials:
+                continue
+            line = f"{notice.by} at {notice.service} reported a problem"
+            if notice.about:
+                line += f" with {notice.about}"
+            lines.append(line)
+        for answer in self.answers.inherited:
+            lines.append(f"{answer.request} {damage_in(answer)}, as it did after an earlier trial")
+        return tuple(lines)
+
+    def _attributed_notices(self) -> set[Notice]:
+        return set[Notice]().union(*self._notices_by_receipt().values())
+
+    def _notices_by_receipt(self) -> dict[int, list[Notice]]:
+        receipts = self.delivery.receipts
+        notices, changed_names = self._gather_notices()
+        return attribute(
+            {receipt.seq: names_of(receipt) for receipt in receipts},
+            receipts,
+            notices,
+            changed_names=changed_names,
+            recognized=self.delivery.recognized,
+        )
+
+    def _gather_notices(self) -> tuple[list[Notice], set[str]]:
+        """Return the notices of the system and its clients, and the names of changed messages.
+
+        The trial has its clients to itself, and a user's system runs one trial at a time.
+        Their notices therefore count for this trial whatever message they name,
+        unless another flip has changed that message in the meantime.
         """
-        notices, known = self._all_notices()
-        counted = {notice for found in self._match_notices().values() for notice in found}
-        others = known.difference(*map(names_of, self.receipts))
-        left = (
-            notice for notice in notices if notice not in counted and notice.about not in others
-        )
-        noticed = (
-            f"{n.by} at {n.service} noticed something{f' about {n.about}' if n.about else ''}"
-            for n in left
-        )
-        return (
-            *noticed,
-            *(f"{a.request} {damage_in(a)}, as after an earlier trial" for a in self._old),
-        )
-
-    def _match_notices(self) -> dict[int, list[Notice]]:
-        names = {receipt.seq: names_of(receipt) for receipt in self.receipts}
-        notices, known = self._all_notices()
-        return attribute(names, self.receipts, notices, known=known, whole=self._whole)
-
-    def _all_notices(self) -> tuple[list[Notice], frozenset[str]]:
-        """Return what the system and its clients noticed during the trial,
-        and the names of changed messages.
-
-        Clients, and systems that run one trial at a time,
-        can only notice this trial's flips, under any name.
-        So their notices count for this trial,
-        unless they name a message that another flip has changed.
-        """
-        if not self._is_over:
+        if self._end is None:
             self._notices += self._system.notices()
-        by_clients = [
-            Notice(by=a.noticed_by, service=a.link.partition(":")[0], at=a.at or 0.0, about=a.about)
-            for a in (*self.answers, *self.reread)
-            if a.noticed_by
-        ]
-        shared, ours = (
-            (self._notices, by_clients)
-            if self._system.is_own
-            else ([], [*self._notices, *by_clients])
-        )
-        known = recent = frozenset[str]().union(*map(names_of, self.receipts))
-        if any(notice.about not in known for notice in (*shared, *ours)):
-            book = self._backend.proxy.receipts()
-            known = known.union(*map(names_of, book))
-            recent = recent.union(
-                *(names_of(r) for r in book if r.sent is not None and r.sent >= self._began)
-            )
-        sure = (
-            msgspec.structs.replace(n, is_sure=n.is_sure or n.about not in recent) for n in ours
-        )
-        return [notice for notice in (*shared, *sure) if notice.at <= self._until], known
+        client_notices = [_as_notice(answer) for answer in self.answers if answer.noticed_by]
+        if self._system.is_own:
+            notices = list(self._notices)  # other trials may be running in the reference cluster
+            exclusive = client_notices
+        else:
+            notices = []
+            exclusive = self._notices + client_notices
 
-    # -- who was damaged ---------------------------------------------------------------------------
+        changed_names, changed_during_trial = self._find_changed_names(notices + exclusive)
+        for notice in exclusive:
+            is_sure = notice.is_sure or notice.about not in changed_during_trial
+            notices.append(msgspec.structs.replace(notice, is_sure=is_sure))
 
-    def look(self, step: Step = None) -> tuple[Damage, ...]:
+        if self._end is not None:
+            notices = [notice for notice in notices if notice.at <= self._end.at]
+        return notices, changed_names
+
+    def _find_changed_names(self, notices: list[Notice]) -> tuple[set[str], set[str]]:
+        """Return the names of the messages that were changed: ever, and since the trial began."""
+        ever = set(self.delivery.message_names)
+        during_trial = set(ever)
+        # The receipts of other trials are only needed if a notice names some other message.
+        if any(notice.about not in ever for notice in notices):
+            for receipt in self._backend.proxy.receipts():
+                names = names_of(receipt)
+                ever |= names
+                if receipt.sent is not None and receipt.sent >= self._start.at:
+                    during_trial |= names
+        return ever, during_trial
+
+    # -- damage ------------------------------------------------------------------------------------
+
+    def compare_state(self, step: Step = None) -> tuple[Damage, ...]:
         """Return what is wrong now, and remember it for the verdict."""
         return self.spread.look(self._system.state(), step, at=self._backend.clock.now())
 
     def crashed(self) -> tuple[str, ...]:
-        """Return the services whose process ended by itself."""
-        return (
-            self._crashed
-            if self._is_over
-            else tuple(e.service for e in self._exited() if not e.host)
-        )
+        """Return the services whose process exited by itself."""
+        if self._end is not None:
+            return self._end.crashed
+        return tuple(exit.service for exit in self._exits() if not exit.host)
 
-    def last_words(self) -> str:
-        """Return the last line in the log of the first service that crashed,
-        as the end of a sentence.
+    def describe_last_log_line(self) -> str:
+        """Quote the last log line of the first service that exited, or return an empty string."""
+        for exit in self._exits():
+            if exit.words:
+                return f'the last line of {exit.service}: "{exit.words}"'
+        return ""
+
+    def host_problems(self) -> tuple[str, ...]:
+        """Describe each problem of the machine that affected a service or the evidence.
+
+        Any of them makes the trial INVALID.
         """
-        return next(
-            (f'; the last line of {e.service}: "{e.words}"' for e in self._exited() if e.words), ""
-        )
+        if self._end is not None:
+            return self._end.host_problems
+        killed = [f"{exit.service}: {exit.host}" for exit in self._exits() if exit.host]
+        return (*killed, *self._system.lost())
 
-    def host_troubles(self) -> tuple[str, ...]:
-        """Return a line for each fault of the host that affected services or evidence.
+    def _exits(self) -> tuple[Exit, ...]:
+        return self._backend.exits()[self._start.exit_count :]
 
-        Any makes the trial INVALID.
-        """
-        if self._is_over:
-            return self._troubles
-        return (*(f"{e.service}: {e.host}" for e in self._exited() if e.host), *self._system.lost())
 
-    @property
-    def _is_over(self) -> bool:
-        return self._until < math.inf
+def _is_by(notice: Notice, check: str | None) -> bool:
+    """Return whether the notice comes from this check or algorithm. None stands for any."""
+    if check is None or check == notice.by:
+        return True
+    return bool(notice.algorithm) and check == notice.algorithm
 
-    def _exited(self) -> tuple[Exit, ...]:
-        return self._backend.exits()[self._exits :]
+
+def _as_notice(answer: Answer) -> Notice:
+    client = answer.link.partition(":")[0]
+    return Notice(by=answer.noticed_by, service=client, at=answer.at or 0.0, about=answer.about)
+
+
+def _as_detection(notice: Notice) -> Detection:
+    return Detection(
+        by=notice.by,
+        service=notice.service,
+        at_s=notice.at,
+        detail=notice.about,
+        algorithm=notice.algorithm,
+    )

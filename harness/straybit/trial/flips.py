@@ -26,9 +26,12 @@ from straybit_faults.toxics import TOXICS, Content
 from straybit_faults.wire import Direction
 from straybit_faults.wires import find_wire
 
+MAX_LINKS_LISTED = 12
+"""An error message lists the known links only if there are no more than this."""
+
 
 class ToxicRequest(msgspec.Struct, frozen=True):
-    """The toxic of `flip` as the proxy's API expects it, for the proxy of `link`."""
+    """A request to the proxy of `link` to add the toxic that performs `flip`."""
 
     flip: str
     link: str
@@ -65,9 +68,9 @@ def BitFlip(  # noqa: N802 - a fault reads as a noun
 
     `message` is the kind of message, and `ordinal` its number, counted from 0.
     With `identity`, such as `SET order:*`, only matching messages are counted.
-    Instead of these, `value` aims at a text, such as `19.99`, in any protocol;
-    `ordinal` then counts its places.
-    `bit` is one of that text, by default one that leaves a plausible value.
+    Alternatively, `value` aims at a text, such as `19.99`, in any protocol.
+    `ordinal` then counts the occurrences of the text, and `bit` is counted from its start.
+    The default bit leaves a plausible value.
     `direction` is `up` for requests and `down` for replies.
     `repair` corrects the message's checksum after the flip.
     `control` does everything except change the bit.
@@ -81,29 +84,34 @@ def BitFlip(  # noqa: N802 - a fault reads as a noun
             )
         if not isinstance(bit, int | None):
             raise FlipIdError("a flip by value changes one bit")
-        later = (("ordinal", str(ordinal)),) if ordinal else ()
-        attributes = (
-            ("bit", str(_plausible(value) if bit is None else bit)),
-            *later,
-            ("text", value),
-        )
-        return _flip(link, direction, ToxicAim("bitflip", attributes), control=control)
+        return _make_flip(link, direction, _aim_at_value(value, bit, ordinal), control=control)
     if message is None or field is None or bit is None:
-        raise FlipIdError('a flip needs message=, field= and bit=, or a text as in value="19.99"')
+        raise FlipIdError('a flip needs either message=, field= and bit=, or value="19.99"')
     bits = (bit,) if isinstance(bit, int) else tuple(bit)
-    return _flip(
-        link, direction, FieldAim(message, ordinal, field, bits, repair, identity), control=control
-    )
+    aim = FieldAim(message, ordinal, field, bits, repair, identity)
+    return _make_flip(link, direction, aim, control=control)
 
 
-def _plausible(value: str) -> int:
-    """Return a bit that turns the first digit or letter into another one, but not into 0:
-    `09.99` is not JSON.
+def _aim_at_value(value: str, bit: int | None, ordinal: int) -> ToxicAim:
+    if bit is None:
+        bit = _plausible_bit(value)
+    attributes = [("bit", str(bit))]
+    if ordinal:
+        attributes.append(("ordinal", str(ordinal)))
+    attributes.append(("text", value))
+    return ToxicAim("bitflip", tuple(attributes))
+
+
+def _plausible_bit(value: str) -> int:
+    """Return a bit that turns the first digit into another digit, or letter into another letter.
+
+    A digit never becomes 0, because `09.99` is not valid JSON.
     """
-    for at, byte in enumerate(value.encode()):
+    for index, byte in enumerate(value.encode()):
         for bit in (3, 2, 1, 0):
-            if re.fullmatch(rb"\d[1-9]|[A-Za-z]{2}", bytes((byte, byte ^ 1 << bit))):
-                return 8 * at + bit
+            before_and_after = bytes((byte, byte ^ (1 << bit)))
+            if re.fullmatch(rb"\d[1-9]|[A-Za-z]{2}", before_and_after):
+                return 8 * index + bit
     return 0
 
 
@@ -115,19 +123,15 @@ def Toxic(type: str, link: str, *, direction: str = "up", **attributes: object) 
     by `message=` and `ordinal=`, or by `connection=` and `offset=`.
     `direction` is `up` for requests and `down` for replies. Raises FlipIdError as `BitFlip` does.
     """
-    return _flip(
-        link,
-        direction,
-        ToxicAim(type, tuple(sorted((n, str(value)) for n, value in attributes.items()))),
-    )
+    as_text = sorted((name, str(value)) for name, value in attributes.items())
+    return _make_flip(link, direction, ToxicAim(type, tuple(as_text)))
 
 
-def _flip(link: str, direction: str, aim: Aim, *, control: bool = False) -> Flip:
+def _make_flip(link: str, direction: str, aim: Aim, *, control: bool = False) -> Flip:
     if direction not in {"up", "down"}:
         raise FlipIdError(f"direction {direction!r} is neither up (caller to callee) nor down")
-    return Flip.parse(
-        str(Flip(Link.parse(link), Direction(direction), aim, control))
-    )  # checks what it was given
+    flip = Flip(Link.parse(link), Direction(direction), aim, control)
+    return Flip.parse(str(flip))  # parsing the id validates every part of it
 
 
 def require_flips(faults: Iterable[object]) -> None:
@@ -148,21 +152,21 @@ def require_flips(faults: Iterable[object]) -> None:
 
 
 def check_link(link: Link, links: Links) -> str:
-    """Return the link's wire.
+    """Return the name of the link's wire protocol.
 
     Raises FlipIdError for an unknown link; the message lists the known ones.
     """
     wires = links.wires(link.caller)
-    if str(link) not in wires:
-        known = sorted(links.wires())
-        others = (
-            f"there are {', '.join(known)}"
-            if 0 < len(known) <= 12
-            else "`straybit list links` names them"
-        )
-        hint = f"{link.caller} has {', '.join(sorted(wires))}" if wires else others
-        raise FlipIdError(f"there is no link {link}; {hint}")
-    return wires[str(link)]
+    if str(link) in wires:
+        return wires[str(link)]
+    all_links = sorted(links.wires())
+    if wires:
+        hint = f"{link.caller} has {', '.join(sorted(wires))}"
+    elif 0 < len(all_links) <= MAX_LINKS_LISTED:
+        hint = f"there are {', '.join(all_links)}"
+    else:
+        hint = "`straybit list links` names them"
+    raise FlipIdError(f"there is no link {link}; {hint}")
 
 
 def check_flip(flip: Flip, links: Links) -> None:
@@ -170,11 +174,12 @@ def check_flip(flip: Flip, links: Links) -> None:
 
     The message says what is possible.
     """
-    wire, aim = check_link(flip.link, links), flip.aim
+    wire = check_link(flip.link, links)
+    aim = flip.aim
     if isinstance(aim, OffsetAim):
         return
     if isinstance(aim, ToxicAim):
-        _attributes(flip, aim, wire)
+        _typed_attributes(flip, aim, wire)
         return
     place: dict[str, Any] = {}
     if isinstance(aim, FieldAim):
@@ -202,7 +207,7 @@ def toxic_of(flip: Flip, links: Links) -> ToxicRequest:
 
 
 def toxic_in(wire: str, flip: Flip) -> ToxicRequest:
-    """Return the same for a link that carries the protocol `wire`."""
+    """Return the toxic that performs this flip on a link that carries the protocol `wire`."""
     attributes: dict[str, Any]
     kind = "bitflip"
     match flip.aim:
@@ -216,22 +221,26 @@ def toxic_in(wire: str, flip: Flip) -> ToxicRequest:
                 "field": field,
                 "bits": list(bits),
             }
-            attributes |= {"repair": True} if repair else {}
+            if repair:
+                attributes["repair"] = True
         case DataAim(message, ordinal, fault):
             kind, _, argument = fault.partition(":")
             attributes = {"wire": wire, "message": message, "ordinal": ordinal}
-            attributes |= {"bytes": int(argument)} if kind == "truncate" else {}
-            attributes |= {"name": argument} if kind == "drop_header" else {}
+            if kind == "truncate":
+                attributes["bytes"] = int(argument)
+            elif kind == "drop_header":
+                attributes["name"] = argument
         case ToxicAim(kind) as aim:
-            attributes = _attributes(flip, aim, wire)
+            attributes = _typed_attributes(flip, aim, wire)
     if isinstance(flip.aim, FieldAim | DataAim) and flip.aim.identity is not None:
         attributes["identity"] = flip.aim.identity
-    attributes |= {"control": True} if flip.control else {}
+    if flip.control:
+        attributes["control"] = True
     return ToxicRequest(str(flip), str(flip.link), kind, flip.direction, attributes)
 
 
-def _attributes(flip: Flip, aim: ToxicAim, wire: str) -> dict[str, Any]:
-    """Return a toxic's attributes with their types.
+def _typed_attributes(flip: Flip, aim: ToxicAim, wire: str) -> dict[str, Any]:
+    """Return a toxic's attributes, converted from text to their types.
 
     Raises FlipIdError for a toxic that could never act.
     """
@@ -244,11 +253,11 @@ def _attributes(flip: Flip, aim: ToxicAim, wire: str) -> dict[str, Any]:
     if flip.control and not issubclass(toxic, Content):
         raise FlipIdError(f"toxic {aim.toxic} cannot be a control: it changes no message")
     given = dict(aim.attributes)
-    for name in given.keys() - {
-        *toxic.__struct_fields__
-    }:  # a toxic without its attributes would prove nothing
-        known = suggest_alternatives(name, toxic.__struct_fields__)
-        raise FlipIdError(f"toxic {aim.toxic} has no attribute {name!r}; {known}")
+    # The proxy would ignore a misspelt attribute, and the trial would then prove nothing.
+    for name in given:
+        if name not in toxic.__struct_fields__:
+            suggestion = suggest_alternatives(name, toxic.__struct_fields__)
+            raise FlipIdError(f"toxic {aim.toxic} has no attribute {name!r}; {suggestion}")
     if "message" in given:
         given.setdefault("wire", wire)
     try:

@@ -1,6 +1,4 @@
-"""A guard around a user's system:
-any error in one of its methods becomes one line that names the method.
-"""
+"""A wrapper that turns any error in a user's `System` into one line that names the method."""
 
 from __future__ import annotations
 
@@ -18,14 +16,14 @@ from straybit_faults.receipt import Receipt
 
 T = TypeVar("T")
 
-ENDED_S = 1.0
-"""How long to wait for the backend to report that a service has ended.
+EXIT_REPORT_TIMEOUT_S = 1.0
+"""How long to wait for the backend to report that a service has exited.
 
-Its clients may fail earlier.
+Clients of the service may fail before the backend knows.
 """
 
 
-_BUSY: WeakSet[System] = WeakSet()
+_SYSTEMS_IN_USE: WeakSet[System] = WeakSet()
 
 
 def call_guarded(owner: str, method: str, call: Callable[[], T], limit_s: float) -> T:
@@ -33,33 +31,34 @@ def call_guarded(owner: str, method: str, call: Callable[[], T], limit_s: float)
 
     Raises TargetError if it raises or takes over `limit_s` seconds.
     """
-    answers: list[T] = []
+    results: list[T] = []
     errors: list[BaseException] = []
 
-    def work() -> None:
+    def run() -> None:
         try:
-            answers.append(call())
+            results.append(call())
         except BaseException as error:
             errors.append(error)
 
-    thread = threading.Thread(target=work, name=f"straybit-{method}", daemon=True)
+    thread = threading.Thread(target=run, name=f"straybit-{method}", daemon=True)
     thread.start()
     thread.join(limit_s)
     if errors:
-        what = " ".join(f"{type(errors[0]).__name__}: {errors[0]}".split())
-        raise TargetError(f"{owner}.{method} raised {what}") from errors[0]
-    if not answers:
+        error = errors[0]
+        one_line = " ".join(f"{type(error).__name__}: {error}".split())
+        raise TargetError(f"{owner}.{method} raised {one_line}") from error
+    if not results:
         raise TargetError(
             f"{owner}.{method} did not return within {limit_s:g} s; "
             "put a timeout on what it waits for"
         )
-    return answers[0]
+    return results[0]
 
 
 class Guard(System):
     """Calls `system` for one trial.
 
-    Trials cannot share it, because `notices` returns each notice only once.
+    Trials cannot share a system, because `notices` returns each notice only once.
     """
 
     def __init__(self, system: System) -> None:
@@ -73,63 +72,66 @@ class Guard(System):
         self.application_replicas = system.application_replicas
         self._system = system
         self._name = type(system).__name__
-        self._exits: int | None = None  # known from the beginning of the trial
+        self._exits_before_trial: int | None = None  # set when the trial begins
 
     @contextmanager
     def turn(self) -> Iterator[None]:
         """Reserve the system for one trial. Raises TargetError if another trial is using it."""
-        if self._system in _BUSY:
+        if self._system in _SYSTEMS_IN_USE:
             raise TargetError(
                 f"{self._name} runs one trial at a time: end the other `with` block first"
             )
-        _BUSY.add(self._system)
-        self._exits = len(self.backend.exits())
+        _SYSTEMS_IN_USE.add(self._system)
+        self._exits_before_trial = len(self.backend.exits())
         try:
             yield
         finally:
-            _BUSY.discard(self._system)
+            _SYSTEMS_IN_USE.discard(self._system)
 
     def prepare(self, flips: Sequence[Flip]) -> Iterable[str]:
         """See System."""
         return [
             *self.backend.doubts(),
-            *self._all("prepare", str, lambda: self._system.prepare(flips)),
+            *self._call_for_list("prepare", str, lambda: self._system.prepare(flips)),
         ]
 
     def steady(self) -> Iterable[str]:
         """See System."""
-        return self._unless_ended(
-            lambda: self._all("steady", str, self._system.steady), self._ended()
+        return self._unless_crashed(
+            lambda: self._call_for_list("steady", str, self._system.steady), self._describe_exits()
         )
 
     def drive(self, link: str) -> Iterable[Answer]:
         """See System."""
-        return self._unless_ended(
-            lambda: self._all("drive", Answer, lambda: self._system.drive(link)), ()
+        return self._unless_crashed(
+            lambda: self._call_for_list("drive", Answer, lambda: self._system.drive(link)), ()
         )
 
     def reread(self) -> Iterable[Answer]:
         """See System."""
-        return self._unless_ended(lambda: self._all("reread", Answer, self._system.reread), ())
+        return self._unless_crashed(
+            lambda: self._call_for_list("reread", Answer, self._system.reread), ()
+        )
 
     def notices(self) -> Iterable[Notice]:
         """See System."""
-        notices = self._all("notices", Notice, self._system.notices)
+        notices = self._call_for_list("notices", Notice, self._system.notices)
         now = self.backend.clock.now()
-        if late := [notice for notice in notices if notice.at > now]:
-            raise TargetError(
-                f"{self._name}.notices: {late[0]} is in the future; "
-                "take `at` from backend.clock.now()"
-            )
+        for notice in notices:
+            if notice.at > now:
+                raise TargetError(
+                    f"{self._name}.notices: {notice} is in the future; "
+                    "take `at` from backend.clock.now()"
+                )
         return notices
 
     def golden(self) -> State:
         """See System."""
-        return self._state(self._system.golden)
+        return self._call_for_state(self._system.golden)
 
     def state(self) -> State:
         """See System."""
-        return self._unless_ended(lambda: self._state(self._system.state), {})
+        return self._unless_crashed(lambda: self._call_for_state(self._system.state), {})
 
     def felt(self, receipt: Receipt) -> float | None:
         """See System."""
@@ -141,62 +143,70 @@ class Guard(System):
 
     def lost(self) -> Iterable[str]:
         """See System."""
-        return self._all("lost", str, self._system.lost)
+        return self._call_for_list("lost", str, self._system.lost)
 
     def go_on(self) -> Iterator[Step]:
         """See System."""
-        return self._steps("go_on", self._system.go_on)
+        return self._call_for_steps("go_on", self._system.go_on)
 
     def aftershock(self) -> Iterator[Step]:
         """See System."""
-        return self._steps("aftershock", self._system.aftershock)
+        return self._call_for_steps("aftershock", self._system.aftershock)
 
     def _call(self, method: str, call: Callable[[], T]) -> T:
         return call_guarded(self._name, method, call, self._system.call_within_s)
 
-    def _ended(self) -> Iterator[str]:
-        """Yield a line for each service that has ended by itself since the trial began."""
-        yield from (f"{exit.service} has ended" for exit in self.backend.exits()[self._exits :])
+    def _describe_exits(self) -> Iterator[str]:
+        """Yield a line for each service that has exited by itself since the trial began."""
+        for exit in self.backend.exits()[self._exits_before_trial :]:
+            yield f"{exit.service} has exited"
 
-    def _unless_ended(self, ask: Callable[[], T], otherwise: T) -> T:
-        """Return what `ask` returns.
+    def _unless_crashed(self, call: Callable[[], T], fallback: T) -> T:
+        """Return the result of `call`, or `fallback` if it raises because a service has exited.
 
-        If it raises because a service has just ended, return `otherwise`.
         Few clients handle a crashed service, and the crash is an outcome of the trial,
         not an error of the target.
         """
         try:
-            return ask()
+            return call()
         except TargetError:
-            if self._exits is None or not self.backend.clock.wait_until(
-                lambda: any(self._ended()), ENDED_S
+            if self._exits_before_trial is None:
+                raise
+            if not self.backend.clock.wait_until(
+                lambda: any(self._describe_exits()), EXIT_REPORT_TIMEOUT_S
             ):
                 raise
-            return otherwise
+            return fallback
 
-    def _steps(self, method: str, call: Callable[[], Iterator[Step]]) -> Iterator[Step]:
+    def _call_for_steps(self, method: str, call: Callable[[], Iterator[Step]]) -> Iterator[Step]:
         steps = iter(self._call(method, call))
         end = object()
         while (step := self._call(method, lambda: next(steps, end))) is not end:
             yield step  # type: ignore[misc]  # `end` is never yielded
 
-    def _all(self, method: str, kind: type[T], call: Callable[[], Iterable[T]]) -> list[T]:
-        def ask() -> object:
-            found = call()
-            return found if isinstance(found, str) or not isinstance(found, Iterable) else [*found]
+    def _call_for_list(
+        self, method: str, item_type: type[T], call: Callable[[], Iterable[T]]
+    ) -> list[T]:
+        def call_and_consume() -> object:
+            # A generator runs the user's code while it is consumed, so that is guarded, too.
+            result = call()
+            if isinstance(result, str) or not isinstance(result, Iterable):
+                return result
+            return list(result)
 
-        found = self._call(method, ask)
-        if isinstance(found, list) and all(isinstance(one, kind) for one in found):
-            return found
+        result = self._call(method, call_and_consume)
+        if isinstance(result, list) and all(isinstance(item, item_type) for item in result):
+            return result
         raise TargetError(
-            f"{self._name}.{method} returned {found!r}; return a list of {kind.__name__}"
+            f"{self._name}.{method} returned {result!r}; return a list of {item_type.__name__}"
         )
 
-    def _state(self, call: Callable[[], State]) -> State:
+    def _call_for_state(self, call: Callable[[], State]) -> State:
         state = self._call("state", call)
-        if not isinstance(state, Mapping) or any(
-            not isinstance(one, Mapping | None) for one in state.values()
-        ):
+        is_valid = isinstance(state, Mapping) and all(
+            isinstance(facts, Mapping | None) for facts in state.values()
+        )
+        if not is_valid:
             raise TargetError(
                 f"{self._name}.state returned {state!r}; return {{service: {{fact: value}}}}"
             )

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 import msgspec
@@ -10,8 +10,9 @@ import msgspec
 from straybit.journal import records
 from straybit.journal.records import Detection, Local, TrialKind, TrialPhases
 from straybit.outcome import Evidence, by_luck, judge
-from straybit.target import Answer
+from straybit.trial.answers import is_misled
 from straybit.trial.evidence import Collector
+from straybit.trial.steady import MAX_PROBLEMS_SHOWN
 from straybit_faults.flip import Flip
 from straybit_faults.receipt import Receipt
 
@@ -19,207 +20,259 @@ NO_STATE = "the system has no state() to compare"
 
 
 class TrialState(msgspec.Struct, kw_only=True):
-    """The course of a trial, apart from its evidence. Times are monotonic seconds.
-
-    `start` is the zero point of the times in the record.
-    `doubt` says why the trial proves nothing, whatever was delivered.
-    `host` is true if the machine is to blame.
-    `hung` lists services that stopped answering.
-    `recovered_s` counts from the revert, or from the first stage of a restore.
-    Its limit is the budget `recovery`.
-    If it is None, `missing` says what was still wrong.
-    `away` lists services that the user paused, stopped or killed;
-    their absence was not caused by the flip.
-    `stored`: clients still got wrong data after the revert.
-    `survives`: the damage outlived the aftershock.
-    `latent`: the damage appeared only with the aftershock.
-    """
+    """What the phases of a trial have established. Times are monotonic seconds."""
 
     budgets: Mapping[str, float]
     start: float = 0.0
+    """The zero point of the times in the record."""
     title: str = ""
     replay: str = ""
+
+    # Validity
     doubt: str = ""
+    """Why the trial proves nothing, even if its flips were delivered."""
     host: bool = False
-    hung: tuple[str, ...] = ()
-    away: tuple[str, ...] = ()
-    missing: tuple[str, ...] = ()
-    stored: bool = False
-    sticky: bool = False
-    survives: bool = False
-    latent: bool = False
+    """Whether the machine is to blame for `doubt`."""
+    delivered_late: bool = False
+    """Whether the trial stopped waiting before every flip was delivered."""
+
+    # Recovery
     reverted: float | None = None
+    """When the fault was removed."""
     recovered_s: float | None = None
-    recovery: str = "recovered"
+    """How long the recovery took, or None if the system did not recover."""
+    recovery_budget: str = "recovered"
+    """The name of the budget that limits `recovered_s`."""
+    problems: tuple[str, ...] = ()
+    """What was still wrong, if the system did not recover."""
+    hung: tuple[str, ...] = ()
+    """The services that stopped responding."""
+    away: tuple[str, ...] = ()
+    """A line for each service that the test itself paused, stopped or killed."""
+
+    # Damage
+    stored: bool = False
+    """Whether clients still got wrong data after the revert."""
+    sticky: bool = False
+    """Whether any damage remained after the recovery."""
+    survives_aftershock: bool = False
+    latent: bool = False
+    """Whether the damage appeared only with the aftershock."""
+
+    def mark_not_recovered(self, problems: Iterable[str]) -> None:
+        """Record that the system did not recover, and why."""
+        self.problems = tuple(problems)
+        self.recovered_s = None
+
+    def describe_problems(self) -> str:
+        """Return the first few `problems` as one line."""
+        return "; ".join(self.problems[:MAX_PROBLEMS_SHOWN])
+
+    @property
+    def recovery_limit_s(self) -> float:
+        """The budget for the recovery, in seconds."""
+        return self.budgets[self.recovery_budget]
+
+    @property
+    def recovered_late(self) -> bool:
+        """Whether the system recovered, but not within its budget."""
+        return self.recovered_s is not None and self.recovered_s > self.recovery_limit_s
+
+    @property
+    def recovered_within_twice_the_budget(self) -> bool:
+        """Whether the system recovered soon enough for busy processors to explain a delay."""
+        return self.recovered_s is not None and self.recovered_s <= 2 * self.recovery_limit_s
 
 
 def make_record(
-    id_: str, flips: Sequence[Flip], course: TrialState, seen: Collector
+    id_: str, flips: Sequence[Flip], state: TrialState, collector: Collector
 ) -> records.Trial:
     """Judge a finished trial and return its record."""
-    detections = seen.detections()
-    evidence = _evidence(course, seen, detections)
-    reached = (*seen.spread.reached, *_served(seen))
+    delivery = collector.delivery
+    spread = collector.spread
+    reread = collector.answers.reread
+    detections = collector.detections()
+    evidence = _evidence(state, collector, detections)
+    reached = (*spread.reached, *_links_with_wrong_answers(collector))
+    receipts = [
+        msgspec.structs.replace(receipt, felt=delivery.read_at.get(receipt.seq))
+        for receipt in delivery.receipts
+    ]
+    believed_s = {
+        server: round(at - state.start, 6) for server, at in spread.first_wrong_at.items()
+    }
+    is_control = all(flip.control for flip in flips)
     return trial_record(
         id_,
         evidence,
-        course,
-        [
-            msgspec.structs.replace(receipt, felt=seen.felt.get(receipt.seq))
-            for receipt in seen.receipts
-        ],
+        state,
+        receipts,
         detections,
-        kind=TrialKind.CONTROL if all(flip.control for flip in flips) else TrialKind.FAULT,
-        why=next(_why(course, seen, evidence)),
+        kind=TrialKind.CONTROL if is_control else TrialKind.FAULT,
+        why=next(_reasons(state, collector, evidence)),
         flips=tuple(str(flip) for flip in flips),
-        unread=seen.unread(),
-        unattributed=seen.unattributed(),
-        local=_local(course, seen, evidence),
+        unread=delivery.unconfirmed_receivers(),
+        unattributed=collector.unattributed(),
+        local=_effect_on_receiver(state, collector, evidence),
         blast_radius=len(reached),
         reached=reached,
-        believed_s={name: round(at - course.start, 6) for name, at in seen.spread.believed.items()},
-        depth=seen.spread.depth,
-        sticky=course.sticky,
-        half_life=seen.spread.half_life,
-        survives_restart=course.survives,
-        requests=len(seen.reread),
-        requests_lost=sum(answer.lost for answer in seen.reread),
+        believed_s=believed_s,
+        depth=spread.depth,
+        sticky=state.sticky,
+        half_life=spread.half_life,
+        survives_restart=state.survives_aftershock,
+        requests=len(reread),
+        requests_lost=sum(answer.lost for answer in reread),
     )
 
 
 def trial_record(
     id_: str,
     evidence: Evidence,
-    course: TrialState,
+    state: TrialState,
     receipts: Sequence[Receipt],
     detections: Sequence[Detection],
-    **more: Any,  # noqa: ANN401 - other members of the record
+    **other_fields: Any,  # noqa: ANN401 - passed on to the record
 ) -> records.Trial:
     """Judge the evidence and return the record. Receipts and detections have monotonic times."""
-    sent = min((receipt.sent for receipt in receipts if receipt.sent is not None), default=None)
+    sent_at = min((receipt.sent for receipt in receipts if receipt.sent is not None), default=None)
+    relative_detections = tuple(
+        msgspec.structs.replace(detection, at_s=_since(state.start, detection.at_s))
+        for detection in detections
+    )
     return records.Trial(
         id=id_,
-        title=course.title,
+        title=state.title,
         outcome=judge(evidence),
-        at_s=_since(course.start, sent),
-        receipts=tuple(receipt.relative_to(course.start) for receipt in receipts),
+        at_s=_since(state.start, sent_at),
+        receipts=tuple(receipt.relative_to(state.start) for receipt in receipts),
         detected_by=evidence.detected_by,
-        detections=tuple(
-            msgspec.structs.replace(one, at_s=_since(course.start, one.at_s)) for one in detections
-        ),
+        detections=relative_detections,
         by_luck=by_luck(evidence.detected_by),
-        phases=TrialPhases() if sent is None else _phases(sent, course, receipts, detections),
-        budgets=dict(course.budgets),
-        host=course.host,
-        replay=course.replay,
-        **more,
+        phases=_phase_times(sent_at, state, receipts, detections),
+        budgets=dict(state.budgets),
+        host=state.host,
+        replay=state.replay,
+        **other_fields,
     )
 
 
-def is_misled(answer: Answer) -> bool:
-    """Return whether a client got wrong data and did not notice."""
-    return bool(answer.wrong) and not answer.noticed_by
-
-
-def _answers(seen: Collector) -> tuple[Answer, ...]:
-    return (*seen.answers, *seen.reread)
-
-
-def _evidence(course: TrialState, seen: Collector, detections: Sequence[Detection]) -> Evidence:
-    limit_s = course.budgets[course.recovery]
-    late = course.recovered_s is not None and course.recovered_s > limit_s
-    return Evidence(
-        delivered=seen.delivered,
-        golden_ok=not course.doubt,
-        host_ok=not seen.host_troubles(),
-        spread=0 if course.latent else len(seen.spread.reached),
-        latent=course.latent,
-        adopted=seen.spread.adopted or course.stored,
-        served=any(map(is_misled, _answers(seen))),
-        detected_by=tuple(sorted({d.by for d in detections})),
-        crashed=seen.crashed(),
-        hung=bool(course.hung or seen.hung),
-        lost=bool(seen.lost),
-        degraded=(
-            f"steady again after {course.recovered_s:.2f} s, over the budget of {limit_s:g} s",
+def _evidence(state: TrialState, collector: Collector, detections: Sequence[Detection]) -> Evidence:
+    exceeded_budgets = []
+    if state.recovered_late:
+        exceeded_budgets.append(
+            f"steady again after {state.recovered_s:.2f} s, "
+            f"over the budget of {state.recovery_limit_s:g} s"
         )
-        if late
-        else (),
-        recovered=course.recovered_s is not None or bool(course.away),
+    return Evidence(
+        delivered=collector.delivery.is_complete,
+        golden_ok=not state.doubt,
+        host_ok=not collector.host_problems(),
+        spread=0 if state.latent else len(collector.spread.reached),
+        latent=state.latent,
+        adopted=collector.spread.adopted or state.stored,
+        served=any(map(is_misled, collector.answers)),
+        detected_by=tuple(sorted({detection.by for detection in detections})),
+        crashed=collector.crashed(),
+        hung=bool(state.hung or collector.hung_requests),
+        lost=bool(collector.lost_requests),
+        degraded=tuple(exceeded_budgets),
+        recovered=state.recovered_s is not None or bool(state.away),
     )
 
 
-def _served(seen: Collector) -> tuple[str, ...]:
+def _links_with_wrong_answers(collector: Collector) -> list[str]:
     """Return the client links that served wrong data, not counting the flipped reply itself."""
-    flipped = {(receipt.proxy, receipt.identity) for receipt in seen.receipts}
-    wrong = filter(is_misled, _answers(seen))
-    return tuple(
-        sorted({a.link for a in wrong if a.request and (a.link, a.request) not in flipped})
-    )
+    flipped = {(receipt.proxy, receipt.identity) for receipt in collector.delivery.receipts}
+    links = set()
+    for answer in collector.answers:
+        if is_misled(answer) and answer.request and (answer.link, answer.request) not in flipped:
+            links.add(answer.link)
+    return sorted(links)
 
 
-def _why(course: TrialState, seen: Collector, evidence: Evidence) -> Iterator[str]:
-    """Yield the reasons for the outcome, in order of precedence.
-
-    The first one is the reason to report.
-    """
+def _reasons(state: TrialState, collector: Collector, evidence: Evidence) -> Iterator[str]:
+    """Yield the reasons for the outcome, worst first. Only the first one is reported."""
     if not (evidence.delivered and evidence.golden_ok and evidence.host_ok):
-        yield "; ".join(seen.host_troubles()) or course.doubt or "the flip was not delivered"
-    if seen.spread.ever:
-        yield seen.spread.example()
-    yield from (f"{a.request} {a.wrong}".strip() for a in _answers(seen) if is_misled(a))
-    if course.stored:
-        yield course.missing[0]
-    if not evidence.crashed and (
-        late := [name for name in course.hung if name in seen.spread.late]
-    ):
-        yield f"{', '.join(late)} fell behind and did not catch up"
-    if evidence.crashed or course.hung:
-        ended, silent = (", ".join(names) or "none" for names in (evidence.crashed, course.hung))
-        yield f"ended: {ended}; silent: {silent}{seen.last_words()}"
-    yield from (
-        f"{answer.request or 'a client'} waited for an answer until it was killed"
-        for answer in seen.hung
-    )
+        yield "; ".join(collector.host_problems()) or state.doubt or "the flip was not delivered"
+
+    # Wrong data
+    if collector.spread.all_damage:
+        yield collector.spread.example()
+    for answer in collector.answers:
+        if is_misled(answer):
+            yield f"{answer.request} {answer.wrong}".strip()
+    if state.stored:
+        yield state.problems[0]
+
+    # Crashes and hangs
+    if evidence.crashed or state.hung:
+        yield _describe_failed_services(evidence.crashed, state.hung, collector)
+    for answer in collector.hung_requests:
+        yield f"{answer.request or 'a client'} waited for an answer until it was killed"
+
+    # Lesser effects
     yield from evidence.degraded
     if not evidence.recovered:
-        yield f"never steady again: {'; '.join(course.missing[:3])}"
+        yield f"never steady again: {state.describe_problems()}"
     if evidence.detected_by:
         yield f"noticed by {', '.join(evidence.detected_by)}, and no wrong value was accepted"
-    yield from (f"{answer.request or 'a client'} got no answer" for answer in seen.lost)
-    unread = (
-        f"; acknowledged by {', '.join(seen.unread())}, but possibly not read"
-        if seen.unread()
-        else ""
-    )
-    yield f"nobody noticed, {'nothing differs' if seen.spread.golden else NO_STATE}{unread}"
+    for answer in collector.lost_requests:
+        yield f"{answer.request or 'a client'} got no answer"
+    yield _describe_no_effect(collector)
 
 
-def _local(course: TrialState, seen: Collector, evidence: Evidence) -> Local:
-    if any(map(seen.spread.is_receiver, evidence.crashed)):
+def _describe_failed_services(
+    crashed: Sequence[str], hung: Sequence[str], collector: Collector
+) -> str:
+    lagging = [service for service in hung if service in collector.spread.lagging]
+    if lagging and not crashed:
+        return f"{', '.join(lagging)} fell behind and did not catch up"
+    parts = [f"ended: {', '.join(crashed) or 'none'}", f"silent: {', '.join(hung) or 'none'}"]
+    if log_line := collector.describe_last_log_line():
+        parts.append(log_line)
+    return "; ".join(parts)
+
+
+def _describe_no_effect(collector: Collector) -> str:
+    comparison = "nothing differs" if collector.spread.baseline else NO_STATE
+    description = f"nobody noticed, {comparison}"
+    if receivers := collector.delivery.unconfirmed_receivers():
+        description += f"; acknowledged by {', '.join(receivers)}, but possibly not read"
+    return description
+
+
+def _effect_on_receiver(state: TrialState, collector: Collector, evidence: Evidence) -> Local:
+    is_receiver = collector.spread.is_receiver
+    if any(map(is_receiver, evidence.crashed)):
         return Local.CRASHED
-    if any(map(seen.spread.is_receiver, course.hung)):
+    if any(map(is_receiver, state.hung)):
         return Local.HUNG
-    if course.stored:
+    if state.stored:
         return Local.STORED
     if evidence.adopted or evidence.served:
         return Local.ADOPTED
     return Local.REFUSED if evidence.detected_by else Local.IGNORED
 
 
-def _phases(
-    sent: float, course: TrialState, receipts: Sequence[Receipt], detections: Sequence[Detection]
+def _phase_times(
+    sent_at: float | None,
+    state: TrialState,
+    receipts: Sequence[Receipt],
+    detections: Sequence[Detection],
 ) -> TrialPhases:
-    felt = max((receipt.felt for receipt in receipts if receipt.felt is not None), default=None)
-    noticed = min((each.at_s for each in detections if each.at_s is not None), default=None)
+    if sent_at is None:
+        return TrialPhases()
+    read_times = [receipt.felt for receipt in receipts if receipt.felt is not None]
+    detection_times = [detection.at_s for detection in detections if detection.at_s is not None]
     return TrialPhases(
-        felt_s=_since(sent, felt),
-        detected_s=_since(sent, noticed),
-        reverted_s=_since(sent, course.reverted),
-        recovered_s=course.recovered_s,
+        felt_s=_since(sent_at, max(read_times, default=None)),
+        detected_s=_since(sent_at, min(detection_times, default=None)),
+        reverted_s=_since(sent_at, state.reverted),
+        recovered_s=state.recovered_s,
     )
 
 
 def _since(start: float, moment: float | None) -> float | None:
-    """Return the seconds from `start` to `moment`, or None if that never came."""
+    """Return the seconds from `start` to `moment`, or None if there is no such moment."""
     return None if moment is None else round(moment - start, 6)

@@ -1,6 +1,4 @@
-"""Wait for a steady state:
-several probes in a row, 100 ms apart, that find nothing wrong for a while.
-"""
+"""Wait for a steady state: several probes in a row that find nothing wrong."""
 
 from __future__ import annotations
 
@@ -11,14 +9,16 @@ import msgspec
 from straybit.target import Time
 
 PROBES = 5
+"""How many good probes in a row make a steady state."""
 EVERY_S = 0.1
+"""The time from the start of one probe to the start of the next."""
+MAX_PROBLEMS_SHOWN = 3
 
 
 class Steady(msgspec.Struct, frozen=True):
-    """A series of good probes:
-    the first began at `since` and the last ended at `at`, on the monotonic clock.
+    """A series of good probes, with times on the monotonic clock.
 
-    `first_ended` is the time from which the system was known to work.
+    The first probe began at `since` and ended at `first_ended`. The last one ended at `at`.
     """
 
     since: float
@@ -31,14 +31,16 @@ class NotSteadyError(RuntimeError):
     """The system did not become steady within its budget.
 
     `missing` lists what was wrong at the last failed probe.
-    `came_back` means that probes in between found nothing wrong: the system works at times.
+    `came_back` means that some probes found nothing wrong, so the system works intermittently.
     """
 
     def __init__(
         self, budget_s: float, missing: tuple[str, ...], *, came_back: bool = False
     ) -> None:
-        more = f" and {len(missing) - 3} more" if len(missing) > 3 else ""
-        super().__init__(f"not steady within {budget_s:g} s: {'; '.join(missing[:3])}{more}")
+        message = f"not steady within {budget_s:g} s: {'; '.join(missing[:MAX_PROBLEMS_SHOWN])}"
+        if len(missing) > MAX_PROBLEMS_SHOWN:
+            message += f" and {len(missing) - MAX_PROBLEMS_SHOWN} more"
+        super().__init__(message)
         self.missing = missing
         self.came_back = came_back
 
@@ -54,30 +56,31 @@ def await_steady(
 ) -> Steady:
     """Probe until `probes` or more in a row find nothing wrong for `for_s` seconds.
 
-    They start `every_s` apart.
+    The probes start `every_s` seconds apart.
     Raises NotSteadyError at the first probe that finds something wrong and ends after `budget_s`.
     A series of good probes that began in time is completed,
     so slow probes do not make a healthy system look broken.
     """
     deadline = clock.now() + budget_s
     since = first_ended = 0.0
-    good = 0
+    good_in_a_row = 0
     came_back = False
     while True:
         began = clock.now()
-        missing = tuple(probe())
+        problems = tuple(probe())
         now = clock.now()
-        if missing:
+        if problems:
             if now >= deadline:
-                raise NotSteadyError(budget_s, missing, came_back=came_back)
-            good = 0
+                raise NotSteadyError(budget_s, problems, came_back=came_back)
+            good_in_a_row = 0
         else:
-            if not good:
-                since, first_ended = began, now
-            good += 1
+            if good_in_a_row == 0:
+                since = began
+                first_ended = now
+            good_in_a_row += 1
             came_back = True
-            if good >= probes and now - since >= for_s:
-                return Steady(since, now, good, first_ended)
+            if good_in_a_row >= probes and now - since >= for_s:
+                return Steady(since, now, good_in_a_row, first_ended)
         clock.pause(max(0.0, began + every_s - now))
 
 
@@ -93,12 +96,12 @@ def await_nothing_wrong(
 
     Return what is still wrong.
     """
-    wrong: tuple[str, ...] = ()
+    problems: tuple[str, ...] = ()
 
-    def is_over() -> bool:
-        nonlocal wrong
-        wrong = tuple(probe())
-        return not wrong or bool(give_up())
+    def should_stop() -> bool:
+        nonlocal problems
+        problems = tuple(probe())
+        return not problems or bool(give_up())
 
-    clock.wait_until(is_over, within_s, every_s=every_s)
-    return wrong
+    clock.wait_until(should_stop, within_s, every_s=every_s)
+    return problems

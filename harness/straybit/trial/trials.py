@@ -19,7 +19,7 @@ from straybit_faults.flip import Flip
 class Trials:
     """Creates the trials of one test on a running system.
 
-    `on_trial` is called with the replay command of each.
+    `on_trial` is called with the replay command of each new trial.
     """
 
     system: System
@@ -30,9 +30,9 @@ class Trials:
     made: tuple[Trial, ...] = ()
     """Every trial, in order. A trial that was ended by an exception has no record."""
     unnamed: dict[Trial, TrialFailed] | None = None
-    """Failures to raise at the end of the test if it has not named these outcomes.
+    """Failures that are raised at the end of the test, unless it calls `expect_outcome` first.
 
-    None if they are raised at once.
+    None means that failures are raised at once.
     """
     recoveries: tuple[Recovery, ...] = ()
     """Every recovery that the test measured, in order."""
@@ -66,12 +66,13 @@ def replay_command(
     system: System, flips: Sequence[Flip], budgets: Mapping[str, float], *, aftershock: bool = False
 ) -> str:
     """Return the command that replays these flips, or an empty string if there is none."""
-    if not system.found_as:
-        line = system.replay_command(flips, budgets)
-        return f"{line} --aftershock" if line and aftershock else line
-    return target_command(
-        system.found_as, flips, getattr(system.backend, "seed", 0), budgets, aftershock=aftershock
-    )
+    if system.found_as:
+        seed = getattr(system.backend, "seed", 0)
+        return target_command(system.found_as, flips, seed, budgets, aftershock=aftershock)
+    command = system.replay_command(flips, budgets)
+    if command and aftershock:
+        command += " --aftershock"
+    return command
 
 
 def target_command(
@@ -79,5 +80,6 @@ def target_command(
 ) -> str:
     """Return the command that replays these flips on the target `name`."""
     words = ["straybit", "replay", *map(str, flips), "--target", name]
-    words += ["--aftershock"] if aftershock else []
+    if aftershock:
+        words.append("--aftershock")
     return shlex.join([*words, *options_of("process", seed, budgets)])

@@ -1,6 +1,4 @@
-"""A client that records each write in the ledger before sending it,
-and again when it gets the reply.
-"""
+"""An S3 client that records its writes in the ledger, and checks its reads against it."""
 
 from __future__ import annotations
 
@@ -37,8 +35,9 @@ class LedgerClient:
         return self._s3.create_bucket(self._bucket)
 
     def put(self, key: str, body: bytes) -> Reply:
-        """Write an object, and record it as acknowledged, refused (a 4xx),
-        or uncertain (a 5xx or no reply).
+        """Write an object and record the result.
+
+        A 4xx status counts as refused. After a 5xx status or no reply, the write stays uncertain.
         """
         write = self._ledger.begin(key, body)
         reply = self._s3.put(self._bucket, key, body)
@@ -49,13 +48,15 @@ class LedgerClient:
         return reply
 
     def get(self, key: str) -> Stored:
-        """Read an object and judge it:
-        right, wrong, lost (certainly absent) or error (no value was read).
-        """
+        """Read an object, and return the reply with the ledger's verdict on it."""
         reply = self._s3.get(self._bucket, key)
-        absent = reply.status == 404
-        outcome = reply.body if reply.ok else None if absent else OSError(reply.code)
-        return Stored(key, self._ledger.check(key, outcome), reply)
+        if reply.ok:
+            verdict = self._ledger.check(key, reply.body)
+        elif reply.status == 404:
+            verdict = self._ledger.check(key, None)
+        else:
+            verdict = self._ledger.check(key, OSError(reply.code))
+        return Stored(key, verdict, reply)
 
     def close(self) -> None:
         """Close the client's connections."""

@@ -2,9 +2,8 @@
 
 Theory of operation.
 Every write has a start and, once it is acknowledged, an end; both are numbers from one counter.
-The value of an acknowledged write is ruled out only
-if another acknowledged write started after its end
-(and ended before the read started): if two writes overlapped, either may have won.
+An acknowledged value is ruled out only by a later write: one that started after this one ended,
+and was acknowledged before the read started. If two writes overlapped, either may have won.
 The value of a refused write is never valid.
 An unanswered write may take effect now, later, or never.
 The ledger stores digests, not bytes.
@@ -20,7 +19,7 @@ from enum import StrEnum
 
 import msgspec
 
-Outcome = bytes | None | Exception
+ReadResult = bytes | None | Exception
 """The result of a read: a body, None if there is no object, or an error."""
 
 
@@ -36,7 +35,7 @@ class ReadVerdict(StrEnum):
 
 
 class ValueDigest(msgspec.Struct, frozen=True):
-    """A value's size, its MD5 (to compare with an ETag) and its SHA-256 (which decides)."""
+    """A value's size, its MD5 (to compare with an ETag) and its SHA-256 (to compare values)."""
 
     size: int
     md5: str
@@ -54,15 +53,13 @@ class Write(msgspec.Struct, frozen=True):
     began: int
 
 
-class _Settled(msgspec.Struct, frozen=True):
+class _AckedWrite(msgspec.Struct, frozen=True):
     write: Write
     ended: int
 
 
 def payload(seed: int, key: str, size: int, number: int = 0) -> bytes:
-    """Return `size` bytes that depend only on seed, key and number (SHAKE-128),
-    on every machine and version.
-    """
+    """Return `size` pseudo-random bytes, which are the same on every machine and version."""
     return hashlib.shake_128(f"{seed}/{key}/{number}".encode()).digest(size)
 
 
@@ -78,9 +75,9 @@ class Ledger:
     def __init__(self, seed: int = 0) -> None:
         self.seed = seed
         self._lock = threading.Lock()
-        self._clock = itertools.count(1)
-        self._open: dict[str, set[Write]] = {}
-        self._acked: dict[str, list[_Settled]] = {}
+        self._counter = itertools.count(1)
+        self._pending: dict[str, set[Write]] = {}
+        self._acked: dict[str, list[_AckedWrite]] = {}
 
     def payload(self, key: str, size: int, number: int = 0) -> bytes:
         """Return the payload of `key` for this ledger's seed."""
@@ -90,42 +87,46 @@ class Ledger:
         """Record that a write of `data` starts; None means a delete."""
         value = None if data is None else digest(data)
         with self._lock:
-            write = Write(key, value, began=next(self._clock))
-            self._open.setdefault(key, set()).add(write)
+            write = Write(key, value, began=next(self._counter))
+            self._pending.setdefault(key, set()).add(write)
         return write
 
     def ack(self, write: Write) -> None:
         """Record that the write was acknowledged."""
         with self._lock:
-            self._open[write.key].remove(write)
-            self._acked.setdefault(write.key, []).append(_Settled(write, next(self._clock)))
+            self._pending[write.key].remove(write)
+            self._acked.setdefault(write.key, []).append(_AckedWrite(write, next(self._counter)))
 
     def refuse(self, write: Write) -> None:
         """Record that the write was certainly refused (a 4xx): its value is never valid.
 
-        Leave other failures open.
+        After any other failure, call neither this nor `ack`.
         """
         with self._lock:
-            self._open[write.key].remove(write)
+            self._pending[write.key].remove(write)
 
     def mark(self) -> int:
         """Return the current count: pass it as `since` for a read during which others may write."""
         with self._lock:
-            return next(self._clock)
+            return next(self._counter)
 
     def expected(self, key: str, since: int | None = None) -> frozenset[ValueDigest | None]:
-        """Return the valid values (None:
-        no object) for a read that started at `since`, by default for one made now.
+        """Return the values that a read may return; None stands for a missing object.
+
+        `since` is the `mark` at which the read started. By default, it starts now.
         """
         with self._lock:
             acked = self._acked.get(key, [])
-            settled = [b for b in acked if since is None or b.ended <= since]
-            latest = max((b.write.began for b in settled), default=0)
-            values = {a.write.value for a in acked if a.ended >= latest}
-            values |= {write.value for write in self._open.get(key, ())}
-        return frozenset(values if latest else values | {None})
+            before_read = [entry for entry in acked if since is None or entry.ended <= since]
+            # The write that began last has replaced all writes that had ended by then.
+            last_began = max((entry.write.began for entry in before_read), default=0)
+            values = {entry.write.value for entry in acked if entry.ended >= last_began}
+            values |= {write.value for write in self._pending.get(key, ())}
+        if not before_read:
+            values.add(None)
+        return frozenset(values)
 
-    def check(self, key: str, outcome: Outcome, since: int | None = None) -> ReadVerdict:
+    def check(self, key: str, outcome: ReadResult, since: int | None = None) -> ReadVerdict:
         """Judge one read of `key`; for `since`, see `expected`."""
         if isinstance(outcome, Exception):
             return ReadVerdict.ERROR
@@ -137,7 +138,7 @@ class Ledger:
     def keys(self) -> tuple[str, ...]:
         """Return every key for which a write has started, sorted by name."""
         with self._lock:
-            return tuple(sorted(self._open))
+            return tuple(sorted(self._pending))
 
     def acknowledged(self) -> tuple[str, ...]:
         """Return the keys that must exist: a read that finds no object has lost a write."""

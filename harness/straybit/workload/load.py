@@ -14,10 +14,12 @@ import msgspec
 T = TypeVar("T")
 U = TypeVar("U")
 
-WIDTH = 4
-"""Number of clients for each request that a region starts within one deadline;
-more would only queue.
+CLIENTS_PER_REQUEST = 4
+"""How many clients to have for each request that a region starts within one deadline.
+
+More would only queue.
 """
+MIN_CLIENTS = 4
 
 
 class RequestResult(msgspec.Struct, frozen=True):
@@ -59,7 +61,7 @@ class WorkerPool(Protocol):
     def each(self, work: Callable[[T], U], items: Iterable[T]) -> list[U]:
         """Call `work` for every item and return the results in order.
 
-        Raises the first error when all have ended.
+        Waits for all calls, then raises the first error.
         """
 
     def close(self) -> None:
@@ -80,14 +82,12 @@ class Scheduler(Protocol):
 
 
 class Load:
-    """Open-loop requests: each region has a constant rate,
-    whether or not earlier requests have ended.
+    """Sends requests at a constant rate per region, without waiting for earlier ones to finish.
 
     Use it as a context manager.
-    `request(region, number)` performs one request within `deadline_s`, and returns
-    whether it succeeded. `rates` has the requests per second by region.
-    `now` returns the time of the run in seconds,
-    and `started_s` is when the load was created.
+    `request(region, number)` performs one request within `deadline_s` and returns its success.
+    `rates` has the requests per second by region.
+    `now` returns the time of the run in seconds; `started_s` is when the load was created.
     Requests that cannot start because every client is busy count as failed,
     as if the clients had given up.
     """
@@ -103,18 +103,18 @@ class Load:
     ) -> None:
         self._request = request
         self._rates = dict(rates)
-        self._widths = {region: width(rate, deadline_s) for region, rate in rates.items()}
+        self._client_limits = {region: width(rate, deadline_s) for region, rate in rates.items()}
         self._now = now
         self._clock = clock
         self._samples: list[RequestResult] = []
-        self._under_way: dict[tuple[str, int], float] = {}
+        self._in_progress: dict[tuple[str, int], float] = {}
         self._lock = threading.Lock()
         self.started_s = now()
 
     def __enter__(self) -> Self:
         """Start sending requests."""
         self._stop = self._clock.event()
-        self._clients = self._clock.workers(sum(self._widths.values()), "straybit-load")
+        self._clients = self._clock.workers(sum(self._client_limits.values()), "straybit-load")
         self._pacers = self._clock.workers(len(self._rates), "straybit-pace")
         for region in self._rates:
             self._pacers.submit(partial(self._pace, region))
@@ -137,18 +137,20 @@ class Load:
             return tuple(self._samples)
 
     def settled_s(self) -> float:
-        """Return a time such that all requests that began before it have ended."""
+        """Return a time such that all requests that began before it have finished."""
         now = self._now()
         with self._lock:
-            return min(self._under_way.values(), default=now)
+            return min(self._in_progress.values(), default=now)
 
     def success(self, region: str, since_s: float, until_s: float) -> Success:
-        """Count the region's requests that began in [since_s, until_s) and have ended."""
+        """Count the region's requests that began in [since_s, until_s) and have finished."""
         with self._lock:
-            hits = [
-                s.ok for s in self._samples if s.region == region and since_s <= s.at_s < until_s
+            results = [
+                sample.ok
+                for sample in self._samples
+                if sample.region == region and since_s <= sample.at_s < until_s
             ]
-        return Success(sum(hits), len(hits))
+        return Success(ok=sum(results), total=len(results))
 
     def worst(self, since_s: float, until_s: float) -> float:
         """Return the lowest share of success of any region in that period."""
@@ -177,18 +179,19 @@ class Load:
         """Count a request, and return whether there is a client for it."""
         at_s = self._now()
         with self._lock:
-            begins = sum(busy == region for busy, _ in self._under_way) < self._widths[region]
-            if begins:
-                self._under_way[region, number] = at_s
-            else:
+            busy_clients = sum(other_region == region for other_region, _ in self._in_progress)
+            if busy_clients >= self._client_limits[region]:
                 self._samples.append(RequestResult(region, at_s, ok=False))
-        return begins
+                return False
+            self._in_progress[region, number] = at_s
+            return True
 
     def _end(self, region: str, number: int, ok: bool) -> None:
         with self._lock:
-            self._samples.append(RequestResult(region, self._under_way.pop((region, number)), ok))
+            began_s = self._in_progress.pop((region, number))
+            self._samples.append(RequestResult(region, began_s, ok))
 
 
 def width(rate: float, deadline_s: float) -> int:
     """Return the maximum number of concurrent requests in a region."""
-    return max(4, int(WIDTH * rate * deadline_s))
+    return max(MIN_CLIENTS, int(CLIENTS_PER_REQUEST * rate * deadline_s))

@@ -1,4 +1,4 @@
-"""Makes botocore before 1.36 send and verify the same checksums as later versions.
+"""Make botocore before 1.36 send and verify the same checksums as later versions.
 
 Version 1.36 added the settings `request_checksum_calculation` and `response_checksum_validation`.
 Earlier versions add a Content-MD5 to every upload that has no other checksum,
@@ -21,9 +21,7 @@ def has_checksum_settings() -> bool:
 
 
 def emulate_checksum_settings(client: S3Client, calculate: str) -> None:
-    """Make an old client behave as if both settings were `calculate`:
-    `when_required` or `when_supported`.
-    """
+    """Emulate both settings with the value `calculate`: `when_required` or `when_supported`."""
     from botocore import utils  # noqa: PLC0415 - as above
 
     handlers = vars(utils)  # the type stubs describe the newest version

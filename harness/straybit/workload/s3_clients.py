@@ -1,8 +1,8 @@
-"""Unmodified boto3 clients as of 2008 and of today, one per mode, and what each of them notices.
+"""Unmodified boto3 clients, configured to send the checksums of 2008 or of today.
 
 What can be noticed depends on what a client sends (observed with botocore 1.44):
 over plain HTTP, today's defaults send a CRC32 and sign the SHA-256 of the body;
-a client of early 2008 sent neither, and sent a Content-MD5 only if its author had thought of it.
+a client of early 2008 sent neither, and sent a Content-MD5 only if the caller supplied one.
 A mode sends the same checksums with every supported version of botocore.
 Retries are off, because a retry hides the fault.
 HTTP_PROXY is ignored: every endpoint is a link's listener on this machine,
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from botocore.awsrequest import AWSPreparedRequest, AWSResponse
     from mypy_boto3_s3 import S3Client
 
-ANY_KEYS = ("straybit", "straybit")
+PLACEHOLDER_KEYS = ("straybit", "straybit")
 """Keys for servers that do not check signatures; boto3 sends no request without keys."""
 PARSE = "client:parse"
 """`noticed_by` of a reply that the client could not parse.
@@ -49,9 +49,8 @@ class Mode(msgspec.Struct, frozen=True):
 
 
 def _md5(body: bytes) -> dict[str, Any]:
-    return {
-        "ContentMD5": base64.b64encode(hashlib.md5(body, usedforsecurity=False).digest()).decode()
-    }
+    md5 = hashlib.md5(body, usedforsecurity=False).digest()
+    return {"ContentMD5": base64.b64encode(md5).decode()}
 
 
 MODES: dict[str, Mode] = {
@@ -73,8 +72,8 @@ MODES: dict[str, Mode] = {
             "today-default",
             "today",
             "x-amz-checksum-crc32, x-amz-content-sha256",
-            True,
-            "when_supported",
+            signed=True,
+            calculate="when_supported",
         ),
     )
 }
@@ -82,12 +81,9 @@ MODES: dict[str, Mode] = {
 
 
 def _crc32c(body: bytes) -> dict[str, Any]:
-    """Return the argument with the CRC32C of a body. botocore can only compute it
-    if awscrt is installed.
-    """
-    return {
-        "ChecksumCRC32C": base64.b64encode(google_crc32c.value(body).to_bytes(4, "big")).decode()
-    }
+    """Return the argument with the CRC32C of a body, which botocore needs awscrt to compute."""
+    crc = google_crc32c.value(body).to_bytes(4, "big")
+    return {"ChecksumCRC32C": base64.b64encode(crc).decode()}
 
 
 DEFAULT_CHECKSUM = "default"
@@ -131,12 +127,12 @@ class Reply(msgspec.Struct, frozen=True):
 
     @property
     def refusal(self) -> str:
-        """What noticed that something was wrong:
-        the client's own check, or the server, as `http:STATUS:CODE`.
-        """
-        return self.noticed_by or (
-            "" if self.ok or not self.status else f"http:{self.status}:{self.code}"
-        )
+        """The client's own failed check, or the server's error as `http:STATUS:CODE`, if any."""
+        if self.noticed_by:
+            return self.noticed_by
+        if self.ok or not self.status:
+            return ""
+        return f"http:{self.status}:{self.code}"
 
     @property
     def is_lost(self) -> bool:
@@ -147,8 +143,8 @@ class Reply(msgspec.Struct, frozen=True):
 class S3:
     """One boto3 client in one mode against one endpoint; safe to use from several threads.
 
-    It waits up to `deadline_s` for a connection, and again for bytes.
-    It signs with `keys`, access and secret key.
+    `deadline_s` limits both the wait for a connection and each wait for data.
+    `keys` are the access key and the secret key.
     Its methods raise no exception for errors of the server or the network.
     `answer` replaces the network where there is none;
     its exceptions count as errors of the network.
@@ -165,9 +161,9 @@ class S3:
         answer: Callable[[AWSPreparedRequest], AWSResponse] | None = None,
     ) -> None:
         self.mode = mode
-        self._client = _boto3_client(
-            endpoint, mode, deadline_s, keys if all(keys) else ANY_KEYS, region
-        )
+        if not all(keys):
+            keys = PLACEHOLDER_KEYS
+        self._client = _boto3_client(endpoint, mode, deadline_s, keys, region)
         if answer is not None:
             stand_in: Callable[..., Any] = lambda request, **_: answer(request)  # noqa: E731 - typed as the stubs want it
             self._client.meta.events.register("before-send.s3", stand_in)
@@ -188,8 +184,8 @@ class S3:
         """GET an object completely. If its checksum is wrong, `noticed_by` is `client:checksum`."""
 
         def call() -> dict[str, Any]:
-            found = self._client.get_object(Bucket=bucket, Key=key)
-            return {**found, "read": found["Body"].read()}
+            response = self._client.get_object(Bucket=bucket, Key=key)
+            return {**response, "read": response["Body"].read()}
 
         return self._call(call)
 
@@ -207,7 +203,7 @@ class S3:
         from urllib3.exceptions import HTTPError  # noqa: PLC0415 - with botocore
 
         try:
-            found = call()
+            response = call()
         except ClientError as error:
             status = error.response["ResponseMetadata"]["HTTPStatusCode"]
             return Reply(False, status, error.response.get("Error", {}).get("Code", ""))
@@ -219,7 +215,8 @@ class S3:
             # invalid XML, an invalid date or number in a header,
             # or a status that botocore cannot handle (300, 600)
             return Reply(False, 0, type(error).__name__, noticed_by=PARSE)
-        return Reply(True, 200, etag=found.get("ETag", "").strip('"'), body=found.get("read", b""))
+        etag = response.get("ETag", "").strip('"')
+        return Reply(True, 200, etag=etag, body=response.get("read", b""))
 
 
 def _boto3_client(

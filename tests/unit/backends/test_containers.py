@@ -190,7 +190,7 @@ def test_a_log_continues_after_a_restart_without_repeating_lines(engine, tmp_pat
     follower.close(10)
     assert log.read_bytes() == b'{"n":1}\n{"n":2}\n{"n":3}\n'
     assert errors.read_bytes() == b"what else\n"
-    assert ended == ["it came to its end"] * 2
+    assert ended == ["the stream ended"] * 2
 
 
 @pytest.mark.parametrize(

@@ -161,7 +161,7 @@ def test_an_old_engine_is_reported_with_the_minimum_version(engine, api, old):
     """An engine whose API version is too old is reported with the minimum version."""
     engine(api=api)
     help_ = "API 1.41 is the oldest that is supported: install engine 20.10 or newer"
-    told = {"engine": f"20.10.24 at unix:///somewhere.sock speaks API {api}; {help_}"}
+    told = {"engine": f"20.10.24 at unix:///somewhere.sock has API {api}; {help_}"}
     assert missing() == (told if old else {})
 
 
@@ -170,7 +170,7 @@ def test_an_old_engine_is_reported_with_the_minimum_version(engine, api, old):
     [
         (
             PermissionError(13, "Permission denied"),
-            "there is a Docker engine at unix:///somewhere.sock, and this user may not talk to it",
+            "there is a Docker engine at unix:///somewhere.sock, but this user may not access it",
             "add yourself to the group that owns the socket",
         ),
         (

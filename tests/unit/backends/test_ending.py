@@ -67,7 +67,7 @@ def test_a_process_that_cannot_be_killed_does_not_stop_cleanup(tmp_path):
     processes = Processes(fork_server, tmp_path, grace_s=0.01, gone_s=0.01)
     for name in ("stubborn", "gossip-1", "also-gone"):
         processes.fork(name, name)
-    with pytest.raises(BackendError, match=r"^stubborn did not end within 0.01 s of SIGKILL$"):
+    with pytest.raises(BackendError, match=r"^stubborn did not exit within 0.01 s of SIGKILL$"):
         processes.end()
     assert processes.ended("gossip-1")
     assert processes.ended("also-gone")

@@ -59,7 +59,7 @@ def test_no_permission_has_its_own_message(monkeypatch, tmp_path):
 
     monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/docker.sock")
     monkeypatch.setattr(engine_module, "_check_socket", refuse)
-    with pytest.raises(EngineError, match="may not talk to it: add yourself to the group"):
+    with pytest.raises(EngineError, match="may not access it: add yourself to the group"):
         find_engine()
 
 
@@ -403,7 +403,7 @@ def test_a_context_that_is_not_there_is_one_line(config, monkeypatch):
     """An unknown context is a one-line error; there is no fallback to another engine."""
     monkeypatch.setenv("DOCKER_CONTEXT", "gone")
     with pytest.raises(
-        EngineError, match="^the docker context gone is not there; `docker context ls` lists"
+        EngineError, match="^the docker context gone does not exist; `docker context ls` lists"
     ):
         find_engine()
 

@@ -103,7 +103,7 @@ def test_whose_doing_an_end_was(ends, told, status, event, looked, host):
 def test_the_harness_own_containers_are_not_under_test(ends, told):
     """A proxy that ends by itself proves nothing of a flip."""
     ends.died(PROXY, 2, now())
-    assert [exit.host for exit in told] == ["it is part of straybit, and ended unexpectedly"]
+    assert [exit.host for exit in told] == ["it is part of straybit, and exited unexpectedly"]
 
 
 def test_a_pause_ends_with_the_start_it_was_in(ends):
@@ -118,12 +118,12 @@ def test_a_pause_ends_with_the_start_it_was_in(ends):
 
 def test_news_are_ends_of_the_last_start_that_nobody_asked_for(ends):
     """Only such exits justify another query to the engine."""
-    assert ends.is_news("gossip-1", now())
-    assert not ends.is_news("somebody-else", now())
+    assert ends.is_unexpected("gossip-1", now())
+    assert not ends.is_unexpected("somebody-else", now())
     ends.ending("gossip-1")
-    assert not ends.is_news("gossip-1", now())
+    assert not ends.is_unexpected("gossip-1", now())
     ends.starting("gossip-1")
-    assert not ends.is_news("gossip-1", now() - 60)
+    assert not ends.is_unexpected("gossip-1", now() - 60)
 
 
 def test_an_engine_that_goes_away_is_told_once_and_ends_all_waiting(ends, told):

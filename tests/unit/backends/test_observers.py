@@ -6,7 +6,13 @@ import time
 
 import pytest
 
-from straybit.backends.observers import LIMIT, READ_BYTES, Follower, Observation, Observers
+from straybit.backends.observers import (
+    MAX_OBSERVATIONS,
+    READ_BYTES,
+    Follower,
+    Observation,
+    Observers,
+)
 
 
 @pytest.fixture
@@ -59,13 +65,16 @@ def test_kind_and_source_select(observers):
 
 def test_oldest_go_first_at_the_limit(observers):
     """Past the limit, the oldest tenth is dropped and counted, and marks stay valid."""
-    observers.add([seen("old")] * (LIMIT - 1))
+    observers.add([seen("old")] * (MAX_OBSERVATIONS - 1))
     observers.add([seen("at the limit")])
     assert observers.dropped == 0
     observers.add([seen("past it")])
-    assert observers.dropped == LIMIT // 10
-    assert observers.mark() == LIMIT + 1
-    assert [o.kind for o in observers.seen(since=LIMIT - 1)] == ["at the limit", "past it"]
+    assert observers.dropped == MAX_OBSERVATIONS // 10
+    assert observers.mark() == MAX_OBSERVATIONS + 1
+    assert [o.kind for o in observers.seen(since=MAX_OBSERVATIONS - 1)] == [
+        "at the limit",
+        "past it",
+    ]
 
 
 def test_a_long_log_is_read_completely(observers, log):

@@ -5,7 +5,7 @@ from unittest.mock import patch
 
 import pytest
 
-from straybit.backends.processor_time import Spent, measure_time
+from straybit.backends.processor_time import ProcessorTime, measure_time
 from straybit.backends.stalls import STALL, TICK_S, HostWatch
 
 STALL_S = STALL * 0.5
@@ -30,7 +30,7 @@ def watch(*naps, looks=()):
     """Return a watch that has observed these naps and this processor time."""
     time, looks = Time(*naps), iter(looks)
     with (
-        patch("straybit.backends.stalls.measure_time", lambda **_: next(looks, Spent())),
+        patch("straybit.backends.stalls.measure_time", lambda **_: next(looks, ProcessorTime())),
         HostWatch(STALL_S, sleep=time.sleep, clock=lambda: time.now) as host,
     ):
         pass
@@ -72,8 +72,8 @@ def test_processors_that_others_take_are_an_excuse(ours, excuse):
     what counts is the share that was not spent by our own processes.
     """
     looks = [
-        Spent(busy=100, idle=100, ours={1: 40}),
-        Spent(busy=150, idle=150, ours={1: 40, 2: ours}),
+        ProcessorTime(busy=100, idle=100, ours={1: 40}),
+        ProcessorTime(busy=150, idle=150, ours={1: 40, 2: ours}),
     ]
     assert watch(*[TICK_S] * 110, looks=looks).excuse == excuse
 
@@ -87,8 +87,8 @@ def test_neighbours_are_an_excuse_only_if_our_processes_queue(waited_s, excuse):
     That delays a cluster at work, but not a service that hangs.
     """
     looks = [
-        Spent(100, 100, ours={1: 40}, neighbours={2: 10}, waited_s={1: 7.0}, at=5.0),
-        Spent(
+        ProcessorTime(100, 100, ours={1: 40}, neighbours={2: 10}, waited_s={1: 7.0}, at=5.0),
+        ProcessorTime(
             200, 100, ours={1: 80}, neighbours={2: 70}, waited_s={1: 7.0 + waited_s, 3: 1.0}, at=6.0
         ),
     ]
@@ -101,7 +101,7 @@ def test_neighbours_are_an_excuse_only_if_our_processes_queue(waited_s, excuse):
 def test_a_machine_without_idle_processors_is_too_small(idle, overload):
     """In the second look, half of the time was idle, and in the next three this share."""
     times = [(0, 0), (50, 50), *((50 + n * (100 - idle), 50 + n * idle) for n in (1, 2, 3))]
-    looks = [Spent(busy, idle, ours={1: busy}) for busy, idle in times]
+    looks = [ProcessorTime(busy, idle, ours={1: busy}) for busy, idle in times]
     host = watch(*[TICK_S] * 265, looks=looks)
     assert (host.overload, host.excuse) == (overload, "")
 
@@ -119,7 +119,7 @@ def test_a_stall_during_a_look_counts_and_its_usual_cost_does_not(
         for _ in range(processes):
             on_process()
             time.now += 3.0 / processes
-        return Spent()
+        return ProcessorTime()
 
     monkeypatch.setattr("straybit.backends.stalls.measure_time", look)
     with HostWatch(3.0, sleep=time.sleep, clock=lambda: time.now) as host:
@@ -162,4 +162,4 @@ def test_our_processes_are_our_descendants_the_kernel_and_containers(tmp_path, m
     assert found.ours == {2: 3, 3: 8, 20: 13, 21: 23, 22: 33, 30: 43, 31: 53}
     assert found.neighbours == {10: 4, 11: 5, 12: 6}
     assert found.waited_s == {20: 20.0, 21: 21.0, 22: 22.0}
-    assert measure_time(tmp_path / "nothing") == Spent()
+    assert measure_time(tmp_path / "nothing") == ProcessorTime()

@@ -26,11 +26,15 @@ def notice(name, at=10.5, by="gossip-crc", service="b"):
     return Notice(by=by, service=service, at=at, about=name, is_damage=by != "value-bounds")
 
 
-def found(receipts, notices, *, known=(), whole=()):
+def found(receipts, notices, *, changed_names=(), recognized=()):
     """Who noticed each receipt's message."""
     names = {r.seq: names_of(r) for r in receipts}
     return attribute(
-        names, receipts, notices, known=frozenset(known).union(*names.values()), whole=whole
+        names,
+        receipts,
+        notices,
+        changed_names=frozenset(changed_names).union(*names.values()),
+        recognized=recognized,
     )
 
 
@@ -60,8 +64,8 @@ def test_a_notice_that_no_receipt_explains_belongs_to_the_flip_without_one(crc):
     [
         ({"service": "c"}, {}),
         ({"by": "value-bounds"}, {}),
-        ({}, {"known": ["crc 00000001"]}),
-        ({}, {"whole": [0]}),
+        ({}, {"changed_names": ["crc 00000001"]}),
+        ({}, {"recognized": [0]}),
     ],
     ids=[
         "elsewhere",

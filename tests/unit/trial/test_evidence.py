@@ -64,53 +64,53 @@ def shop():
 
 def begun(shop):
     """Evidence of a trial that has begun, with the receipts there are."""
-    found = Collector(shop, {"t": shop.toxic}, ["b"])
-    found.begin()
-    found.refresh()
-    return found
+    collector = Collector(shop, {"t": shop.toxic}, ["b"])
+    collector.begin()
+    collector.refresh()
+    return collector
 
 
 def test_only_receipts_of_this_trial_count(shop):
     """Only this trial's receipts are collected, in order."""
-    found = begun(shop)
+    collector = begun(shop)
     shop.book = [receipt_of(3), receipt_of(1, toxic="earlier"), receipt_of(2, sent=11.0)]
-    found.refresh()
-    assert [r.seq for r in found.receipts] == [2, 3]
-    assert (found.delivered, found.unsent) == (True, frozenset())
+    collector.refresh()
+    assert [r.seq for r in collector.delivery.receipts] == [2, 3]
+    assert (collector.delivery.is_complete, collector.delivery.unsent) == (True, frozenset())
     shop.book = []
-    found.refresh()
-    assert (found.delivered, found.unsent) == (False, {"t"})
+    collector.refresh()
+    assert (collector.delivery.is_complete, collector.delivery.unsent) == (False, {"t"})
 
 
 def test_what_is_read_at_the_last_moment_counts(shop):
     """A read or a refusal at the last moment counts, and a later refusal does not."""
-    found = begun(shop)
+    collector = begun(shop)
     shop.read_at, shop.now = 12.6, 12.5
     shop.told = [REFUSED, Notice(by="value-bounds", service="b", at=12.6, about="crc 00000007")]
-    found.end()
-    assert found.felt == {0: 12.6}
-    assert [d.by for d in found.detections()] == ["gossip-crc"]
+    collector.end()
+    assert collector.delivery.read_at == {0: 12.6}
+    assert [d.by for d in collector.detections()] == ["gossip-crc"]
 
 
 def test_a_toxic_that_changes_no_message_is_felt_when_it_acts(shop):
     """There is nothing that a receiver could show."""
     shop.read_at = math.inf
     shop.book = [receipt_of(message=None, bytes=(), sent=12.1)]
-    found = begun(shop)
-    assert found.all_felt()
-    assert found.felt == {0: 12.1}
+    collector = begun(shop)
+    assert collector.all_read()
+    assert collector.delivery.read_at == {0: 12.1}
 
 
 def test_damage_elsewhere_explains_a_notice_of_damage(shop):
     """A refusal of another link's flipped message does not count as a detection in this trial."""
     shop.book.append(receipt_of(1, crc="00000008"))
-    found = begun(shop)
+    collector = begun(shop)
     shop.book.append(receipt_of(2, toxic="other", proxy="a:c", crc="00000009"))
     about = ("crc 00000007", "crc 00000009")
     shop.told = [
         Notice(by="gossip-crc", service="b", at=12.5, about=each, is_damage=True) for each in about
     ]
-    assert [d.detail for d in found.detections()] == ["crc 00000007"]
+    assert [d.detail for d in collector.detections()] == ["crc 00000007"]
 
 
 def test_what_was_read_was_delivered(shop):
@@ -118,12 +118,12 @@ def test_what_was_read_was_delivered(shop):
     but every message must be.
     """
     shop.book = [receipt_of(delivered=None), receipt_of(1, delivered=12.2)]
-    found = begun(shop)
-    assert not found.delivered
+    collector = begun(shop)
+    assert not collector.delivery.is_complete
     shop.read_at = 12.3
-    found.refresh()
-    assert [r.delivered for r in found.receipts] == [12.3, 12.2]
-    assert found.delivered
+    collector.refresh()
+    assert [r.delivered for r in collector.delivery.receipts] == [12.3, 12.2]
+    assert collector.delivery.is_complete
 
 
 @pytest.mark.parametrize(
@@ -135,21 +135,25 @@ def test_whether_a_receiver_read_the_message(shop, read_at, felt, unread, deaf):
     or could have shown it and did not.
     """
     shop.read_at = read_at
-    found = begun(shop)
-    assert found.all_felt() is bool(felt)
-    assert (found.felt, found.unread(), found.deaf) == (felt, unread, deaf)
+    collector = begun(shop)
+    assert collector.all_read() is bool(felt)
+    assert (
+        collector.delivery.read_at,
+        collector.delivery.unconfirmed_receivers(),
+        collector.not_read_by,
+    ) == (felt, unread, deaf)
 
 
 def test_a_refusal_by_the_receiver_shows_that_it_read(shop):
     """The receiver's first refusal shows that it read the message,
     and another service's refusal does not.
     """
-    found = begun(shop)
+    collector = begun(shop)
     shop.told = [Notice(by="entry-digest", service="c", at=12.2, about="crc 00000007")]
-    assert not found.all_felt()
+    assert not collector.all_read()
     shop.told = [REFUSED, Notice(by="value-bounds", service="b", at=12.4, about="crc 00000007")]
-    assert found.all_felt()
-    assert found.felt == {0: 12.4}
+    assert collector.all_read()
+    assert collector.delivery.read_at == {0: 12.4}
 
 
 def test_a_reply_shows_that_its_request_was_read():
@@ -158,32 +162,36 @@ def test_a_reply_shows_that_its_request_was_read():
     """
     shop = Shop("http1")
     shop.book = [receipt_of(identity="GET /k")]
-    found = begun(shop)
+    collector = begun(shop)
     shop.now = 12.7
     shop.answers = [
         Answer(request="GET /k", at=11.0),
         Answer(request="GET /other"),
         Answer(request="GET /k", link="a:c"),
     ]
-    found.drive("a:b")
-    assert not found.all_felt()
-    assert [(a.at, a.link) for a in found.answers] == [(11.0, "a:b"), (12.7, "a:b"), (12.7, "a:c")]
+    collector.answers.drive("a:b")
+    assert not collector.all_read()
+    assert [(a.at, a.link) for a in collector.answers.driven] == [
+        (11.0, "a:b"),
+        (12.7, "a:b"),
+        (12.7, "a:c"),
+    ]
     shop.answers = [Answer(request="GET /k")]
-    found.drive("a:b")
-    assert found.all_felt()
-    assert found.felt == {0: 12.7}
+    collector.answers.drive("a:b")
+    assert collector.all_read()
+    assert collector.delivery.read_at == {0: 12.7}
 
 
 def test_a_request_without_an_answer_may_not_have_arrived():
     """The connection may have been closed before it, so only an answer proves delivery."""
     shop = Shop("http1")
     shop.book = [receipt_of(identity="GET /k", delivered=None)]
-    found = begun(shop)
+    collector = begun(shop)
     for lost in (True, False):
         shop.answers = [Answer(request="GET /k", lost=lost)]
-        found.drive("a:b")
-        found.refresh()
-        assert found.delivered is not lost
+        collector.answers.drive("a:b")
+        collector.refresh()
+        assert collector.delivery.is_complete is not lost
 
 
 @pytest.mark.parametrize(("changed", "delivered"), [(((9, 0, 1),), False), ((), True)])
@@ -194,10 +202,10 @@ def test_no_answer_proves_delivery_of_bytes_that_were_not_sent(shop, changed, de
     """
     shop.book = [receipt_of(identity="GET /k", bytes=changed, sent=None, delivered=None)]
     shop.answers = [Answer(request="GET /k", at=0.5)]
-    found = begun(shop)
-    found.drive("a:b")
-    found.refresh()
-    assert (found.delivered, found.deaf) == (delivered, set())
+    collector = begun(shop)
+    collector.answers.drive("a:b")
+    collector.refresh()
+    assert (collector.delivery.is_complete, collector.not_read_by) == (delivered, set())
 
 
 def test_damage_counts_whatever_the_answer_calls_it(shop):
@@ -207,11 +215,11 @@ def test_damage_counts_whatever_the_answer_calls_it(shop):
         Answer(request="GET /orders/1", wrong="was another"),
         Answer(request="the stock", noticed_by="audit"),
     ]
-    found = begun(shop)
-    found.drive("a:b")
-    assert found.read_again() == found.reread
-    assert [a.request for a in found.reread] == ["GET /orders/1", "the stock"]
-    assert found.unattributed() == ()
+    collector = begun(shop)
+    collector.answers.drive("a:b")
+    assert collector.read_again() == collector.answers.reread
+    assert [a.request for a in collector.answers.reread] == ["GET /orders/1", "the stock"]
+    assert collector.unattributed() == ()
 
 
 def test_damage_that_an_earlier_trial_left_is_set_aside(shop):
@@ -223,39 +231,39 @@ def test_damage_that_an_earlier_trial_left_is_set_aside(shop):
     def play(written, *damaged):
         shop.answers = [Answer(request=f"PUT {written}")]
         shop.again = [Answer(request=f"GET {name}", wrong="was another") for name in damaged]
-        found = begun(shop)
-        found.drive("a:b")
-        return found, [answer.request for answer in found.read_again()]
+        collector = begun(shop)
+        collector.answers.drive("a:b")
+        return collector, [answer.request for answer in collector.read_again()]
 
     assert play("/1", "/1")[1] == ["GET /1"]
     later, damaged = play("/2", "/1", "/2")
     assert damaged == ["GET /2"]
-    assert later.unattributed() == ("GET /1 was another, as after an earlier trial",)
-    assert not later.is_doubtful
+    assert later.unattributed() == ("GET /1 was another, as it did after an earlier trial",)
+    assert not later.answers.has_ambiguous_damage
     assert play("/3", "/total")[1] == ["GET /total"]
     unclear, damaged = play("/4", "/total")
-    assert (damaged, unclear.is_doubtful) == ([], True)
+    assert (damaged, unclear.answers.has_ambiguous_damage) == ([], True)
     assert play("/total", "/total")[1] == ["GET /total"]
 
 
 def test_notices_count_from_the_beginning_to_the_end(shop):
     """What was noticed before is forgotten, and what comes after the end is not asked for."""
     shop.told = [REFUSED]
-    found = begun(shop)
-    assert found.detections() == ()
+    collector = begun(shop)
+    assert collector.detections() == ()
     shop.told = [
         REFUSED,
         Notice(by="gossip-alarm", service="a", at=13.0, about="gossip-3", is_sure=True),
     ]
-    assert found.noticed_after() == (0.5,)
-    assert (found.noticed_after("gossip-alarm"), found.noticed_after("client:etag")) == (
+    assert collector.noticed_after() == (0.5,)
+    assert (collector.noticed_after("gossip-alarm"), collector.noticed_after("client:etag")) == (
         (1.0,),
         (None,),
     )
     shop.now = 12.6
-    found.end()
+    collector.end()
     shop.told = [Notice(by="late", service="b", at=12.1, about="crc 00000007")]
-    assert [(d.by, d.service, d.at_s, d.detail) for d in found.detections()] == [
+    assert [(d.by, d.service, d.at_s, d.detail) for d in collector.detections()] == [
         ("gossip-crc", "b", 12.5, "crc 00000007")
     ]
 
@@ -263,11 +271,11 @@ def test_notices_count_from_the_beginning_to_the_end(shop):
 def test_a_notice_that_another_trials_receipt_explains_is_not_ours(shop):
     """Two trials beside each other: each has the refusals of its own messages."""
     shop.book = [receipt_of(), receipt_of(1, toxic="other", proxy="a:c", crc="00000007")]
-    found = begun(shop)
+    collector = begun(shop)
     shop.told = [REFUSED]
-    assert found.detections() == ()
+    assert collector.detections() == ()
     shop.book.pop()
-    assert len(found.detections()) == 1
+    assert len(collector.detections()) == 1
 
 
 @pytest.mark.parametrize(
@@ -277,13 +285,13 @@ def test_what_a_client_notices(wire, about):
     """A client's notice counts as a detection, whatever the client calls the request."""
     shop = Shop(wire)
     shop.book = [receipt_of(identity="PUT /k")]
-    found = begun(shop)
+    collector = begun(shop)
     shop.answers = [
         Answer(request=f"GET {about}", noticed_by="client:etag", link="client:a"),
         Answer(request="GET /k"),
     ]
-    found.drive("a:b")
-    assert [(d.by, d.service) for d in found.detections()] == [("client:etag", "client")]
+    collector.answers.drive("a:b")
+    assert [(d.by, d.service) for d in collector.detections()] == [("client:etag", "client")]
 
 
 @pytest.mark.parametrize(("is_own", "found"), [(False, ["audit"]), (True, [])])
@@ -297,15 +305,15 @@ def test_a_system_that_runs_one_trial_at_a_time_notices_nothing_else(shop, is_ow
     shop.told = [Notice(by="audit", service="b", at=12.5, about="order 7")]
     shop.now = 13.0
     assert [d.by for d in seen.detections()] == found
-    assert seen.unattributed() == (() if found else ("audit at b noticed something about order 7",))
+    assert seen.unattributed() == (() if found else ("audit at b reported a problem with order 7",))
 
 
 def test_a_notice_from_before_the_flip_is_not_about_it(shop):
     """An earlier trial may be the reason, and the record says that it came."""
-    found = begun(shop)
+    collector = begun(shop)
     shop.told = [Notice(by="audit", service="b", at=11.9, about="crc 00000007")]
-    assert found.detections() == ()
-    assert found.unattributed() == ("audit at b noticed something about crc 00000007",)
+    assert collector.detections() == ()
+    assert collector.unattributed() == ("audit at b reported a problem with crc 00000007",)
 
 
 @pytest.mark.parametrize(("sent", "noticed"), [(11.0, ["client:etag"]), (12.0, []), (12.3, [])])
@@ -315,30 +323,34 @@ def test_a_message_that_another_trial_changed_explains_what_a_client_noticed(sho
     An earlier trial may have changed a message of the same name.
     """
     shop.book = [receipt_of(), receipt_of(1, toxic="other", identity="GET /theirs", sent=sent)]
-    found = begun(shop)
+    collector = begun(shop)
     shop.answers = [Answer(request="GET /theirs", noticed_by="client:etag", at=12.5)]
-    found.drive("a:b")
-    assert [d.by for d in found.detections()] == noticed
-    assert found.unattributed() == ()
+    collector.answers.drive("a:b")
+    assert [d.by for d in collector.detections()] == noticed
+    assert collector.unattributed() == ()
 
 
 def test_only_requests_after_the_flip_are_lost_by_it(shop):
     """Requests that were lost or hung count from the moment at which the first flip was sent."""
     shop.book = [receipt_of(seq, sent=sent) for seq, sent in enumerate((None, 0.5, 0.9))]
     shop.answers = [Answer(request="GET /k", lost=True, hung=True, at=at) for at in (0.0, 0.5, 0.7)]
-    found = begun(shop)
-    found.drive("a:b")
-    assert [a.at for a in found.lost] == [a.at for a in found.hung] == [0.5, 0.7]
+    collector = begun(shop)
+    collector.answers.drive("a:b")
+    assert (
+        [a.at for a in collector.lost_requests]
+        == [a.at for a in collector.hung_requests]
+        == [0.5, 0.7]
+    )
 
 
 def test_a_clock_may_start_at_zero(shop):
     """An answer at time 0 shows that a message of time 0 was read and noticed."""
     shop.now, shop.book = 0.0, [receipt_of(identity="GET /k", sent=0.0)]
     shop.answers = [Answer(request="GET /k", noticed_by="client:etag")]
-    found = begun(shop)
-    found.drive("a:b")
-    assert found.all_felt()
-    assert found.noticed_after() == (0.0,)
+    collector = begun(shop)
+    collector.answers.drive("a:b")
+    assert collector.all_read()
+    assert collector.noticed_after() == (0.0,)
 
 
 def test_the_receipt_names_the_receiver_on_a_shared_link(shop):
@@ -348,12 +360,12 @@ def test_the_receipt_names_the_receiver_on_a_shared_link(shop):
     shop.state = lambda: {"a": {"price": 5}, "c": {"price": 5}}
     shop.book = [receipt_of(direction="down")]
     shop.backend.proxy.receipts = lambda link=None: shop.book
-    found = Collector(shop, {"t": SimpleNamespace(link="any:b", wire="gossip")}, ["any"])
-    found.begin()
-    found.refresh()
+    collector = Collector(shop, {"t": SimpleNamespace(link="any:b", wire="gossip")}, ["any"])
+    collector.begin()
+    collector.refresh()
     shop.state = lambda: {"a": {"price": 7}, "c": {"price": 7}}
-    found.look()
-    assert (found.spread.adopted, found.spread.reached) == (True, ("c",))
+    collector.compare_state()
+    assert (collector.spread.adopted, collector.spread.reached) == (True, ("c",))
 
 
 @pytest.mark.parametrize(
@@ -375,7 +387,7 @@ def test_only_an_unnoticed_change_is_a_suspect_in_later_trials(
     first = begun(shop)
     shop.told, shop.now = told, 13.0
     first.end()
-    assert begun(shop).suspects == suspects
+    assert begun(shop).earlier_unnoticed_flips == suspects
 
 
 def test_an_error_in_a_log_is_a_detection(shop, tmp_path):
@@ -387,10 +399,10 @@ def test_an_error_in_a_log_is_a_detection(shop, tmp_path):
     shop.backend.error_log = ErrorLog()
     shop.backend.error_log.follow("b", log, "ERROR")
     shop.notices = partial(System.notices, shop)
-    found = begun(shop)
+    collector = begun(shop)
     log.write_text("ERROR no cache\nERROR bad frame\n")
     shop.now = 12.5
-    assert found.detections() == (
+    assert collector.detections() == (
         Detection(by="log", service="b", at_s=12.5, detail="ERROR bad frame"),
     )
 
@@ -400,38 +412,38 @@ def test_what_a_client_notices_of_one_request_is_not_about_another(wire):
     """Two requests were changed, and one of them was noticed."""
     shop = Shop(wire)
     shop.book = [receipt_of(identity="GET k"), receipt_of(1, identity="GET other", crc="00000008")]
-    found = begun(shop)
+    collector = begun(shop)
     shop.answers = [
         Answer(request="GET k", noticed_by="client:sum", at=12.5),
         Answer(request="GET other"),
     ]
-    found.drive("a:b")
-    assert found.noticed_after("client:sum") == (0.5, None)
+    collector.answers.drive("a:b")
+    assert collector.noticed_after("client:sum") == (0.5, None)
 
 
 def test_services_that_ended(shop):
     """Only exits during the trial count, and one that the host caused is not a crash."""
     shop.ended = [Exit(1.0, "a", 1)]
-    found = begun(shop)
+    collector = begun(shop)
     shop.ended += [Exit(12.1, "b", 1), Exit(12.2, "c", -9, "killed for memory")]
     shop.gaps = ("2 lines lost",)
-    assert (found.crashed(), found.host_troubles()) == (
+    assert (collector.crashed(), collector.host_problems()) == (
         ("b",),
         ("c: killed for memory", "2 lines lost"),
     )
-    found.end()
+    collector.end()
     shop.ended.append(Exit(13.0, "a", 1))
     shop.gaps = ()
-    assert (found.crashed(), found.host_troubles()) == (
+    assert (collector.crashed(), collector.host_problems()) == (
         ("b",),
         ("c: killed for memory", "2 lines lost"),
     )
 
 
-def test_the_last_words_are_those_of_the_first_service_that_has_any(shop):
+def test_the_describe_last_log_line_are_those_of_the_first_service_that_has_any(shop):
     """The last line of a crashed service often says why it crashed."""
-    found = begun(shop)
+    collector = begun(shop)
     shop.ended = [Exit(12.1, "a", 1)]
-    assert found.last_words() == ""
+    assert collector.describe_last_log_line() == ""
     shop.ended += [Exit(12.2, "b", 1, words="bad frame"), Exit(12.3, "c", 1, words="b is gone")]
-    assert found.last_words() == '; the last line of b: "bad frame"'
+    assert collector.describe_last_log_line() == 'the last line of b: "bad frame"'

@@ -173,7 +173,7 @@ def test_a_bit_flip_is_a_flip():
         ({"ordinal": -1}, "not a number"),
         ({"message": "a b"}, "not a name"),
         *(
-            ({name: None}, "a flip needs message=, field= and bit=")
+            ({name: None}, "a flip needs either message=, field= and bit=")
             for name in ("message", "field", "bit")
         ),
     ],

@@ -376,7 +376,8 @@ def test_damage_that_two_trials_may_have_done_is_no_verdict(shop):
     with trial(shop) as first:
         first.expect_outcome("SILENT")
     with pytest.raises(
-        InvalidTrial, match="the total is 7, as after an earlier trial: .* play it on a new system"
+        InvalidTrial,
+        match="the total is 7, as it did after an earlier trial. .* run it on a new system",
     ):
         with trial(shop):
             pass
@@ -392,7 +393,7 @@ def test_a_crash_is_no_doubt_whatever_an_earlier_trial_left(shop):
     shop.drive = lambda _: shop.backend.proxy.flow() or shop.backend.ended.append("till") or []
     with trial(shop) as second:
         second.expect_outcome("CRASH")
-    assert second.record.unattributed == ("the total is 7, as after an earlier trial",)
+    assert second.record.unattributed == ("the total is 7, as it did after an earlier trial",)
 
 
 def test_a_service_that_crashes_when_it_starts_again_is_not_waited_for(shop):

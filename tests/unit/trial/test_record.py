@@ -2,7 +2,6 @@
 one outcome, its reason, and every time since the run's start.
 """
 
-from functools import partial
 from types import SimpleNamespace
 
 import pytest
@@ -10,6 +9,7 @@ import pytest
 from straybit import BitFlip
 from straybit.journal.records import Detection, TrialPhases
 from straybit.target import Answer
+from straybit.trial.answers import ClientAnswers
 from straybit.trial.budgets import budgets_with
 from straybit.trial.record import TrialState, make_record
 from straybit.trial.spread import Spread
@@ -22,43 +22,35 @@ WRONG = Answer(request="GET /k", wrong="was another", link="client:a")
 NOTICED = Detection(by="gossip-crc", service="b", at_s=12.2)
 
 
-def record(*flips, believes=(), detections=(), course=None, **seen):
+def record(*flips, believes=(), detections=(), state=None, **seen):
     """The record of a trial in which a sends b a changed message and all goes well,
     but for what a test changes.
     """
     spread = Spread({"a": {}, "b": {}, "c": {}}, ["b"])
     spread.look({name: {"price": 5} if name in believes else {} for name in "abc"}, at=13.0)
-    facts = {
-        "receipts": (receipt_of(),),
-        "sent": 12.0,
-        "felt": {0: 12.5},
-        "answers": [],
-        "reread": (),
-        "delivered": True,
-        "lost": (),
-        "hung": (),
-    }
-    calls = {
-        "unattributed": (),
-        "unread": (),
-        "crashed": (),
-        "host_troubles": (),
-        "detections": detections,
-    }
-    found = {name: partial(tuple, seen.pop(name, usual)) for name, usual in calls.items()}
-    went = {
-        "budgets": budgets_with(),
-        "start": 10.0,
-        "reverted": 14.0,
-        "recovered_s": 0.5,
-        **(course or {}),
-    }
-    return make_record(
-        "t1",
-        flips or (FLIP,),
-        TrialState(**went),
-        SimpleNamespace(spread=spread, last_words=str, **found, **{**facts, **seen}),
+    answers = ClientAnswers(system=None)
+    answers.driven = seen.get("answers", [])
+    answers.reread = seen.get("reread", ())
+    delivery = SimpleNamespace(
+        receipts=seen.get("receipts", (receipt_of(),)),
+        read_at=seen.get("felt", {0: 12.5}),
+        is_complete=seen.get("delivered", True),
+        unconfirmed_receivers=lambda: seen.get("unread", ()),
     )
+    collector = SimpleNamespace(
+        spread=spread,
+        answers=answers,
+        delivery=delivery,
+        lost_requests=seen.get("lost", ()),
+        hung_requests=seen.get("hung", ()),
+        detections=lambda: detections,
+        crashed=lambda: seen.get("crashed", ()),
+        host_problems=lambda: seen.get("host_problems", ()),
+        unattributed=lambda: (),
+        describe_last_log_line=lambda: "",
+    )
+    defaults = {"budgets": budgets_with(), "start": 10.0, "reverted": 14.0, "recovered_s": 0.5}
+    return make_record("t1", flips or (FLIP,), TrialState(**defaults | (state or {})), collector)
 
 
 @pytest.mark.parametrize(
@@ -74,22 +66,22 @@ def record(*flips, believes=(), detections=(), course=None, **seen):
             ),
         ),
         ({"delivered": False}, ("INVALID", "ignored", "the flip was not delivered")),
-        ({"course": {"doubt": "not steady"}}, ("INVALID", "ignored", "not steady")),
-        ({"host_troubles": ("b: killed",)}, ("INVALID", "ignored", "b: killed")),
+        ({"state": {"doubt": "not steady"}}, ("INVALID", "ignored", "not steady")),
+        ({"host_problems": ("b: killed",)}, ("INVALID", "ignored", "b: killed")),
         (
-            {"course": {"doubt": "not steady"}, "host_troubles": ("b: killed for memory",)},
+            {"state": {"doubt": "not steady"}, "host_problems": ("b: killed for memory",)},
             ("INVALID", "ignored", "b: killed for memory"),
         ),
         ({"believes": "b"}, ("SILENT", "adopted", "b holds price = 5")),
         ({"believes": "bc"}, ("SPREAD", "adopted", "c holds price = 5")),
-        ({"believes": "c", "course": {"latent": True}}, ("LATENT", "ignored", "c holds price = 5")),
+        ({"believes": "c", "state": {"latent": True}}, ("LATENT", "ignored", "c holds price = 5")),
         ({"believes": "b", "detections": (NOTICED,)}, ("NOTICED", "adopted", "b holds price = 5")),
         (
             {"answers": [WRONG, Answer(request="GET /l")]},
             ("SILENT", "adopted", "GET /k was another"),
         ),
         (
-            {"reread": (WRONG,), "course": {"stored": True}},
+            {"reread": (WRONG,), "state": {"stored": True}},
             ("SILENT", "stored", "GET /k was another"),
         ),
         (
@@ -98,10 +90,10 @@ def record(*flips, believes=(), detections=(), course=None, **seen):
         ),
         (
             {
-                "course": {"stored": True, "missing": ("GET /k is refused by client:etag",)},
+                "state": {"stored": True, "problems": ("GET /k is rejected by client:etag",)},
                 "detections": (NOTICED,),
             },
-            ("NOTICED", "stored", "GET /k is refused by client:etag"),
+            ("NOTICED", "stored", "GET /k is rejected by client:etag"),
         ),
         (
             {"hung": (WRONG,)},
@@ -114,26 +106,26 @@ def record(*flips, believes=(), detections=(), course=None, **seen):
         ),
         ({"crashed": ("b", "c")}, ("CRASH", "crashed", "ended: b, c; silent: none")),
         ({"crashed": ("c",)}, ("CRASH", "ignored", "ended: c; silent: none")),
-        ({"course": {"hung": ("b", "c")}}, ("HANG", "hung", "ended: none; silent: b, c")),
-        ({"course": {"hung": ("c",)}}, ("HANG", "ignored", "ended: none; silent: c")),
+        ({"state": {"hung": ("b", "c")}}, ("HANG", "hung", "ended: none; silent: b, c")),
+        ({"state": {"hung": ("c",)}}, ("HANG", "ignored", "ended: none; silent: c")),
         (
-            {"course": {"recovered_s": 5.1}},
+            {"state": {"recovered_s": 5.1}},
             ("DEGRADED", "ignored", "steady again after 5.10 s, over the budget of 5 s"),
         ),
         (
-            {"course": {"recovered_s": 5.0}},
+            {"state": {"recovered_s": 5.0}},
             ("MASKED", "ignored", "nobody noticed, nothing differs"),
         ),
         (
-            {"course": {"recovered_s": 9.0, "recovery": "staged"}},
+            {"state": {"recovered_s": 9.0, "recovery_budget": "staged"}},
             ("MASKED", "ignored", "nobody noticed, nothing differs"),
         ),
         (
-            {"course": {"recovered_s": None, "missing": ("w", "x", "y", "z")}},
+            {"state": {"recovered_s": None, "problems": ("w", "x", "y", "z")}},
             ("DEGRADED", "ignored", "never steady again: w; x; y"),
         ),
         (
-            {"course": {"recovered_s": None, "away": ("c is paused",)}},
+            {"state": {"recovered_s": None, "away": ("c is paused",)}},
             ("MASKED", "ignored", "nobody noticed, nothing differs"),
         ),
         (
@@ -177,9 +169,9 @@ def test_times_count_from_the_first_flip_that_was_sent():
 
 def test_what_never_happened_has_no_time():
     """A phase has no time if the flip was not sent, not shown to be read, or not reverted."""
-    unsent = record(sent=None, receipts=(), felt={})
+    unsent = record(receipts=(), felt={})
     assert (unsent.at_s, unsent.phases) == (None, TrialPhases())
-    assert record(felt={}, course={"reverted": None}).phases == TrialPhases(recovered_s=0.5)
+    assert record(felt={}, state={"reverted": None}).phases == TrialPhases(recovered_s=0.5)
 
 
 def test_whom_the_damage_reached():

@@ -28,7 +28,7 @@ def test_each_holder_is_one_hop_further_than_its_source():
     found.look(state(2), ("gossip-1", "gossip-2"), at=0)
     found.look(state(2, 3), ("gossip-3", "gossip-2"), at=1)
     found.look(state(2, 3, 4), ("gossip-3", "gossip-4"), at=2)
-    assert found.believed == {"gossip-2": 0, "gossip-3": 1, "gossip-4": 2}
+    assert found.first_wrong_at == {"gossip-2": 0, "gossip-3": 1, "gossip-4": 2}
     assert hops(found) == {2: 0, 3: 1, 4: 2}
     assert (found.depth, found.reached, found.adopted) == (2, ("gossip-3", "gossip-4"), True)
 
@@ -68,7 +68,7 @@ def test_one_that_was_healed_can_be_infected_again(between):
     found.look(state(*between), at=2)
     found.look(state(2, 3, 4), at=3)
     assert hops(found) == {2: 0, 3: 1, 4: 1}
-    assert (found.depth, found.believed) == (2, {"gossip-2": 0, "gossip-3": 0, "gossip-4": 1})
+    assert (found.depth, found.first_wrong_at) == (2, {"gossip-2": 0, "gossip-3": 0, "gossip-4": 1})
 
 
 def test_one_that_is_right_again_may_have_passed_the_value_on():
@@ -87,7 +87,7 @@ def test_the_half_life_counts_from_the_peak():
         found.look(state(*holders), ("gossip-1",))
         found.look(state(*holders))
         found.look(state(*holders))
-    assert (found.half_life, found.now) == (2, ())
+    assert (found.half_life, found.current_damage) == (2, ())
 
 
 def test_services_of_one_machine_are_damaged_as_one():
@@ -134,7 +134,7 @@ def test_the_receiver_comes_first_in_a_look():
     """Within one look, the receiver is listed first and is the source of the other holders."""
     found = spread()
     found.look(state(1, 2))
-    assert ([*found.believed], hops(found)) == (["gossip-2", "gossip-1"], {2: 0, 1: 1})
+    assert ([*found.first_wrong_at], hops(found)) == (["gossip-2", "gossip-1"], {2: 0, 1: 1})
 
 
 def test_a_holder_without_any_known_source_is_one_hop_away():

@@ -240,7 +240,7 @@ def test_a_host_that_stood_still_may_have_missed_everything(cluster):
     """
     cluster.late_s = 1.5
     one = trial(cluster)
-    with pytest.raises(InvalidTrial, match="in which a wrong value could come and go unseen"), one:
+    with pytest.raises(InvalidTrial, match="which may have hidden a short-lived wrong value"), one:
         pass
     assert one.record.host
 
@@ -334,7 +334,7 @@ def test_a_detection_is_waited_for_and_timed(cluster, full_s, error, reason):
     assert took_s == pytest.approx(1, abs=0.1)
     one.expect_detected(by="gossip-crc", within_s=took_s)
     with pytest.raises(
-        error, match=rf"^{reason}gossip-crc noticed after 1\.\d\d s, later than 0.9 s"
+        error, match=rf"^{reason}gossip-crc noticed the flip after 1\.\d\d s, expected within 0.9 s"
     ):
         one.expect_detected(by="gossip-crc", within_s=0.9)
 
@@ -353,7 +353,9 @@ def test_the_last_of_several_detections_counts(cluster):
         cluster, FLIP, BitFlip("gossip-1:gossip-2", message="state", field="version", bit=3)
     ) as one:
         one.expect_detected(by="gossip-crc", within_s=2)
-    with pytest.raises(TrialFailed, match=r"gossip-crc noticed after 1\.\d\d s, later than 0.5 s"):
+    with pytest.raises(
+        TrialFailed, match=r"gossip-crc noticed the flip after 1\.\d\d s, expected within 0.5 s"
+    ):
         one.expect_detected(by="gossip-crc", within_s=0.5)
 
 
@@ -667,7 +669,7 @@ def test_nothing_is_known_before_the_end(cluster):
     with trial(cluster) as one:
         asks = [one.expect_contained, lambda: one.expect_recovered(within_s=1)]
         for ask in asks:
-            with pytest.raises(TrialFailed, match="call it after the `with` block"):
+            with pytest.raises(TrialFailed, match="call this method after the `with` block"):
                 ask()
 
 

@@ -3,15 +3,19 @@
 from __future__ import annotations
 
 import io
+import re
 import tarfile
 from collections.abc import Mapping
 from importlib.metadata import distribution
 from importlib.resources import files
 from pathlib import Path
+from typing import Any
+
+from docker import APIClient
 
 from straybit.backends.containers.engine import Engine, EngineError
 
-SHOWN_LINES = 3
+MAX_ERROR_LINES = 3
 """Lines of a failed build's output to include in the error."""
 
 
@@ -68,26 +72,25 @@ def build_image(
     network: str | None = None,
 ) -> None:
     """Build the image `name` from a tar archive, with these build arguments. Raises EngineError."""
-    what = f"the image {name} cannot be built"
-    steps = engine.ask(
-        lambda api: list(
-            api.build(
-                fileobj=io.BytesIO(context),
-                custom_context=True,
-                tag=name,
-                buildargs=dict(arguments),
-                network_mode=network,
-                rm=True,
-                forcerm=True,
-                decode=True,
-            )
-        ),
-        what,
-    )
+    failure = f"the image {name} cannot be built"
+
+    def build(api: APIClient) -> list[dict[str, Any]]:
+        steps = api.build(
+            fileobj=io.BytesIO(context),
+            custom_context=True,
+            tag=name,
+            buildargs=dict(arguments),
+            network_mode=network,
+            rm=True,
+            forcerm=True,
+            decode=True,
+        )
+        return list(steps)
+
+    steps = engine.ask(build, failure)
     errors = [step["error"] for step in steps if "error" in step]
-    if errors:
-        output = "".join(step.get("stream", "") for step in steps)
-        complaints = [
-            line[line.index("ERROR") :] for line in output.splitlines() if "ERROR" in line
-        ]
-        raise EngineError("; ".join([f"{what}: {errors[0]}", *complaints[-SHOWN_LINES:]]))
+    if not errors:
+        return
+    output = "".join(step.get("stream", "") for step in steps)
+    error_lines = re.findall(r"ERROR[^\r\n]*", output)
+    raise EngineError("; ".join([f"{failure}: {errors[0]}", *error_lines[-MAX_ERROR_LINES:]]))

@@ -1,6 +1,4 @@
-"""The containers of one compose project:
-found by their label, controlled and watched through the Docker SDK.
-"""
+"""Find, control and watch the containers of one compose project through the Docker SDK."""
 
 from __future__ import annotations
 
@@ -23,28 +21,28 @@ GRACE_S = 3
 """Time from SIGTERM to SIGKILL."""
 GONE_S = 10.0
 """Time from SIGKILL until the engine must report that the container is gone."""
-LOOK_S = 1.0
-END_S = 2.0
+EXIT_POLL_INTERVAL_S = 1.0
+EVENTS_CLOSE_TIMEOUT_S = 2.0
 """Time limit for the stream of events to end."""
-SERVICE, NUMBER, ONE_OFF = (
-    f"com.docker.compose.{name}" for name in ("service", "container-number", "oneoff")
-)
-"""Labels of the containers that compose creates."""
-TAIL = 10_000
+SERVICE = "com.docker.compose.service"
+"""The label with the name of a container's service."""
+NUMBER = "com.docker.compose.container-number"
+"""The label that numbers the containers of one service."""
+ONE_OFF = "com.docker.compose.oneoff"
+"""The label that is `True` for a container of `docker compose run`."""
+MAX_LOG_LINES = 10_000
 """Maximum number of lines of a log that are read at a time."""
 
 
 def service_of(name: str) -> str:
-    """Return the service of a container:
-    the first one has the name of its service, the second one is `web#2`.
-    """
+    """Return the service of a container. The containers of `web` are `web`, `web#2`, and so on."""
     return name.partition("#")[0]
 
 
 class Containers(ExitTracker):
     """Controls the containers with `label`. Usable from several threads.
 
-    If the engine dies, every service counts as ended, and the host is blamed.
+    If the engine dies, every service counts as having exited, and the host is blamed.
     """
 
     def __init__(self, engine: Engine, label: str, *, harness: Sequence[str] = ()) -> None:
@@ -52,9 +50,7 @@ class Containers(ExitTracker):
         self._engine = engine
         self._label = label
         self._containers: dict[str, str] = {}  # the id of each container
-        self._ports: dict[
-            str, dict[int, int]
-        ] = {}  # for each container, where its ports are published
+        self._ports: dict[str, dict[int, int]] = {}  # by container: inner to published port
         self._reader: threading.Thread | None = None
         self._events: CancellableStream[dict[str, Any]] | None = None
 
@@ -63,23 +59,20 @@ class Containers(ExitTracker):
 
     def find(self) -> None:
         """Find the containers and their published ports. Raises EngineError."""
-        for summary in sorted(
-            self._engine.containers(self._label), key=lambda one: one["Labels"].get(NUMBER, "")
-        ):
+        summaries = self._engine.containers(self._label)
+        summaries = sorted(summaries, key=lambda summary: summary["Labels"].get(NUMBER, ""))
+        for summary in summaries:
             labels = summary["Labels"]
-            if (
-                labels.get(ONE_OFF) == "False"
-            ):  # not one of `docker compose run`, or of `docker run` with its image
-                name = (
-                    f"{labels[SERVICE]}#{labels[NUMBER]}"
-                    if labels[SERVICE] in self._containers
-                    else labels[SERVICE]
-                )
-                self._containers[name] = summary["Id"]
-                published = [port for port in summary.get("Ports") or [] if port.get("PublicPort")]
-                self._ports[name] = {
-                    int(port["PrivatePort"]): int(port["PublicPort"]) for port in published
-                }
+            if labels.get(ONE_OFF) != "False":
+                continue  # started by `docker compose run`, or by `docker run` with the same image
+            name = labels[SERVICE]
+            if name in self._containers:
+                name += f"#{labels[NUMBER]}"
+            self._containers[name] = summary["Id"]
+            published = [port for port in summary.get("Ports") or [] if port.get("PublicPort")]
+            self._ports[name] = {
+                int(port["PrivatePort"]): int(port["PublicPort"]) for port in published
+            }
         self.add(self._containers)
 
     def port(self, name: str, inner: int) -> int:
@@ -89,24 +82,21 @@ class Containers(ExitTracker):
         """
         if inner not in self._ports.get(name, {}):
             raise BackendError(
-                f"{name} does not publish its port {inner}; its last words:\n"
+                f"{name} does not publish its port {inner}; its last output:\n"
                 f"{self.last_words(name)}"
             )
         return self._ports[name][inner]
 
     def watch(self) -> None:
-        """Follow the engine's events until `close`,
-        and find the containers that have ended already.
-        """
+        """Follow the engine's events until `close`, and record exits that already happened."""
         names = {id: name for name, id in self._containers.items()}
         filters = {
             "label": self._label,
             "type": "container",
             "event": ["die", "oom", "start", "kill"],
         }
-        since = (
-            int(time.time()) - 1
-        )  # the engine answers a moment before it subscribes to its events
+        # Start in the past, because the engine answers just before it subscribes to its events.
+        since = int(time.time()) - 1
         self._events = self._engine.ask(
             lambda api: api.events(since=since, filters=filters, decode=True),
             "events cannot be followed",
@@ -128,47 +118,42 @@ class Containers(ExitTracker):
         if self._events is not None:
             self._events.close()
         if self._reader is not None:
-            self._reader.join(END_S)
+            self._reader.join(EVENTS_CLOSE_TIMEOUT_S)
 
     def _check_exit(self, name: str) -> None:
-        """Check whether one container has ended, in case its event does not arrive."""
+        """Check whether one container has exited, in case its event does not arrive."""
         state = self.inspect(name)["State"]
         if not state["Running"]:
-            self.died(
-                name, _status(state["ExitCode"]), time.monotonic(), oom=bool(state.get("OOMKilled"))
-            )
+            status = _exit_status(state["ExitCode"])
+            self.died(name, status, time.monotonic(), oom=bool(state.get("OOMKilled")))
 
     # -- what the engine reports -------------------------------------------------------------------
 
     def _read_events(self, events: Iterable[Mapping[str, Any]], names: Mapping[str, str]) -> None:
-        """Handle events until their stream ends.
-
-        `names` has the services by the ids of their containers.
-        """
-        why = "it closed the connection"
+        """Handle events until their stream ends. `names` maps container ids to names."""
+        reason = "it closed the connection"
         try:
             for event in events:
-                actor, ago_s = event["Actor"], max(0.0, time.time() - event["timeNano"] / 1e9)
-                self._event(
-                    event["Action"],
-                    names.get(actor["ID"], ""),
-                    actor["Attributes"],
-                    time.monotonic() - ago_s,
-                )
+                actor = event["Actor"]
+                name = names.get(actor["ID"], "")
+                age_s = max(0.0, time.time() - event["timeNano"] / 1e9)
+                self._event(event["Action"], name, actor["Attributes"], time.monotonic() - age_s)
         except Exception as error:
-            why = str(error)
-        self.lose_engine(why)
+            reason = str(error)
+        self.lose_engine(reason)
 
     def _event(self, kind: str, name: str, attributes: Mapping[str, str], t: float) -> None:
         if kind == "oom":
             self.short_of_memory(name, t)
-        elif kind == "start" and (exit := self.ended(name)) is not None and exit.t < t:
-            self.starting(name, t)  # by its restart policy
+        elif kind == "start":
+            exit = self.ended(name)
+            if exit is not None and exit.t < t:
+                self.starting(name, t)  # restarted by its restart policy
         elif kind == "die":
-            status = _status(attributes.get("exitCode", "0"))
+            status = _exit_status(attributes.get("exitCode", "0"))
             oom = (
                 status == -signal.SIGKILL
-                and self.is_news(name, t)
+                and self.is_unexpected(name, t)
                 and self._killed_for_memory(name)
             )
             self.died(name, status, t, oom=oom)
@@ -184,47 +169,49 @@ class Containers(ExitTracker):
             return False
 
     def trouble(self, name: str) -> str:
-        """Return why a container does not work, by its state and its health check.
-
-        Empty if it does.
-        """
+        """Describe a container that is stopped or unhealthy, or return an empty string."""
         state = self.inspect(name)["State"]
-        status = (
-            state["Status"]
-            if state["Status"] != "running"
-            else (state.get("Health") or {}).get("Status")
-        )
-        return "" if status in (None, "healthy") else f"{name} is {status}"
+        if state["Status"] != "running":
+            return f"{name} is {state['Status']}"
+        health = (state.get("Health") or {}).get("Status")
+        if health in (None, "healthy"):
+            return ""
+        return f"{name} is {health}"
 
-    def log(self, name: str, *, after: float = 0.0, tail: int = TAIL) -> list[tuple[float, str]]:
-        """Return the last lines of a container's output,
-        each with its time on the engine's wall clock.
-        """
+    def log(
+        self, name: str, *, after: float = 0.0, tail: int = MAX_LOG_LINES
+    ) -> list[tuple[float, str]]:
+        """Return the last lines of a container's output, each with its Unix timestamp."""
         id = self._containers[name]
         data: bytes = self._engine.ask(
             lambda api: api.logs(id, since=int(after) or None, tail=tail, timestamps=True),
             f"{name} has no log",
         )
-        lines = re.findall(r"^(\d{4}-\S+Z) (.*)", data.decode(errors="replace"), re.MULTILINE)
-        return [
-            (at, line)
-            for stamp, line in lines
-            if (at := datetime.fromisoformat(stamp).timestamp()) > after
-        ]
+        text = data.decode(errors="replace")
+        lines = []
+        for timestamp, line in re.findall(r"^(\d{4}-\S+Z) (.*)", text, re.MULTILINE):
+            at = datetime.fromisoformat(timestamp).timestamp()
+            if at > after:
+                lines.append((at, line))
+        return lines
 
     def execute(self, name: str, words: Sequence[str], *, check: bool = True) -> str:
         """Run a command in a container and return its output.
 
         With `check`, raises EngineError if it fails.
         """
-        what = f"{words[-1]!r} failed in {name}"
+        failure = f"{words[-1]!r} failed in {name}"
         if name not in self._containers:
-            raise EngineError(f"{what}: it has no container; start it")
-        made = self._engine.ask(lambda api: api.exec_create(self._containers[name], [*words]), what)
-        output: bytes = self._engine.ask(lambda api: api.exec_start(made["Id"]), what)
+            raise EngineError(f"{failure}: it has no container; start it")
+        id = self._containers[name]
+        exec_id = self._engine.ask(lambda api: api.exec_create(id, list(words)), failure)["Id"]
+        output: bytes = self._engine.ask(lambda api: api.exec_start(exec_id), failure)
         text = output.decode(errors="backslashreplace")
-        if check and self._engine.ask(lambda api: api.exec_inspect(made["Id"]), what)["ExitCode"]:
-            raise EngineError(f"{what}: {' '.join(text.split()[-30:])}")
+        if check:
+            result = self._engine.ask(lambda api: api.exec_inspect(exec_id), failure)
+            if result["ExitCode"]:
+                end_of_output = " ".join(text.split()[-30:])
+                raise EngineError(f"{failure}: {end_of_output}")
         return text
 
     # -- Services ----------------------------------------------------------------------------------
@@ -233,15 +220,15 @@ class Containers(ExitTracker):
         """Return the last lines of a container's output, for an error message."""
         id = self._containers.get(name)
         try:
-            said = self._engine.api.logs(id, tail=4).decode(errors="replace") if id else ""
+            output = self._engine.api.logs(id, tail=4).decode(errors="replace") if id else ""
         except Exception as error:
-            said = str(error)
-        return "\n".join(f"  {line}" for line in said.splitlines()) or "  (it wrote nothing)"
+            output = str(error)
+        return "\n".join(f"  {line}" for line in output.splitlines()) or "  (it wrote nothing)"
 
     def kill(self, name: str) -> None:
         """See Services.kill."""
         self._signal(name, "SIGKILL")
-        self._await_gone(name)
+        self._await_exit(name)
 
     def pause(self, name: str) -> None:
         """See Services.pause."""
@@ -265,9 +252,9 @@ class Containers(ExitTracker):
         """See Services.terminate."""
         if self.ended(name) is not None:
             return
-        id = self._ask_to_end(name)
+        id = self._prepare_stop(name)
         self._engine.ask(lambda api: api.stop(id, timeout=GRACE_S), f"{name} cannot be stopped")
-        self._await_gone(name)
+        self._await_exit(name)
 
     def start(self, name: str) -> None:
         """See Services.start."""
@@ -285,7 +272,9 @@ class Containers(ExitTracker):
             raise
         ports = self.inspect(name)["NetworkSettings"]["Ports"] or {}
         self._ports[name] = {
-            int(own.partition("/")[0]): int(at[0]["HostPort"]) for own, at in ports.items() if at
+            int(inner.partition("/")[0]): int(bindings[0]["HostPort"])
+            for inner, bindings in ports.items()
+            if bindings
         }
 
     def pid(self, name: str) -> int:
@@ -293,32 +282,30 @@ class Containers(ExitTracker):
         return int(self.inspect(name)["State"]["Pid"])
 
     def _signal(self, name: str, signal_name: str) -> None:
-        """Send a signal that ends a container.
+        """Send a signal that stops a container.
 
         The caller waits for the exit, and so notices if this has failed.
         """
-        id = self._ask_to_end(name)
-        with suppress(EngineError):  # it may have ended already
+        id = self._prepare_stop(name)
+        with suppress(EngineError):  # it may have exited already
             self._engine.ask(
                 lambda api: api.kill(id, signal_name), f"{name} cannot be sent {signal_name}"
             )
 
-    def _ask_to_end(self, name: str) -> str:
+    def _prepare_stop(self, name: str) -> str:
         if self.ending(name):  # a paused process does not handle signals
             self.unpause(name)
         return self._containers[name]
 
-    def _await_gone(self, name: str) -> None:
-        """Wait for the engine's event,
-        and check the container directly in case the event does not arrive.
-        """
+    def _await_exit(self, name: str) -> None:
+        """Wait for a container to exit. Poll it, too, in case the engine's event is lost."""
         deadline = time.monotonic() + GONE_S
         while time.monotonic() < deadline:
-            if self.wait([name], LOOK_S):
+            if self.wait([name], EXIT_POLL_INTERVAL_S):
                 return
             self._check_exit(name)
         if self.ended(name) is None:
-            raise BackendError(f"{name} did not end within {GONE_S:g} s")
+            raise BackendError(f"{name} did not exit within {GONE_S:g} s")
 
     def inspect(self, name: str) -> dict[str, Any]:
         """Return all that the engine knows about a container."""
@@ -328,8 +315,7 @@ class Containers(ExitTracker):
         )
 
 
-def _status(code: str | int) -> int:
-    """Convert a container's exit code,
-    which is 128 plus the number of the signal that killed it.
-    """
-    return int(code) if int(code) <= 128 else 128 - int(code)
+def _exit_status(code: str | int) -> int:
+    """Convert an exit code to `Exit.status`: 128 + N, a kill by signal N, becomes -N."""
+    number = int(code)
+    return number if number <= 128 else 128 - number

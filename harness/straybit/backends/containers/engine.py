@@ -23,17 +23,16 @@ from straybit.backends import BackendError, clean_up_on_error
 from straybit.backends.threads import HeldBack
 
 OLDEST_COMPOSE = "2.24"
-"""The first version in which `configs` can have their content in the file,
-and merges leave `networks` unchanged.
-"""
-ANSWER_S = 20
+"""The first version that has inline `configs`, and leaves `networks` unchanged in a merge."""
+API_TIMEOUT_S = 20
 """Time limit for an answer.
 
 The engine serialises much of its work, and twenty containers may be waiting.
 """
 COMPOSE_S = 120.0
-VERSION_S = 20.0
-USUAL = "unix:///var/run/docker.sock"
+"""The default time limit for one run of the docker client."""
+VERSION_TIMEOUT_S = 20.0
+DEFAULT_HOST = "unix:///var/run/docker.sock"
 
 
 _HINTS = (
@@ -59,7 +58,7 @@ _HINTS = (
     ),
     (
         "could not find an available",
-        "the engine has no address range left: remove networks that nobody uses",
+        "the engine has no address range left: remove networks that are not in use",
     ),
     (
         "cannot restrict inter-container",
@@ -85,10 +84,9 @@ class EngineError(BackendError):
 
 
 class EngineAddress(msgspec.Struct, frozen=True):
-    """The address of an engine, its TLS settings,
-    and the variables that point a docker client to it.
+    """The address of an engine and its TLS settings.
 
-    `env` replaces variables of a child's environment; None removes one.
+    `env` has the variables that point a docker client to the engine; None means to unset one.
     """
 
     host: str
@@ -108,9 +106,9 @@ class Engine:
         try:
             return call(self.api)
         except docker.errors.NotFound as error:
-            raise EngineError(f"{what}: {_said(error)}", "not found") from None
+            raise EngineError(f"{what}: {_message_of(error)}", "not found") from None
         except (docker.errors.DockerException, requests.RequestException, OSError) as error:
-            raise EngineError(_line(what, _said(error)), _said(error)) from None
+            raise EngineError(_format_error(what, _message_of(error)), _message_of(error)) from None
 
     def containers(self, label: str) -> list[dict[str, Any]]:
         """Return summaries of the containers with this label (`KEY` or `KEY=VALUE`)."""
@@ -125,7 +123,7 @@ class Engine:
 
     def version(self) -> dict[str, Any]:
         """Return the versions of the engine, its components and its API."""
-        return self.ask(lambda api: api.version(), "the engine does not say its version")
+        return self.ask(lambda api: api.version(), "the engine does not report its version")
 
     def close(self) -> None:
         """Close the connections."""
@@ -135,38 +133,42 @@ class Engine:
 def find_engine(*, any_clock: bool = False) -> Engine:
     """Return the engine that the user's docker client would use. Raises EngineError with one line.
 
-    An engine on another kernel is refused, unless `any_clock` says that no times are compared.
+    An engine on another kernel is refused, because its clock differs.
+    Pass `any_clock` to accept it if no times will be compared.
     """
-    place = locate_engine()
+    address = locate_engine()
     try:
-        _check_socket(place.host)
+        _check_socket(address.host)
         client = docker.APIClient(
-            base_url=place.host, tls=place.tls or False, version="auto", timeout=ANSWER_S
+            base_url=address.host, tls=address.tls or False, version="auto", timeout=API_TIMEOUT_S
         )
         client.ping()
     except (docker.errors.DockerException, requests.RequestException, OSError) as error:
-        raise EngineError(_absent(place.host, _said(error)), _said(error)) from None
-    engine = Engine(client, place.host)
+        raise EngineError(
+            _explain_no_connection(address.host, _message_of(error)), _message_of(error)
+        ) from None
+    engine = Engine(client, address.host)
     with clean_up_on_error(engine.close):
-        if not any_clock and (doubt := explain_other_clock(engine.info())):
-            raise EngineError(doubt)
+        if not any_clock and (problem := explain_other_clock(engine.info())):
+            raise EngineError(problem)
     return engine
 
 
 def explain_other_clock(info: Mapping[str, Any]) -> str:
     """Return why times in an engine's containers cannot be compared with ours, given its `info`.
 
-    Empty if they can.
-    Every kernel counts its monotonic clock from its own boot;
-    an engine that does not name its kernel is accepted.
+    Return an empty string if they can.
+    Every kernel counts its monotonic clock from its own boot.
+    An engine that does not name its kernel is accepted.
     """
-    theirs, ours = str(info.get("KernelVersion") or ""), os.uname().release
-    if theirs in ("", ours):
+    engine_kernel = str(info.get("KernelVersion") or "")
+    own_kernel = os.uname().release
+    if engine_kernel in ("", own_kernel):
         return ""
+    system = info.get("OperatingSystem") or "of an unknown system"
     return (
-        f"the engine ({info.get('OperatingSystem') or 'of an unknown system'}) runs on the "
-        f"kernel {theirs}, "
-        f"straybit on {ours}, and times of two kernels cannot be compared; "
+        f"the engine ({system}) runs on the kernel {engine_kernel}, "
+        f"straybit on {own_kernel}, and times of two kernels cannot be compared; "
         "use an engine on this machine's own kernel, or --backend process"
     )
 
@@ -177,10 +179,9 @@ def explain_no_proxies(engine: Engine) -> str:
         return (
             "the engine is on another host, where the proxies cannot be reached; run straybit there"
         )
-    is_podman = "podman" in str(engine.version()).lower()
-    return (
-        "Podman has no `links`, which lead services to the proxies; use Docker" if is_podman else ""
-    )
+    if "podman" in str(engine.version()).lower():
+        return "Podman has no `links`, which lead services to the proxies; use Docker"
+    return ""
 
 
 def _check_socket(host: str) -> None:
@@ -189,37 +190,39 @@ def _check_socket(host: str) -> None:
     The SDK would leak its own socket in that case.
     """
     if host.startswith("unix://"):
-        with socket.socket(socket.AF_UNIX) as door:
-            door.settimeout(ANSWER_S)
-            door.connect(host.removeprefix("unix://"))
+        with socket.socket(socket.AF_UNIX) as sock:
+            sock.settimeout(API_TIMEOUT_S)
+            sock.connect(host.removeprefix("unix://"))
 
 
 def locate_engine() -> EngineAddress:
     """Return the address of the engine, chosen as the docker client chooses it. Raises EngineError.
 
-    DOCKER_HOST, with DOCKER_TLS_VERIFY, DOCKER_TLS and DOCKER_CERT_PATH;
-    else the context that DOCKER_CONTEXT names;
-    else the client's current one, which is the usual socket unless somebody chose another.
+    In order of precedence:
+
+    1. DOCKER_HOST, with DOCKER_TLS_VERIFY, DOCKER_TLS and DOCKER_CERT_PATH.
+    2. The context that DOCKER_CONTEXT names.
+    3. The client's current context, which is the local socket by default.
     """
     if host := os.environ.get("DOCKER_HOST"):
-        return EngineAddress(host, _tls(), {"DOCKER_CONTEXT": None})
+        return EngineAddress(host, _tls_from_environment(), {"DOCKER_CONTEXT": None})
     name = os.environ.get("DOCKER_CONTEXT")
     what = f"the docker context {name}" if name else "the current docker context"
-    help_ = "`docker context ls` lists the contexts; or name an engine in DOCKER_HOST"
+    advice = "`docker context ls` lists the contexts; or name an engine in DOCKER_HOST"
     try:
         context = docker.ContextAPI.get_context(name)
     except Exception as error:  # the SDK raises the bare class for a file that it cannot read
-        raise EngineError(f"{what} cannot be read ({_said(error)}); {help_}") from None
+        raise EngineError(f"{what} cannot be read ({_message_of(error)}); {advice}") from None
     if context is None:
-        raise EngineError(f"{what} is not there; {help_}")
+        raise EngineError(f"{what} does not exist; {advice}")
     return EngineAddress(
-        str(context.Host or USUAL),
+        str(context.Host or DEFAULT_HOST),
         context.TLSConfig,
         {"DOCKER_HOST": None, "DOCKER_CONTEXT": context.Name},
     )
 
 
-def _tls() -> docker.TLSConfig | None:
+def _tls_from_environment() -> docker.TLSConfig | None:
     """Return the TLS settings of the environment.
 
     Unlike in the SDK, certificates alone do not turn TLS on.
@@ -232,54 +235,56 @@ def _tls() -> docker.TLSConfig | None:
         or os.environ.get("DOCKER_CONFIG")
         or str(Path.home() / ".docker")
     )
-    own = f"{folder}/cert.pem", f"{folder}/key.pem"
+    client_cert = f"{folder}/cert.pem", f"{folder}/key.pem"
     try:
-        return docker.TLSConfig(client_cert=own, ca_cert=f"{folder}/ca.pem", verify=bool(verify))
+        return docker.TLSConfig(
+            client_cert=client_cert, ca_cert=f"{folder}/ca.pem", verify=bool(verify)
+        )
     except docker.errors.DockerException as error:
-        why = " ".join(str(error).split()).partition(". ")[0]
+        first_sentence = " ".join(str(error).split()).partition(". ")[0]
         raise EngineError(
-            f"TLS needs ca.pem, cert.pem and key.pem in {folder} (DOCKER_CERT_PATH): {why}"
+            f"TLS needs ca.pem, cert.pem and key.pem in {folder} (DOCKER_CERT_PATH): "
+            f"{first_sentence}"
         ) from None
 
 
 def compose_version() -> str:
     """Return the compose plugin's version.
 
-    Raises EngineError, also if it is too old; one without a number passes.
+    Raises EngineError if the plugin is missing or too old. A version without numbers is accepted.
     """
-    words = ["docker", "compose", "version", "--short"]
+    argv = ["docker", "compose", "version", "--short"]
     try:
-        found = _run(
-            words, dict(os.environ), VERSION_S, "the compose plugin does not answer"
-        ).strip()
+        output = _run_client(
+            argv, dict(os.environ), VERSION_TIMEOUT_S, "the compose plugin does not answer"
+        )
     except EngineError as error:
         if not error.said:
             raise
-        why = (
+        # Without the plugin, the client only prints its own help, which explains nothing.
+        message = (
             "no working Docker Compose plugin was found; "
             f"install it, version {OLDEST_COMPOSE} or newer"
         )
+        raise EngineError(message, error.said) from None
+    version = output.strip()
+    if is_older(version, OLDEST_COMPOSE):
         raise EngineError(
-            why, error.said
-        ) from None  # without the plugin, the client only prints its own help
-    if is_older(found, OLDEST_COMPOSE):
-        raise EngineError(
-            f"the compose plugin is version {found}, "
+            f"the compose plugin is version {version}, "
             f"and {OLDEST_COMPOSE} is the oldest that is supported; "
             "install that or a newer one"
         )
-    return found
+    return version
 
 
 def is_older(version: str, oldest: str) -> bool:
-    """Return whether a version is older than `oldest`, by their first two numbers.
+    """Compare two versions by their major and minor number. One without numbers is not older."""
+    numbers = _major_and_minor(version)
+    return bool(numbers) and numbers < _major_and_minor(oldest)
 
-    One without numbers is not.
-    """
-    found, needed = (
-        [int(number) for number in re.findall(r"\d+", text)[:2]] for text in (version, oldest)
-    )
-    return bool(found) and found < needed
+
+def _major_and_minor(version: str) -> list[int]:
+    return [int(number) for number in re.findall(r"\d+", version)[:2]]
 
 
 def ask_docker(
@@ -293,88 +298,84 @@ def ask_docker(
 
     Raises EngineError.
     """
-    theirs = {**os.environ, **locate_engine().env, **env}
-    known = {name: value for name, value in theirs.items() if value is not None}
-    return _run(
-        ["docker", *arguments], known, budget_s, what or f"docker {' '.join(arguments[:2])} failed"
-    )
+    merged = {**os.environ, **locate_engine().env, **env}
+    client_env = {name: value for name, value in merged.items() if value is not None}
+    what = what or f"docker {' '.join(arguments[:2])} failed"
+    return _run_client(["docker", *arguments], client_env, budget_s, what)
 
 
-def _run(words: Sequence[str], env: dict[str, str], budget_s: float, what: str) -> str:
-    """Run the docker client in a session of its own, out of Ctrl-C's reach,
-    and return its output.
-    """
-    if shutil.which(words[0]) is None:
+def _run_client(argv: Sequence[str], env: dict[str, str], budget_s: float, what: str) -> str:
+    """Run the docker client and return its output. Ctrl-C does not reach it directly."""
+    if shutil.which(argv[0]) is None:
         raise EngineError(
             "there is no docker client on the path; install Docker, or run with --backend process"
         )
-    nothing, pipe = subprocess.DEVNULL, subprocess.PIPE
     try:
         with ExitStack() as on_error:
             with HeldBack():  # the client may be running before Popen returns
                 client = subprocess.Popen(
-                    words,
+                    argv,
                     env=env,
-                    stdin=nothing,
-                    stdout=pipe,
-                    stderr=pipe,
+                    stdin=subprocess.DEVNULL,
+                    stdout=subprocess.PIPE,
+                    stderr=subprocess.PIPE,
                     errors="replace",
                     start_new_session=True,
                 )
                 on_error.callback(_kill, client)
-            out, errors = client.communicate(timeout=budget_s)
+            stdout, stderr = client.communicate(timeout=budget_s)
             on_error.pop_all()
     except subprocess.TimeoutExpired:
         raise EngineError(f"{what}: not finished within {budget_s:g} s") from None
     except OSError as error:
         raise EngineError(f"{what}: {error.strerror}") from None
     if client.returncode:
-        said = _last(errors or out)
-        raise EngineError(_line(what, said), said)
-    return out
+        reason = _last_line(stderr or stdout)
+        raise EngineError(_format_error(what, reason), reason)
+    return stdout
 
 
 def _kill(client: subprocess.Popen[str]) -> None:
-    """Kill the client and its plugin, which would go on making containers, and close its pipes."""
-    with (
-        client,
-        suppress(ProcessLookupError, PermissionError),
-    ):  # macOS raises the latter if all have ended
+    """Kill the client and its plugin, which would keep creating containers, and close its pipes."""
+    # macOS raises PermissionError if every process of the group has exited.
+    with client, suppress(ProcessLookupError, PermissionError):
         os.killpg(client.pid, signal.SIGKILL)
 
 
-def _absent(host: str, said: str) -> str:
-    if "Not supported URL scheme http+docker" in said:
+def _explain_no_connection(host: str, reason: str) -> str:
+    if "Not supported URL scheme http+docker" in reason:
         return (
             "the Python package docker is too old for requests 2.32 and newer; "
             "run `pip install 'docker>=7.1'`"
         )
-    if host.startswith("unix://") and "permission denied" in said.lower():
-        why = f"there is a Docker engine at {host}, and this user may not talk to it: "
+    if host.startswith("unix://") and "permission denied" in reason.lower():
         return (
-            why
-            + "add yourself to the group that owns the socket (usually `docker`) and log in again"
+            f"there is a Docker engine at {host}, but this user may not access it: "
+            "add yourself to the group that owns the socket (usually `docker`) and log in again"
         )
     return (
         f"no Docker engine answers at {host}; "
-        "start it, or name another in DOCKER_HOST (`straybit doctor` tells more)"
+        "start it, or name another in DOCKER_HOST (`straybit doctor` has details)"
     )
 
 
-def _line(what: str, said: str) -> str:
-    hint = next((f"; {hint}" for words, hint in _HINTS if words in said.lower()), "")
-    return f"{what}: {said or 'no reason given'}{hint}"
+def _format_error(what: str, reason: str) -> str:
+    """Return one line that says what failed, why, and what to do if that is known."""
+    message = f"{what}: {reason or 'no reason given'}"
+    for pattern, hint in _HINTS:
+        if pattern in reason.lower():
+            return f"{message}; {hint}"
+    return message
 
 
-def _last(text: str) -> str:
-    """Return the last line that is not empty, without times, colours and levels."""
-    lines = [
-        re.sub(r"\x1b\[[0-9;]*m|^time=\S+ level=\w+ msg=", "", line).strip()
-        for line in text.splitlines()
-    ]
-    return next((line for line in reversed(lines) if line), "")
+def _last_line(text: str) -> str:
+    """Return the last line that is not empty, without colours, timestamp and log level."""
+    for line in reversed(text.splitlines()):
+        if plain := re.sub(r"\x1b\[[0-9;]*m|^time=\S+ level=\w+ msg=", "", line).strip():
+            return plain
+    return ""
 
 
-def _said(error: Exception) -> str:
+def _message_of(error: Exception) -> str:
     explanation = error.explanation if isinstance(error, docker.errors.APIError) else None
     return " ".join(str(explanation or error).split())

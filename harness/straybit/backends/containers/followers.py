@@ -8,17 +8,15 @@ from pathlib import Path
 
 from straybit.backends.containers.engine import Engine
 
-LAST_S = 10.0
-"""Time limit for the rest of a container's output to arrive,
-before its output after a restart is read.
-"""
+DRAIN_TIMEOUT_S = 10.0
+"""After a restart, how long to wait for the rest of the output from before it."""
 
 
 class LogFollower:
-    """Writes a container's output to `log` as it arrives,
-    and lines that are not JSON objects to `errors`.
+    """Writes a container's output to files as it arrives.
 
-    After a restart the engine sends the whole log again; what was written already is skipped.
+    JSON objects go to `log`, and all other lines to `errors`.
+    After a restart, the engine sends the whole log again; what was written already is skipped.
     """
 
     def __init__(self, engine: Engine, id: str, log: Path, errors: Path) -> None:
@@ -28,14 +26,14 @@ class LogFollower:
         self._errors = errors
         self._errors.touch()
         self._log.touch()
-        self._taken = 0
-        self._left = b""
+        self._bytes_seen = 0
+        self._partial_line = b""
         self._thread: threading.Thread | None = None
 
     def follow(self, on_end: Callable[[str], None]) -> None:
         """Follow the output since the container's latest start, once the earlier output has ended.
 
-        Call `on_end(why)` when the output ends, whether that is expected or not.
+        Call `on_end(reason)` when the output ends, whether that is expected or not.
         """
         self._thread = threading.Thread(
             target=self._follow,
@@ -50,27 +48,28 @@ class LogFollower:
         if self._thread is not None:
             self._thread.join(within_s)
 
-    def _follow(self, last: threading.Thread | None, on_end: Callable[[str], None]) -> None:
-        if last is not None:
-            last.join(LAST_S)
-        why = "it came to its end"
+    def _follow(self, previous: threading.Thread | None, on_end: Callable[[str], None]) -> None:
+        if previous is not None:
+            previous.join(DRAIN_TIMEOUT_S)
+        reason = "the stream ended"
         try:
-            if last is None or not last.is_alive():  # two at a time would write everything twice
+            # Two threads at once would write everything twice.
+            if previous is None or not previous.is_alive():
                 self._write(self._engine.api.logs(self._id, stream=True, follow=True))
         except Exception as error:
-            why = str(error)
-        on_end(why)
+            reason = str(error)
+        on_end(reason)
 
     def _write(self, chunks: Iterable[bytes]) -> None:
-        skip = self._taken
+        skip = self._bytes_seen
         with (
             self._log.open("ab", buffering=0) as log,
             self._errors.open("ab", buffering=0) as errors,
         ):
             for chunk in chunks:
-                fresh = chunk[skip:]
+                new_data = chunk[skip:]
                 skip = max(0, skip - len(chunk))
-                self._taken += len(fresh)
-                *lines, self._left = (self._left + fresh).split(b"\n")
+                self._bytes_seen += len(new_data)
+                *lines, self._partial_line = (self._partial_line + new_data).split(b"\n")
                 log.write(b"".join(line + b"\n" for line in lines if line.startswith(b"{")))
                 errors.write(b"".join(line + b"\n" for line in lines if not line.startswith(b"{")))

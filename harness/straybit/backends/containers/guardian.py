@@ -1,7 +1,6 @@
-"""The process that starts and changes containers, and undoes its changes when its parent has ended.
+"""A helper process that changes containers, and undoes the changes when its parent exits.
 
-It survives Ctrl-C and `kill -9` of its parent:
-it notices the end of its input, and undoes everything then.
+It survives Ctrl-C and `kill -9` of its parent, and cleans up when its standard input is closed.
 The reference cluster and users' applications both run through it.
 """
 
@@ -62,14 +61,14 @@ class _Request(msgspec.Struct, frozen=True):
     undo: tuple[Action, ...]
 
 
-_REQUEST, _ERRORS = msgspec.json.Decoder(_Request), msgspec.json.Decoder(list[str])
+_REQUEST_DECODER = msgspec.json.Decoder(_Request)
+_ERRORS_DECODER = msgspec.json.Decoder(list[str])
 
 
 class Guardian:
     """Performs actions; `close` undoes them, the last one first. Methods raise EngineError.
 
-    It keeps the file descriptors `holds` open until everything is undone,
-    and with them their locks.
+    The file descriptors in `holds` stay open, and so keep their locks, until everything is undone.
     """
 
     def __init__(self, holds: Sequence[int] = ()) -> None:
@@ -91,17 +90,17 @@ class Guardian:
 
     def close(self) -> None:
         """Undo everything."""
-        answers, _ = (
-            self._process.communicate()
-        )  # the first one may be that of an interrupted action
-        _raise_errors(answers.strip().rpartition(b"\n")[2])
+        output, _ = self._process.communicate()
+        # Earlier lines may be the answer to an action that was interrupted.
+        last_line = output.strip().rpartition(b"\n")[2]
+        _raise_errors(last_line)
 
 
 def _raise_errors(answer: bytes) -> None:
-    """Raise the errors in an answer, except for empty networks that the engine keeps,
-    which only get a warning.
-    """
-    errors = _ERRORS.decode(answer) if answer else ["the process that changes containers has ended"]
+    """Raise the errors in an answer. A network that is still in use only causes a warning."""
+    if not answer:
+        raise EngineError("the process that changes containers has exited")
+    errors = _ERRORS_DECODER.decode(answer)
     if any(IN_USE not in error for error in errors):
         raise EngineError("; ".join(errors))
     for error in errors:
@@ -112,35 +111,37 @@ def _perform(action: Action) -> Sequence[str]:
     """Perform an action and return its errors."""
     try:
         if isinstance(action, Removal):
-            with closing(find_engine(any_clock=True)) as engine:
-                return [
-                    line
-                    for left in find_leftovers(engine)
-                    if left.run == action.run
-                    for line in remove(engine, left)
-                ]
+            return _remove_run(action.run)
         if isinstance(action, ComposeCall):
             _compose(action)
         else:
             ask_docker(action.arguments, env=action.env)
     except EngineError as error:
-        return [] if isinstance(action, DockerCall) and action.may_fail else [str(error)]
+        may_fail = isinstance(action, DockerCall) and action.may_fail
+        if not may_fail:
+            return [str(error)]
     return []
+
+
+def _remove_run(run: str) -> list[str]:
+    errors: list[str] = []
+    with closing(find_engine(any_clock=True)) as engine:
+        for leftover in find_leftovers(engine):
+            if leftover.run == run:
+                errors += remove(engine, leftover)
+    return errors
 
 
 def _compose(call: ComposeCall) -> None:
     with TemporaryDirectory(prefix="straybit-") as folder:
-        added = Path(folder, "compose.yaml")
-        added.write_text(call.added)
-        words = [
-            "compose",
-            "--progress",
-            "quiet",
-            *call.options,
-            *([f"--file={added}"] if call.added else []),
-        ]
+        arguments = ["compose", "--progress", "quiet", *call.options]
+        if call.added:
+            added_file = Path(folder, "compose.yaml")
+            added_file.write_text(call.added)
+            arguments.append(f"--file={added_file}")
+        arguments += call.arguments
         what = f"docker compose {call.arguments[0]} failed"
-        ask_docker([*words, *call.arguments], env=call.env, budget_s=call.budget_s, what=what)
+        ask_docker(arguments, env=call.env, budget_s=call.budget_s, what=what)
 
 
 def main() -> None:
@@ -152,10 +153,14 @@ def main() -> None:
             os.write(sys.stdout.fileno(), msgspec.json.encode(errors) + b"\n")
 
     for line in sys.stdin:
-        request = _REQUEST.decode(line)
-        undo[:0] = request.undo
+        request = _REQUEST_DECODER.decode(line)
+        undo = [*request.undo, *undo]  # the latest action is undone first
         answer(_perform(request.do))
-    answer([error for action in undo for error in _perform(action)])
+
+    undo_errors: list[str] = []
+    for action in undo:
+        undo_errors += _perform(action)
+    answer(undo_errors)
 
 
 if __name__ == "__main__":

@@ -1,6 +1,4 @@
-"""The images that a cluster in containers is started from:
-named by variables, checked before anything starts.
-"""
+"""The names of a cluster's images, and a check of them before anything starts."""
 
 from __future__ import annotations
 
@@ -27,42 +25,43 @@ def image_doubts(engine: Engine) -> dict[str, str]:
 
     Raises EngineError.
     """
-    ours, toxiproxy = images().values()
-    doubts: dict[str, str] = {}
-    labels = _labels(engine, ours)
+    node_image, toxiproxy = images().values()
+    problems: dict[str, str] = {}
+    labels = _labels(engine, node_image)
     if labels is None:
-        doubts[ours] = (
-            f"there is no image {ours}: "
+        problems[node_image] = (
+            f"there is no image {node_image}: "
             "make it with `straybit image`, or name another in STRAYBIT_IMAGE"
         )
     elif labels.get(VERSION_LABEL) != version("straybit"):
-        holds = labels.get(VERSION_LABEL, "something else")
-        doubts[ours] = (
-            f"the image {ours} holds {holds}, and this is straybit {version('straybit')}: "
-            "`straybit image`"
+        image_version = labels.get(VERSION_LABEL, "something else")
+        problems[node_image] = (
+            f"the image {node_image} holds {image_version}, "
+            f"and this is straybit {version('straybit')}: "
+            "rebuild it with `straybit image`"
         )
     if _labels(engine, toxiproxy) is None:
-        doubts[toxiproxy] = (
+        problems[toxiproxy] = (
             f"there is no image {toxiproxy}: "
             f"`docker pull {toxiproxy}`, or name another in STRAYBIT_TOXIPROXY_IMAGE"
         )
-    return doubts
+    return problems
 
 
 def require_images(engine: Engine) -> None:
     """Raise BackendError with one line when an image is missing or of another version."""
-    if doubts := image_doubts(engine):
-        raise BackendError("; ".join(doubts.values()))
+    if problems := image_doubts(engine):
+        raise BackendError("; ".join(problems.values()))
 
 
 def _labels(engine: Engine, name: str) -> dict[str, str] | None:
     try:
-        found = engine.ask(
-            lambda api: api.inspect_image(name),
-            f"the image {name} cannot be inspected",  # type: ignore[no-untyped-call]
+        image = engine.ask(
+            lambda api: api.inspect_image(name),  # type: ignore[no-untyped-call]
+            f"the image {name} cannot be inspected",
         )
     except EngineError as error:
         if error.said == "not found":
             return None
         raise
-    return (found.get("Config") or {}).get("Labels") or {}
+    return (image.get("Config") or {}).get("Labels") or {}

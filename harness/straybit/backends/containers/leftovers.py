@@ -13,7 +13,7 @@ from straybit.backends.containers.engine import Engine, EngineError
 from straybit.backends.containers.owner import OWNER, RUN, is_alive
 
 IN_USE = "has active endpoints"
-"""What the engine says of a network that is in use.
+"""Part of the engine's error message for a network that is in use.
 
 Engine 20.10 can miscount the users until it is restarted.
 """
@@ -37,50 +37,56 @@ class Leftover(msgspec.Struct, frozen=True):
 def find_leftovers(engine: Engine) -> tuple[Leftover, ...]:
     """Return every run that has anything in the engine, sorted by name. Raises EngineError."""
     filters = {"label": RUN}
-    listed = {
-        "containers": engine.containers(RUN),
-        "networks": engine.ask(
-            lambda api: api.networks(filters=filters), "networks cannot be listed"
-        ),
-        "volumes": engine.ask(lambda api: api.volumes(filters=filters), "volumes cannot be listed")[
-            "Volumes"
-        ]
-        or [],
-    }
-    runs = {thing["Labels"][RUN] for things in listed.values() for thing in things}
-    return tuple(_leftover(run, listed) for run in sorted(runs))
+    containers = engine.containers(RUN)
+    networks = engine.ask(lambda api: api.networks(filters=filters), "networks cannot be listed")
+    reply = engine.ask(lambda api: api.volumes(filters=filters), "volumes cannot be listed")
+    volumes = reply["Volumes"] or []
+
+    owners: dict[str, str] = {}  # by run
+    for resource in (*containers, *networks, *volumes):
+        labels = resource["Labels"]
+        owners.setdefault(labels[RUN], labels.get(OWNER, ""))
+    return tuple(
+        Leftover(
+            run,
+            owner,
+            is_alive(owner),
+            containers=_names_in_run(containers, run),
+            networks=_names_in_run(networks, run),
+            volumes=_names_in_run(volumes, run),
+        )
+        for run, owner in sorted(owners.items())
+    )
 
 
-def _leftover(run: str, listed: dict[str, list[dict[str, Any]]]) -> Leftover:
-    kinds = {
-        kind: [thing for thing in things if thing["Labels"][RUN] == run]
-        for kind, things in listed.items()
-    }
-    owner = next(thing["Labels"].get(OWNER, "") for things in kinds.values() for thing in things)
-    names = {kind: tuple(sorted(map(_name, things))) for kind, things in kinds.items()}
-    return Leftover(run, owner, is_alive(owner), **names)
+def _names_in_run(resources: list[dict[str, Any]], run: str) -> tuple[str, ...]:
+    names = [_name(resource) for resource in resources if resource["Labels"][RUN] == run]
+    return tuple(sorted(names))
 
 
-def _name(thing: dict[str, Any]) -> str:
-    return str(thing.get("Name") or thing["Names"][0].lstrip("/"))
+def _name(resource: dict[str, Any]) -> str:
+    # A container has a list of names, each with a leading slash.
+    return str(resource.get("Name") or resource["Names"][0].lstrip("/"))
 
 
-def remove(engine: Engine, left: Leftover) -> tuple[str, ...]:
-    """Remove everything of one run, and return a line for each thing that cannot be removed.
+def remove(engine: Engine, leftover: Leftover) -> tuple[str, ...]:
+    """Remove everything of one run, and return an error for each resource that remains.
 
     Containers are removed one at a time:
     engine 20.10 may deadlock if many leave a network at once (moby 46661).
     """
     api = engine.api
     kinds: list[tuple[str, tuple[str, ...], Callable[[str], None]]] = [
-        ("container", left.containers, partial(api.remove_container, force=True, v=True)),
-        ("network", left.networks, api.remove_network),
-        ("volume", left.volumes, partial(api.remove_volume, force=True)),
+        ("container", leftover.containers, partial(api.remove_container, force=True, v=True)),
+        ("network", leftover.networks, api.remove_network),
+        ("volume", leftover.volumes, partial(api.remove_volume, force=True)),
     ]
-    errors = (
-        _remove_one(engine, kind, name, call) for kind, names, call in kinds for name in names
-    )
-    return tuple(filter(None, errors))
+    errors = []
+    for kind, names, remove_by_name in kinds:
+        for name in names:
+            if error := _remove_one(engine, kind, name, remove_by_name):
+                errors.append(error)
+    return tuple(errors)
 
 
 @retry(
@@ -90,12 +96,13 @@ def remove(engine: Engine, left: Leftover) -> tuple[str, ...]:
     retry_error_callback=lambda state: state.outcome and state.outcome.result(),
 )
 def _remove_one(engine: Engine, kind: str, name: str, call: Callable[[str], None]) -> str:
-    """Remove one thing, and return the error, if any.
+    """Remove one resource, and return the error, if any.
 
-    A network may be in use for a moment after its last container.
+    This is retried, because a network stays in use for a moment after its last container is gone.
     """
     try:
         engine.ask(lambda _: call(name), f"{kind} {name} cannot be removed")
     except EngineError as error:
-        return "" if error.said == "not found" else str(error)  # somebody else was faster
+        if error.said != "not found":  # otherwise, another process has removed it already
+            return str(error)
     return ""

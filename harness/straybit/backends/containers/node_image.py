@@ -1,6 +1,4 @@
-"""The image of the reference cluster's nodes,
-built from this installation with the Dockerfile of `make image`.
-"""
+"""Build the image of the reference cluster's nodes, with the Dockerfile of `make image`."""
 
 from __future__ import annotations
 
@@ -58,37 +56,28 @@ def node_requirements() -> list[str]:
 
 def _download_dependencies(python: str) -> dict[str, bytes]:
     """Return the wheels of the nodes' dependencies for that version of Python, by file name."""
-    what = "the nodes' dependencies cannot be downloaded"
-    command = [
-        *_find_pip(),
-        "download",
-        "--quiet",
-        "--disable-pip-version-check",
-        "--no-input",
-        "--only-binary=:all:",
-    ]
-    command += [
-        f"--python-version={python}",
-        *(f"--platform={tag}_{platform.machine()}" for tag in PLATFORMS),
-    ]
+    failure = "the nodes' dependencies cannot be downloaded"
+    command = [*_find_pip(), "download", "--quiet", "--disable-pip-version-check", "--no-input"]
+    command += ["--only-binary=:all:", f"--python-version={python}"]
+    command += [f"--platform={tag}_{platform.machine()}" for tag in PLATFORMS]
     with TemporaryDirectory(prefix="straybit-") as folder:
         command += [f"--dest={folder}", *node_requirements()]
         try:
-            done = subprocess.run(
+            result = subprocess.run(
                 command, capture_output=True, text=True, timeout=DOWNLOAD_S, check=False
             )
         except subprocess.TimeoutExpired:
-            raise BackendError(f"{what}: pip did not finish within {DOWNLOAD_S:g} s") from None
-        if done.returncode:
-            last_line = done.stderr.strip().rpartition("\n")[2]
-            raise BackendError(f"{what}: {last_line}")
+            raise BackendError(f"{failure}: pip did not finish within {DOWNLOAD_S:g} s") from None
+        if result.returncode:
+            last_line = result.stderr.strip().rpartition("\n")[2]
+            raise BackendError(f"{failure}: {last_line}")
         return {wheel.name: wheel.read_bytes() for wheel in sorted(Path(folder).glob("*.whl"))}
 
 
 def _find_pip() -> list[str]:
     """Return the command that runs pip.
 
-    Environments made by uv have none, and any other pip can download too.
+    An environment made by uv has no pip, so fall back to any pip on the PATH.
     """
     if find_spec("pip") is not None:
         return [sys.executable, "-P", "-m", "pip"]

@@ -7,8 +7,10 @@ import socket
 from contextlib import suppress
 from pathlib import Path
 
-RUN, OWNER = "straybit.run", "straybit.owner"
-"""Labels of everything that a run creates: the name of the run, and its owner."""
+RUN = "straybit.run"
+"""The label that names the run, on everything that a run creates."""
+OWNER = "straybit.owner"
+"""The label that identifies the process of that run; see `this_owner`."""
 
 PROC = Path("/proc")
 
@@ -18,10 +20,9 @@ def this_owner(*, proc: Path = PROC) -> str:
 
     Without `proc`, the last three are empty.
     """
-    return (
-        f"{socket.gethostname()}/{os.getpid()}/{_state_and_start(os.getpid(), proc)[1]}/"
-        f"{_where(proc)}"
-    )
+    pid = os.getpid()
+    _, start = _state_and_start(pid, proc)
+    return f"{socket.gethostname()}/{pid}/{start}/{_boot_and_namespace(proc)}"
 
 
 def is_alive(owner: str, *, proc: Path = PROC) -> bool | None:
@@ -32,8 +33,8 @@ def is_alive(owner: str, *, proc: Path = PROC) -> bool | None:
     """
     host, _, rest = owner.partition("/")
     pid, _, rest = rest.partition("/")
-    started, _, where = rest.partition("/")
-    if host != socket.gethostname() or not pid.isdigit() or where != _where(proc):
+    owner_start, _, location = rest.partition("/")
+    if host != socket.gethostname() or not pid.isdigit() or location != _boot_and_namespace(proc):
         return None
     try:
         os.kill(int(pid), 0)
@@ -42,12 +43,12 @@ def is_alive(owner: str, *, proc: Path = PROC) -> bool | None:
     except PermissionError:
         pass  # it is alive, and belongs to another user
     state, start = _state_and_start(int(pid), proc)
-    if started and not start:
-        return None  # it has just gone, or is hidden
-    return start == started and state not in {"Z", "X"}  # a zombie counts as dead
+    if owner_start and not start:
+        return None  # it has just exited, or is hidden
+    return start == owner_start and state not in {"Z", "X"}  # a zombie counts as dead
 
 
-def _where(proc: Path) -> str:
+def _boot_and_namespace(proc: Path) -> str:
     """Return `BOOT/NAMESPACE` of this process.
 
     In another PID namespace, the same ids stand for other processes.
@@ -63,7 +64,7 @@ def _where(proc: Path) -> str:
 def _state_and_start(pid: int, proc: Path) -> tuple[str, str]:
     """Return the state of a process, and its start in ticks since boot.
 
-    Empty strings if `proc` does not have them.
+    Return empty strings if `proc` does not have them.
     """
     try:
         fields = (proc / f"{pid}/stat").read_text().rpartition(")")[2].split()

@@ -20,38 +20,44 @@ Networks that the host already reaches, such as a VPN, must stay reachable.
 
 
 def free_nets(engine: Engine, *, table: Path = ROUTES) -> list[str]:
-    """Return free networks of 256 addresses;
-    those that do not overlap the host's routes in `table` come first.
+    """Return the prefixes of free /24 networks, such as `10.209.7`.
+
+    Those that do not overlap the host's routes in `table` come first.
     """
-    networks = engine.ask(lambda api: api.networks(), "networks cannot be listed")
-    taken = [
-        ipaddress.IPv4Network(config["Subnet"], strict=False)
-        for network in networks
-        for config in (network.get("IPAM") or {}).get("Config") or []
-        if "." in config.get("Subnet", "")
-    ]
-    tried = random.SystemRandom().sample(range(1 << 12), ATTEMPTS * 4)
-    nets = [f"10.{209 + number // 256 % 16}.{number % 256}" for number in tried]
-    free = [net for net in nets if not _overlaps(net, taken)]
+    in_use = _engine_subnets(engine)
+    numbers = random.SystemRandom().sample(range(16 * 256), ATTEMPTS * 4)
+    candidates = [f"10.{209 + number // 256}.{number % 256}" for number in numbers]
+    free = [prefix for prefix in candidates if not _overlaps(prefix, in_use)]
     routes = _routes(table.read_text() if table.is_file() else "")
-    return sorted(free, key=lambda net: _overlaps(net, routes))[:ATTEMPTS]
+    return sorted(free, key=lambda prefix: _overlaps(prefix, routes))[:ATTEMPTS]
 
 
-def _overlaps(net: str, others: Iterable[ipaddress.IPv4Network]) -> bool:
-    return any(ipaddress.IPv4Network(f"{net}.0/24").overlaps(other) for other in others)
+def _engine_subnets(engine: Engine) -> list[ipaddress.IPv4Network]:
+    """Return the IPv4 subnets of the engine's networks."""
+    subnets = []
+    for network in engine.ask(lambda api: api.networks(), "networks cannot be listed"):
+        address_management = network.get("IPAM") or {}
+        for config in address_management.get("Config") or []:
+            if "." in config.get("Subnet", ""):
+                subnets.append(ipaddress.IPv4Network(config["Subnet"], strict=False))
+    return subnets
+
+
+def _overlaps(prefix: str, others: Iterable[ipaddress.IPv4Network]) -> bool:
+    return any(ipaddress.IPv4Network(f"{prefix}.0/24").overlaps(other) for other in others)
 
 
 def _routes(table: str) -> list[ipaddress.IPv4Network]:
-    """Return the networks in /proc/net/route
-    that the host does not reach through its default route.
-    """
-    rows = [line.split() for line in table.splitlines()[1:]]
-    words = [
-        (int(row[1], 16).to_bytes(4, "little"), int(row[7], 16).to_bytes(4, "little"))
-        for row in rows
-    ]
-    return [
-        ipaddress.IPv4Network((to, str(ipaddress.IPv4Address(mask))), strict=False)
-        for to, mask in words
-        if any(mask)
-    ]
+    """Return the destinations in the host's routing table, except for the default route."""
+    routes = []
+    for line in table.splitlines()[1:]:
+        columns = line.split()
+        destination = _parse_address(columns[1])
+        mask = _parse_address(columns[7])
+        if not mask.is_unspecified:
+            routes.append(ipaddress.IPv4Network(f"{destination}/{mask}", strict=False))
+    return routes
+
+
+def _parse_address(little_endian_hex: str) -> ipaddress.IPv4Address:
+    return ipaddress.IPv4Address(int(little_endian_hex, 16).to_bytes(4, "little"))

@@ -1,11 +1,10 @@
 """The real Toxiproxy, driven by toxiproxy-python.
 
-That library keeps the server's address on a class, has no timeouts, and takes a 500 for a success.
+That library keeps the server's address on a class, has no timeouts, and treats HTTP 500 as success.
 So each server gets a private copy of the library's modules,
 with its own address and its own way to send requests.
-The modules that `import toxiproxy` returns are never changed:
-several clusters, their threads and a user's own use of the library do not affect each other,
-and need no lock.
+The modules that `import toxiproxy` returns are never changed.
+Clusters, their threads and a user's own code therefore cannot affect each other, and need no lock.
 """
 
 from __future__ import annotations
@@ -37,17 +36,15 @@ from straybit_faults.proxy.address import format_address
 
 T = TypeVar("T")
 
-_PROXY = msgspec.json.Decoder(ProxyInfo).decode
+_decode_proxy = msgspec.json.Decoder(ProxyInfo).decode
 
 
 class ToxiproxyServer(ProxyServer):
     """A real Toxiproxy. Every request goes through toxiproxy-python. Usable from several threads.
 
-    The inherited methods use the library's `APIConsumer`,
-    because its higher-level calls fall short there:
-    its list of proxies omits their toxics, it cannot update a toxic or an upstream,
-    and its `populate` replaces
-    a proxy whose address is only spelled differently.
+    The inherited methods use the library's low-level `APIConsumer`, because its other calls
+    fall short: its list of proxies omits their toxics, it cannot update a toxic or an upstream,
+    and its `populate` replaces a proxy whose address is merely spelled differently.
     Toxiproxy ignores straybit's own options, such as `wire`, so they are not sent.
     """
 
@@ -72,9 +69,7 @@ class ToxiproxyServer(ProxyServer):
         wire: str | None = None,
         toxics: Iterable[Mapping[str, Any]] = (),
     ) -> ProxyInfo:
-        """Create a proxy on a free port of Toxiproxy's container,
-        with `toxics` in place before it listens.
-        """
+        """Create a proxy on a free port, and add `toxics` before it starts to listen."""
         with self._translate_errors(f"create {name}"):
             self._toxiproxy.create(upstream, name, listen="", enabled=False)
         try:
@@ -98,7 +93,7 @@ class ToxiproxyServer(ProxyServer):
                 self._proxy(proxy).enable()
             else:
                 self._proxy(proxy).disable()
-        return self._call("get", f"/proxies/{quote_name(proxy)}", _PROXY)
+        return self._call("get", f"/proxies/{quote_name(proxy)}", _decode_proxy)
 
     def add_toxic(
         self,
@@ -158,24 +153,24 @@ class ToxiproxyServer(ProxyServer):
     @contextmanager
     def _translate_errors(self, action: str) -> Iterator[None]:
         """Turn the errors of the library and of requests into ProxyError."""
-        where = f"Toxiproxy at {self._address}: {action}"
+        prefix = f"Toxiproxy at {self._address}: {action}"
         try:
             yield
         except (ProxyExists, NotFound, InvalidToxic) as error:
             reason = error.args[0]
-            raise ProxyError(
-                f"{where}: {error_text(reason) if isinstance(reason, bytes) else reason}"
-            ) from None
+            if isinstance(reason, bytes):
+                reason = error_text(reason)
+            raise ProxyError(f"{prefix}: {reason}") from None
         except requests.HTTPError as error:
-            raise ProxyError(f"{where}: {error}") from None
+            raise ProxyError(f"{prefix}: {error}") from None
         except requests.Timeout as error:
-            raise ProxyError(f"{where}: no answer within {self._timeout_s:g} s") from error
+            raise ProxyError(f"{prefix}: no answer within {self._timeout_s:g} s") from error
         except (requests.JSONDecodeError, msgspec.MsgspecError) as error:
             raise ProxyError(
-                f"{where}: the answer does not match Toxiproxy's API ({error})"
+                f"{prefix}: the answer does not match Toxiproxy's API ({error})"
             ) from error
         except requests.RequestException as error:
-            raise ProxyError(f"{where}: cannot be reached ({error}); is it running?") from error
+            raise ProxyError(f"{prefix}: cannot be reached ({error}); is it running?") from error
 
 
 class _Requests:

@@ -1,4 +1,4 @@
-"""The process of the fork server: it forks every service, and ends when the harness does.
+"""The fork server's own process, which forks every service and exits with the harness.
 
 Theory of operation.
 A new interpreter imports the programs once, so that each fork takes only milliseconds.
@@ -14,14 +14,13 @@ A service that also uses SO_REUSEADDR can bind the port, listen, be killed, and 
 
 It tolerates these events:
 
-- The harness dies, even by SIGKILL. The socket then ends, or the parent's process id changes.
-  Every child gets
-  SIGTERM and, after a grace period, SIGKILL. Temporary folders are removed.
-- SIGKILL ends the fork server itself.
+- The harness dies, even by SIGKILL. The socket then closes, or the parent's id changes.
+  Every child gets SIGTERM and, after a grace period, SIGKILL. Temporary folders are removed.
+- The fork server itself gets SIGKILL.
   On Linux, the kernel then kills the children (PR_SET_PDEATHSIG).
 - Ctrl-C in the terminal. The fork server runs in a session of its own.
 - A service starts other processes.
-  Each service is a process group, which is killed when the service ends.
+  Each service is a process group, which is killed when the service exits.
 """
 
 from __future__ import annotations
@@ -45,18 +44,13 @@ from typing import Any, NoReturn
 import msgspec
 
 GRACE_S = 1.0
-"""Time from SIGTERM to SIGKILL after the harness has died.
-
-With a longer one, orphans run longer.
-"""
+"""Time from SIGTERM to SIGKILL after the harness has died."""
 PARENT_CHECK_S = 1.0
-"""Interval for checking the parent's id,
-in case a forked child of the harness keeps the socket open.
-"""
+"""How often to check the parent's id, in case a fork of the harness keeps the socket open."""
 
 
 class Call(msgspec.Struct, frozen=True):
-    """Call a method of the fork server with plain data.
+    """A request to call a method of `ForkLoop`, with arguments that JSON can represent.
 
     `id` identifies its reply, and the exit of a fork.
     """
@@ -78,9 +72,9 @@ class ForkReply(msgspec.Struct, frozen=True, tag=True):
 
 
 class Exited(msgspec.Struct, frozen=True, tag=True):
-    """The child of fork `id` has ended: its exit code, or minus the signal that killed it.
+    """The exit of the child that the call `id` forked, at the monotonic time `at`.
 
-    `at` is monotonic time.
+    `status` is its exit code, or minus the number of the signal that killed it.
     """
 
     id: int
@@ -88,7 +82,7 @@ class Exited(msgspec.Struct, frozen=True, tag=True):
     at: float
 
 
-_CALLS = msgspec.json.Decoder(Call)
+_CALL_DECODER = msgspec.json.Decoder(Call)
 
 
 class ForkLoop:
@@ -100,40 +94,42 @@ class ForkLoop:
     def __init__(self, control: int, parent: int) -> None:
         self.control = control
         self.parent = parent
-        self.ports: dict[int, int] = {}
-        self.children: dict[int, int] = {}
+        self.ports: dict[int, int] = {}  # the file descriptor that reserves each port
+        self.children: dict[int, int] = {}  # the id of the call that forked each process
         self.folders: set[str] = set()
         self.buffer = b""
-        self.woken, wake = os.pipe()
-        os.set_blocking(self.woken, False)
-        os.set_blocking(wake, False)
-        signal.set_wakeup_fd(wake, warn_on_full_buffer=False)
+        # SIGCHLD writes to this pipe, which interrupts the wait in `run`.
+        self.wakeup_read, wakeup_write = os.pipe()
+        os.set_blocking(self.wakeup_read, False)
+        os.set_blocking(wakeup_write, False)
+        signal.set_wakeup_fd(wakeup_write, warn_on_full_buffer=False)
         signal.signal(signal.SIGCHLD, lambda *_: None)
         for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
             signal.signal(number, signal.SIG_IGN)
 
     def run(self) -> None:
-        """Answer calls until the harness has ended."""
+        """Answer calls until the harness has exited."""
         poll = select.poll()
         poll.register(self.control, select.POLLIN)
-        poll.register(self.woken, select.POLLIN)
+        poll.register(self.wakeup_read, select.POLLIN)
         while os.getppid() == self.parent:
             ready = {fd for fd, _ in poll.poll(PARENT_CHECK_S * 1000)}
-            if self.woken in ready:
+            if self.wakeup_read in ready:
                 self._reap()
-            if self.control in ready and not self._read():
+            if self.control in ready and not self._handle_calls():
                 return
 
     def end(self, grace_s: float) -> None:
-        """Stop every child, with SIGKILL `grace_s` after SIGTERM,
-        and remove the harness's temporary folders.
+        """Stop every child and remove the temporary folders.
+
+        SIGKILL follows `grace_s` seconds after SIGTERM.
         """
         for number in (signal.SIGCONT, signal.SIGTERM):
             for pid in self.children:
                 os.kill(pid, number)
         deadline = time.monotonic() + grace_s
         while self.children and time.monotonic() < deadline:
-            select.select([self.woken], [], [], max(0.0, deadline - time.monotonic()))
+            select.select([self.wakeup_read], [], [], max(0.0, deadline - time.monotonic()))
             self._reap()
         for pid in self.children:
             os.killpg(pid, signal.SIGKILL)
@@ -151,8 +147,9 @@ class ForkLoop:
             sock = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
             sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             sock.bind(("127.0.0.1", 0))
-            ports.append(sock.getsockname()[1])
-            self.ports[ports[-1]] = sock.detach()
+            port = sock.getsockname()[1]
+            self.ports[port] = sock.detach()
+            ports.append(port)
         return ports
 
     def release(self, ports: list[int], folders: list[str]) -> None:
@@ -166,26 +163,28 @@ class ForkLoop:
 
         Return its pid.
         """
-        errors = os.open(log, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
+        log_fd = os.open(log, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
         parent = os.getpid()
         try:
             pid = os.fork()
             if pid == 0:
-                _child(target, args, errors, parent)
+                _run_child(target, args, log_fd, parent)
         finally:
-            os.close(errors)
-        with contextlib.suppress(
-            OSError
-        ):  # parent and child both do this, because either may run first
+            os.close(log_fd)
+        # Parent and child both set the process group, because either may run first.
+        with contextlib.suppress(OSError):
             os.setpgid(pid, pid)
         self.children[pid] = id
         return pid
 
     def signal(self, pid: int, number: int) -> None:
-        """Send a signal to a child, and to the processes that it started unless it is SIGTERM."""
+        """Send SIGTERM to a child, or any other signal to its whole process group."""
         if pid not in self.children:
             raise ProcessLookupError(f"process {pid} is gone")
-        (os.kill if number == signal.SIGTERM else os.killpg)(pid, number)
+        if number == signal.SIGTERM:
+            os.kill(pid, number)
+        else:
+            os.killpg(pid, number)
 
     def tidy(self, folder: str) -> None:
         """Remove `folder` if the harness dies without cleaning up."""
@@ -193,7 +192,7 @@ class ForkLoop:
 
     # -- the loop ----------------------------------------------------------------------------------
 
-    def _read(self) -> bool:
+    def _handle_calls(self) -> bool:
         """Carry out the calls that have arrived. Return False at the end of the stream."""
         try:
             data = os.read(self.control, 1 << 20)
@@ -201,7 +200,7 @@ class ForkLoop:
             return False
         *lines, self.buffer = (self.buffer + data).split(b"\n")
         for line in lines:
-            call = _CALLS.decode(line)
+            call = _CALL_DECODER.decode(line)
             try:
                 reply = ForkReply(call.id, getattr(self, call.method)(*call.args))
             except (OSError, ValueError) as error:
@@ -211,39 +210,38 @@ class ForkLoop:
 
     def _reap(self) -> None:
         with contextlib.suppress(BlockingIOError):
-            os.read(self.woken, 4096)
+            os.read(self.wakeup_read, 4096)
         for pid in list(self.children):
-            gone, status = os.waitpid(pid, os.WNOHANG)
-            if gone:
-                with contextlib.suppress(OSError):  # kill processes that the service left behind
-                    os.killpg(pid, signal.SIGKILL)
-                self.send(
-                    Exited(
-                        self.children.pop(pid), os.waitstatus_to_exitcode(status), time.monotonic()
-                    )
-                )
+            exited_pid, wait_status = os.waitpid(pid, os.WNOHANG)
+            if not exited_pid:
+                continue
+            with contextlib.suppress(OSError):  # kill processes that the service left behind
+                os.killpg(pid, signal.SIGKILL)
+            status = os.waitstatus_to_exitcode(wait_status)
+            self.send(Exited(self.children.pop(pid), status, time.monotonic()))
 
     def send(self, message: ForkReply | Exited) -> None:
         """Send a message to the harness."""
         line = memoryview(msgspec.json.encode(message) + b"\n")
-        with contextlib.suppress(
-            ConnectionError
-        ):  # the harness has ended: `run` sees that as the end of the stream
+        # If the harness has exited, `run` notices that at the end of the stream.
+        with contextlib.suppress(ConnectionError):
             while line:
-                line = line[os.write(self.control, line) :]
+                written = os.write(self.control, line)
+                line = line[written:]
 
 
-def _child(target: str, args: list[Any], errors: int, parent: int) -> NoReturn:
-    """Run the service in this child process,
-    and exit without returning to the fork server's code.
-    """
+def _run_child(target: str, args: list[Any], log_fd: int, parent: int) -> NoReturn:
+    """Run the service in this child process, and exit without returning to the fork server."""
     status = 1
     try:
-        _leave_fork_server(errors, parent)
+        _leave_fork_server(log_fd, parent)
         pkgutil.resolve_name(target)(*args)
         status = 0
-    except SystemExit as end:
-        status = end.code if isinstance(end.code, int) else int(end.code is not None)
+    except SystemExit as request:
+        if isinstance(request.code, int):
+            status = request.code
+        elif request.code is None:
+            status = 0
     except BaseException:  # nothing above could handle it: print the error, then exit
         traceback.print_exc()
     finally:
@@ -253,13 +251,13 @@ def _child(target: str, args: list[Any], errors: int, parent: int) -> NoReturn:
         os._exit(status)
 
 
-def _leave_fork_server(errors: int, parent: int) -> None:
+def _leave_fork_server(log_fd: int, parent: int) -> None:
     os.setpgid(0, 0)
     signal.set_wakeup_fd(-1)
     for number in (signal.SIGCHLD, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, signal.SIG_DFL)
-    os.dup2(errors, 1)
-    os.dup2(errors, 2)
+    os.dup2(log_fd, 1)
+    os.dup2(log_fd, 2)
     _close_all_but_standard()
     if sys.platform == "linux":
         ctypes.CDLL(None).prctl(1, signal.SIGKILL)  # PR_SET_PDEATHSIG, prctl(2)
@@ -288,7 +286,7 @@ def main(control: int, parent: int, grace_s: float, programs: list[str]) -> None
         loop.send(ForkReply(0, error=f"cannot import {name}: {error!r}"))
         return
     gc.collect()
-    # otherwise, a garbage collection in a child copies memory pages that are now shared
+    # Without this, a garbage collection in a child would copy the shared memory pages.
     gc.freeze()
     loop.send(ForkReply(0))
     try:

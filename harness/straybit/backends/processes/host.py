@@ -27,9 +27,10 @@ from straybit_faults.client import NewProxy
 from straybit_faults.flip import Link
 from straybit_faults.wires import add_wire, find_wire
 
-START_S = 30.0
-READY_EVERY_S = 0.05
+START_TIMEOUT_S = 30.0
+READY_POLL_INTERVAL_S = 0.05
 STALL_S = 0.3
+"""The longest stall of the machine that is assumed not to affect a service."""
 
 
 class ProcessHost(Processes):
@@ -37,7 +38,7 @@ class ProcessHost(Processes):
 
     `wires` are the target's own protocols, as MODULE:ATTR.
     The first of its `ports` is that of the proxy's API.
-    Every service ends with this process, even if it is killed.
+    Every service is stopped when this process exits, even if it is killed.
     Raises BackendError if the proxy does not start.
     """
 
@@ -66,8 +67,8 @@ class ProcessHost(Processes):
         self._wires: dict[str, str] = {}
         self.proxy = SharingProxy(HOST, self.ports[0], self._wires, self._services)
         self._servers: dict[str, str] = {}
-        self._listens: dict[str, str] = {}
-        self._given: set[int] = set()
+        self._listen_addresses: dict[str, str] = {}
+        self._ports_handed_out: set[int] = set()
         with clean_up_on_error(self.close):
             self.fork(
                 PROXY,
@@ -77,7 +78,7 @@ class ProcessHost(Processes):
                 wires,
                 sys.path,
             )
-            await_proxy(self.proxy, PROXY, self, budget_s=START_S)
+            await_proxy(self.proxy, PROXY, self, budget_s=START_TIMEOUT_S)
 
     # -- for targets -------------------------------------------------------------------------------
 
@@ -87,11 +88,11 @@ class ProcessHost(Processes):
         No port is returned twice, although the kernel may offer it again until a service listens.
         """
         while True:
-            with socket.socket() as free:
-                free.bind((HOST, 0))
-                port = int(free.getsockname()[1])
-            if port not in self._given:
-                self._given.add(port)
+            with socket.socket() as sock:
+                sock.bind((HOST, 0))
+                port = int(sock.getsockname()[1])
+            if port not in self._ports_handed_out:
+                self._ports_handed_out.add(port)
                 return port
 
     def link(self, name: str, to: Address, wire: str) -> Address:
@@ -99,13 +100,12 @@ class ProcessHost(Processes):
         Link.parse(name)
         find_wire(wire)
         self._wires[name] = wire
-        if (
-            name not in self._listens
-        ):  # with port 0, the proxy could take a port that is meant for a service
-            self._listens[name] = f"{HOST}:{self.port()}"
-        return self.proxy.populate([NewProxy(name, self._listens[name], f"{to[0]}:{to[1]}", wire)])[
-            name
-        ]
+        if name not in self._listen_addresses:
+            # With port 0, the proxy could take a port that is meant for a service.
+            self._listen_addresses[name] = f"{HOST}:{self.port()}"
+        host, port = to
+        proxy = NewProxy(name, self._listen_addresses[name], f"{host}:{port}", wire)
+        return self.proxy.populate([proxy])[name]
 
     def run(
         self,
@@ -121,30 +121,40 @@ class ProcessHost(Processes):
     ) -> None:
         """See Host."""
         words = [str(word) for word in command]
-        if not words or shutil.which(words[0]) is None:
-            raise BackendError(
-                f"{service}: there is no program {words[0] if words else ''!r}; is it installed?"
-            )
-        self._servers[service], self._stops[service] = server or service, stop
-        user = user if os.geteuid() == 0 else ""
+        program = words[0] if words else ""
+        if shutil.which(program) is None:
+            raise BackendError(f"{service}: there is no program {program!r}; is it installed?")
+        self._servers[service] = server or service
+        self._stop_signals[service] = stop
+        if os.geteuid() != 0:
+            user = ""  # only root can switch to another user
         if user:
-            self._hand_over(service, user)
+            self._give_data_folder_to(service, user)
 
-        def look() -> None:
+        def check_ready() -> None:
             if ready is not None and ready() is False:
                 raise BackendError("`ready` returned False")
 
-        def wait() -> None:
-            await_call(look, service, self, START_S, READY_EVERY_S, Exception)
+        def wait_until_ready() -> None:
+            await_call(
+                check_ready, service, self, START_TIMEOUT_S, READY_POLL_INTERVAL_S, Exception
+            )
 
-        program = "straybit.backends.processes.programs:command"
-        self.fork(service, program, [str(Path.cwd()), *words], dict(env), user, ready=wait)
+        self.fork(
+            service,
+            "straybit.backends.processes.programs:command",
+            str(Path.cwd()),
+            words,
+            dict(env),
+            user,
+            ready=wait_until_ready,
+        )
         if errors:
             self.error_log.follow(service, self.logs / f"{service}.err", errors)
-        wait()
+        wait_until_ready()
 
-    def _hand_over(self, service: str, user: str) -> None:
-        """Give the folder for data to `user`, and let that user reach it."""
+    def _give_data_folder_to(self, service: str, user: str) -> None:
+        """Make `user` the owner of the data folder, with access through its parent."""
         try:
             account = pwd.getpwnam(user)
         except KeyError:
@@ -172,12 +182,10 @@ class ProcessHost(Processes):
 
     def wires(self, caller: str | None = None) -> Mapping[str, str]:
         """See Links."""
-        own = {
-            name: wire
-            for name, wire in self._wires.items()
-            if caller in (None, name.partition(":")[0])
-        }
-        return own if caller is None else self.proxy.shared_with(caller) | own
+        if caller is None:
+            return dict(self._wires)
+        own = {name: wire for name, wire in self._wires.items() if name.startswith(f"{caller}:")}
+        return self.proxy.shared_with(caller) | own
 
     def owners(self) -> Sequence[str]:
         """See Links: messages can be about any service."""
@@ -192,13 +200,12 @@ class ProcessHost(Processes):
         return tuple(f"{name} is not in service" for name in self._servers if self.taken_away(name))
 
     def doubts(self) -> tuple[str, ...]:
-        """See Backend. A service that ended by itself with status 0 has done its work."""
-        ended = {name: self.ended(name) for name in self._servers}
-        crashed = (
-            f"{name} ended with status {exit.status}"
-            for name, exit in ended.items()
-            if exit and exit.status
-        )
+        """See Backend. A service that exited with status 0 has simply finished its work."""
+        crashed = []
+        for name in self._servers:
+            exit = self.ended(name)
+            if exit and exit.status:
+                crashed.append(f"{name} ended with status {exit.status}")
         return (*self.proxy.doubts(), *self.away(), *crashed)
 
     def watch_host(self) -> HostWatch:

@@ -8,6 +8,7 @@ import signal
 import time
 from collections.abc import Callable
 from pathlib import Path
+from typing import NamedTuple
 
 from straybit.backends import BackendError, clean_up_on_error
 from straybit.backends.exit_tracker import ExitTracker
@@ -18,8 +19,16 @@ from straybit.backends.services import PROXY
 HOST = "127.0.0.1"
 GRACE_S = 2.0
 """Time from SIGTERM to SIGKILL."""
-GONE_S = 5.0
+KILL_TIMEOUT_S = 5.0
 """Time limit from SIGKILL to the exit, which takes longer only if a disk hangs."""
+
+
+class _Program(NamedTuple):
+    """How to start a service again: the arguments of `Processes.fork`."""
+
+    target: str
+    args: tuple[object, ...]
+    wait_until_ready: Callable[[], None]
 
 
 class Processes(ExitTracker):
@@ -39,7 +48,7 @@ class Processes(ExitTracker):
         ports: int = 0,
         keep: bool = False,
         grace_s: float = GRACE_S,
-        gone_s: float = GONE_S,
+        gone_s: float = KILL_TIMEOUT_S,
     ) -> None:
         super().__init__(harness=[PROXY])
         self._fork_server = fork_server
@@ -48,25 +57,24 @@ class Processes(ExitTracker):
         self._gone_s = gone_s
         self._pids: dict[str, int] = {}
         self._services: dict[int, str] = {}  # by process id, also of earlier starts
-        self._stops: dict[str, signal.Signals] = {}
-        self._programs: dict[str, tuple[str, tuple[object, ...], Callable[[], None]]] = {}
+        self._stop_signals: dict[str, signal.Signals] = {}
+        self._programs: dict[str, _Program] = {}
         self._temporary: list[Path] = []
         self.ports: list[int] = []
         with clean_up_on_error(lambda: self.clean(keep=False)):
-            self.home = cluster_folder(folder, self._tidy)
+            self.home = cluster_folder(folder, self._register_cleanup)
             self.logs = self.home / "logs"
-            self.data = data_folder(self.home, self._tidy, keep=keep)
+            self.data = data_folder(self.home, self._register_cleanup, keep=keep)
             self.ports = fork_server.reserve(ports)
 
     def fork(
         self, name: str, target: str, *args: object, ready: Callable[[], None] = lambda: None
     ) -> None:
-        """Run `target` (`module:function`) with `args` as the service `name`,
-        without waiting for it.
+        """Start `target` (`module:function`) as the service `name`, without waiting for it.
 
-        After a restart, `ready` is called. It returns when the service works.
+        `ready` is called after each restart, and must return when the service works.
         """
-        self._programs[name] = target, args, ready
+        self._programs[name] = _Program(target, args, ready)
         self._fork(name)
 
     def last_words(self, name: str) -> str:
@@ -79,7 +87,7 @@ class Processes(ExitTracker):
         self.ending(name)
         self._signal(name, signal.SIGKILL)
         if not self.wait([name], self._gone_s):
-            raise BackendError(f"{name} did not end within {self._gone_s:g} s of SIGKILL")
+            raise BackendError(f"{name} did not exit within {self._gone_s:g} s of SIGKILL")
 
     def pause(self, name: str) -> None:
         """See Services.pause."""
@@ -93,7 +101,7 @@ class Processes(ExitTracker):
 
     def terminate(self, name: str) -> None:
         """See Services.terminate."""
-        self._ask_to_end(name)
+        self._request_stop(name)
         if not self.wait([name], self._grace_s):
             self.kill(name)
 
@@ -102,7 +110,7 @@ class Processes(ExitTracker):
         if self.ended(name) is None:
             raise BackendError(f"{name} is still running; stop it first")
         self._fork(name)
-        self._programs[name][-1]()
+        self._programs[name].wait_until_ready()
 
     def pid(self, name: str) -> int:
         """See Services.pid."""
@@ -113,7 +121,7 @@ class Processes(ExitTracker):
         names = [name for name in self._pids if self.ended(name) is None]
         errors: list[BackendError] = []
         for name in names:
-            self._ask_to_end(name)
+            self._request_stop(name)
         self.wait(names, self._grace_s)
         for name in names:
             try:
@@ -130,24 +138,23 @@ class Processes(ExitTracker):
                 for folder in self._temporary:
                     shutil.rmtree(folder, ignore_errors=True)
         finally:
-            with contextlib.suppress(
-                ForkServerError
-            ):  # a fork server that has ended holds no folders or ports
+            # A fork server that has exited holds no folders or ports.
+            with contextlib.suppress(ForkServerError):
                 self._fork_server.release(self.ports, self._temporary)
                 self.ports = []
 
-    def _tidy(self, folder: Path) -> None:
+    def _register_cleanup(self, folder: Path) -> None:
         self._temporary.append(folder)
         if not self._keep:
             self._fork_server.tidy(folder)
 
     def _fork(self, name: str) -> None:
-        target, args, _ = self._programs[name]
+        program = self._programs[name]
         self.starting(name)
         try:
             self._pids[name] = self._fork_server.fork(
-                target,
-                *args,
+                program.target,
+                *program.args,
                 errors=self.logs / f"{name}.err",
                 on_exit=lambda exit: self.died(name, exit.status, exit.at),
             )
@@ -157,16 +164,13 @@ class Processes(ExitTracker):
             raise BackendError(f"{name} could not be started: {error}") from None
         self._services[self._pids[name]] = name
 
-    def _ask_to_end(self, name: str) -> None:
+    def _request_stop(self, name: str) -> None:
         self.ending(name)
-        self._signal(name, self._stops.get(name, signal.SIGTERM))
+        self._signal(name, self._stop_signals.get(name, signal.SIGTERM))
         self._signal(name, signal.SIGCONT)
 
     def _signal(self, name: str, number: signal.Signals) -> None:
-        """Send a signal.
-
-        Do nothing if the process has ended; it also ends when the fork server does.
-        """
+        """Send a signal, unless the process or the fork server has exited."""
         if self.ended(name) is None:
             with contextlib.suppress(ForkServerError):
                 self._fork_server.signal(self._pids[name], number)

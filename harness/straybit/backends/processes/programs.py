@@ -1,6 +1,4 @@
-"""The programs that the fork server can run for every system:
-the proxy, and services started by a command.
-"""
+"""The fork server's entry points for the proxy, and for a service that a command starts."""
 
 from __future__ import annotations
 
@@ -21,22 +19,18 @@ def proxy(host: str, port: int, wires: list[str], path: list[str]) -> None:
     run_proxy(host, port, wires=wires)
 
 
-def command(words: list[str], env: dict[str, str], user: str) -> None:
-    """Replace this process with a command, in the folder that the first word names.
-
-    Exits with 127 if that fails.
-    """
-    os.chdir(words[0])
+def command(folder: str, argv: list[str], env: dict[str, str], user: str) -> None:
+    """Replace this process with a command that runs in `folder`. Exit with 127 if that fails."""
+    os.chdir(folder)
     try:
-        signal.signal(
-            signal.SIGINT, signal.SIG_DFL
-        )  # the fork server ignores it, and a program would inherit that
+        # The fork server ignores SIGINT, and the command would inherit that.
+        signal.signal(signal.SIGINT, signal.SIG_DFL)
         if user:
             account = pwd.getpwnam(user)
             os.setgroups([])
             os.setgid(account.pw_gid)
             os.setuid(account.pw_uid)
-        os.execvpe(words[1], words[1:], {**os.environ, **env})
+        os.execvpe(argv[0], argv, {**os.environ, **env})
     except OSError as error:
-        os.write(sys.stderr.fileno(), f"{words[1]}: {error.strerror}\n".encode())
+        os.write(sys.stderr.fileno(), f"{argv[0]}: {error.strerror}\n".encode())
         os._exit(127)

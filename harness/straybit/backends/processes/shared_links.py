@@ -1,5 +1,6 @@
-"""Links that several callers share,
-because each member of a cluster announces one address to all others.
+"""Links that several callers share.
+
+They are needed where each member of a cluster announces one address to all others.
 
 Theory of operation.
 The link `any:etcd-2` is the proxy in front of `etcd-2`.
@@ -40,10 +41,10 @@ class SharingProxy(ProxyServer):
         super().__init__(host, port)
         self._wires = wires
         self._services = services
-        self._groups: dict[
-            str, list[tuple[str, str]]
-        ] = {}  # proxy and name of each toxic of a group
-        self._members: dict[str, tuple[str, str]] = {}  # link and group of each of these toxics
+        self._groups: dict[str, list[tuple[str, str]]] = {}
+        """The proxy and the name of each toxic, by the name of its group."""
+        self._members: dict[str, tuple[str, str]] = {}
+        """The link as the flip names it and the group, by the name of each toxic in a group."""
 
     def shared_with(self, caller: str) -> dict[str, str]:
         """Return the wire of each link of `caller` that has no proxy of its own."""
@@ -54,12 +55,9 @@ class SharingProxy(ProxyServer):
         }
         if caller == ANY:
             return {ANYWHERE: next(iter(shared.values()))} if shared else {}
-        is_service = caller in self._services.values()
-        return {
-            f"{caller}:{callee}": wire
-            for callee, wire in shared.items()
-            if is_service and callee != caller
-        }
+        if caller not in self._services.values():
+            return {}
+        return {f"{caller}:{callee}": wire for callee, wire in shared.items() if callee != caller}
 
     def add_toxic(
         self,
@@ -75,37 +73,42 @@ class SharingProxy(ProxyServer):
             raise ProxyError(
                 f"{proxy} has no proxy of its own: aim at a message, or name a link {ANY}:SERVICE"
             )
-        if not (is_derived or (caller == ANY and "message" in attributes)):
+        needs_group = is_derived or (caller == ANY and "message" in attributes)
+        if not needs_group:
             return super().add_toxic(proxy, kind, attributes, **options)
+
         stream = options.pop("stream", "upstream")
         group = options.pop("name", None) or f"{kind}_{stream}"
-        process = {service: pid for pid, service in self._services.items()}.get(caller)
-        attributes = {**attributes, "group": group, "process": process}
-        places = (
-            self._everywhere(attributes) if proxy == ANYWHERE else [(f"{ANY}:{callee}", stream)]
-        )
+        newest_pids = {service: pid for pid, service in self._services.items()}
+        attributes = {**attributes, "group": group, "process": newest_pids.get(caller)}
+        if proxy == ANYWHERE:
+            placements = self._all_shared_streams(attributes)
+        else:
+            placements = [(f"{ANY}:{callee}", stream)]
+
         self._groups[group] = []
-        for link, one in places:
-            name = group if one == places[0][1] else f"{group}-back"
+        _, first_stream = placements[0]
+        for link, link_stream in placements:
+            # The toxics for the two directions of one proxy need different names.
+            name = group if link_stream == first_stream else f"{group}-back"
             self._groups[group].append((link, name))
             self._members[name] = proxy, group
-            added = super().add_toxic(link, kind, attributes, stream=one, name=name, **options)
+            added = super().add_toxic(
+                link, kind, attributes, stream=link_stream, name=name, **options
+            )
         return added
 
-    def _everywhere(self, aim: Mapping[str, Any]) -> list[tuple[str, Stream]]:
+    def _all_shared_streams(self, aim: Mapping[str, Any]) -> list[tuple[str, Stream]]:
         """Return every shared link and direction that can carry the message."""
-        only = find_wire(aim["wire"]).kinds[aim["message"]]
-        links = [
-            name
-            for name, wire in self._wires.items()
-            if name.startswith(f"{ANY}:") and wire == aim["wire"]
-        ]
-        return [
-            (link, stream)
-            for link in links
-            for way, stream in STREAMS.items()
-            if only in (None, way)
-        ]
+        message_direction = find_wire(aim["wire"]).kinds[aim["message"]]  # None: either one
+        placements = []
+        for link, wire in self._wires.items():
+            if not link.startswith(f"{ANY}:") or wire != aim["wire"]:
+                continue
+            for direction, stream in STREAMS.items():
+                if message_direction in (None, direction):
+                    placements.append((link, stream))
+        return placements
 
     def remove_toxic(self, proxy: str, name: str) -> None:
         """See ProxyServer."""
@@ -118,17 +121,23 @@ class SharingProxy(ProxyServer):
         """See ProxyServer. `proxy` is the link as the flip names it."""
         if not self._members:
             return super().receipts(proxy, toxic=toxic, since=since)
-        found = []
-        for one in super().receipts(since=since):
-            link, name = self._members.get(one.toxic, (one.proxy, one.toxic))
-            if proxy in (None, link) and toxic in (None, name):
-                found.append(self._rename(one, name) if one.toxic in self._members else one)
-        return found
+        matching = []
+        for receipt in super().receipts(since=since):
+            link, name = self._members.get(receipt.toxic, (receipt.proxy, receipt.toxic))
+            if proxy not in (None, link) or toxic not in (None, name):
+                continue
+            if receipt.toxic in self._members:
+                matching.append(self._with_real_link(receipt, name))
+            else:
+                matching.append(receipt)
+        return matching
 
-    def _rename(self, receipt: Receipt, group: str) -> Receipt:
-        """Put the caller into a receipt.
+    def _with_real_link(self, receipt: Receipt, group: str) -> Receipt:
+        """Return the receipt with the real caller in its link, and the group as its toxic.
 
-        Clear its flip id, which names only one toxic; the trial fills it in.
+        The flip id is cleared, because it names only one toxic; the trial fills it in.
         """
-        link = f"{self._services.get(receipt.process or 0, ANY)}:{receipt.proxy.partition(':')[2]}"
+        caller = self._services.get(receipt.process or 0, ANY)
+        callee = receipt.proxy.partition(":")[2]
+        link = f"{caller}:{callee}"
         return msgspec.structs.replace(receipt, toxic=group, proxy=link, link=link, flip="")

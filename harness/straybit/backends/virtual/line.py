@@ -64,7 +64,7 @@ class VirtualLine:
         self._stages, self.first = renew_chain(self, self._stages, toxics, self.editor)
 
     def drop(self) -> None:
-        """Discard buffered bytes after the connection has ended."""
+        """Discard buffered bytes after the connection was closed."""
         if self.editor is not None:
             self.editor.drop()
         for stage in self._stages:
@@ -87,7 +87,7 @@ class VirtualLine:
             self._sender.peer.send_end()
 
     def add(self, offset: int, receipt: Receipt) -> None:
-        """See EditorStream: the bytes follow at once."""
+        """See EditorStream. The receipt belongs to the bytes of the next `push`."""
         self._receipts.append(receipt)
 
     # Methods that toxics call

@@ -7,9 +7,8 @@ and nothing else affects the order.
 So two runs of a program on this loop do the same things in the same order.
 
 Each start of a service is a `Process`.
-Whatever it schedules belongs to it, because tasks and callbacks inherit
-their context: the calls of a paused process wait until it resumes,
-and those of an ended process are dropped.
+Whatever it schedules belongs to it, because tasks and callbacks inherit their context.
+The calls of a paused process wait until it resumes, and those of a killed process are dropped.
 """
 
 from __future__ import annotations
@@ -42,7 +41,8 @@ class DeadlockError(RuntimeError):
 class Process:
     """One start of a service, whose code runs in `context`.
 
-    `paused` and `ended` are as after SIGSTOP and SIGKILL.
+    `paused` corresponds to SIGSTOP, and `ended` to SIGKILL.
+    `held` has the calls that became due while it was paused.
     """
 
     def __init__(self) -> None:
@@ -104,8 +104,8 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         self._now = 0.0
         self._soon: deque[ScheduledCall] = deque()
         self._later: list[tuple[float, int, ScheduledCall]] = []
-        self._numbers = itertools.count()
-        self._zombies: set[asyncio.Task[Any]] = set()
+        self._sequence = itertools.count()
+        self._abandoned_tasks: set[asyncio.Task[Any]] = set()
 
     # Time
 
@@ -117,9 +117,9 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         self, callback: Callable[[Unpack[Ts]], object], *args: *Ts, context: Context | None = None
     ) -> ScheduledCall:
         """See asyncio."""
-        call = ScheduledCall(
-            self._now, callback, args, copy_context() if context is None else context
-        )
+        if context is None:
+            context = copy_context()
+        call = ScheduledCall(self._now, callback, args, context)
         self._soon.append(call)
         return call
 
@@ -141,8 +141,10 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         context: Context | None = None,
     ) -> ScheduledCall:
         """See asyncio."""
-        call = ScheduledCall(when, callback, args, copy_context() if context is None else context)
-        heappush(self._later, (when, next(self._numbers), call))
+        if context is None:
+            context = copy_context()
+        call = ScheduledCall(when, callback, args, context)
+        heappush(self._later, (when, next(self._sequence), call))
         return call
 
     def run_forever(self) -> None:
@@ -157,13 +159,18 @@ class VirtualLoop(asyncio.AbstractEventLoop):
     def run_until(self, deadline: float) -> bool:
         """Make the calls that are due up to `deadline`, and return whether none is left.
 
-        Time stops at the last one.
+        The clock stops at the last call that was made.
         """
-        soon, later = self._soon, self._later
+        soon = self._soon
+        later = self._later
         while soon or later:
-            if not soon and later[0][0] > deadline and later[0][2].callback is not None:
-                return False
-            call = soon.popleft() if soon else heappop(later)[2]
+            if soon:
+                call = soon.popleft()
+            else:
+                due, _, call = later[0]
+                if due > deadline and call.callback is not None:
+                    return False
+                heappop(later)
             callback = call.callback
             if callback is None:
                 continue
@@ -190,13 +197,13 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         process.held.clear()
 
     def kill(self, process: Process) -> None:
-        """End a process at once.
+        """Kill a process.
 
         Its tasks are kept, since throwing them away would run their `finally` blocks.
         """
         process.ended = True
         process.held.clear()
-        self._zombies |= asyncio.all_tasks(self)
+        self._abandoned_tasks |= asyncio.all_tasks(self)
 
     # Methods that asyncio calls
 

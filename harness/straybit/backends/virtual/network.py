@@ -27,13 +27,13 @@ Route = tuple[str, str, int]
 class Noise(msgspec.Struct, frozen=True, kw_only=True):
     """The latency, jitter and loss of one network.
 
-    Within one direction of one connection messages keep their order, as TCP keeps it;
-    between connections `jitter_s` lets later ones overtake.
+    As in TCP, the messages in one direction of a connection keep their order.
+    With `jitter_s`, a message can overtake one on another connection.
     After a message is lost, nothing more arrives on its connection; only timeouts detect that.
     """
 
     latency_s: float = 0.001
-    """One way; 1 ms is what a proxy on one machine costs."""
+    """The one-way delay. A proxy on the same machine adds about 1 ms."""
     jitter_s: float = 0.0
     """Largest extra delay, drawn for each message; a higher value reorders more messages."""
     loss: float = 0.0
@@ -50,8 +50,8 @@ class Noise(msgspec.Struct, frozen=True, kw_only=True):
 FAIR = Noise(jitter_s=0.002)
 """The noise of loopback on one machine.
 
-Without jitter, two nodes that ask a third at the same moment stay in step for ever,
-and never have news for each other.
+Without jitter, two nodes that ask a third at the same moment would stay in step for ever,
+and never have anything new to tell each other.
 """
 
 
@@ -67,7 +67,7 @@ class VirtualNetwork:
         self.loop = loop
         self.proxies = VirtualProxies(frozenset(name for name, *_ in routes.values()), self.rearm)
         self.listeners: dict[int, VirtualListener] = {}
-        self.connections: dict[VirtualConnection, None] = {}
+        self.connections: dict[VirtualConnection, None] = {}  # an ordered set
         self._routes = routes
         self._noise = noise
         self.random = Random(f"{seed}/noise").random
@@ -76,18 +76,17 @@ class VirtualNetwork:
         """See loop.Network."""
         name, wire, callee = self._routes[port]
         if self.loses():
-            await self.loop.create_future()
+            await self.loop.create_future()  # never done: only the caller's timeout ends this
         await asyncio.sleep(self.delay_s())
         listener = self.listeners.get(callee)
         if listener is None:
             raise ConnectionRefusedError(f"nobody listens at {host}:{port}")
-        connection = VirtualConnection(
-            self, self.proxies.links.setdefault(name, VirtualLink(name)), wire
-        )
-        connection.far.accept(listener.factory, listener.context.copy())
+        link = self.proxies.links.setdefault(name, VirtualLink(name))
+        connection = VirtualConnection(self, link, wire)
+        connection.callee_end.accept(listener.factory, listener.context.copy())
         protocol = factory()
-        connection.near.begin(protocol, copy_context())
-        return connection.near, protocol
+        connection.caller_end.begin(protocol, copy_context())
+        return connection.caller_end, protocol
 
     def listen(self, factory: ProtocolFactory, host: str, port: int) -> VirtualListener:
         """See loop.Network."""
@@ -98,26 +97,28 @@ class VirtualNetwork:
 
     def rearm(self, link: str) -> None:
         """Apply the link's current toxics to its open connections."""
-        for connection in [each for each in self.connections if each.link.name == link]:
-            connection.arm()
+        for connection in list(self.connections):
+            if connection.link.name == link:
+                connection.arm()
 
     def cut_off(self, process: Process) -> None:
         """Close the listeners of a killed process, and reset its connections."""
         self.listeners = {
-            port: one
-            for port, one in self.listeners.items()
-            if one.context.get(PROCESS) is not process
+            port: listener
+            for port, listener in self.listeners.items()
+            if listener.context.get(PROCESS) is not process
         }
-        for connection in [*self.connections]:
-            if any(
-                end.context.get(PROCESS) is process for end in (connection.near, connection.far)
-            ):
+        for connection in list(self.connections):
+            ends = (connection.caller_end, connection.callee_end)
+            if any(end.context.get(PROCESS) is process for end in ends):
                 connection.reset()
 
     def delay_s(self) -> float:
         """Return a random delay for one transmission."""
-        noise = self._noise
-        return noise.latency_s + (self.random() * noise.jitter_s if noise.jitter_s else 0.0)
+        delay_s = self._noise.latency_s
+        if self._noise.jitter_s:
+            delay_s += self.random() * self._noise.jitter_s
+        return delay_s
 
     def loses(self) -> bool:
         """Decide at random whether one transmission is lost."""
@@ -152,8 +153,10 @@ class VirtualConnection:
         self.network = network
         self.link = link
         self.lost = False
-        self.near, self.far = VirtualTransport(self), VirtualTransport(self)
-        self.near.peer, self.far.peer = self.far, self.near
+        self.caller_end = VirtualTransport(self)
+        self.callee_end = VirtualTransport(self)
+        self.caller_end.peer = self.callee_end
+        self.callee_end.peer = self.caller_end
         self._wire = wire
         self._conversation: Conversation | None = None
         network.connections[self] = None
@@ -166,7 +169,7 @@ class VirtualConnection:
         """Put the link's toxics into both directions."""
         wire = find_wire(self._wire)
         self._conversation = self._conversation or wire.open()
-        for end, direction in ((self.near, Direction.UP), (self.far, Direction.DOWN)):
+        for end, direction in ((self.caller_end, Direction.UP), (self.callee_end, Direction.DOWN)):
             if end.line is None:
                 end.line = VirtualLine(
                     self.network.loop, end, direction, self._number, self.network.random
@@ -176,14 +179,14 @@ class VirtualConnection:
     def reset(self) -> None:
         """Break the connection at both ends."""
         self.forget()
-        for end in (self.near, self.far):
-            end.break_off()
+        for end in (self.caller_end, self.callee_end):
+            end.fail_with_reset()
 
     def forget(self) -> None:
-        """Remove a connection that has ended, and what its toxics hold."""
+        """Remove a closed connection, and discard the bytes that its toxics hold."""
         if self in self.network.connections:
             del self.network.connections[self]
-            for end in (self.near, self.far):
+            for end in (self.caller_end, self.callee_end):
                 if end.line is not None:
                     end.line.drop()
 
@@ -209,13 +212,13 @@ class VirtualTransport(asyncio.Transport):
         self.line: VirtualLine | None = None
         self._loop = connection.network.loop
         self._protocol: asyncio.BaseProtocol | None = None
-        self._clear_at = 0.0
-        self._last: Segment | None = None
+        self._last_arrival_at = 0.0
+        self._last_segment: Segment | None = None
         self._inbox: deque[Segment] = deque()
         self._reading = True
         self._closing = False
-        self._gone = False
-        self._unread = 0
+        self._is_disconnected = False
+        self._unread_bytes = 0
 
     def begin(self, protocol: asyncio.BaseProtocol, context: Context) -> None:
         """Tell the program at this end that it is connected."""
@@ -245,7 +248,7 @@ class VirtualTransport(asyncio.Transport):
 
     def get_write_buffer_size(self) -> int:
         """Return the number of bytes that the other end has not read."""
-        return self.peer._unread
+        return self.peer._unread_bytes
 
     def write(self, data: bytes | bytearray | memoryview) -> None:
         """See asyncio."""
@@ -265,7 +268,7 @@ class VirtualTransport(asyncio.Transport):
             self.send_end()
         else:
             self.line.first.end()
-        self._loop.call_soon(self._lose, None, context=self.context)
+        self._loop.call_soon(self._disconnect, None, context=self.context)
 
     abort = close
 
@@ -273,16 +276,18 @@ class VirtualTransport(asyncio.Transport):
 
     def send(self, data: bytes | bytearray | memoryview, receipts: Sequence[Receipt] = ()) -> None:
         """See line.SendingEnd."""
-        segment = self._segment()
+        segment = self._current_segment()
         if segment is not None:
             segment.data += data
-            self.peer._unread += len(data)
+            self.peer._unread_bytes += len(data)
             if receipts:
-                self._loop.call_at(self._clear_at, self._acknowledge, receipts, context=Context())
+                self._loop.call_at(
+                    self._last_arrival_at, self._acknowledge, receipts, context=Context()
+                )
 
     def send_end(self) -> None:
         """See line.SendingEnd."""
-        segment = self._segment()
+        segment = self._current_segment()
         if segment is not None:
             segment.ended = True
 
@@ -290,27 +295,35 @@ class VirtualTransport(asyncio.Transport):
         """See line.SendingEnd."""
         self.connection.reset()
 
-    def _segment(self) -> Segment | None:
+    def _current_segment(self) -> Segment | None:
         """Return the segment that is sent now, or None if it is lost.
 
         After a loss, all later ones are lost too.
         """
-        connection, now = self.connection, self._loop.time()
-        if self._last is not None and self._last.sent == now and not self._last.arrived:
-            return self._last
+        connection = self.connection
+        now = self._loop.time()
+        if (
+            self._last_segment is not None
+            and self._last_segment.sent == now
+            and not self._last_segment.arrived
+        ):
+            return self._last_segment
         connection.lost = connection.lost or connection.network.loses()
         delay_s = connection.network.delay_s()
-        if connection.lost or self.peer._gone:
+        if connection.lost or self.peer._is_disconnected:
             return None
-        self._last = Segment(now)
-        self._clear_at = max(self._clear_at, now + delay_s)
-        self._loop.call_at(self._clear_at, self.peer._arrive, self._last, context=self.peer.context)
-        return self._last
+        self._last_segment = Segment(now)
+        self._last_arrival_at = max(self._last_arrival_at, now + delay_s)
+        self._loop.call_at(
+            self._last_arrival_at, self.peer._arrive, self._last_segment, context=self.peer.context
+        )
+        return self._last_segment
 
     def _acknowledge(self, receipts: Sequence[Receipt]) -> None:
         process = self.peer.context.get(PROCESS)
+        peer_was_killed = process is not None and process.ended
         for receipt in receipts:
-            receipt.delivered = None if process is not None and process.ended else self._loop.time()
+            receipt.delivered = None if peer_was_killed else self._loop.time()
 
     def _arrive(self, segment: Segment) -> None:
         segment.arrived = True
@@ -323,21 +336,21 @@ class VirtualTransport(asyncio.Transport):
             protocol = self._protocol
             assert isinstance(protocol, asyncio.Protocol)
             if segment.data:
-                self._unread -= len(segment.data)
+                self._unread_bytes -= len(segment.data)
                 protocol.data_received(bytes(segment.data))
             if segment.ended and not self._closing and not protocol.eof_received():
                 self.close()
 
-    def break_off(self) -> None:
-        """End with an error, as after a reset."""
+    def fail_with_reset(self) -> None:
+        """Close this end with ConnectionResetError."""
         if not self._closing:
             self._closing = True
             error = ConnectionResetError("the connection was reset by the other side")
-            self._loop.call_soon(self._lose, error, context=self.context)
+            self._loop.call_soon(self._disconnect, error, context=self.context)
 
-    def _lose(self, error: Exception | None) -> None:
-        self._gone = True
+    def _disconnect(self, error: Exception | None) -> None:
+        self._is_disconnected = True
         if self._protocol is not None:
             self._protocol.connection_lost(error)
-        if self.peer._gone:
+        if self.peer._is_disconnected:
             self.connection.forget()

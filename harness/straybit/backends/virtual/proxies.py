@@ -20,7 +20,7 @@ T = TypeVar("T")
 
 
 class VirtualLink:
-    """One link: its toxics, and the number of its next connection."""
+    """A link: its toxics, and the number of its next connection."""
 
     def __init__(self, name: str) -> None:
         self.name = name
@@ -40,11 +40,12 @@ class VirtualProxies(ProxyServer):
     def __init__(
         self, names: frozenset[str] | None = None, rearm: Callable[[str], None] = lambda _: None
     ) -> None:
-        self.host, self.port = "sim", 0
+        self.host = "sim"
+        self.port = 0
         self.links: dict[str, VirtualLink] = {}
         self._names = names
         self._rearm = rearm
-        self._book: Log[Receipt] = Log()
+        self._receipts: Log[Receipt] = Log()
         self._events = EventLog()
 
     def version(self) -> str:
@@ -53,9 +54,10 @@ class VirtualProxies(ProxyServer):
 
     def proxies(self) -> dict[str, ProxyInfo]:
         """See ProxyServer. Links without a toxic are left out."""
-        shown = {name: [*link.toxics.values()] for name, link in self.links.items() if link.toxics}
         return {
-            name: ProxyInfo(name, f"sim:{name}", "", True, toxics) for name, toxics in shown.items()
+            name: ProxyInfo(name, f"sim:{name}", "", True, list(link.toxics.values()))
+            for name, link in self.links.items()
+            if link.toxics
         }
 
     def add_toxic(
@@ -88,13 +90,14 @@ class VirtualProxies(ProxyServer):
         link = self.links.setdefault(proxy, VirtualLink(proxy))
         if info.name in link.toxics:
             raise ProxyError(f"toxic {info.name} on {proxy} is there already")
-        make = Matcher if isinstance(checked, Content) else Armed
-        armed = make(
+        armed_class = Matcher if isinstance(checked, Content) else Armed
+        armed = armed_class(
             proxy, info.name, kind, DIRECTIONS[stream], checked, since=link.number, flip=flip
         )
         if not isinstance(armed, Matcher):
-            await_data(armed, self._book)
-        link.toxics[info.name], link.armed[info.name] = info, armed
+            await_data(armed, self._receipts)
+        link.toxics[info.name] = info
+        link.armed[info.name] = armed
         self._rearm(proxy)
         return info
 
@@ -102,7 +105,8 @@ class VirtualProxies(ProxyServer):
         """See ProxyServer."""
         if proxy not in self.links or name not in self.links[proxy].toxics:
             raise ProxyError(f"there is no toxic {name} on {proxy}")
-        del self.links[proxy].toxics[name], self.links[proxy].armed[name]
+        del self.links[proxy].toxics[name]
+        del self.links[proxy].armed[name]
         self._rearm(proxy)
 
     def reset(self) -> None:
@@ -116,9 +120,9 @@ class VirtualProxies(ProxyServer):
     ) -> list[Receipt]:
         """See ProxyServer."""
         return [
-            one
-            for one in self._book.since(since)
-            if proxy in (None, one.proxy) and toxic in (None, one.toxic)
+            receipt
+            for receipt in self._receipts.since(since)
+            if proxy in (None, receipt.proxy) and toxic in (None, receipt.toxic)
         ]
 
     def _call(
@@ -129,14 +133,11 @@ class VirtualProxies(ProxyServer):
     def arm(
         self, link: VirtualLink, line: VirtualLine, wire: Wire, conversation: Conversation
     ) -> None:
-        """Apply the link's current toxics to one direction of a connection,
-        from its next byte on.
-        """
+        """Apply the link's current toxics to a single direction of a connection."""
         if line.editor is None and any(isinstance(armed, Matcher) for armed in link.armed.values()):
-            line.editor = Editor(Recorder(line, self._book, self._events, link.name))
-            line.editor.follow(
-                wire, conversation.up if line.direction is Direction.UP else conversation.down
-            )
+            line.editor = Editor(Recorder(line, self._receipts, self._events, link.name))
+            reader = conversation.up if line.direction is Direction.UP else conversation.down
+            line.editor.follow(wire, reader)
         toxics = [armed for armed in link.armed.values() if armed.direction is line.direction]
         if line.editor is not None:
             line.editor.arm([armed for armed in toxics if isinstance(armed, Matcher)])

@@ -1,6 +1,6 @@
-"""Synchronous code on virtual time:
-one task runs at a time, and the event loop runs while all of them wait.
+"""Run synchronous code on virtual time.
 
+One task runs at a time, and the event loop runs while all of them wait.
 A scenario is plain synchronous code.
 On threads it would run in an order that the operating system chooses;
 as a greenlet it runs until it waits, and only the loop's queue decides what runs next.
@@ -39,14 +39,12 @@ class Tasks:
         self._switch_to_loop()
 
     def wait(self, future: asyncio.Future[Any], within_s: float | None = None) -> None:
-        """Suspend the running task until `future` is done,
-        or for at most `within_s` virtual seconds.
-        """
+        """Suspend the running task until `future` is done, or `within_s` virtual seconds pass."""
         self._check_thread()
-        me = getcurrent()
+        current = getcurrent()
 
         def wake(_: object) -> None:
-            self.loop.call_soon(self._resume, me)
+            self.loop.call_soon(self._resume, current)
 
         future.add_done_callback(wake, context=Context())
         timer = None if within_s is None else self.loop.call_later(within_s, wake, None)
@@ -78,12 +76,11 @@ class Tasks:
         self.loop.call_soon(self._resume, greenlet(work, self._get_hub()))
 
     def _check_thread(self) -> None:
-        self._thread = (
-            self._thread or get_native_id()
-        )  # gevent gives each greenlet an ident of its own
+        # Not `get_ident`, because gevent gives each greenlet its own ident.
+        self._thread = self._thread or get_native_id()
         if get_native_id() != self._thread:
             raise RuntimeError(
-                "virtual time has one thread; say run.together(...) where this one was started"
+                "virtual time has one thread; use run.together(...) instead of starting another"
             )
 
     def _resume(self, task: greenlet) -> None:
@@ -97,7 +94,7 @@ class Tasks:
     def _get_hub(self) -> greenlet:
         """Return the greenlet that runs the loop.
 
-        Create a new one if an exception has ended the last.
+        Create a new one if the previous one died of an exception.
         """
         if self._hub is None or self._hub.dead:
             self._hub = greenlet(self.loop.run_forever)
@@ -108,11 +105,11 @@ class Tasks:
 
         Afterwards, restore the task's own running loop, such as that of an async test.
         """
-        outside = asyncio._get_running_loop()
+        own_loop = asyncio._get_running_loop()
         try:
             self._get_hub().switch()
         finally:
-            asyncio._set_running_loop(outside)
+            asyncio._set_running_loop(own_loop)
 
 
 class VirtualEvent:
@@ -140,12 +137,12 @@ class VirtualWorkers:
         self._tasks = tasks
         self._size = size
         self._running = 0
-        self._left: deque[Callable[[], object]] = deque()
+        self._queue: deque[Callable[[], object]] = deque()
         self._idle: asyncio.Future[None] | None = None
 
     def submit(self, work: Callable[[], object]) -> None:
         """See load.WorkerPool."""
-        self._left.append(work)
+        self._queue.append(work)
         if self._running < self._size:
             self._running += 1
             self._tasks.spawn(self._work)
@@ -155,7 +152,7 @@ class VirtualWorkers:
         results: dict[int, U] = {}
         errors: dict[int, Exception] = {}
 
-        def one(number: int, item: T) -> None:
+        def run_item(number: int, item: T) -> None:
             try:
                 results[number] = work(item)
             except Exception as error:
@@ -163,21 +160,22 @@ class VirtualWorkers:
 
         workers = VirtualWorkers(self._tasks, self._size)
         for number, item in enumerate(items):
-            workers.submit(partial(one, number, item))
+            workers.submit(partial(run_item, number, item))
         workers.close()
         if errors:
             raise errors[min(errors)]
         return [results[number] for number in sorted(results)]
 
     def close(self) -> None:
-        """Wait until all work has ended."""
+        """Wait until all work has finished."""
         if self._running:
             self._idle = self._tasks.loop.create_future()
             self._tasks.wait(self._idle)
 
     def _work(self) -> None:
-        while self._left:
-            self._left.popleft()()
+        while self._queue:
+            work = self._queue.popleft()
+            work()
         self._running -= 1
         if not self._running and self._idle is not None:
             self._idle.set_result(None)
