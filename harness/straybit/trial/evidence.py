@@ -279,7 +279,7 @@ def _is_by(notice: Notice, check: str | None) -> bool:
     """Return whether the notice comes from this check or algorithm. None stands for any."""
     if check is None or check == notice.by:
         return True
-    return bool(notice.algorithm) and check == notice.algorithm
+    return bool(notice.algorithm) and check.lower() == notice.algorithm.lower()
 
 
 def _as_notice(answer: Answer) -> Notice:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from collections.abc import Collection
 from types import FrameType, TracebackType
 from typing import NoReturn, Self
 
@@ -13,6 +14,7 @@ from straybit.outcome import DANGEROUS, Outcome, describe_outcome
 from straybit.trial.errors import InvalidTrial, TrialFailed, UnknownCheckError
 from straybit.trial.phases import POLL_INTERVAL_S, Phases
 from straybit.trial.record import NO_STATE
+from straybit.trial.recovery import to_seconds
 from straybit_faults.flip import ToxicAim
 from straybit_faults.names import suggest_alternatives
 
@@ -84,23 +86,24 @@ class Trial(Phases):
 
     # -- expectations, for tests -------------------------------------------------------------------
 
-    def expect_detected(self, *, by: str | None = None, within_s: float | None = None) -> None:
+    def expect_detected(
+        self, *, by: str | None = None, within_s: float | str | None = None
+    ) -> None:
         """Check that every flipped message was noticed within `within_s` seconds.
 
-        The default time is the budget `detected`.
+        The time can also be text, such as `"10ms"`. The default is the budget `detected`.
         `by` names a defence, such as `gossip-crc`, or an algorithm, such as `md5`.
         By default, any check counts.
         Raises TrialFailed if a message was missed, and InvalidTrial if a flip was not delivered.
         Raises UnknownCheckError if the system has no check of that name.
         """
-        if by is not None and self._system.checks and by not in self._system.checks:
-            raise UnknownCheckError(
-                f"there is no check {by!r}; {suggest_alternatives(by, sorted(self._system.checks))}"
-            )
+        if by is not None:
+            by = _find_check(by, self._system.checks)
         if within_s is None:
             within_s = self.budgets["detected"]
             timeout_s = self._timeout_s("detected")
         else:
+            within_s = to_seconds(within_s)
             timeout_s = within_s
         if self.record is None and self.wait_delivered(self._system.sent_within_s):
             self.wait_detected(timeout_s, by)
@@ -121,21 +124,32 @@ class Trial(Phases):
         if by is None:
             message = f"nobody noticed a flipped message within {within_s:g} s"
             self._fail_time_limit(message, merely_late=False)
-        other_checks = sorted({detection.name for detection in self._collector.detections()})
-        others = ", ".join(other_checks) or "nobody"
-        message = f"{by} did not notice within {within_s:g} s; {others} did"
+        receipts = self._collector.delivery.receipts
+        delays = self._collector.noticed_after(by)
+        missed = [receipt for receipt, delay in zip(receipts, delays, strict=True) if delay is None]
+        if len(missed) < len(receipts):
+            first = missed[0].identity or missed[0].flip or f"a message on {missed[0].proxy}"
+            message = (
+                f"{by} missed {len(missed)} of {len(receipts)} corrupted messages "
+                f"within {within_s:g} s; the first was {first}"
+            )
+        else:
+            other_checks = sorted({detection.name for detection in self._collector.detections()})
+            others = ", ".join(other_checks) or "nobody"
+            message = f"{by} did not notice within {within_s:g} s; {others} did"
         if reason := self._system.why_blind(by):
             # The check could not have noticed the flip, however idle the machine was.
             self._fail(f"{message}\n{reason}")
         self._fail_time_limit(message, merely_late=False)
 
-    def expect_alarm(self, *, within_s: float = ALARM_TIMEOUT_S) -> records.Alarm:
+    def expect_alarm(self, *, within_s: float | str = ALARM_TIMEOUT_S) -> records.Alarm:
         """Send traffic until the system raises an alarm, and return it.
 
         The alarm's `culprit` is the service that it blames.
         Call this inside the `with` block.
         Raises TrialFailed if there is no alarm within `within_s` seconds.
         """
+        within_s = to_seconds(within_s)
         if self.record is None and self.wait_delivered(self._system.sent_within_s):
             self._clock.wait_until(self._drive_until_alarm, within_s, every_s=POLL_INTERVAL_S)
         self._require_valid()
@@ -175,7 +189,7 @@ class Trial(Phases):
         if unchecked:
             self._fail(f"nobody knows whether the damage spread: {'; '.join(unchecked)}")
 
-    def expect_recovered(self, *, within_s: float | None = None) -> None:
+    def expect_recovered(self, *, within_s: float | str | None = None) -> None:
         """Check that the system was steady within `within_s` seconds of removing the fault.
 
         The default is the budget `recovered`.
@@ -183,7 +197,7 @@ class Trial(Phases):
         Raises TrialFailed.
         """
         self._require_ended()
-        within_s = self.budgets["recovered"] if within_s is None else within_s
+        within_s = self.budgets["recovered"] if within_s is None else to_seconds(within_s)
         took_s = self._state.recovered_s
         if took_s is None:
             result = "never steady again"
@@ -290,6 +304,25 @@ class Trial(Phases):
 
     def _fail(self, message: str) -> NoReturn:
         raise TrialFailed(self._with_context(message), self._state.replay)
+
+
+def _find_check(name: str, checks: Collection[str]) -> str:
+    """Return the system's spelling of a check's name. Raises UnknownCheckError.
+
+    A system that lists no checks accepts any name.
+    """
+    if not checks or name in checks:
+        return name
+    if name.lower() in checks:
+        return name.lower()
+    known = sorted(checks)
+    containing = [check for check in known if name.lower() in check]
+    if len(containing) > 1:
+        choices = " or ".join(map(repr, containing))
+        suggestion = f"did you mean {choices}? It has {', '.join(known)}"
+    else:
+        suggestion = suggest_alternatives(name, known)
+    raise UnknownCheckError(f"there is no check {name!r}; {suggestion}")
 
 
 def _traceback_from(frame: FrameType | None) -> TracebackType | None:

@@ -172,12 +172,21 @@ class S3:
         """Create a bucket; it is no error if it exists."""
         return self._call(lambda: self._client.create_bucket(Bucket=bucket))
 
-    def put(self, bucket: str, key: str, body: bytes) -> Reply:
-        """PUT an object in this client's mode."""
+    def put(self, bucket: str, key: str, body: bytes | str) -> Reply:
+        """PUT an object in this client's mode. Text is sent as UTF-8.
+
+        Raises TypeError for a body that cannot be sent.
+        """
+        if isinstance(body, str):
+            body = body.encode()
+        elif isinstance(body, bytearray | memoryview):
+            body = bytes(body)
+        elif not isinstance(body, bytes) and not hasattr(body, "read"):  # boto3 also takes files
+            raise TypeError(f"the body must be bytes or str, not {type(body).__name__}")
+        # Computed outside `_call`, which would mistake a TypeError for an unreadable reply.
+        checksum_arguments = self.mode.arguments(body)
         return self._call(
-            lambda: self._client.put_object(
-                Bucket=bucket, Key=key, Body=body, **self.mode.arguments(body)
-            )
+            lambda: self._client.put_object(Bucket=bucket, Key=key, Body=body, **checksum_arguments)
         )
 
     def get(self, bucket: str, key: str) -> Reply:

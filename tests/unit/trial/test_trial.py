@@ -258,11 +258,39 @@ def test_every_flip_of_a_trial_must_be_noticed(cluster):
     """One of two detections is not enough."""
     refuse(cluster, 0)
     with pytest.raises(
-        TrialFailed, match="gossip-crc did not notice within 0.1 s; gossip-crc .crc32c. did"
+        TrialFailed,
+        match="gossip-crc missed 1 of 2 corrupted messages within 0.1 s; the first was .",
     ):
         with trial(cluster, FLIP, OTHER) as one:
             one.expect_detected(by="gossip-crc", within_s=0.1)
     assert one.noticed_after("gossip-crc")[1] is None
+
+
+def test_the_name_of_an_algorithm_may_be_in_upper_case(cluster):
+    """`CRC32C` means `crc32c`."""
+    refuse(cluster)
+    with trial(cluster) as one:
+        one.expect_detected(by="CRC32C")
+    assert one.record.outcome == Outcome.DETECTED
+
+
+def test_a_part_of_several_names_suggests_all_of_them(cluster):
+    """The error for `crc` names every check that contains it."""
+    with (
+        trial(cluster) as one,
+        pytest.raises(ValueError, match="mean 'crc32' or 'crc32c' or .*'gossip-crc'"),
+    ):
+        one.expect_detected(by="crc")
+
+
+def test_a_time_limit_may_be_text(cluster):
+    """Expectations accept a duration such as `10ms`."""
+    with trial(cluster) as one:
+        with pytest.raises(TrialFailed, match="within 0.01 s"):
+            one.expect_detected(within_s="10ms")
+        with pytest.raises(TrialFailed, match="no alarm was raised within 0.01 s"):
+            one.expect_alarm(within_s="10ms")
+    one.expect_recovered(within_s="1m")
 
 
 def test_a_detection_by_somebody_else_is_named(cluster):

@@ -119,6 +119,20 @@ def test_each_mode_on_the_wire(server, client, name):
     assert set(filter(None, MODES[name].checksum.lower().split(", "))) == set(digests)
 
 
+@pytest.mark.parametrize("name", MODES)
+def test_text_is_sent_as_utf8(server, client, name):
+    """Every mode can write a `str`."""
+    assert client(name).put("bucket", "key", "9 €").ok
+    assert [body for *_, body in server.sent] == ["9 €".encode()]
+
+
+def test_a_body_that_cannot_be_sent_raises(server, client):
+    """The caller's mistake does not look like a rejected upload."""
+    with pytest.raises(TypeError, match="the body must be bytes or str, not int"):
+        client("2008-md5").put("bucket", "key", 19)
+    assert server.sent == []
+
+
 def test_reply_of_a_put_and_a_get(server, client):
     """The reply has the ETag without quotes, and the complete body."""
     server.reply(ETag='"abc"', body=BODY)
