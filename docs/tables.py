@@ -16,9 +16,9 @@ from straybit.outcome import DANGEROUS, TABLE
 from straybit_faults.wires import find_wire, wire_names
 
 DOCS = Path(__file__).parent
-SHOWN = 9
+MAX_KINDS = 9
 """Kinds of message in the table of wires."""
-HIDDEN = {"straybit_links", "straybit_systems"}
+INTERNAL_FIXTURES = {"straybit_links", "straybit_systems"}
 """Fixtures that only other fixtures use."""
 
 
@@ -40,16 +40,14 @@ def options(known: Iterable[tuple[str, str, str]]) -> str:
 def fixtures() -> str:
     """Fixtures that a user overrides or requests, with the first paragraph of their docstrings."""
     source = ast.parse(Path(pytest_plugin.__file__).read_text())
-    functions = [node for node in source.body if isinstance(node, ast.FunctionDef)]
-    found = {
-        node.name: (ast.get_docstring(node) or "").split("\n\n")[0].replace("\n", " ")
-        for node in functions
-        if any("pytest.fixture" in ast.unparse(decorator) for decorator in node.decorator_list)
-    }
-    return table(
-        ("fixture", "meaning"),
-        ((f"`{name}`", text) for name, text in sorted(found.items()) if name not in HIDDEN),
-    )
+    rows = []
+    for node in source.body:
+        if not isinstance(node, ast.FunctionDef) or node.name in INTERNAL_FIXTURES:
+            continue
+        if any("pytest.fixture" in ast.unparse(decorator) for decorator in node.decorator_list):
+            first_paragraph = (ast.get_docstring(node) or "").split("\n\n")[0]
+            rows.append((f"`{node.name}`", first_paragraph.replace("\n", " ")))
+    return table(("fixture", "meaning"), sorted(rows))
 
 
 def outcomes() -> str:
@@ -63,7 +61,9 @@ def wires() -> str:
     rows = []
     for name in wire_names():
         kinds = [f"`{kind}`" for kind in find_wire(name).kinds]
-        rows.append((f"`{name}`", ", ".join(kinds[:SHOWN] + ["..."] * (len(kinds) > SHOWN))))
+        if len(kinds) > MAX_KINDS:
+            kinds[MAX_KINDS:] = ["..."]
+        rows.append((f"`{name}`", ", ".join(kinds)))
     return table(("wire", "messages"), rows)
 
 

@@ -18,6 +18,7 @@ import redis
 
 from straybit.capture.addresses import address_in
 from straybit.capture.link_names import link_names
+from straybit.check.report.files import rewrite
 
 SHOP = """
     import json, os
@@ -205,6 +206,9 @@ def test_a_suite_on_redis_is_checked_without_configuration(checked_shop):
     page = (folder / "report.html").read_text()
     assert "<script" not in page
     assert "The messages and their dangerous bits" in page
+    written = {path: path.read_bytes() for path in folder.glob("*.*")}
+    rewrite(folder)
+    assert {path: path.read_bytes() for path in folder.glob("*.*")} == written
 
 
 WRITER = """
@@ -383,7 +387,7 @@ def test_a_control_changes_nothing_and_has_no_effect(check):
     assert {*others} == {"0"}
 
 
-def test_ctrl_c_keeps_the_results_so_far(check):
+def test_ctrl_c_keeps_the_results_so_far(check, pytester):
     """After Ctrl-C, the table shows the flips so far, and the exit code is pytest's own."""
     interrupts = """
     import signal
@@ -400,6 +404,9 @@ def test_ctrl_c_keeps_the_results_so_far(check):
     result = check(SHOP + interrupts, flips=100_000)
     assert result.ret == 2
     result.stdout.fnmatch_lines(["*values are protected*", "total *", "*KeyboardInterrupt*"])
+    run = rewrite(pytester.path / "straybit-out" / "check")
+    assert run.reasons == ("the run was interrupted",)
+    assert run.trials
 
 
 @pytest.mark.parametrize(
@@ -611,8 +618,8 @@ def test_without_a_verdict_one_line_says_why(check, source, says):
 @pytest.mark.parametrize(
     ("option", "says"),
     [
-        ("time=soon", "--straybit-time 'soon' is not a time such as 60s or 5m"),
-        ("fail-under=most", "--straybit-fail-under 'most' is not a percentage from 0 to 100"),
+        ("time=soon", "--straybit-time 'soon' is not a duration, such as *"),
+        ("fail-under=most", "--straybit-fail-under 'most' is not a percentage from 0 to 100*"),
         (
             "through=NO_SUCH",
             "the environment variable NO_SUCH is not set; set it to the server's address",
@@ -641,6 +648,64 @@ def test_an_option_of_the_check_needs_straybit_check(pytester, run_pytest):
     result = run_pytest("--straybit-flips=20")
     assert result.ret == 4
     result.stderr.fnmatch_lines(["ERROR: --straybit-flips needs --straybit-check"])
+
+
+INI = """
+[pytest]
+straybit_check = true
+straybit_flips = 4
+straybit_fail_under = 0.9
+straybit_through =
+    REDIS_URL
+    OTHER_URL
+"""
+TOML = """
+straybit_check = true
+straybit_flips = 4
+straybit_time = 90
+straybit_seed = 5
+straybit_control = false
+straybit_fail_under = 0.9
+straybit_through = ["REDIS_URL", "OTHER_URL"]
+"""
+NEEDS_PYTEST_9 = pytest.mark.skipif(pytest.version_tuple < (9,), reason="pytest 9 added this table")
+
+
+@pytest.mark.parametrize(
+    ("name", "content"),
+    [
+        pytest.param("pytest.ini", INI, id="ini"),
+        pytest.param("pyproject.toml", f"[tool.pytest.ini_options]{TOML}", id="ini_options"),
+        pytest.param("pyproject.toml", f"[tool.pytest]{TOML}", id="toml", marks=NEEDS_PYTEST_9),
+        pytest.param("pytest.toml", f"[pytest]{TOML}", id="pytest.toml", marks=NEEDS_PYTEST_9),
+    ],
+)
+def test_a_check_is_configured_in_a_file(pytester, run_pytest, server, name, content):
+    """Booleans, numbers and lists work in each kind of configuration file."""
+    (pytester.path / name).write_text(content)
+    redirected = f"""
+    def test_variables():
+        assert {server.connection_url!r} not in (os.environ["REDIS_URL"], os.environ["OTHER_URL"])
+"""
+    pytester.makepyfile(test_shop=SHOP + redirected)
+    result = run_pytest(REDIS_URL=server.connection_url, OTHER_URL=server.connection_url)
+    result.assert_outcomes(passed=3)
+    assert result.ret in (1, 2), "the limit is missed, or four flips are too few for it"
+    result.stdout.fnmatch_lines(
+        [
+            "straybit: 4 flips in *",
+            "straybit: warning: --straybit-fail-under 0.9 is ambiguous and was read as 90%*",
+        ]
+    )
+
+
+@pytest.mark.parametrize("option", ["--fixtures", "--override-ini=straybit_check=false"])
+def test_a_configured_check_can_be_left_out(pytester, run_pytest, option):
+    """A run that only lists something, or that overrides the setting, checks nothing."""
+    pytester.makepyfile("def test_alone(): pass")
+    pytester.makeini("[pytest]\nstraybit_check = true")
+    assert run_pytest(option).ret == 0
+    assert not (pytester.path / "straybit-out").exists()
 
 
 PROGRAM = r"""

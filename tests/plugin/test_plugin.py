@@ -146,6 +146,9 @@ def test_a_trial_that_proved_nothing_is_an_error(run, pytester):
         def test_forgotten(cluster):
             cluster.trial(NEVER)
 
+        def test_recovery_without_with(cluster):
+            cluster.expect_recovery(within_s=0.01)
+
         def test_begun_by_hand(cluster):
             cluster.trial(NEVER).begin()
 
@@ -159,7 +162,7 @@ def test_a_trial_that_proved_nothing_is_an_error(run, pytester):
         """,
         "--straybit-backend=sim",
     )
-    result.assert_outcomes(errors=6, xfailed=1)
+    result.assert_outcomes(errors=7, xfailed=1)
     result.stdout.fnmatch_lines(
         [
             "*ERROR at call of test_nothing_asked*",
@@ -168,6 +171,7 @@ def test_a_trial_that_proved_nothing_is_an_error(run, pytester):
                 "a trial of 1/gossip-1:gossip-2/up/failed* was created but never judged: "
                 "use it in a `with` statement"
             ),
+            "cluster.expect_recovery() did nothing, because it was called without `with`*",
             (
                 "KeyError ended a trial of 1/gossip-1:gossip-2/up/failed* before it was judged: "
                 "catch the error inside*"

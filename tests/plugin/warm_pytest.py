@@ -29,7 +29,7 @@ from _pytest.config import default_plugins
 SLOW_IMPORTS = (
     *(f"_pytest.{name}" for name in default_plugins),
     "redis",
-    "straybit.check.pytest.plugin",
+    "straybit.check.pytest.startup",
     "straybit.pytest_plugin",
     "straybit.report.pytest_run",
     "straybit.targets.reference.clusters",

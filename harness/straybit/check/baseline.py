@@ -9,8 +9,10 @@ import msgspec
 
 from straybit.capture.candidates import Candidate, ValueKey, value_at
 from straybit.check.values import JudgedValue, Protection
-from straybit.compat.verdicts import Kept as KeptFlip
+from straybit.compat.verdicts import Kept as StoredFlip
 from straybit.compat.verdicts import read_flips
+from straybit.inputs.files import read_json_bytes
+from straybit.quoting.gate import mask_data
 from straybit_faults.wire import Direction
 
 SCHEMA = 2
@@ -28,12 +30,10 @@ class BaselineValue(msgspec.Struct, frozen=True, order=True):
     noticed_by: str = ""
 
     def matches(self, key: ValueKey) -> bool:
-        """Return whether that may be the same value, in a message with another key,
-        such as `SET cost:*`.
-        """
+        """Return whether that may be the same value. `SET price:*` may have become `SET cost:*`."""
         _, message, direction, name = key
-        same_verb = message.partition(" ")[0] == self.message.partition(" ")[0]
-        return (direction, name) == (self.direction, self.value) and same_verb
+        is_same_verb = message.partition(" ")[0] == self.message.partition(" ")[0]
+        return is_same_verb and direction == self.direction and name == self.value
 
 
 class Baseline(msgspec.Struct, frozen=True):
@@ -43,108 +43,112 @@ class Baseline(msgspec.Struct, frozen=True):
     schema: int = SCHEMA
 
 
-class Compared(msgspec.Struct, frozen=True):
-    """Values that are no longer protected, and kept ones that were not found again."""
+class Comparison(msgspec.Struct, frozen=True):
+    """Values that are no longer protected, and those of the baseline that were not found again."""
 
     lost: tuple[JudgedValue, ...]
     missing: tuple[BaselineValue, ...]
 
 
-_BASELINE = msgspec.json.Decoder(Baseline)
+_BASELINE_DECODER = msgspec.json.Decoder(Baseline)
 
 BaselineReader = Callable[[Sequence[Candidate]], tuple[BaselineValue, ...]]
-"""Returns the kept values.
+"""Returns the values of a baseline.
 
 An old file names bits instead, which are looked up in the messages of this run.
 """
 
+_NoticedBy = dict[tuple[str, Direction, str], str]
+"""What noticed the flips in a value, by message, direction and name."""
+
 
 def read_baseline(path: Path) -> BaselineReader | None:
-    """Return a function that returns the kept values; None if there is no such file.
-
-    Raises ValueError.
-    """
+    """Read a baseline; return None if there is no such file. Raises ValueError."""
+    advice = "delete it to make a new one"
     try:
-        data = path.read_bytes()
-        flips = read_flips(data)
-        if flips:
-            return lambda targets: _values_of(flips, targets)
-        found = _BASELINE.decode(data)
+        content = read_json_bytes(path)
+        if flips := read_flips(content):
+            return lambda targets: _values_hit_by(flips, targets)
+        baseline = _BASELINE_DECODER.decode(content)
     except FileNotFoundError:
         return None
     except (OSError, msgspec.MsgspecError) as error:
+        raise ValueError(f"the baseline {path} cannot be read: {error}; {advice}") from error
+    if baseline.schema != SCHEMA:
         raise ValueError(
-            f"the baseline {path} cannot be read: {error}; delete it to make a new one"
-        ) from error
-    if found.schema != SCHEMA:
-        raise ValueError(
-            f"the baseline {path} has schema {found.schema}, not {SCHEMA}; "
-            "delete it to make a new one"
+            f"the baseline {path} has schema {baseline.schema}, not {SCHEMA}; {advice}"
         )
-    return lambda _: found.values
+    return lambda _: baseline.values
 
 
-def _values_of(
-    flips: Iterable[KeptFlip], targets: Sequence[Candidate]
+def _values_hit_by(
+    flips: Iterable[StoredFlip], targets: Sequence[Candidate]
 ) -> tuple[BaselineValue, ...]:
-    """Return the values that hold these bits.
-
-    A bit of anything else, such as the name of a command, is left out.
-    """
-    found: dict[tuple[str, Direction, str], str] = {}
+    """Return the values that hold these bits."""
+    noticed_by: _NoticedBy = {}
     for flip in flips:
-        shot = flip.shot
-        same = [
-            one for one in targets if (one.kind, one.sent.direction) == (shot.kind, shot.direction)
-        ]
-        for name in (
-            {value_at(one.sent, shot.field, shot.bit, one.values) for one in same}
-            if same
-            else {shot.field}
-        ):
-            if name:
-                found.setdefault((shot.kind, shot.direction, name), flip.noticed_by)
-    return tuple(BaselineValue(*key, noticed_by) for key, noticed_by in sorted(found.items()))
+        for name in _value_names(flip, targets):
+            noticed_by.setdefault((flip.shot.kind, flip.shot.direction, name), flip.noticed_by)
+    return _sorted_values(noticed_by)
+
+
+def _value_names(flip: StoredFlip, targets: Sequence[Candidate]) -> set[str]:
+    """Return the names of the values that hold a bit: none if it is in a command's name, say."""
+    place = flip.shot
+    same_kind = [
+        target
+        for target in targets
+        if target.kind == place.kind and target.sent.direction == place.direction
+    ]
+    if not same_kind:
+        return {place.field}  # so that it is reported as missing
+    names = {value_at(target.sent, place.field, place.bit, target.values) for target in same_kind}
+    return names - {""}
+
+
+def _sorted_values(noticed_by: _NoticedBy) -> tuple[BaselineValue, ...]:
+    return tuple(BaselineValue(*key, check) for key, check in sorted(noticed_by.items()))
 
 
 def write_baseline(path: Path, values: Iterable[JudgedValue]) -> int:
-    """Store the protected values; return their number. Without any, write no file."""
-    kept = {
-        (one.shot.kind, one.shot.direction, one.name): one.noticed_by
-        for one in values
-        if one.verdict is Protection.PROTECTED
-    }
-    if kept:
+    """Store the protected values, and return their number. Without any, write no file."""
+    noticed_by: _NoticedBy = {}
+    for value in values:
+        if value.verdict is Protection.PROTECTED:
+            noticed_by[value.shot.kind, value.shot.direction, value.name] = value.noticed_by
+    if noticed_by:
+        content = msgspec.json.encode(mask_data(Baseline(_sorted_values(noticed_by))))
         path.parent.mkdir(parents=True, exist_ok=True)
-        content = Baseline(
-            tuple(sorted(BaselineValue(*key, noticed_by) for key, noticed_by in kept.items()))
-        )
-        path.write_bytes(msgspec.json.format(msgspec.json.encode(content), indent=1) + b"\n")
-    return len(kept)
+        path.write_bytes(msgspec.json.format(content, indent=1) + b"\n")
+    return len(noticed_by)
 
 
 def compare(
     baseline: Sequence[BaselineValue],
     values: Sequence[JudgedValue],
     pending: Collection[BaselineValue] = (),
-) -> Compared:
-    """Find each kept value again:
-    by message and name, else in a message with another key that no kept value has.
+) -> Comparison:
+    """Find each value of the baseline again, in the same message or else in a renamed one.
 
-    `pending` values may not have been flipped yet,
-    so a message with another key cannot show that they are lost.
+    A message counts as renamed if it has the same verb, and the baseline does not know it.
+    `pending` values may not have been flipped yet, so no renamed message shows that they are lost.
     """
-    known = {(one.message, one.direction) for one in baseline}
+    known_messages = {(expected.message, expected.direction) for expected in baseline}
     lost: dict[ValueKey, JudgedValue] = {}
     missing = []
-    for kept in baseline:
-        same = [one for one in values if kept.matches(one.shot.value_key)]
-        exact = [one for one in same if one.shot.kind == kept.message]
-        found = exact or [one for one in same if (one.shot.kind, one.shot.direction) not in known]
-        if any(one.verdict is Protection.PROTECTED for one in found):
+    for expected in baseline:
+        similar = [value for value in values if expected.matches(value.shot.value_key)]
+        exact = [value for value in similar if value.shot.kind == expected.message]
+        renamed = [
+            value
+            for value in similar
+            if (value.shot.kind, value.shot.direction) not in known_messages
+        ]
+        matches = exact or renamed
+        if any(value.verdict is Protection.PROTECTED for value in matches):
             continue
-        if exact or (found and kept not in pending):
-            lost |= {one.shot.value_key: one for one in found}
+        if exact or (renamed and expected not in pending):
+            lost |= {value.shot.value_key: value for value in matches}
         else:
-            missing.append(kept)
-    return Compared(tuple(lost.values()), tuple(missing))
+            missing.append(expected)
+    return Comparison(tuple(lost.values()), tuple(missing))

@@ -23,13 +23,13 @@ from straybit.check.values import (
 )
 from straybit.journal.records import Expectation
 
-LEAST = 0.5
+MIN_TRIED_SHARE = 0.5
 """A limit says nothing unless more than this share of the known values was tried."""
 
-FEW = 3
-"""Number of flips that tell whether a single message of a kind still has the checksum
-that a baseline expects.
-"""
+MIN_FLIPS_PER_MESSAGE = 3
+"""Number of flips that tell whether one message of a kind still has its checksum."""
+
+_LOST_VERDICTS = {Protection.THROUGH: "lets damage through", Protection.UNCLEAR: "is unclear"}
 
 
 class Gates(msgspec.Struct, frozen=True):
@@ -43,29 +43,27 @@ class _InconclusiveError(Exception):
     """Raised when a result says too little to be compared with a limit."""
 
 
-def flip_baseline(session: CheckSession, baseline: BaselineReader, time_s: float) -> None:
+def flip_baseline(session: CheckSession, baseline: BaselineReader, time_s: float | None) -> None:
     """Flip bits in the baseline's values first, regardless of the limit on flips."""
-    kept = baseline(session.targets())
+    expected = baseline(session.targets())
 
-    def is_kept(key: ValueKey) -> bool:
-        return any(one.matches(key) for one in kept)
+    def is_in_baseline(key: ValueKey) -> bool:
+        return any(value.matches(key) for value in expected)
 
-    session.run(MAX_FLIPS * len(kept), time_s, only=is_kept, is_settled=_is_certain)
+    session.run(MAX_FLIPS * len(expected), time_s, only=is_in_baseline, is_settled=_is_certain)
 
 
 def _is_certain(flips: Sequence[Repetition]) -> bool:
-    """Return whether more flips in a kept value would tell nothing new.
-
-    If only some passed, new messages of the same kind may have no checksum,
-    and each message needs enough flips.
-    """
-    flips = [*filter(is_telling, flips)] if len(flips) < MAX_FLIPS else flips
-    through = sum(map(lets_through, flips))
-    return (
-        len(flips) >= 2 * ENOUGH
-        or (len(flips) >= ENOUGH and not through)
-        or (through == len(flips) >= FEW)
-    )
+    """Return whether more flips in a value of the baseline would tell nothing new."""
+    if len(flips) < MAX_FLIPS:
+        flips = list(filter(is_telling, flips))
+    unnoticed = sum(map(lets_through, flips))
+    if unnoticed == 0:
+        return len(flips) >= ENOUGH
+    if unnoticed == len(flips):
+        return len(flips) >= MIN_FLIPS_PER_MESSAGE
+    # New messages of the same kind may have no checksum, so each message needs enough flips.
+    return len(flips) >= 2 * ENOUGH
 
 
 def judge_gates(
@@ -73,91 +71,112 @@ def judge_gates(
     *,
     fail_under: float | None = None,
     baseline: BaselineReader | None = None,
-    new_baseline: Path | None = None,
+    baseline_file: Path | None = None,
 ) -> Gates:
-    """Compare a result with the limits, and write a baseline if there is none yet."""
-    if any(one.shot.control for one in result.repetitions):
+    """Compare a result with the limits. Without a `baseline`, write one to `baseline_file`."""
+    if any(repetition.shot.control for repetition in result.repetitions):
         return Gates()  # no bit was changed
     total = coverage_of(result.repetitions).total
     expectations: list[Expectation] = []
     try:
         if fail_under is not None:
-            _require_enough(result, total.values)
+            _require_enough_values(result, total.values)
             expectations.append(_compare_with_limit(total, fail_under))
         if baseline is not None:
-            expectations.append(
-                _compare_with_baseline(result, total.values, baseline(result.targets))
-            )
+            expected = baseline(result.targets)
+            expectations.append(_compare_with_baseline(result, total.values, expected))
     except _InconclusiveError as error:
         return Gates(tuple(expectations), str(error))
-    if new_baseline is not None:
-        count = write_baseline(new_baseline, total.values)
-        made = f"{count} protected values are the new baseline"
-        none = "no baseline was written: no value is protected yet"
-        expectations.append(Expectation(text=made if count else none, met=True))
+    if baseline is None and baseline_file is not None:
+        expectations.append(_start_baseline(baseline_file, total.values))
     return Gates(tuple(expectations))
+
+
+def _start_baseline(path: Path, values: Sequence[JudgedValue]) -> Expectation:
+    count = write_baseline(path, values)
+    if not count:
+        return Expectation(text="no baseline was written: no value is protected yet", met=True)
+    return Expectation(text=f"{count} protected values are the new baseline", met=True)
 
 
 def _compare_with_limit(total: MessageCoverage, limit: float) -> Expectation:
     """Return whether the share of protected values reaches a limit."""
-    text = f"at least {limit:.0%} of the values are protected"
+    text = f"at least {100 * limit:g}% of the values are protected"
     if not total.values:
         return Expectation(text=text, met=True, detail="no flip changed the result")
-    flips, by_check, by_luck, *_ = total.counts
+    counts = total.counts
+    noticed_share = (counts.by_check + counts.by_luck) / counts.flips
     detail = (
         f"{total.count(Protection.PROTECTED)} of {len(total.values)} are, "
         f"which is {total.percent}%; "
-        "the limit counts values, not flips, "
-        f"of which {(by_check + by_luck) / flips:.0%} were noticed"
+        f"the limit counts values, not flips, of which {noticed_share:.0%} were noticed"
     )
     return Expectation(text=text, met=total.share >= limit, detail=detail)
 
 
 def _compare_with_baseline(
-    result: Result, values: Sequence[JudgedValue], kept: Sequence[BaselineValue]
+    result: Result, values: Sequence[JudgedValue], expected: Sequence[BaselineValue]
 ) -> Expectation:
-    """Return whether the kept values are still protected. Raises _InconclusiveError."""
-    apart = judge_values(result.repetitions, lambda shot: (shot.message_key, shot.value))
-    pending = _pending(kept, result)
-    found = compare(kept, (*(one for one in apart if one.flips >= FEW), *values), pending)
-    untried = len(pending.intersection(found.missing))
-    if untried and not found.lost:
-        raise _InconclusiveError(f"{untried} values of the baseline were not flipped; {MORE_TIME}")
-    if not kept or 2 * (len(found.missing) - untried) > len(kept):
+    """Return whether the baseline's values are still protected. Raises _InconclusiveError."""
+    # One message that still protects a value is enough, so messages are also judged one by one.
+    by_message = judge_values(result.repetitions, lambda flip: (flip.message_key, flip.value))
+    well_tried = [value for value in by_message if value.flips >= MIN_FLIPS_PER_MESSAGE]
+    pending = _pending_values(expected, result)
+    comparison = compare(expected, (*well_tried, *values), pending)
+
+    missing = len(comparison.missing)
+    untried = len(pending.intersection(comparison.missing))
+    if untried and not comparison.lost:
+        advice = _advice_for_untried(result, "time")
+        raise _InconclusiveError(f"{untried} values of the baseline were not flipped; {advice}")
+    if not expected or missing - untried > len(expected) / 2:
         raise _InconclusiveError(
-            f"{len(found.missing)} of the {len(kept)} values of the baseline were not found, "
-            "so it says nothing about "
-            "this run; if that is right, delete the file to make a new one"
+            f"{missing} of the {len(expected)} values of the baseline were not found. "
+            "If they are no longer sent, delete the file to make a new one"
         )
-    missing = f" ({len(found.missing)} were not found)" if found.missing else ""
-    now = {Protection.THROUGH: "lets damage through", Protection.UNCLEAR: "is unclear"}
-    names = "; ".join(f"{row_name(one.shot)}: {one.name} {now[one.verdict]}" for one in found.lost)
-    text = f"all {len(kept)} values of the baseline are still protected{missing}"
-    return Expectation(text=text, met=not found.lost, detail=names)
+
+    text = f"all {len(expected)} values of the baseline are still protected"
+    if missing:
+        text += f" ({missing} were not found)"
+    losses = [
+        f"{row_name(value.shot)}: {value.name} {_LOST_VERDICTS[value.verdict]}"
+        for value in comparison.lost
+    ]
+    return Expectation(text=text, met=not losses, detail="; ".join(losses))
 
 
-def _pending(kept: Sequence[BaselineValue], result: Result) -> set[BaselineValue]:
-    """Return the baseline's values that time may have run out for.
+def _pending_values(expected: Sequence[BaselineValue], result: Result) -> set[BaselineValue]:
+    """Return the baseline's values that the check may not have got to."""
+    if any(skipped.why.endswith(MORE_TIME) for skipped in result.skipped):
+        return set(expected)  # a test that was skipped for time may send any of them
+    untried = result.untried()
+    return {value for value in expected if any(map(value.matches, untried))}
 
-    All of them if a test was skipped for time.
-    """
-    is_late, left = any(one.why.endswith(MORE_TIME) for one in result.skipped), result.untried()
-    return {one for one in kept if is_late or any(map(one.matches, left))}
 
-
-def _require_enough(result: Result, values: Sequence[JudgedValue]) -> None:
+def _require_enough_values(result: Result, values: Sequence[JudgedValue]) -> None:
     """Raise _InconclusiveError if too few values were tried to compare the result with a limit.
 
     A value was tried if a flip passed, or if enough were noticed.
-    Some values have fewer plausible bits.
     """
-    known = result.values(ENOUGH)
-    tried = {one.shot.value_key for one in result.repetitions if one.evidence.is_harmless}
-    for one in values:
-        if one.verdict is Protection.THROUGH or one.flips >= known[one.shot.value_key]:
-            tried.add(one.shot.value_key)
-    tried &= known.keys()
-    if len(tried) <= LEAST * len(known):
-        options = "--time and --flips" if result.command else "--straybit-time and --straybit-flips"
-        count = f"only {len(tried)} of {len(known)} values were tried often enough"
-        raise _InconclusiveError(f"{count}, too few for a limit; allow more with {options}")
+    needed_flips = result.values(ENOUGH)  # some values have fewer plausible bits than that
+    tried = {flip.shot.value_key for flip in result.repetitions if flip.evidence.is_harmless}
+    for value in values:
+        key = value.shot.value_key
+        if value.verdict is Protection.THROUGH or value.flips >= needed_flips[key]:
+            tried.add(key)
+    tried &= needed_flips.keys()
+    if len(tried) <= MIN_TRIED_SHARE * len(needed_flips):
+        raise _InconclusiveError(
+            f"only {len(tried)} of {len(needed_flips)} values were tried often enough, "
+            f"too few for a limit; {_advice_for_untried(result, 'time', 'flips')}"
+        )
+
+
+def _advice_for_untried(result: Result, *options: str) -> str:
+    """Return why values were not tried, or else advise raising these limits."""
+    flipped_subjects = {target.test for target in result.targets}
+    for skipped in result.skipped:
+        if skipped.subject in flipped_subjects:
+            return f"{skipped.subject} no longer passes without a flip, so its flips ended early"
+    prefix = "--" if result.command else "--straybit-"
+    return "allow more with " + " and ".join(prefix + option for option in options)

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-import shlex
 from collections import Counter
 from collections.abc import Sequence
-from itertools import islice
+from itertools import chain, islice
 
 import msgspec
 
 from straybit.capture.candidates import Candidate, PlannedFlip, ValueKey
 from straybit.check.judge import FlipEvidence, FlipResult
+from straybit.quoting.gate import quote_command
 from straybit.report.values import ChangedValue
 from straybit_faults.receipt import Receipt
 from straybit_faults.values import plausible_bits
@@ -23,8 +23,8 @@ class Repetition(msgspec.Struct, frozen=True, kw_only=True):
     """One flip and its effect.
 
     `change` is what it did to a value;
-    `differences` is what the subject left behind, unlike in unharmed runs.
-    `confirmed` is False for a finding that the same flip did not produce again, or could not.
+    `differences` is what the subject left behind, unlike in baseline runs.
+    `confirmed` is False for a finding that could not be reproduced.
     """
 
     shot: PlannedFlip
@@ -46,8 +46,9 @@ class Skipped(msgspec.Struct, frozen=True):
 class Result(msgspec.Struct, frozen=True, kw_only=True):
     """The result of a check.
 
+    `targets` are the messages that could be flipped, also of subjects that were skipped later.
     `began` is on the monotonic clock, like the times of receipts.
-    `ignored` names what is not compared, because it differs between unharmed runs.
+    `ignored` names what is not compared, because it differs between baseline runs.
     `left_nothing` has the subjects that leave nothing behind that can be compared.
     `command` has the arguments of `straybit check`; it is empty for tests.
     `options` are the pytest options without which a repeated flip may end differently.
@@ -65,49 +66,47 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     command: tuple[str, ...] = ()
     options: tuple[str, ...] = ()
 
-    def values(self, most: int) -> Counter[ValueKey]:
-        """Return the values that can be flipped, each with its number of plausible bits,
-        up to `most`.
-        """
-        bits: Counter[ValueKey] = Counter()
+    @property
+    def has_delivered_flips(self) -> bool:
+        """Whether any flip reached its receiver."""
+        return any(repetition.evidence.delivered for repetition in self.repetitions)
+
+    def values(self, max_bits: int) -> Counter[ValueKey]:
+        """Return the values that can be flipped, and count up to `max_bits` plausible bits each."""
+        bit_counts: Counter[ValueKey] = Counter()
         for target in self.targets:
             for value in target.values:
                 key = (*target.row, value.name)
-                bits[key] += sum(
-                    1 for _ in islice(plausible_bits(target.sent, value), most - bits[key])
-                )
-        return +bits
+                bits = islice(plausible_bits(target.sent, value), max_bits - bit_counts[key])
+                bit_counts[key] += len(list(bits))
+        return +bit_counts  # without those that have no plausible bit
 
     def untried(self) -> list[ValueKey]:
         """Return the values in which no flip was delivered."""
-        tried = {one.shot.value_key for one in self.repetitions if one.evidence.delivered}
+        tried = {flip.shot.value_key for flip in self.repetitions if flip.evidence.delivered}
         return [key for key in self.values(1) if key not in tried]
 
-    def repeat_command(self, shot: PlannedFlip) -> str:
+    def repeat_command(self, planned: PlannedFlip) -> str:
         """Return the command that repeats one flip."""
         if self.command:
-            return shlex.join(["straybit", "check", f"--repeat={shot.flip}", *self.command])
-        return shlex.join(
-            [
-                "pytest",
-                shot.test,
-                "--straybit-check",
-                *self.options,
-                f"--straybit-repeat={shot.flip}",
-            ]
-        )
+            return quote_command(["straybit", "check", f"--repeat={planned.flip}", *self.command])
+        options = ["--straybit-check", *self.options, f"--straybit-repeat={planned.flip}"]
+        return quote_command(["pytest", planned.test, *options])
 
 
 def merge(results: Sequence[Result]) -> Result:
     """Add up the results of several processes, at least one."""
+    not_reached = chain.from_iterable(result.not_reached for result in results)
+    ignored = chain.from_iterable(result.ignored for result in results)
     return Result(
         seed=results[0].seed,
         began=min(result.began for result in results),
-        targets=tuple(target for result in results for target in result.targets),
-        repetitions=tuple(one for result in results for one in result.repetitions),
-        skipped=tuple(skipped for result in results for skipped in result.skipped),
-        not_reached=tuple(sorted({kind for result in results for kind in result.not_reached})),
+        targets=tuple(chain.from_iterable(result.targets for result in results)),
+        repetitions=tuple(chain.from_iterable(result.repetitions for result in results)),
+        skipped=tuple(chain.from_iterable(result.skipped for result in results)),
+        not_reached=tuple(sorted(set(not_reached))),
         has_state=any(result.has_state for result in results),
-        ignored=tuple(dict.fromkeys(text for result in results for text in result.ignored)),
-        left_nothing=tuple(subject for result in results for subject in result.left_nothing),
+        ignored=tuple(dict.fromkeys(ignored)),
+        left_nothing=tuple(chain.from_iterable(result.left_nothing for result in results)),
+        options=results[0].options,
     )

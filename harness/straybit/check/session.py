@@ -66,7 +66,9 @@ class CheckSession:
         self.judge = FlipJudge(self.driver)
         self.repetitions: list[Repetition] = []
         self.on_repetition: Callable[[Repetition], None] = lambda _: None
-        """Called after each flip of `run`."""
+        """Called with each result that is added to `repetitions`."""
+        self._flipped_recordings: dict[str, Recording] = {}
+        """The recordings when flips began. The driver forgets those of subjects that it skips."""
         self._began = time.monotonic()
         self._by_value: dict[ValueKey, list[Repetition]] = defaultdict(list)
 
@@ -91,8 +93,11 @@ class CheckSession:
 
     def targets(self) -> tuple[Candidate, ...]:
         """Return all messages that can be flipped."""
+        return self._targets_in(self.recordings.values())
+
+    def _targets_in(self, recordings: Iterable[Recording]) -> tuple[Candidate, ...]:
         targets: list[Candidate] = []
-        for recording in self.recordings.values():
+        for recording in recordings:
             targets += recording.targets
         if self.only:
             targets = [target for target in targets if target.sent.link in self.only]
@@ -103,38 +108,47 @@ class CheckSession:
         flips: int,
         time_s: float | None = None,
         *,
+        among: Sequence[Candidate] | None = None,
         only: Callable[[ValueKey], bool] = lambda _: True,
         is_settled: Callable[[Sequence[Repetition]], bool] = is_settled,
     ) -> None:
         """Repeat subjects with up to `flips` flipped bits, for `time_s` at most.
 
-        `only` chooses values. A value gets no more flips once `is_settled` accepts those so far.
+        `among` has the messages to flip, by default all, and `only` chooses values in them.
+        A value gets no more flips once `is_settled` accepts those so far.
         """
+        self._flipped_recordings.update(self.recordings)
+        targets = self.targets() if among is None else among
 
         def is_done(value: ValueKey) -> bool:
             return not only(value) or is_settled(self._by_value[value])
 
         def plan(_: Sequence[Repetition]) -> Iterator[Probe[TracedFlip]]:
-            for flip in self._draw_controls() if self.control else self._draw_untried(is_done):
+            drawn = self._draw_controls() if self.control else self._draw_untried(targets, is_done)
+            for flip in drawn:
                 if flip.test in self.recordings:  # it may have been skipped since
                     yield _probe(flip)
 
         limits = ExperimentLimits(probes=flips, time_s=time_s)
-        run_experiment(self.driver, plan, self.judge, limits=limits, on_result=self._add)
+        run_experiment(self.driver, plan, self.judge, limits=limits, on_result=self.add)
 
     def repeat(self, flip: PlannedFlip) -> Repetition:
         """Return the result of one flip, without adding it to `repetitions`."""
+        self._flipped_recordings.update(self.recordings)
         return settle(self.driver, self.judge, _probe(flip))
 
-    def _add(self, repetition: Repetition) -> None:
+    def add(self, repetition: Repetition) -> None:
+        """Add the result of a flip to `repetitions`."""
         self.repetitions.append(repetition)
         self._by_value[repetition.shot.value_key].append(repetition)
         self.on_repetition(repetition)
 
-    def _draw_untried(self, is_done: Callable[[ValueKey], bool]) -> Iterator[PlannedFlip]:
+    def _draw_untried(
+        self, targets: Sequence[Candidate], is_done: Callable[[ValueKey], bool]
+    ) -> Iterator[PlannedFlip]:
         """Yield flips, without those of an earlier call of `run`."""
         tried = {(earlier.shot.test, earlier.shot.flip) for earlier in self.repetitions}
-        for flip in draw(self.targets(), self.seed, is_settled=is_done):
+        for flip in draw(targets, self.seed, is_settled=is_done):
             if (flip.test, flip.flip) not in tried:
                 yield flip
 
@@ -153,18 +167,21 @@ class CheckSession:
         not_reached: set[str] = set()
         for recording in self.recordings.values():
             not_reached.update(recording.not_reached)
-        known = {subject: state for subject, state in self.states.items() if state is not None}
-        ignored = [text for state in known.values() for text in state.ignored]
+        states = {subject: state for subject, state in self.states.items() if state is not None}
+        ignored: list[str] = []
+        for state in states.values():
+            ignored += state.ignored
+        recordings = self._flipped_recordings | self.recordings
         return Result(
             seed=self.seed,
             began=self._began,
-            targets=self.targets(),
+            targets=self._targets_in(recordings.values()),
             repetitions=tuple(self.repetitions),
             skipped=tuple(self.skipped),
             not_reached=tuple(sorted(not_reached)),
-            has_state=bool(known),
+            has_state=bool(states),
             ignored=tuple(dict.fromkeys(ignored)),
-            left_nothing=tuple(name for name, state in known.items() if not state.has_content),
+            left_nothing=tuple(name for name, state in states.items() if not state.has_content),
         )
 
 

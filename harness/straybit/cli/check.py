@@ -2,50 +2,49 @@
 
 from __future__ import annotations
 
-import gc
-import os
 import re
-import shlex
 import sys
-import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
 import click
-import msgspec
 from rich.console import Console
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeRemainingColumn
 
-from straybit.capture.addresses import address_in, addresses_of, with_address
 from straybit.capture.allowlist import HostAllowlist
-from straybit.capture.candidates import shots_of
-from straybit.capture.link_names import is_down
 from straybit.capture.proxy_links import ProxyLinks, ProxyProcess
-from straybit.check.command.ignore import suggest_patterns
-from straybit.check.command.passed_on import as_a_whole, passed_on
-from straybit.check.gates import judge_gates
-from straybit.check.report.coverage import coverage_of
-from straybit.check.report.files import remove_files, write_files
+from straybit.check.baseline import read_baseline
+from straybit.check.command.run import CommandCheck
+from straybit.check.command.settings import CommandSettings, find_servers
+from straybit.check.gates import Gates, judge_gates
+from straybit.check.report.files import remove_files, write_reports
+from straybit.check.report.reader import RecordedCheck
 from straybit.check.report.terminal import result_lines
+from straybit.check.report.writer import CheckJournal
 from straybit.check.result import Repetition, Result
-from straybit.check.session import CheckSession
-from straybit.check.worst_findings import confirm
 from straybit.cli._errors import one_line
-from straybit.cli._options import convert, json_option
+from straybit.cli._options import (
+    DURATION,
+    Percentage,
+    convert,
+    emit,
+    json_option,
+    seed_option,
+    time_option,
+)
 from straybit.cli._systems import or_system
-from straybit.experiment.command import PATIENCE_S, CommandRunner, require_program
 from straybit.journal.head import describe_run
-from straybit.passwords import without_passwords
-from straybit.state.facts import StateError, Template, UsualFacts
-from straybit.target import Address
-from straybit.targets.command import filled
+from straybit.quoting.gate import mask_command, quote, quote_command
+from straybit.state.facts import StateError
 from straybit_faults.client import ProxyError
 from straybit_faults.flip import Flip
 
+NO_VERDICT = 2
 
-def _pattern(text: str) -> re.Pattern[str]:
+
+def _parse_pattern(text: str) -> re.Pattern[str]:
     try:
         return re.compile(text, re.MULTILINE)
     except re.error as error:
@@ -73,7 +72,7 @@ def _pattern(text: str) -> re.Pattern[str]:
     "--ignore",
     multiple=True,
     metavar="REGEX",
-    callback=convert(_pattern),
+    callback=convert(_parse_pattern),
     help="Ignore this part of the output; can be repeated.",
 )
 @click.option(
@@ -89,33 +88,25 @@ def _pattern(text: str) -> re.Pattern[str]:
     show_default=True,
     help="Number of bits to flip.",
 )
-@click.option(
-    "--time",
-    "time_s",
-    type=click.FloatRange(0, min_open=True),
-    metavar="SECONDS",
-    help="Stop after this time.",
-)
+@time_option
 @click.option(
     "--timeout",
     "timeout_s",
-    type=click.FloatRange(0, min_open=True),
-    metavar="SECONDS",
+    type=DURATION,
     help="How long COMMAND may take with a flip. The default depends on how long it usually takes.",
 )
-@click.option(
-    "--seed",
-    type=click.IntRange(0),
-    default=0,
-    show_default=True,
-    help="Seed that decides which bits are flipped.",
-)
+@seed_option
 @click.option("--repeat", metavar="FLIP", help="Repeat only this flip from the report.")
 @click.option(
     "--fail-under",
-    type=click.FloatRange(0, 100),
-    metavar="PERCENT",
-    help="Fail if less than this percentage of the values is protected.",
+    type=Percentage(bare_fraction="percent"),
+    help="Fail if less than this percentage of the values is protected, such as 60%.",
+)
+@click.option(
+    "--baseline",
+    "baseline_file",
+    type=click.Path(path_type=Path, dir_okay=False),
+    help="File of protected values; fail if one is no longer protected. The first run writes it.",
 )
 @click.option(
     "--may-damage",
@@ -128,6 +119,7 @@ def _pattern(text: str) -> re.Pattern[str]:
     type=click.Path(path_type=Path, file_okay=False),
     default=Path("straybit-out/check"),
     show_default=True,
+    help="Folder for the report.",
 )
 @json_option
 @click.argument("words", nargs=-1, required=True, metavar="SYSTEM | -- COMMAND...")
@@ -144,6 +136,7 @@ def command(
     seed: int,
     repeat: str | None,
     fail_under: float | None,
+    baseline_file: Path | None,
     may_damage: tuple[str, ...],
     out: Path,
     as_json: bool,
@@ -170,185 +163,122 @@ def command(
     straybit check s3 http://127.0.0.1:9000
     """  # noqa: D301 - click looks for the character \b, after which it wraps no lines
     with one_line():
-        server, variables = _servers(words, to, through, HostAllowlist(may_damage))
-        flip = None if repeat is None else Flip.parse(repeat)
-        out = out if flip is None else out / "repeat"
-        remove_files(out)
-    with (
-        one_line(ProxyError, StateError),
-        closing(ProxyProcess()) as proxy,
-        TemporaryDirectory(prefix="straybit-") as top,
-    ):
-        links = ProxyLinks(proxy.address, brief=True)
-        folder = Path(top) / "dir" if any("{dir}" in word for word in words) else None
-        places: dict[str, object] = {"dir": folder}
-        if server is not None:
-            places["host"], places["port"] = links.through(*server)
-        listens = {name: links.through(*address) for name, address in variables.items()}
-        runner = CommandRunner(
-            filled(words, **places),
-            environment={
-                name: with_address(os.environ[name], listen) for name, listen in listens.items()
-            },
+        settings = CommandSettings(
+            words=words,
+            arguments=_arguments(),
+            servers=find_servers(words, to, through, HostAllowlist(may_damage)),
+            state=state,
             ignore=ignore,
-            stored_in=state,
-            folder=folder,
             is_test=is_test,
-            limit_s=timeout_s,
-            patience_s=min(PATIENCE_S, (time_s or 600.0) / 5),
+            flips=flips,
+            time_s=time_s,
+            timeout_s=timeout_s,
+            seed=seed,
+            repeat=None if repeat is None else Flip.parse(repeat),
+            baseline=None if baseline_file is None else read_baseline(baseline_file),
         )
-        session = CheckSession(links, runner, seed=seed)
-        _record(
-            session, runner, Path(words[0]).name, [*filter(None, (server, *variables.values()))]
+
+    def judge(result: Result) -> Gates:
+        if settings.repeat is not None or not result.has_delivered_flips:
+            return Gates()
+        return judge_gates(
+            result, fail_under=fail_under, baseline=settings.baseline, baseline_file=baseline_file
         )
-        gc.freeze()  # what was recorded stays until the end, and may be millions of objects
+
+    folder = out if repeat is None else out / "repeat"
+    with one_line(ProxyError, StateError):
+        journal = _open_journal(folder, settings)
         try:
-            with _progress(flips) as session.on_repetition:
-                if flip is None:
-                    _flip(session, runner, flips, time_s)
-                else:
-                    session.repetitions += [
-                        session.repeat(shot) for shot in shots_of(flip, session.targets())
-                    ]
+            _run(settings, journal, judge)
         finally:
-            result = session.result()
-            printed = () if runner.printed is None else runner.printed.ignored
-            result = msgspec.structs.replace(
-                result, command=_arguments(), ignored=(*printed, *result.ignored)
-            )
-            code = _show(result, fail_under if flip is None else None, out, as_json=as_json)
-    sys.exit(code)
+            recorded = write_reports(folder)
+            _print_result(recorded, folder, as_json=as_json)
+    if recorded.run.reasons:
+        _say(f"straybit: no verdict: {recorded.run.reasons[0]}")
+        sys.exit(NO_VERDICT)
+    sys.exit(0 if all(gate.met for gate in recorded.run.expectations) else 1)
 
 
 def _arguments() -> tuple[str, ...]:
-    """Return the arguments behind `straybit check`,
-    without passwords and without an earlier `--repeat`.
-    """
-    words = without_passwords(sys.argv[2:])
-    stop = words.index("--") if "--" in words else len(words)  # what follows belongs to COMMAND
-    return (*(word for word in words[:stop] if not word.startswith("--repeat=")), *words[stop:])
+    """Return the arguments behind `straybit check`, without passwords and without `--repeat`."""
+    arguments = []
+    remaining = iter(mask_command(sys.argv[2:]))
+    for word in remaining:
+        if word == "--":
+            arguments += [word, *remaining]  # the rest belongs to COMMAND
+        elif word == "--repeat":
+            next(remaining, None)
+        elif not word.startswith("--repeat="):
+            arguments.append(word)
+    return tuple(arguments)
 
 
-# -- the command's connections ---------------------------------------------------------------------
-
-
-def _servers(
-    words: Sequence[str], to: str | None, through: Iterable[str], permit: HostAllowlist
-) -> tuple[Address | None, dict[str, Address]]:
-    """Return the servers that `--to` and the variables name.
-
-    Raises ValueError if the command cannot be checked.
-    """
-    server = None if to is None else address_in(to)
-    variables = addresses_of(through, os.environ)
-    if server is None and not variables:
-        raise ValueError(
-            "name the server: --to HOST:PORT, or --through VARIABLE if COMMAND reads it from there"
-        )
-    if server is not None and not any("{port}" in word for word in words):
-        raise ValueError(
-            "COMMAND must name the server as {host} and {port}: a proxy stands between them"
-        )
-    require_program(words[0])
-    permit.require(host for host, _ in filter(None, (server, *variables.values())))
-    return server, variables
-
-
-# -- before and after the flips --------------------------------------------------------------------
-
-
-def _record(
-    session: CheckSession, runner: CommandRunner, name: str, servers: Iterable[Address]
-) -> None:
-    """Run the command without a flip.
-
-    Raises ValueError if there is nothing to compare with, or nothing to flip.
-    """
-    session.record([name])
-    if session.skipped:
-        for host, port in servers:
-            if is_down(host, port):
-                raise ValueError(f"nothing listens on {host}:{port}")
-        raise ValueError(f"{name} {session.skipped[0].why}")
-    if not session.targets():
-        raise ValueError(
-            f"{name} sent nothing to the server that could be flipped; "
-            "does it use the address it is given?"
-        )
-    recording, count = session.recordings[name], len(session.targets())
-    click.echo(
-        f"{name} takes {recording.took_s:.2g} s and exchanges {count} messages with its server",
-        err=True,
+def _open_journal(folder: Path, settings: CommandSettings) -> CheckJournal:
+    remove_files(folder)
+    command_line = quote_command(["straybit", "check", *settings.arguments])
+    started = describe_run(
+        "check", command=command_line, id="", backend="", seed=settings.seed, target="command"
     )
-    for line in _advise_on_lines(filter(None, (runner.printed, session.states[name]))):
-        click.echo(line, err=True)
+    return CheckJournal(folder, started)
 
 
-def _advise_on_lines(compared: Iterable[UsualFacts]) -> Iterator[str]:
-    """Yield advice for each text that does not have the same lines in each run."""
-    for expected in compared:
-        for name, template in expected.partly.items():
-            if isinstance(template, Template) and template.has_other_lines:
-                patterns = suggest_patterns(template.example, template.other)
-                advice = " ".join(f"--ignore {shlex.quote(pattern)}" for pattern in patterns)
-                yield (
-                    f"{name} has different lines in each run; "
-                    f"to compare the order of the rest too, add {advice}"
-                )
+def _run(
+    settings: CommandSettings, journal: CheckJournal, judge: Callable[[Result], Gates]
+) -> None:
+    """Check the command, and close the journal however the check ends."""
+    check: CommandCheck | None = None
 
+    def result_so_far() -> Result:
+        if check is None:
+            return Result(seed=settings.seed, targets=(), repetitions=())
+        return check.result()
 
-def _flip(session: CheckSession, runner: CommandRunner, flips: int, time_s: float | None) -> None:
-    """Flip bits of the data that the command passes on, and then at most as many other bits."""
-    began = time.monotonic()
-    ((name, recording),) = session.recordings.items()
-    recording = as_a_whole(recording)
-    session.recordings[name] = passed_on(recording, (runner.printed, session.states[name]))
-    session.run(flips, time_s)
-    tried = len(session.repetitions)
-    if name in session.recordings:
-        session.recordings[name] = recording
-        left_s = None if time_s is None else max(0.0, began + time_s - time.monotonic())
-        session.run(min(tried or flips, flips - tried), left_s)
-    if name not in session.recordings and session.states[name] is not None:
-        click.echo(
-            f"A flip left data behind that {name} does not replace, so the check ended early. "
-            "Let COMMAND begin by removing everything, for example with FLUSHALL or DROP TABLE.",
-            err=True,
-        )
-    elif time_s is None or time.monotonic() < began + time_s:
-        confirm(session)
+    try:
+        with closing(ProxyProcess()) as proxy, TemporaryDirectory(prefix="straybit-") as scratch:
+            links = ProxyLinks(proxy.address, brief=True)
+            check = CommandCheck(settings, links, Path(scratch), _say)
+            check.record()
+            journal.start_flips(check.result())
+            with _progress(settings.flips, journal.add) as on_repetition:
+                check.flip(on_repetition)
+        result = check.result()
+        gates = judge(result)
+    except KeyboardInterrupt:
+        journal.close(result_so_far(), is_interrupted=True)
+        raise
+    except Exception as error:
+        journal.close(result_so_far(), trouble=str(error) or type(error).__name__)
+        raise
+    journal.close(result, gates.expectations, gates.trouble)
 
 
 @contextmanager
-def _progress(flips: int) -> Iterator[Callable[[Repetition], None]]:
-    """Show a progress bar on a terminal, and nothing elsewhere."""
+def _progress(
+    flips: int, record: Callable[[Repetition], None]
+) -> Iterator[Callable[[Repetition], None]]:
+    """Show a progress bar on a terminal. Yield a function that records a flip and advances it."""
     console = Console(stderr=True)
     columns = (BarColumn(), MofNCompleteColumn(), TextColumn("flips"), TimeRemainingColumn())
     with Progress(
         *columns, console=console, transient=True, disable=not console.is_terminal
-    ) as progress:
-        task = progress.add_task("", total=flips)
-        yield lambda _: progress.advance(task)
+    ) as bar:
+        task = bar.add_task("", total=flips)
+
+        def on_repetition(repetition: Repetition) -> None:
+            record(repetition)
+            bar.advance(task)
+
+        yield on_repetition
 
 
-def _show(result: Result, fail_under: float | None, out: Path, *, as_json: bool) -> int:
-    """Print the result and write its files; return the exit code."""
-    coverage = coverage_of(result.repetitions)
-    if not coverage.total.flips:
-        click.echo("straybit: no verdict: no flip was delivered", err=True)
-        return 2
-    found = judge_gates(result, fail_under=None if fail_under is None else fail_under / 100)
-    for line in result_lines(result):
-        click.echo(line, err=as_json)
-    for gate in found.expectations:
-        click.echo(f"{'ok' if gate.met else 'FAILED'}: {gate.text}: {gate.detail}", err=as_json)
-    command = shlex.join(["straybit", "check", *result.command])
-    head = describe_run(
-        "check", command=command, id="", backend="", seed=result.seed, target="command"
-    )
-    write_files(result, out, head, found.expectations, found.trouble)
-    click.echo((out / "result.json").read_text() if as_json else f"Report: {out / 'report.html'}")
-    if found.trouble:
-        click.echo(f"straybit: no verdict: {found.trouble}", err=True)
-        return 2
-    return int(not all(gate.met for gate in found.expectations))
+def _say(text: str) -> None:
+    click.echo(quote(text), err=True)
+
+
+def _print_result(recorded: RecordedCheck, folder: Path, *, as_json: bool) -> None:
+    if as_json:
+        emit(recorded.run)
+    elif recorded.run.trials:
+        for line in result_lines(recorded):
+            click.echo(line)
+        click.echo(f"Report: {folder / 'report.html'}")

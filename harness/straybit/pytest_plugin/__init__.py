@@ -1,14 +1,14 @@
 """The pytest plugin: options, fixtures, and a header line when in use.
 
-`reports` reports what tests did.
-It is imported in every pytest run of its environment,
-so it imports nothing but pytest and the standard library
-until a fixture is used.
+`reports` explains failures, and `summary` writes the report at the end.
+Every pytest run in the environment imports this package,
+so it imports only pytest and the standard library until a fixture is used.
 """
 
 from __future__ import annotations
 
 import random
+import re
 import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, closing
@@ -18,9 +18,16 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from straybit.check.pytest.options import CHECK_OPTIONS, SEED, dest, setting
-from straybit.pytest_plugin import reports
-from straybit.pytest_plugin.reports import FIXTURE, FLIPPED, PLAYED, RUN, UNREAD, Played
+from straybit.check.pytest.options import CHECK_OPTIONS, SEED, dest, is_on, setting
+from straybit.pytest_plugin import reports, summary
+from straybit.pytest_plugin.reports import (
+    CLUSTER_FIXTURE,
+    CLUSTER_TEST,
+    FLIPPED,
+    RUN_ID,
+    UNREAD,
+    ClusterTest,
+)
 
 if TYPE_CHECKING:
     from straybit.capture.proxy_links import ProxyLinks
@@ -30,6 +37,7 @@ if TYPE_CHECKING:
     from straybit.targets.reference import Topology
     from straybit.targets.reference.cluster import Cluster
     from straybit.targets.reference.clusters import Clusters
+    from straybit.trial.trials import Trials
 
 FLAGS = (
     ("check", "Repeat passing tests, flipping one bit of their network traffic each time."),
@@ -73,39 +81,54 @@ OPTIONS = (
 )
 """Name, default and help of each option. The ini option has underscores in its name."""
 
-FOUND: pytest.StashKey[Target | Compose] = pytest.StashKey()
+NAMED_TARGET: pytest.StashKey[Target | Compose] = pytest.StashKey()
 """The target that `--straybit-target` names; all tests share it."""
+
+_RUNS_NO_TESTS = (
+    "collectonly",
+    "help",
+    "version",
+    "markers",
+    "showfixtures",
+    "show_fixtures_per_test",
+    "setuponly",
+    "setupplan",
+    "cacheshow",
+)
+"""Options of pytest with which there is nothing to check."""
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    """Add a group of options, each of which can also be set in the ini file."""
+    """Add a group of options, each of which can also be set in the configuration file."""
     group = parser.getgroup("straybit", "straybit: flip one bit of one message")
     for name, text in FLAGS:
         group.addoption(f"--straybit-{name}", dest=dest(name), action="store_true", help=text)
-    parser.addini("straybit_forbid_skip", dict(FLAGS)["forbid-skip"], type="bool", default=False)
-    for when, options in (("", OPTIONS), ("With --straybit-check: ", CHECK_OPTIONS)):
+        parser.addini(dest(name), text, type="bool", default=False)
+    for condition, options in (("", OPTIONS), ("With --straybit-check: ", CHECK_OPTIONS)):
         for name, default, text in options:
-            help_ = f"{when}{text} [{default or '-'}]".replace("%", "%%")  # argparse formats it
+            help_text = f"{condition}{text} [{default or '-'}]"
             group.addoption(
-                f"--straybit-{name}", dest=dest(name), default=None, metavar="VALUE", help=help_
+                f"--straybit-{name}",
+                dest=dest(name),
+                default=None,
+                metavar="VALUE",
+                help=help_text.replace("%", "%%"),  # argparse formats it
             )
             parser.addini(dest(name), text, default=default)
 
 
 def _is_checked(config: pytest.Config) -> bool:
-    """Return whether tests will be repeated with flipped bits.
-
-    With --collect-only, no test runs.
-    """
-    given = config.known_args_namespace
-    return bool(given.straybit_check and not given.collectonly)
+    """Return whether tests will be repeated with flipped bits."""
+    if any(getattr(config.known_args_namespace, name, None) for name in _RUNS_NO_TESTS):
+        return False
+    return is_on(config, "check")
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
     """Start the proxy of `--straybit-check` before a conftest.py can connect or read an address."""
     if _is_checked(early_config):
-        from straybit.check.pytest.plugin import start_check  # noqa: PLC0415 - nothing of it unless the option is given
+        from straybit.check.pytest.startup import start_check  # noqa: PLC0415 - only for a check
 
         start_check(early_config)
 
@@ -113,43 +136,53 @@ def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
 def pytest_configure(config: pytest.Config) -> None:
     """Choose the seed once; xdist's workers get it from the controller."""
     config.pluginmanager.register(reports, "straybit-reports")
-    worker = getattr(config, "workerinput", {})
-    text = str(worker.get("straybit_seed", setting(config, "seed")))
-    if text != "random" and not (text.isascii() and text.isdigit()):
-        raise pytest.UsageError(f"--straybit-seed {text!r} is neither a number nor random")
-    given = {str(argument).partition("=")[0] for argument in config.invocation_params.args}
-    for option in (f"--straybit-{name}" for name, *_ in CHECK_OPTIONS):
-        if option in given and not config.known_args_namespace.straybit_check:
-            raise pytest.UsageError(f"{option} needs --straybit-check")
-    config.stash[RUN] = worker.get("straybit_run") or f"{time.time_ns():x}"
-    config.stash[SEED] = random.SystemRandom().randrange(2**32) if text == "random" else int(text)
+    config.pluginmanager.register(summary, "straybit-summary")
+    from_controller = getattr(config, "workerinput", {})
+    seed = from_controller.get("straybit_seed", setting(config, "seed"))
+    config.stash[SEED] = _choose_seed(str(seed))
+    config.stash[RUN_ID] = from_controller.get("straybit_run") or f"{time.time_ns():x}"
+    if not is_on(config, "check"):
+        _refuse_check_options(config)
     if _is_checked(config):
-        from straybit.check.pytest.plugin import plugin_for  # noqa: PLC0415 - nothing of it unless the option is given
+        from straybit.check.pytest.startup import plugin_for  # noqa: PLC0415 - only for a check
 
         config.pluginmanager.register(plugin_for(config), "straybit-check")
+
+
+def _choose_seed(text: str) -> int:
+    if text == "random":
+        return random.SystemRandom().randrange(2**32)
+    if not (text.isascii() and text.isdigit()):
+        raise pytest.UsageError(f"--straybit-seed {text!r} is neither a number nor random")
+    return int(text)
+
+
+def _refuse_check_options(config: pytest.Config) -> None:
+    """Raise UsageError if an option of the check was typed. In `addopts`, it is only a default."""
+    typed = {str(argument).partition("=")[0] for argument in config.invocation_params.args}
+    for name, _, _ in CHECK_OPTIONS:
+        if f"--straybit-{name}" in typed:
+            raise pytest.UsageError(f"--straybit-{name} needs --straybit-check")
 
 
 @pytest.hookimpl(optionalhook=True)
 def pytest_configure_node(node: Any) -> None:  # noqa: ANN401 - xdist ships no type for it
     """Pass the seed and the run's name to an xdist worker."""
     node.workerinput["straybit_seed"] = node.config.stash[SEED]
-    node.workerinput["straybit_run"] = node.config.stash[RUN]
+    node.workerinput["straybit_run"] = node.config.stash[RUN_ID]
 
 
 def pytest_report_collectionfinish(config: pytest.Config, items: list[pytest.Item]) -> str | None:
     """Return the header line if a collected test uses a cluster."""
-    users = sum(FIXTURE in getattr(item, "fixturenames", ()) for item in items)
-    if not users:
+    count = sum(CLUSTER_FIXTURE in getattr(item, "fixturenames", ()) for item in items)
+    if not count:
         return None
-    names = (
-        ("target",)
-        if setting(config, "target") not in ("", "reference")
-        else ("defences", "backend")
-    )
-    how = ", ".join(
-        [*(f"{name} {setting(config, name)}" for name in names), f"seed {config.stash[SEED]}"]
-    )
-    return f"straybit: {how}; {users} {'test uses' if users == 1 else 'tests use'} a cluster"
+    is_reference = setting(config, "target") in ("", "reference")
+    names = ("defences", "backend") if is_reference else ("target",)
+    settings = [f"{name} {setting(config, name)}" for name in names]
+    settings.append(f"seed {config.stash[SEED]}")
+    tests = "1 test uses" if count == 1 else f"{count} tests use"
+    return f"straybit: {', '.join(settings)}; {tests} a cluster"
 
 
 # -- configuration, each value a fixture that can be overridden ------------------------------------
@@ -175,32 +208,29 @@ def straybit_backend(pytestconfig: pytest.Config) -> str:
 
 @pytest.fixture
 def straybit_budgets(pytestconfig: pytest.Config) -> dict[str, float]:
-    """Time limits for the phases of a trial, in seconds, by name:
-    `detected`, `recovered`, `staged`.
-    """
-    from straybit.trial.budgets import budgets_with  # noqa: PLC0415 - nothing of ours until a fixture is used
+    """Time limits for the phases of a trial, in seconds: `detected`, `recovered`, `staged`."""
+    from straybit.trial.budgets import budgets_with  # noqa: PLC0415 - only if the fixture is used
 
+    items = map(str.strip, re.split("[,\n]", setting(pytestconfig, "budgets")))
     try:
-        return budgets_with(text for text in setting(pytestconfig, "budgets").split(",") if text)
+        return budgets_with(item for item in items if item)
     except ValueError as error:
         pytest.fail(f"straybit_budgets: {error}", pytrace=False)
 
 
 @pytest.fixture
 def straybit_target(pytestconfig: pytest.Config) -> Topology | Target | Compose:
-    """System under test: a compose file, your own target,
-    or the size of the reference cluster as a `Topology`.
-    """
+    """System under test: a compose file, your own target, or the reference cluster's `Topology`."""
     if name := setting(pytestconfig, "target"):
         from straybit.targets.start import find_target  # noqa: PLC0415 - as above
         from straybit.trial.errors import TargetError  # noqa: PLC0415 - as above
 
         try:
-            if FOUND not in pytestconfig.stash:
-                pytestconfig.stash[FOUND] = find_target(name)
+            if NAMED_TARGET not in pytestconfig.stash:
+                pytestconfig.stash[NAMED_TARGET] = find_target(name)
         except TargetError as error:
             pytest.fail(f"--straybit-target: {error}", pytrace=False)
-        return pytestconfig.stash[FOUND]
+        return pytestconfig.stash[NAMED_TARGET]
     from straybit.targets.reference import Topology  # noqa: PLC0415 - as above
 
     return Topology()
@@ -208,8 +238,9 @@ def straybit_target(pytestconfig: pytest.Config) -> Topology | Target | Compose:
 
 @pytest.fixture
 def straybit_workload() -> None:
-    """Traffic during a trial: None for the default,
-    or a `straybit.targets.reference.traffic.Traffic`.
+    """Traffic during a trial: None for the default, or a `Traffic`.
+
+    That class is in `straybit.targets.reference.traffic`.
     """
 
 
@@ -228,9 +259,9 @@ def straybit_steady() -> None:
 def straybit_links() -> Iterator[Callable[[], ProxyLinks]]:
     """The proxy that all links of `straybit_link` share.
 
-    There is another one after a test has added a wire.
+    A new one is started after a test has added a wire.
     """
-    from straybit.capture.proxy_links import ProxyLinks, ProxyProcess  # noqa: PLC0415 - nothing of ours until a fixture is used
+    from straybit.capture.proxy_links import ProxyLinks, ProxyProcess  # noqa: PLC0415 - only if the fixture is used
     from straybit_faults.wires.registry import added_wires  # noqa: PLC0415 - as above
 
     with ExitStack() as stack:
@@ -249,8 +280,8 @@ def straybit_link(
     """Put a proxy in front of your own server, to flip bits between it and a test.
 
     After `link = straybit_link("127.0.0.1:6379")`, pass `link.url`,
-    or `link.host` and `link.port`, to the code
-    under test. `with link.flip("SET order:*", field="arg2"):` flips one bit of a message
+    or `link.host` and `link.port`, to the code under test.
+    `with link.flip("SET order:*", field="arg2"):` flips one bit of a message
     that is sent inside the block.
     """
     from straybit.check.pytest.fixture import OwnLink  # noqa: PLC0415 - as above
@@ -266,16 +297,13 @@ def straybit_link(
 
 @pytest.fixture
 def straybit_integrity_errors() -> tuple[type[BaseException], ...]:
-    """Exceptions that your own code raises when it notices corruption:
-    override it to return them as a tuple.
-    """
+    """Exceptions that your own code raises when it notices corruption, as a tuple."""
     return ()
 
 
 @pytest.fixture
 def straybit_state(pytestconfig: pytest.Config) -> Callable[[], Mapping[str, str | bytes]] | None:
-    """The data that a test leaves behind:
-    override it to return a function that returns a dictionary.
+    """The data that a test leaves behind, as a function that returns a dictionary.
 
     The function is called after each repetition of a test, before fixtures are torn down.
     Values that differ between runs without a flip are ignored.
@@ -325,7 +353,7 @@ def cluster(
     from straybit.trial.budgets import format_budgets  # noqa: PLC0415 - as above
     from straybit.trial.trials import Trials  # noqa: PLC0415 - as above
 
-    played = request.node.stash[PLAYED] = Played(
+    test = request.node.stash[CLUSTER_TEST] = ClusterTest(
         {
             "defences": straybit_defences,
             "backend": straybit_backend,
@@ -333,44 +361,47 @@ def cluster(
             "budgets": ",".join(format_budgets(straybit_budgets)),
         }
     )
-    found: Cluster | System
+    running: Cluster | System
     system: System
     if isinstance(straybit_target, Topology):
-        found = _get_cluster(
+        running = _get_cluster(
             straybit_systems, straybit_target, straybit_backend, straybit_defences, straybit_seed
         )
-        system = found.system = ClusterSystem(
-            found, traffic=straybit_workload, steady=straybit_steady
+        system = running.system = ClusterSystem(
+            running, traffic=straybit_workload, steady=straybit_steady
         )
-        played.folder = found.folder
-        played.about = {
-            **describe_cluster(found.topology, found.defences),
-            "backend": found.backend,
+        test.folder = running.folder
+        test.about = {
+            **describe_cluster(running.topology, running.defences),
+            "backend": running.backend,
         }
     else:
-        name = (
-            setting(request.config, "target")
-            if straybit_target is request.config.stash.get(FOUND, None)
-            else ""
-        )
-        found = system = _get_system(straybit_systems, straybit_target, name, straybit_seed)
-        played.folder = getattr(system.backend, "home", None)
-        played.about = {"backend": getattr(system.backend, "name", "")}
+        is_named = straybit_target is request.config.stash.get(NAMED_TARGET, None)
+        name = setting(request.config, "target") if is_named else ""
+        running = system = _get_system(straybit_systems, straybit_target, name, straybit_seed)
+        test.folder = getattr(system.backend, "home", None)
+        test.about = {"backend": getattr(system.backend, "name", "")}
 
-    def seen(replay: str) -> None:
-        played.replay = replay
+    def remember_replay(replay: str) -> None:
+        test.replay = replay
 
-    trials = Trials(system, id=request.node.nodeid, budgets=straybit_budgets, on_trial=seen)
-    system.trials = played.trials = trials
+    trials = Trials(
+        system, id=request.node.nodeid, budgets=straybit_budgets, on_trial=remember_replay
+    )
+    system.trials = test.trials = trials
     trials.unnamed = {}
-    yield found
+    yield running
+    request.node.user_properties += _junit_properties(trials)
+
+
+def _junit_properties(trials: Trials) -> Iterator[tuple[str, str]]:
+    """Yield the outcome and the flips of each trial, and the receivers that may not have read."""
     for trial in trials.made:
-        outcome = trial.record.outcome if trial.record is not None else "not judged"
-        request.node.user_properties.append(
-            ("straybit", f"{outcome} {' '.join(map(str, trial.flips))}")
-        )
+        outcome = "not judged" if trial.record is None else trial.record.outcome
+        flips = " ".join(map(str, trial.flips))
+        yield "straybit", f"{outcome} {flips}"
         if trial.record is not None and trial.record.unread:
-            request.node.user_properties.append((UNREAD, ", ".join(trial.record.unread)))
+            yield UNREAD, ", ".join(trial.record.unread)
 
 
 def _get_system(
@@ -385,11 +416,13 @@ def _get_system(
     from straybit.targets.start import start_reusable  # noqa: PLC0415 - as above
     from straybit.trial.errors import TargetError  # noqa: PLC0415 - as above
 
-    found = Compose(target) if isinstance(target, str | Path) else target
-    # a target exists for as long as its system runs, so no other one can have its id
-    key = found if isinstance(found, Compose) else id(found)
+    resolved = Compose(target) if isinstance(target, str | Path) else target
+    # A target exists for as long as its system runs, so no other one can have its id.
+    key = resolved if isinstance(resolved, Compose) else id(resolved)
     try:
-        return systems.get((key, seed), lambda: start_reusable(found, name=name, seed=seed)).system
+        return systems.get(
+            (key, seed), lambda: start_reusable(resolved, name=name, seed=seed)
+        ).system
     except (BackendError, TargetError) as error:
         why = f"straybit_target: {error}"
     pytest.fail(why, pytrace=False)

@@ -138,3 +138,22 @@ def test_a_limit_is_met_if_no_flip_changed_the_result():
     ).targets
     result = Result(seed=0, targets=targets, repetitions=(repetition(is_harmless=True),))
     assert [gate.met for gate in judge_gates(result, fail_under=1).expectations] == [True]
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+def test_a_baseline_that_an_editor_saved_is_read(kept, tmp_path, encoding):
+    """A baseline may have a byte-order mark, or be in UTF-16."""
+    path = tmp_path / "new" / "baseline.json"
+    path.write_text(path.read_text(), encoding=encoding)
+    assert read_baseline(path)([]) == kept
+
+
+def test_more_time_is_not_advised_if_a_flip_broke_the_test():
+    """If too few values were tried because their test was dropped, the message says that."""
+    sent = reply("GET order:1", b'{"price": 19.99, "item": "apples", "note": "ripe"}')
+    targets = record("t", [(Capture((sent,)), 0.1)] * 3).targets
+    dropped = Skipped("t", "no longer passes")
+    result = Result(seed=0, targets=targets, repetitions=(repetition(),), skipped=(dropped,))
+    trouble = judge_gates(result, fail_under=0.5).trouble
+    assert trouble.startswith("only 1 of 3 values")
+    assert trouble.endswith("t no longer passes without a flip, so its flips ended early")

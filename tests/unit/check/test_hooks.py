@@ -8,7 +8,7 @@ import pytest
 from check_samples import LINK, exchange, reply, sent
 
 from straybit.check.observation import CallTrace
-from straybit.check.pytest import plugin, steps
+from straybit.check.pytest import plugin, run, steps
 from straybit.check.pytest.network import NETWORK
 from straybit.check.pytest.options import CHECK_OPTIONS, SEED, dest
 from straybit.check.tracing.digests import ChecksumWatch
@@ -52,7 +52,7 @@ def check(tmp_path, monkeypatch):
         )
         runner = SimpleNamespace(prepare=lambda _: failure, seen=CallTrace)
         runner.call = runner.state = runner.finish = runner.watch = runner.close = nothing
-        monkeypatch.setattr(plugin, "TestRunner", lambda *_: runner)
+        monkeypatch.setattr(run, "TestRunner", lambda *_: runner)
         given = {f"straybit_{name}": value for name, value in options.items()}
         config = SimpleNamespace(
             stash={SEED: 0, NETWORK: network},

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from straybit.check.report.terminal import NAME, shorten
+from straybit.check.report.terminal import NAME_WIDTH, shorten
 
 
 def test_shortened_names_stay_distinguishable():
@@ -12,7 +12,7 @@ def test_shortened_names_stay_distinguishable():
     short = shorten(names)
     assert short[0] == "PING"
     assert len(set(short)) == len(names)
-    assert max(map(len, short)) < NAME
+    assert max(map(len, short)) < NAME_WIDTH
     assert [name.endswith("(reply)") for name in short] == [False, False, True, True]
     alike = [f"{'a' * 40}{letter}{'a' * 40}" for letter in "bcd"]
     assert len(set(shorten(alike))) == 3

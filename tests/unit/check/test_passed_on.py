@@ -7,7 +7,7 @@ import pytest
 from check_samples import exchange, reply, sent
 
 from straybit.capture.recording import record
-from straybit.check.command.passed_on import MOST, as_a_whole, passed_on
+from straybit.check.command.passed_on import MAX_KEPT, as_a_whole, passed_on
 from straybit.state.facts import expect
 
 
@@ -64,11 +64,11 @@ def test_only_some_of_many_equal_messages_are_searched_for():
     """Only some of many equal messages are searched for,
     since searching for all would take quadratic time.
     """
-    rows = [reply("COPY account", b"row %d" % number) for number in range(10 * MOST)]
+    rows = [reply("COPY account", b"row %d" % number) for number in range(10 * MAX_KEPT)]
     recording = record("it", [(exchange(*rows), 0.1)] * 3)
     found = "\n".join(row.data.decode() for row in rows)
     kept = passed_on(recording, [expect([{"file": found}] * 2)])
-    assert sum(bool(target.values) for target in kept.targets) == MOST
+    assert sum(bool(target.values) for target in kept.targets) == MAX_KEPT
 
 
 def test_only_what_follows_the_login_of_an_unknown_protocol_is_flipped_as_a_whole():

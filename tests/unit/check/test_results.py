@@ -11,10 +11,9 @@ from straybit.capture.change import changed_value
 from straybit.capture.messages import TrafficReader
 from straybit.check.judge import FlipResult
 from straybit.check.report.coverage import coverage_of, headline, names_of
-from straybit.check.report.files import run_result
+from straybit.check.report.files import write_files
 from straybit.check.report.findings import sentence, worst
 from straybit.check.report.notes import notes
-from straybit.check.report.page import check_html
 from straybit.check.result import Result, merge
 from straybit.check.values import Protection, is_settled
 from straybit.check.worst_findings import confirm
@@ -25,6 +24,8 @@ from straybit.report.values import ChangedValue
 from straybit_faults.receipt import Receipt
 from straybit_faults.traffic import TrafficEvent
 from straybit_faults.wire import Direction, FieldClass
+
+STARTED = describe_run("check", command="", id="", backend="", seed=0, target="pytest")
 
 
 def noticed(value="price", *, check="a checksum", **which):
@@ -54,9 +55,8 @@ def test_coverage_is_the_share_of_protected_values():
     }
     assert (*found.total.counts[:3], found.total.percent) == (12, 10, 1, 33)
     assert [row.name for row in found.rows] == ["GET order:* (reply)"]
-    result = Result(seed=0, targets=(), repetitions=tuple(flips))
     assert (
-        headline(result, found)
+        headline(flips, found)
         == "1 of 3 values are protected. 1 lets damage through, 1 is unclear."
     )
     assert list(names_of(found, Protection.UNCLEAR)) == [
@@ -100,8 +100,7 @@ def test_a_control_reports_no_findings():
     ]
     assert worst(found) == ()
     assert coverage_of(found).values == ()
-    result = Result(seed=0, targets=(), repetitions=tuple(found))
-    assert headline(result, coverage_of(found)).endswith(
+    assert headline(found, coverage_of(found)).endswith(
         "2 repetitions, and 1 of them ended differently."
     )
 
@@ -212,21 +211,20 @@ def test_the_worst_findings_are_of_different_values_and_confirmed():
     assert worst([repetition(), repetition(), doubtful, stored]) == (stored, repetition())
 
 
-def test_the_times_of_a_result_count_from_the_start_of_the_check():
+def test_the_times_of_a_result_count_from_the_start_of_the_check(tmp_path):
     """A receipt has monotonic times; with several processes, the first one's start counts."""
     receipt = Receipt(link="p", direction=Direction.DOWN, sent=102.5, delivered=103.0)
     one = msgspec.structs.replace(repetition(), receipt=receipt)
     results = [
         Result(seed=0, began=began, targets=(), repetitions=(one,)) for began in (101.0, 100.0)
     ]
-    head = describe_run("check", command="", id="", backend="", seed=0)
-    trials = run_result(merge(results), head).trials
+    trials = write_files(merge(results), tmp_path, STARTED).run.trials
     assert [(t.at_s, t.receipts[0].sent, t.receipts[0].delivered) for t in trials] == [
         (2.5, 2.5, 3.0)
     ] * 2
 
 
-def test_a_finding_is_no_failure_in_the_files():
+def test_a_finding_is_no_failure_in_the_files(tmp_path):
     """A check fails only because of a limit or a baseline,
     and the files agree with its exit code.
     """
@@ -235,9 +233,7 @@ def test_a_finding_is_no_failure_in_the_files():
         targets=(),
         repetitions=(repetition(FlipResult.RETURNED, failure=Failure(what="wrong")),),
     )
-    run = run_result(
-        result, describe_run("check", command="", id="", backend="", seed=0, target="pytest")
-    )
+    run = write_files(result, tmp_path, STARTED).run
     assert run.verdict == "met"
     assert b'failures="0"' in junit_xml(run)
 
@@ -250,7 +246,7 @@ def test_flips_that_did_not_arrive_do_not_settle_a_value():
     assert is_settled([lost] * 20)
 
 
-def test_the_page_shows_no_credentials_of_a_message():
+def test_the_page_shows_no_credentials_of_a_message(tmp_path):
     """The report is uploaded in CI, so the headers with credentials are hidden."""
     data = (
         b"PUT /a HTTP/1.1\r\nAuthorization: Basic s3cret\r\nCookie: s3cret\r\n"
@@ -270,6 +266,9 @@ def test_the_page_shows_no_credentials_of_a_message():
         shot("PUT /a", direction=Direction.UP, field="body"), message=sent.kind
     )
     target = Candidate(test=flip.test, kind=flip.kind, ordinal=0, sent=sent)
-    page = check_html(Result(seed=0, targets=(target,), repetitions=(repetition(of=flip),)))
+    result = Result(seed=0, targets=(target,), repetitions=(repetition(of=flip),))
+    write_files(result, tmp_path, STARTED)
+    page = (tmp_path / "report.html").read_text()
+    assert '<mark class="bad" title="body: bit 1: pass">1</mark>9.99' in page
     assert "Content-Length: 5" in page
-    assert "s3cret" not in page
+    assert not any("s3cret" in path.read_text() for path in tmp_path.iterdir())

@@ -52,3 +52,20 @@ def test_no_report_of_an_earlier_run_is_left(read, tmp_path):
     old.write_text("## 33% of 20 flipped bits were noticed")
     read()
     assert not old.exists()
+
+
+@pytest.mark.parametrize(
+    ("text", "warns"), [("0.9", True), ("1", True), ("0.9%", False), ("60", False)]
+)
+def test_an_ambiguous_limit_warns(read, text, warns):
+    """A number up to 1 without a percent sign gets a warning that names the option."""
+    warnings = read(fail_under=text).warnings
+    assert [line.startswith(f"--straybit-fail-under {text} is") for line in warnings] == [
+        True
+    ] * warns
+
+
+@pytest.mark.parametrize(("text", "seconds"), [("90", 90), ("500ms", 0.5), ("5m", 300)])
+def test_the_time_has_a_unit(read, text, seconds):
+    """The time limit takes the same durations as the commands."""
+    assert read(time=text).time_s == seconds

@@ -1,6 +1,4 @@
-"""The values that a command passes on:
-they are in a message, and in what the command prints or leaves behind; pure.
-"""
+"""The values that a command passes on: from a message into its output or its data; pure."""
 
 from __future__ import annotations
 
@@ -18,123 +16,124 @@ from straybit.state.facts import UsualFacts
 from straybit_faults.about import Value, whole
 from straybit_faults.wire import Direction
 
-SHORTEST = 2
-"""Minimum size of a value, in bytes; a shorter one may appear in a result by chance."""
+MIN_VALUE_BYTES = 2
+"""A shorter value may appear in a result by chance."""
 
-BY_CHANCE = 3
+MAX_CHANCE_MATCH_BYTES = 3
 """Length up to which a number or word may occur by chance in the encrypted messages of two runs."""
 
-LARGEST = 4_194_304
+MAX_SEARCHED_BYTES = 4_194_304
 """Number of bytes of a result that are searched."""
 
-MOST = 2 * MAX_PLACES
-"""Maximum number of messages of each kind, and of values in each of them, that are kept;
-more are never flipped.
-"""
+MAX_KEPT = 2 * MAX_PLACES
+"""Number of messages of each kind, and of values in each message. More are never flipped."""
 
-MAX_SEARCHED = 1_000
-"""Maximum number of messages of each kind whose values are searched for:
-each search may read the whole result.
-"""
+MAX_SEARCHED_MESSAGES = 1_000
+"""Number of messages of each kind whose values are searched for. Each search reads the result."""
 
 _BETWEEN_COLUMNS = re.compile(rb"[\t\n]")
 
 
 def passed_on(recording: Recording, results: Iterable[UsualFacts | None]) -> Recording:
-    """Return the recording with those values only; `results` are what unharmed runs have in common.
+    """Return the recording with only the values that reappear in the baseline runs' `results`.
 
-    If replies have some, the command reads data, and the same words in its requests are no data.
-    If nothing reappears, such as data that was encrypted,
-    these are the messages with the longest values.
+    If nothing reappears, for example because it was encrypted, keep the largest messages.
     """
-    known = [result for result in results if result is not None]
-    if not known:
+    known_results = [result for result in results if result is not None]
+    if not known_results:
         return msgspec.structs.replace(recording, targets=())
-    found = bytearray()
-    for result in known:
-        for text in (*result.facts.values(), *(one.example for one in result.partly.values())):
-            found += text.encode(errors="replace") if isinstance(text, str) else text
-            found += b"\0"
-    targets = [
-        target
-        for target in _keep_values_in(recording.targets, bytes(found[:LARGEST]))
-        if target.values
-    ]
-    targets = targets or _select_largest(recording.targets)
+    searched = _keep_values_in(recording.targets, _content_of(known_results))
+    targets = [target for target in searched if target.values]
+    if not targets:
+        targets = _select_largest(recording.targets)
+    # A command that passes on replies is a reader. The same words in its requests are not data.
     replies = [target for target in targets if target.sent.direction is Direction.DOWN]
     return msgspec.structs.replace(recording, targets=tuple(replies or targets))
 
 
+def _content_of(results: Iterable[UsualFacts]) -> bytes:
+    """Return everything that the command printed and left behind, joined for searching."""
+    content = bytearray()
+    for result in results:
+        examples = [varying.example for varying in result.partly.values()]
+        for text in (*result.facts.values(), *examples):
+            content += text.encode(errors="replace") if isinstance(text, str) else text
+            content += b"\0"
+    return bytes(content[:MAX_SEARCHED_BYTES])
+
+
 def _select_largest(targets: Sequence[Candidate]) -> list[Candidate]:
-    """Return the messages of the kind that has the longest value;
-    lists of files have many short ones.
-    """
+    """Return the kind of message with the longest value. A list of files has many short ones."""
     if not targets:
         return []
-    row = max(
-        targets, key=lambda target: max((value.length for value in target.values), default=0)
-    ).row
-    return [target for target in targets if target.row == row]
+    largest = max(targets, key=_longest_value)
+    return [target for target in targets if target.row == largest.row]
+
+
+def _longest_value(target: Candidate) -> int:
+    return max((value.length for value in target.values), default=0)
 
 
 def as_a_whole(recording: Recording) -> Recording:
-    """Return the recording with each message as one value,
-    for unknown protocols that encrypt everything, such as SSH.
+    """Treat each message as one value, if an unknown protocol such as SSH encrypts everything.
 
     Logins are left out. A recording that has values is returned unchanged.
     """
     if _has_values(recording):
         return recording
-    talks = Conversations(recording.exchanges)
-    targets = (
-        msgspec.structs.replace(
-            target, values=tuple(whole(target.sent, one, ENCRYPTED) for one in target.sent.fields)
-        )
-        for target in recording.targets
-        if target.sent.wire == UNKNOWN and not talks.is_login(target.sent)
-    )
+    conversations = Conversations(recording.exchanges)
+    targets = []
+    for target in recording.targets:
+        message = target.sent
+        if message.wire == UNKNOWN and not conversations.is_login(message):
+            values = tuple(whole(message, field, ENCRYPTED) for field in message.fields)
+            targets.append(msgspec.structs.replace(target, values=values))
     return msgspec.structs.replace(recording, targets=tuple(targets))
 
 
 def _has_values(recording: Recording) -> bool:
-    """Return whether there is a value,
-    other than a few characters that random bytes may have in each run.
-    """
-    earlier = {sent.data for sent in recording.exchanges[0].messages}
-    return any(
-        target.sent.wire != UNKNOWN or value.length > BY_CHANCE or target.sent.data in earlier
-        for target in recording.targets
-        for value in target.values
-    )
+    """Return whether there is a value, other than a few random bytes that happen to repeat."""
+    first_run = {message.data for message in recording.exchanges[0].messages}
+    for target in recording.targets:
+        if not target.values:
+            continue
+        if target.sent.wire != UNKNOWN or target.sent.data in first_run:
+            return True
+        if _longest_value(target) > MAX_CHANCE_MATCH_BYTES:
+            return True
+    return False
 
 
 def _keep_values_in(targets: Sequence[Candidate], content: bytes) -> list[Candidate]:
     """Return the messages with only those values that are in `content`."""
-    chance = random.Random(0)
+    rng = random.Random(0)
     searched: Counter[object] = Counter()
-    found: Counter[object] = Counter()
-    values: dict[int, tuple[Value, ...]] = {}
-    for place in chance.sample(range(len(targets)), len(targets)):
-        row = targets[place].row
-        if searched[row] < MAX_SEARCHED and found[row] < MOST:
-            values[place] = tuple(_find_values(targets[place], content, chance))
-            searched[row] += 1
-            found[row] += bool(values[place])
+    kept: Counter[object] = Counter()
+    values_by_index: dict[int, tuple[Value, ...]] = {}
+    for index in rng.sample(range(len(targets)), len(targets)):
+        row = targets[index].row
+        if searched[row] >= MAX_SEARCHED_MESSAGES or kept[row] >= MAX_KEPT:
+            continue
+        values_by_index[index] = tuple(_find_values(targets[index], content, rng))
+        searched[row] += 1
+        if values_by_index[index]:
+            kept[row] += 1
     return [
-        msgspec.structs.replace(target, values=values.get(place, ())) if target.values else target
-        for place, target in enumerate(targets)
+        msgspec.structs.replace(target, values=values_by_index.get(index, ()))
+        for index, target in enumerate(targets)
     ]
 
 
-def _find_values(target: Candidate, content: bytes, chance: random.Random) -> Iterator[Value]:
+def _find_values(target: Candidate, content: bytes, rng: random.Random) -> Iterator[Value]:
     """Yield values of a message that are in `content`.
 
     Of rows that COPY sends, the longest column has to be there.
     """
-    for one in chance.sample(target.values, min(len(target.values), MOST)):
-        columns = _BETWEEN_COLUMNS.split(target.sent.data[one.at : one.at + one.length])
-        if one.length >= SHORTEST and _is_in(max(columns, key=len).strip(), content):
-            yield one
+    for value in rng.sample(target.values, min(len(target.values), MAX_KEPT)):
+        columns = _BETWEEN_COLUMNS.split(target.sent.data[value.at : value.at + value.length])
+        longest_column = max(columns, key=len).strip()
+        if value.length >= MIN_VALUE_BYTES and _is_in(longest_column, content):
+            yield value
 
 
 def _is_in(value: bytes, content: bytes) -> bool:
@@ -142,9 +141,7 @@ def _is_in(value: bytes, content: bytes) -> bool:
 
     Digits within a longer number, such as a file's time, do not count.
     """
+    if not value.isdigit():
+        return value in content
     # The digits come first in the pattern, so that the search can skip ahead to them.
-    return (
-        bool(re.search(rb"%b(?<!\d%b)(?!\d)" % (value, value), content))
-        if value.isdigit()
-        else value in content
-    )
+    return re.search(rb"%b(?<!\d%b)(?!\d)" % (value, value), content) is not None

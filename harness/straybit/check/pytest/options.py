@@ -1,10 +1,13 @@
 """Options of the pytest plugin.
 
-Every pytest run imports this module, so it imports nothing but pytest.
+Every pytest run imports this module, so it imports only pytest and the standard library.
 """
 
 from __future__ import annotations
 
+import re
+import shlex
+import tomllib
 from pathlib import Path
 
 import pytest
@@ -14,14 +17,13 @@ SEED: pytest.StashKey[int] = pytest.StashKey()
 
 CHECK_OPTIONS = (
     ("flips", "500", "Maximum number of bits to flip."),
-    ("time", "60s", "Time limit for everything after the usual run of the tests."),
+    ("time", "60s", "Time limit for everything after the ordinary test run, such as 90s or 5m."),
     ("link", "", "Flip only on the links to these servers, as HOST:PORT,HOST:PORT."),
     (
         "through",
         "",
         "Environment variables that hold a server's address, such as DATABASE_URL; "
-        "for drivers written in C, "
-        "and for other processes.",
+        "for drivers written in C, and for other processes.",
     ),
     (
         "state",
@@ -60,19 +62,65 @@ def dest(name: str) -> str:
 
 
 def setting(config: pytest.Config, name: str) -> str:
-    """Return an option as given on the command line, else from the configuration file,
-    else its default.
+    """Return an option from the command line, else from the configuration file, else its default.
+
+    Numbers, booleans and lists from a TOML file are returned as on the command line.
     """
     given = getattr(config.known_args_namespace, dest(name), None)
-    return str(config.getini(dest(name)) if given is None else given)
+    if given is not None:
+        return str(given)
+    value = _configured(config, name)
+    if not isinstance(value, list):
+        return str(value)
+    words = [str(item) for item in value]
+    if name == "state" and len(words) > 1:
+        return shlex.join(words)  # a command and its arguments
+    return ",".join(words)
+
+
+def list_setting(config: pytest.Config, name: str) -> tuple[str, ...]:
+    """Return the values of an option that may have several, separated by commas or white space."""
+    return tuple(re.findall(r"[^,\s]+", setting(config, name)))
+
+
+def is_on(config: pytest.Config, name: str) -> bool:
+    """Return whether a flag is set on the command line or in the configuration file.
+
+    Raises UsageError if the file has another value than true or false.
+    """
+    if getattr(config.known_args_namespace, dest(name), False):
+        return True
+    try:
+        value = _configured(config, name)
+    except ValueError as error:
+        raise pytest.UsageError(f"{dest(name)} must be true or false: {error}") from None
+    if str(value).lower() not in ("true", "false"):
+        raise pytest.UsageError(f"{dest(name)} must be true or false, not {value!r}")
+    return str(value).lower() == "true"
+
+
+def _configured(config: pytest.Config, name: str) -> object:
+    """Return an option from the configuration file, whichever type it has there."""
+    try:
+        return config.getini(dest(name))
+    except TypeError:
+        # In its own TOML tables, pytest 9 accepts only one type for each option.
+        # Ours take several: `90` or "5m", "DATABASE_URL" or a list.
+        if config.inipath is None or config.inipath.suffix != ".toml":
+            raise
+        document = tomllib.loads(config.inipath.read_text(encoding="utf-8"))
+        table = document["pytest"] if "pytest" in document else document["tool"]["pytest"]
+        return table.get("ini_options", table)[dest(name)]
 
 
 def on_command_line(config: pytest.Config, *names: str) -> tuple[str, ...]:
-    """Return those of these options that were given on the command line,
-    to pass them on to another command.
-    """
-    values = ((name, getattr(config.known_args_namespace, dest(name), None)) for name in names)
-    return tuple(f"--straybit-{name}={value}" for name, value in values if value is not None)
+    """Return those of these options that are on the command line, to pass them to a command."""
+    options = []
+    for name in names:
+        value = getattr(config.known_args_namespace, dest(name), None)
+        if value is not None:
+            options.append(f"--straybit-{name}={value}")
+    return tuple(options)
 
 
 def report_folder(config: pytest.Config) -> Path:
@@ -80,5 +128,6 @@ def report_folder(config: pytest.Config) -> Path:
 
     Checks and runs with clusters have different ones by default.
     """
-    usual = "straybit-out/check" if config.getoption("straybit_check") else "straybit-out/pytest"
-    return config.rootpath / (setting(config, "report") or usual)
+    if folder := setting(config, "report"):
+        return config.rootpath / folder
+    return config.rootpath / "straybit-out" / ("check" if is_on(config, "check") else "pytest")

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-import re
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
@@ -10,11 +11,25 @@ import pytest
 from straybit.capture.addresses import address_in
 from straybit.capture.redirect import usual_name
 from straybit.check.baseline import read_baseline
-from straybit.check.pytest.options import SEED, report_folder, setting
+from straybit.check.pytest.options import (
+    SEED,
+    list_setting,
+    on_command_line,
+    report_folder,
+    setting,
+)
 from straybit.check.report.files import remove_files
+from straybit.inputs.units import parse_duration, parse_share
+from straybit.quoting.gate import mask_command
+from straybit.target import Address
 from straybit_faults.flip import Flip, FlipIdError
 
-_UNITS = {"": 1, "s": 1, "m": 60, "h": 3600}
+MAX_FLIPS_OPTION = 10_000_000
+
+_NEEDED_TO_REPEAT = ("through", "state", "may-damage")
+"""Options without which a repeated flip may end differently."""
+
+_YES_OR_NO = {"yes": True, "true": True, "no": False, "false": False, "": False}
 
 
 class CheckSettings:
@@ -23,88 +38,94 @@ class CheckSettings:
     `links` are the servers on whose links to flip; none means all.
     `fail_under` is a share from 0 to 1.
     `repeat` is the one flip to repeat, instead of drawn ones. `control` changes no bit.
+    `repeat_options` are the options that the command for repeating a flip needs.
     `baseline` is the content of `baseline_file`, if that exists.
     """
 
     def __init__(self, config: pytest.Config) -> None:
+        self.warnings: list[str] = []
         self.seed = config.stash[SEED]
-        self.flips = _share_of_worker(config, _number(setting(config, "flips")))
-        self.time_s = _seconds(setting(config, "time"))
-        self.links = tuple(map(_server, words(setting(config, "link"))))
-        self.fail_under = _share(setting(config, "fail-under"))
-        self.repeat = _flip(setting(config, "repeat"))
-        self.control = _yes(setting(config, "control"))
-        self.folder = _folder(report_folder(config) / ("" if self.repeat is None else "repeat"))
-        file = setting(config, "baseline")
-        self.baseline_file = config.rootpath / file if file else None
+        self.flips = _flips_for_this_process(config, _parse_flips(setting(config, "flips")))
+        with _naming_option("time"):
+            self.time_s = parse_duration(setting(config, "time"), allow_zero=True)
+        self.links = tuple(map(_parse_server, list_setting(config, "link")))
+        self.fail_under = self._parse_limit(setting(config, "fail-under"))
+        self.repeat = _parse_flip(setting(config, "repeat"))
+        self.repeat_options = mask_command(on_command_line(config, *_NEEDED_TO_REPEAT))
+        self.control = _parse_control(setting(config, "control"))
+
+        baseline_name = setting(config, "baseline")
+        self.baseline_file = config.rootpath / baseline_name if baseline_name else None
         self.baseline = None if self.baseline_file is None else read_baseline(self.baseline_file)
 
+        self.folder = report_folder(config)
+        if self.repeat is not None:
+            self.folder /= "repeat"
+        _prepare_folder(self.folder)
 
-def words(text: str) -> tuple[str, ...]:
-    """Split an option that may have several values, separated by commas."""
-    return tuple(filter(None, re.split(r"[,\s]+", text)))
+    def _parse_limit(self, text: str) -> float | None:
+        if not text:
+            return None
+        with _naming_option("fail-under"):
+            share, warning = parse_share(text, bare_fraction="share")
+        if warning:
+            # Not a Python warning: many projects turn those into errors.
+            self.warnings.append(f"--straybit-fail-under {warning}")
+        return share
 
 
-def _number(text: str) -> int:
-    if not (text.isascii() and text.isdigit() and 0 < int(text) <= 10_000_000):
-        raise ValueError(f"--straybit-flips {text!r} is not a number from 1 to 10,000,000")
+@contextmanager
+def _naming_option(name: str) -> Iterator[None]:
+    """Put the name of an option in front of a parser's error."""
+    try:
+        yield
+    except ValueError as error:
+        raise ValueError(f"--straybit-{name} {error}") from error
+
+
+def _parse_flips(text: str) -> int:
+    if not (text.isascii() and text.isdigit() and 0 < int(text) <= MAX_FLIPS_OPTION):
+        raise ValueError(
+            f"--straybit-flips {text!r} is not a number from 1 to {MAX_FLIPS_OPTION:,}"
+        )
     return int(text)
 
 
-def _share_of_worker(config: pytest.Config, flips: int) -> int:
-    """Return how many of all flips are for this process,
-    if it is one of several workers of xdist.
-    """
-    worker = getattr(config, "workerinput", {"workerid": "gw0", "workercount": 1})
-    number, count = int(worker["workerid"].removeprefix("gw")), int(worker["workercount"])
-    return max(1, (flips + count - 1 - number % count) // count)
+def _flips_for_this_process(config: pytest.Config, flips: int) -> int:
+    """Return this process's part of all flips. Workers of xdist share them evenly."""
+    worker = getattr(config, "workerinput", None)
+    if worker is None:
+        return flips
+    worker_count = int(worker["workercount"])
+    # A worker that replaces a crashed one gets the next higher number.
+    index = int(worker["workerid"].removeprefix("gw")) % worker_count
+    share, remainder = divmod(flips, worker_count)
+    return share + 1 if index < remainder else max(1, share)
 
 
-def _seconds(text: str) -> float:
-    found = re.fullmatch(r"(\d+(?:\.\d+)?)([smh]?)", text)
-    if found is None:
-        raise ValueError(f"--straybit-time {text!r} is not a time such as 60s or 5m")
-    return float(found[1]) * _UNITS[found[2]]
-
-
-def _yes(text: str) -> bool:
-    if text not in ("", "yes", "no"):
+def _parse_control(text: str) -> bool:
+    if text.lower() not in _YES_OR_NO:
         raise ValueError(f"--straybit-control {text!r} is neither yes nor no")
-    return text == "yes"
+    return _YES_OR_NO[text.lower()]
 
 
-def _share(text: str) -> float | None:
-    if not text:
-        return None
-    found = re.fullmatch(r"(\d+(?:\.\d+)?)\s*%?", text)
-    if found is None or float(found[1]) > 100:
-        raise ValueError(f"--straybit-fail-under {text!r} is not a percentage from 0 to 100")
-    is_share = (
-        "." in text and float(found[1]) <= 1 and not text.endswith("%")
-    )  # 0.6 is 60%, and 1.0 is 100%
-    return float(found[1]) if is_share else float(found[1]) / 100
-
-
-def _server(text: str) -> tuple[str, int]:
+def _parse_server(text: str) -> Address:
     host, port = address_in(text)
     return usual_name(host), port
 
 
-def _folder(path: Path) -> Path:
-    """Create the folder for the report now, so that no result is lost at the end,
-    and delete an earlier report.
-    """
+def _parse_flip(text: str) -> Flip | None:
+    try:
+        return Flip.parse(text) if text else None
+    except FlipIdError as error:
+        raise ValueError(f"--straybit-repeat: {error}") from error
+
+
+def _prepare_folder(path: Path) -> None:
+    """Create the report's folder now, so that no result is lost at the end, and clear it."""
     try:
         remove_files(path)
     except OSError as error:
         raise ValueError(
             f"--straybit-report: cannot create the folder {path}: {error.strerror}"
         ) from error
-    return path
-
-
-def _flip(text: str) -> Flip | None:
-    try:
-        return Flip.parse(text) if text else None
-    except FlipIdError as error:
-        raise ValueError(f"--straybit-repeat: {error}") from error

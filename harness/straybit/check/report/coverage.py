@@ -4,15 +4,44 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
+from typing import NamedTuple
 
 import msgspec
 
 from straybit.capture.candidates import PlannedFlip
 from straybit.capture.link_names import display_name
 from straybit.check.judge import FlipResult
-from straybit.check.result import Repetition, Result
+from straybit.check.report.findings import is_finding
+from straybit.check.result import Repetition
 from straybit.check.values import JudgedValue, Protection, judge_values
 from straybit_faults.wire import Direction
+
+VERDICT_WORDS = {Protection.THROUGH: "let damage through", Protection.UNCLEAR: "unclear"}
+"""The verdicts whose values are named in summaries."""
+
+COLUMN_NAMES = (
+    "flips",
+    "noticed by a check",
+    "by luck",
+    "wrong result",
+    "stored wrong",
+    "wrong but passed",
+    "hung",
+    "other passes",
+)
+"""The headings of `MessageCoverage.shown_counts`."""
+
+
+class FlipCounts(NamedTuple):
+    """The number of flips, and of those with each result, as result.json has them."""
+
+    flips: int
+    by_check: int
+    by_luck: int
+    returned: int
+    stored: int
+    hung: int
+    passed: int
 
 
 class MessageCoverage(msgspec.Struct, frozen=True):
@@ -28,29 +57,39 @@ class MessageCoverage(msgspec.Struct, frozen=True):
         return len(self.repetitions)
 
     @property
-    def counts(self) -> tuple[int, int, int, int, int, int, int]:
-        """The number of flips, and of those with each ending,
-        in the order of the tables in reports.
-        """
-        endings = Counter(one.ending for one in self.repetitions)
-        by_check = sum(
-            one.ending is FlipResult.NOTICED and one.evidence.by_check for one in self.repetitions
+    def counts(self) -> FlipCounts:
+        """The number of flips with each result."""
+        results = Counter(repetition.ending for repetition in self.repetitions)
+        by_check = sum(flip.evidence.by_check for flip in self._ending_in(FlipResult.NOTICED))
+        return FlipCounts(
+            flips=self.flips,
+            by_check=by_check,
+            by_luck=results[FlipResult.NOTICED] - by_check,
+            returned=results[FlipResult.RETURNED],
+            stored=results[FlipResult.STORED],
+            hung=results[FlipResult.HUNG],
+            passed=results[FlipResult.PASSED],
         )
-        by_luck = endings[FlipResult.NOTICED] - by_check
-        returned, stored = endings[FlipResult.RETURNED], endings[FlipResult.STORED]
+
+    @property
+    def shown_counts(self) -> tuple[int, int, int, int, int, int, int, int]:
+        """The counts in tables for people, where a pass with a wrong value counts as wrong."""
+        counts = self.counts
+        wrong_but_passed = sum(map(is_finding, self._ending_in(FlipResult.PASSED)))
         return (
-            self.flips,
-            by_check,
-            by_luck,
-            returned,
-            stored,
-            endings[FlipResult.HUNG],
-            endings[FlipResult.PASSED],
+            counts.flips,
+            counts.by_check,
+            counts.by_luck,
+            counts.returned,
+            counts.stored,
+            wrong_but_passed,
+            counts.hung,
+            counts.passed - wrong_but_passed,
         )
 
     def count(self, verdict: Protection) -> int:
         """Return the number of values with this verdict."""
-        return sum(one.verdict is verdict for one in self.values)
+        return sum(value.verdict is verdict for value in self.values)
 
     @property
     def share(self) -> float:
@@ -62,6 +101,14 @@ class MessageCoverage(msgspec.Struct, frozen=True):
         """The share as a whole number, 100 only if every value is protected."""
         return 100 if self.share == 1 else min(99, round(100 * self.share))
 
+    @property
+    def percent_text(self) -> str:
+        """The share for a table, or a dash if no value was judged."""
+        return f"{self.percent}%" if self.values else "-"
+
+    def _ending_in(self, result: FlipResult) -> list[Repetition]:
+        return [repetition for repetition in self.repetitions if repetition.ending is result]
+
 
 class Coverage(msgspec.Struct, frozen=True):
     """One row for each kind of message, lowest coverage first, the total, and all values."""
@@ -71,66 +118,75 @@ class Coverage(msgspec.Struct, frozen=True):
     values: tuple[JudgedValue, ...]
 
 
-MEANING = {Protection.THROUGH: "let damage through", Protection.UNCLEAR: "unclear"}
-"""The verdicts whose values are named in summaries, in words."""
+def coverage_of(repetitions: Sequence[Repetition]) -> Coverage:
+    """Count the delivered flips by their result, and judge the values that they hit."""
+    delivered = [flip for flip in repetitions if flip.ending is not FlipResult.INVALID]
+    several_links = len({repetition.shot.link for repetition in delivered}) > 1
+    by_row: dict[str, list[Repetition]] = defaultdict(list)
+    for repetition in delivered:
+        by_row[row_name(repetition.shot, several_links=several_links)].append(repetition)
+
+    rows = [MessageCoverage(name, flips, judge_values(flips)) for name, flips in by_row.items()]
+    rows.sort(key=lambda row: (row.share, -row.flips, row.name))
+    values = judge_values(delivered)
+    return Coverage(tuple(rows), MessageCoverage("total", delivered, values), values)
 
 
-def headline(result: Result, coverage: Coverage) -> str:
+def headline(repetitions: Sequence[Repetition], coverage: Coverage) -> str:
     """Return the result in one or two sentences."""
-    controls = [one for one in result.repetitions if one.shot.control]
+    controls = [repetition for repetition in repetitions if repetition.shot.control]
     if controls:
-        effects = sum(one.evidence.has_effect for one in controls)
+        effects = sum(control.evidence.has_effect for control in controls)
         return (
             f"No bit was changed in {len(controls)} repetitions, "
             f"and {effects} of them ended differently."
         )
-    total = len(coverage.values)
-    if not total:
-        harmless = sum(one.evidence.is_harmless for one in result.repetitions)
-        return (
-            f"None of {harmless} flips changed the result." if harmless else "No value was flipped."
-        )
-    through, unclear = (
-        coverage.total.count(Protection.THROUGH),
-        coverage.total.count(Protection.UNCLEAR),
-    )
-    rest = [f"{through} {'lets' if through == 1 else 'let'} damage through"] if through else []
-    rest += [f"{unclear} {'is' if unclear == 1 else 'are'} unclear"] if unclear else []
-    values = "1 value is" if total == 1 else f"{total} values are"
-    more = f" {', '.join(rest)}." if rest else ""
-    return f"{coverage.total.count(Protection.PROTECTED)} of {values} protected.{more}"
+    if coverage.values:
+        return _describe_verdicts(coverage.total)
+    harmless = sum(repetition.evidence.is_harmless for repetition in repetitions)
+    if harmless:
+        return f"None of {harmless} flips changed the result."
+    return "No value was flipped."
+
+
+def _describe_verdicts(total: MessageCoverage) -> str:
+    values = _with_count(len(total.values), "value is", "values are")
+    first_sentence = f"{total.count(Protection.PROTECTED)} of {values} protected."
+    others = []
+    if through := total.count(Protection.THROUGH):
+        others.append(_with_count(through, "lets damage through", "let damage through"))
+    if unclear := total.count(Protection.UNCLEAR):
+        others.append(_with_count(unclear, "is unclear", "are unclear"))
+    if not others:
+        return first_sentence
+    return f"{first_sentence} {', '.join(others)}."
+
+
+def _with_count(count: int, singular: str, plural: str) -> str:
+    return f"{count} {singular if count == 1 else plural}"
 
 
 def names_of(coverage: Coverage, verdict: Protection) -> Iterator[str]:
     """Yield the values with this verdict by message: `price, note in GET order:* (reply)`."""
-    found: dict[str, dict[str, None]] = {}
-    several = len({one.shot.link for one in coverage.values}) > 1
-    for one in coverage.values:
-        if one.verdict is verdict:
-            by = f" (refused by {one.noticed_by})" if verdict is Protection.UNCLEAR else ""
-            found.setdefault(f"{row_name(one.shot, several_links=several)}{by}", {})[one.name] = (
-                None
-            )
-    yield from (f"{', '.join(names)} in {message}" for message, names in found.items())
+    several_links = len({value.shot.link for value in coverage.values}) > 1
+    by_message: dict[str, list[str]] = defaultdict(list)
+    for value in coverage.values:
+        if value.verdict is not verdict:
+            continue
+        message = row_name(value.shot, several_links=several_links)
+        if verdict is Protection.UNCLEAR:
+            message += f" (refused by {value.noticed_by})"
+        by_message[message].append(value.name)
+    for message, names in by_message.items():
+        yield f"{', '.join(dict.fromkeys(names))} in {message}"
 
 
-def coverage_of(repetitions: Sequence[Repetition]) -> Coverage:
-    """Count the delivered flips by their ending, and judge the values that they hit."""
-    delivered = [one for one in repetitions if one.ending is not FlipResult.INVALID]
-    values = judge_values(delivered)
-    several = len({one.shot.link for one in delivered}) > 1
-    kinds: dict[str, list[Repetition]] = defaultdict(list)
-    for one in delivered:
-        kinds[row_name(one.shot, several_links=several)].append(one)
-    rows = [MessageCoverage(name, flips, judge_values(flips)) for name, flips in kinds.items()]
-    rows.sort(key=lambda row: (row.share, -row.flips, row.name))
-    return Coverage(tuple(rows), MessageCoverage("total", delivered, values), values)
-
-
-def row_name(shot: PlannedFlip, *, several_links: bool = False) -> str:
+def row_name(flip: PlannedFlip, *, several_links: bool = False) -> str:
     """Return the name of a kind of message in the report, such as `GET order:* (reply)`."""
-    reply = " (reply)" if shot.direction is Direction.DOWN else ""
-    place = (
-        f" at {display_name(shot.link).removeprefix('127.0.0.1').strip()}" if several_links else ""
-    )
-    return f"{shot.kind}{reply}{place}"
+    name = flip.kind
+    if flip.direction is Direction.DOWN:
+        name += " (reply)"
+    if several_links:
+        server = display_name(flip.link).removeprefix("127.0.0.1").strip()
+        name += f" at {server}"
+    return name

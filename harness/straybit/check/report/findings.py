@@ -11,99 +11,111 @@ from straybit_faults.about import COUNT
 from straybit_faults.values import about_wire
 from straybit_faults.wire import Direction, FieldClass
 
-SHOWN = 3
+MAX_SUMMARY_FINDINGS = 3
 """Number of findings in the summary; the page has all."""
 
-LENGTH = 5
-"""Best length of an example value, in characters: 19.99 says more than 0, or than a whole text."""
+BEST_EXAMPLE_LENGTH = 5
+"""In characters: 19.99 says more than 0, or than a whole text."""
 
 _SEVERITY = {FlipResult.STORED: 0, FlipResult.RETURNED: 1, FlipResult.HUNG: 3, FlipResult.PASSED: 4}
 """Lower is worse."""
-_UNSEEN = 2
-"""Severity of a wrong number that no test checks: a customer may be charged that amount."""
-_MILD = {"key": 5, COUNT: 6}
-"""Severity of values that rarely do harm:
-a wrong key usually finds nothing, and few programs read a count.
-"""
+
+_UNCHECKED_NUMBER_SEVERITY = 2
+"""For a wrong number that no test checks: a customer may be charged that amount."""
+
+_SEVERITY_BY_VALUE = {"key": 5, COUNT: 6}
+"""These rarely do harm: a wrong key usually finds nothing, and few programs read a count."""
 
 
-def is_finding(one: Repetition) -> bool:
+def is_finding(repetition: Repetition) -> bool:
     """Return whether a wrong value was delivered and nothing noticed it."""
-    is_void = not one.confirmed or one.shot.control or one.evidence.is_harmless
-    if one.change is None or is_void or one.ending not in _SEVERITY:
+    if repetition.change is None or repetition.ending not in _SEVERITY:
         return False
-    return one.ending is not FlipResult.PASSED or (
-        one.change.cls is FieldClass.PAYLOAD and not one.evidence.is_unread
-    )
+    if not repetition.confirmed or repetition.shot.control or repetition.evidence.is_harmless:
+        return False
+    if repetition.ending is FlipResult.PASSED:
+        return repetition.change.cls is FieldClass.PAYLOAD and not repetition.evidence.is_unread
+    return True
 
 
-def worst(repetitions: Iterable[Repetition], count: int = SHOWN) -> tuple[Repetition, ...]:
+def worst(
+    repetitions: Iterable[Repetition], count: int = MAX_SUMMARY_FINDINGS
+) -> tuple[Repetition, ...]:
     """Return the worst findings, each in another value; readable values come first."""
-    found: dict[ValueKey, Repetition] = {}
-    for one in sorted(filter(is_finding, repetitions), key=_rank):
-        found.setdefault(one.shot.value_key, one)
-    return tuple(found.values())[:count]
+    by_value: dict[ValueKey, Repetition] = {}
+    for finding in sorted(filter(is_finding, repetitions), key=_rank):
+        by_value.setdefault(finding.shot.value_key, finding)
+    return tuple(by_value.values())[:count]
 
 
-def sentence(one: Repetition) -> str:
-    """Return what happened:
-    `GET order:7 returned 39.99 instead of 19.99, and test_invoice passed`.
-    """
-    assert one.change is not None
-    verb = "returned" if one.shot.direction is Direction.DOWN else "was sent with"
-    name = one.shot.test.rpartition("::")[2]
-    change = one.change
-    what = "" if change.cls is FieldClass.PAYLOAD else f"{one.shot.field} "  # such as a length
-    wrong = f"{change.about} {verb} {what}{_quote(change.after)} instead of {_quote(change.before)}"
-    match one.ending:
+def describe_flip(repetition: Repetition) -> str:
+    """Return a finding as a sentence. For any other flip, return what noticed it, or its result."""
+    if is_finding(repetition):
+        return sentence(repetition)
+    return ", ".join(repetition.evidence.noticed_by) or repetition.ending.value
+
+
+def sentence(finding: Repetition) -> str:
+    """Return a sentence such as `GET order:7 returned 39.99 instead of 19.99, and test passed`."""
+    change = _describe_change(finding)
+    subject = finding.shot.test.rpartition("::")[2]
+    match finding.ending:
         case FlipResult.HUNG:
-            return f"{wrong}, and {name} hung"
+            return f"{change}, and {subject} hung"
         case FlipResult.RETURNED:
-            failure = one.evidence.failure
+            failure = finding.evidence.failure
             assert failure is not None
-            return (
-                f"{wrong}, and {name if failure.silent else f'only {name} noticed:'} {failure.what}"
-            )
+            if failure.silent:
+                return f"{change}, and {subject} {failure.what}"
+            return f"{change}, and only {subject} noticed: {failure.what}"
         case FlipResult.STORED:
-            return (
-                f"{wrong}, {name} passed, and {one.differences[0].partition(' is ')[0]} was stored "
-                "incorrectly"
-            )
-    return f"{wrong}, and {name} passed"
+            place = finding.differences[0].partition(" is ")[0]
+            return f"{change}, {subject} passed, and {place} was stored incorrectly"
+    return f"{change}, and {subject} passed"
 
 
-def _quote(value: str) -> str:
-    """Return the value, in quotes if it would look like punctuation."""
-    return value if any(map(str.isalnum, value)) else repr(value) if value else "nothing"
-
-
-def remedies(repetitions: Sequence[Repetition]) -> tuple[str, ...]:
+def remedies(findings: Sequence[Repetition]) -> tuple[str, ...]:
     """Return what would have caught these findings."""
-    return tuple(dict.fromkeys(about_wire(one.shot.wire).remedy for one in repetitions))
+    return tuple(dict.fromkeys(about_wire(finding.shot.wire).remedy for finding in findings))
 
 
-def _rank(one: Repetition) -> tuple[object, ...]:
-    assert one.change is not None
-    before, after = _number(one.change.before), _number(one.change.after)
-    numeric = before is not None and after is not None
-    readable = (one.change.before + one.change.after).isascii() and "\\" not in one.change.after
-    is_header = one.shot.field.startswith(
-        ("header.", "reason")
-    )  # such as a date or a server's name
-    is_unseen = numeric and not is_header and one.ending is FlipResult.PASSED
-    severity = _MILD.get(one.shot.value, _UNSEEN if is_unseen else _SEVERITY[one.ending])
-    return (
-        severity,
-        is_header,
-        not numeric,
-        not readable,
-        abs(len(one.change.before) - LENGTH),
-        str(one.shot),
-    )
+def _describe_change(finding: Repetition) -> str:
+    change = finding.change
+    assert change is not None
+    verb = "returned" if finding.shot.direction is Direction.DOWN else "was sent with"
+    if change.cls is not FieldClass.PAYLOAD:
+        verb += f" {finding.shot.field}"  # such as a length
+    return f"{change.about} {verb} {_readable(change.after)} instead of {_readable(change.before)}"
 
 
-def _number(text: str) -> float | None:
+def _readable(value: str) -> str:
+    """Return the value, in quotes if it would look like punctuation."""
+    if not value:
+        return "nothing"
+    return value if any(map(str.isalnum, value)) else repr(value)
+
+
+def _rank(finding: Repetition) -> tuple[object, ...]:
+    """Return a sort key that puts the worst finding first, and among equals the clearest."""
+    change = finding.change
+    assert change is not None
+    is_numeric = _is_number(change.before) and _is_number(change.after)
+    is_readable = (change.before + change.after).isascii() and "\\" not in change.after
+    is_header = finding.shot.field.startswith(("header.", "reason"))  # such as a date
+
+    if finding.shot.value in _SEVERITY_BY_VALUE:
+        severity = _SEVERITY_BY_VALUE[finding.shot.value]
+    elif is_numeric and not is_header and finding.ending is FlipResult.PASSED:
+        severity = _UNCHECKED_NUMBER_SEVERITY
+    else:
+        severity = _SEVERITY[finding.ending]
+    awkwardness = abs(len(change.before) - BEST_EXAMPLE_LENGTH)
+    return (severity, is_header, not is_numeric, not is_readable, awkwardness, str(finding.shot))
+
+
+def _is_number(text: str) -> bool:
     try:
-        return float(text)
+        float(text)
     except ValueError:
-        return None
+        return False
+    return True

@@ -2,30 +2,48 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
+from straybit.capture.candidates import ValueKey
+from straybit.capture.logins import UNKNOWN
 from straybit.check.judge import FlipResult
 from straybit.check.result import Result
 from straybit_faults.values import about_wire
 from straybit_faults.wire import Direction
 
-SHOWN = 5
-"""Number of names in one line; the files have all."""
+MAX_NAMES_PER_NOTE = 5
 
 
 def notes(result: Result) -> Iterator[str]:
     """Yield one line for everything that limits the meaning of the results."""
-    wires = {target.sent.wire for target in result.targets}
-    sealed = {
-        one.sent.wire for one in result.targets if one.sent.kind in about_wire(one.sent.wire).opaque
-    }
-    if sealed:
-        how = " or ".join(sorted({about_wire(wire).readable for wire in sealed}))
+    yield from _about_protocols(result)
+    yield from _about_state(result)
+    yield from _about_flips(result)
+    yield from _about_left_out(result)
+
+
+def notes_before_flips(result: Result) -> Iterator[str]:
+    """Yield the notes that are known after the baseline runs."""
+    yield from _about_protocols(result)
+    yield from _about_state(result)
+    yield from _about_left_out(result)
+
+
+def _about_protocols(result: Result) -> Iterator[str]:
+    messages = [target.sent for target in result.targets]
+    wires = {message.wire for message in messages}
+    ways_without_tls = set()
+    for message in messages:
+        protocol = about_wire(message.wire)
+        if message.kind in protocol.opaque:
+            ways_without_tls.add(protocol.readable)
+
+    if ways_without_tls:
         yield (
             "Flips in TLS connections only test TLS, which notices all of them. "
-            f"To test what lies behind it, {how}."
+            f"To test what lies behind it, {' or '.join(sorted(ways_without_tls))}."
         )
-    if "turns" in wires:
+    if UNKNOWN in wires:
         yield (
             "One protocol is unknown: bits are flipped at byte offsets, "
             "and error replies are not recognised."
@@ -35,6 +53,9 @@ def notes(result: Result) -> Iterator[str]:
             "Only HTTP was flipped. If your tests start a server that uses a database, "
             "add --straybit-through=VARIABLE to flip that traffic, too."
         )
+
+
+def _about_state(result: Result) -> Iterator[str]:
     if not result.has_state and result.command:
         yield (
             "Incorrectly stored data goes unnoticed: "
@@ -55,37 +76,44 @@ def notes(result: Result) -> Iterator[str]:
         yield (
             f"Not compared, because it differs even without a flip: {_abbreviate(result.ignored)}."
         )
-    yield from _left_out(result)
 
 
-def _left_out(result: Result) -> Iterator[str]:
-    """Yield one line for each kind of flip, value or subject that is not counted."""
-    invalid = sum(one.ending is FlipResult.INVALID for one in result.repetitions)
-    if invalid:
-        yield f"Flips that did not reach their receiver and are not counted: {invalid}."
-    doubtful = sum(not one.confirmed for one in result.repetitions)
-    if doubtful:
+def _about_flips(result: Result) -> Iterator[str]:
+    undelivered = sum(flip.ending is FlipResult.INVALID for flip in result.repetitions)
+    if undelivered:
+        yield f"Flips that did not reach their receiver and are not counted: {undelivered}."
+    unconfirmed = sum(not flip.confirmed for flip in result.repetitions)
+    if unconfirmed:
         yield (
             "Flips whose effect could not be reproduced, and which are not reported as findings: "
-            f"{doubtful}."
+            f"{unconfirmed}."
         )
-    untried = [
-        f"{name} in {kind}{' (reply)' * (way is Direction.DOWN)}"
-        for _, kind, way, name in result.untried()
-    ]
+    untried = [_describe_value(value) for value in result.untried()]
     if untried:
-        yield f"Never flipped, and not counted: {_abbreviate(tuple(untried))}."
+        yield f"Never flipped, and not counted: {_abbreviate(untried)}."
+
+
+def _about_left_out(result: Result) -> Iterator[str]:
     if result.not_reached:
         yield (
             "Not flipped, because they vary between runs or set up a connection: "
             f"{_abbreviate(result.not_reached)}."
         )
-    for skipped in result.skipped[:SHOWN]:
+    for skipped in result.skipped[:MAX_NAMES_PER_NOTE]:
         yield f"Skipped {skipped.subject}: {skipped.why}."
-    if len(result.skipped) > SHOWN:
-        yield f"Also skipped: {len(result.skipped) - SHOWN} more."
+    if len(result.skipped) > MAX_NAMES_PER_NOTE:
+        yield f"Also skipped: {len(result.skipped) - MAX_NAMES_PER_NOTE} more."
 
 
-def _abbreviate(names: tuple[str, ...]) -> str:
-    more = f" and {len(names) - SHOWN} more" if len(names) > SHOWN else ""
-    return ", ".join(names[:SHOWN]) + more
+def _describe_value(value: ValueKey) -> str:
+    _, message, direction, name = value
+    if direction is Direction.DOWN:
+        message += " (reply)"
+    return f"{name} in {message}"
+
+
+def _abbreviate(names: Sequence[str]) -> str:
+    listed = ", ".join(names[:MAX_NAMES_PER_NOTE])
+    if len(names) > MAX_NAMES_PER_NOTE:
+        listed += f" and {len(names) - MAX_NAMES_PER_NOTE} more"
+    return listed

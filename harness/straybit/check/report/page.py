@@ -1,6 +1,4 @@
-"""report.html of a check: the messages with their dangerous bits,
-without scripts or network access; pure.
-"""
+"""report.html of a check: the findings, and the messages with their dangerous bits; pure."""
 
 from __future__ import annotations
 
@@ -9,29 +7,21 @@ from collections.abc import Iterator, Sequence
 
 import msgspec
 
-from straybit.capture.candidates import Candidate
-from straybit.capture.messages import CapturedMessage
 from straybit.check.judge import ENDINGS, FlipResult
-from straybit.check.report.coverage import Coverage, coverage_of, headline, row_name
-from straybit.check.report.findings import is_finding, remedies, sentence, worst
-from straybit.check.report.notes import notes
-from straybit.check.result import Repetition, Result
+from straybit.check.report.coverage import COLUMN_NAMES, headline, row_name
+from straybit.check.report.entries import FlipEntry, MessageEntry
+from straybit.check.report.excerpts import split_at_line_ends
+from straybit.check.report.findings import is_finding, remedies, sentence
+from straybit.check.report.reader import RecordedCheck
+from straybit.check.result import Repetition
 from straybit.report.template import template
-from straybit_faults.wire import FieldClass
-from straybit_faults.wires.header_names import header_class
 
-MESSAGE = 1_024
-"""Number of bytes of a message that are shown."""
-
-FINDINGS = 500
+MAX_FINDINGS = 500
 """Number of findings that are listed; result.json has all."""
 
 
-class Piece(msgspec.Struct, frozen=True):
-    """Bytes that belong together, as text.
-
-    `css` rates flips in them: empty for none, `good` or `bad`.
-    """
+class _Piece(msgspec.Struct, frozen=True):
+    """A part of a message. `css` is `good` or `bad` for a flipped byte, and empty otherwise."""
 
     text: str
     css: str = ""
@@ -39,101 +29,87 @@ class Piece(msgspec.Struct, frozen=True):
 
 
 class _ShownMessage(msgspec.Struct, frozen=True):
-    """One message of a kind."""
+    """The example of one kind of message."""
 
     name: str
-    pieces: tuple[Piece, ...]
-    cut: bool
+    pieces: tuple[_Piece, ...]
+    is_cut: bool
 
 
-def check_html(result: Result, *, command: str = "") -> str:
-    """Return the page. The same result gives the same bytes."""
-    coverage = coverage_of(result.repetitions)
-    shown = worst(result.repetitions)
+def check_html(check: RecordedCheck) -> str:
+    """Return the page. The same journal gives the same bytes."""
+    coverage = check.coverage
+    worst = check.worst
     return template("check.html.j2", "straybit.check.report").render(
-        result=result,
-        command=command,
+        run=check.run,
         coverage=coverage,
-        headline=headline(result, coverage),
+        headline=headline(check.repetitions, coverage),
         row_name=row_name,
+        columns=COLUMN_NAMES,
         rows=(*coverage.rows, coverage.total),
-        worst=shown,
-        remedies=remedies(shown),
-        findings=[one for one in result.repetitions if is_finding(one) and _is_certain(one, shown)][
-            :FINDINGS
-        ],
-        messages=list(_messages(result, coverage)),
-        notes=list(notes(result)),
-        table=ENDINGS,
+        worst=worst,
+        remedies=remedies(worst),
+        findings=_confirmed_findings(check.repetitions, worst)[:MAX_FINDINGS],
+        messages=list(_example_messages(check)),
+        notes=check.notes,
+        legend=ENDINGS,
         sentence=sentence,
-        repeat_command=result.repeat_command,
+        repeat_command=check.repeat_command,
     )
 
 
-def _is_certain(one: Repetition, shown: Sequence[Repetition]) -> bool:
-    """Return whether the flip was repeated.
+def _confirmed_findings(
+    repetitions: Sequence[Repetition], worst: Sequence[Repetition]
+) -> list[Repetition]:
+    """Return the findings that were repeated. Of those whose test passed, only the worst are."""
+    findings = filter(is_finding, repetitions)
+    return [
+        finding
+        for finding in findings
+        if finding.ending is not FlipResult.PASSED or finding in worst
+    ]
 
-    If the test passed, only the worst flips are repeated.
-    """
-    return one.ending is not FlipResult.PASSED or one in shown
 
-
-def _messages(result: Result, coverage: Coverage) -> Iterator[_ShownMessage]:
+def _example_messages(check: RecordedCheck) -> Iterator[_ShownMessage]:
     """Yield the message of each kind in which most flips went unnoticed."""
-    targets = {target.key: target for target in result.targets}
-    for row in sorted(coverage.rows, key=lambda row: row.name):
-        messages: dict[Candidate, list[Repetition]] = defaultdict(list)
-        for one in row.repetitions:
-            if one.shot.message_key in targets:
-                messages[targets[one.shot.message_key]].append(one)
-        if messages:
-            target, flips = max(messages.items(), key=lambda found: sum(map(is_finding, found[1])))
-            yield _ShownMessage(
-                row.name, tuple(_pieces(target, flips)), len(target.sent.data) > MESSAGE
-            )
+    delivered = [flip for flip in check.flips if flip.repetition.evidence.delivered]
+    several_links = len({flip.repetition.shot.link for flip in delivered}) > 1
+    by_row: dict[str, dict[int, list[FlipEntry]]] = defaultdict(dict)
+    for flip in delivered:
+        if flip.message is not None:
+            name = row_name(flip.repetition.shot, several_links=several_links)
+            by_row[name].setdefault(flip.message, []).append(flip)
+
+    for name, by_message in sorted(by_row.items()):
+        number, flips = max(by_message.items(), key=lambda item: _count_findings(item[1]))
+        message = check.messages[number]
+        yield _ShownMessage(name, tuple(_pieces(message, flips)), message.is_cut)
 
 
-def _pieces(target: Candidate, flips: Sequence[Repetition]) -> Iterator[Piece]:
-    """Yield the message's bytes in pieces; each byte with a flip is a piece of its own."""
-    data = _without_credentials(target.sent)[:MESSAGE]
-    places: dict[int, list[Repetition]] = defaultdict(list)
-    for one in flips:
-        field = next(field for field in target.sent.fields if field.name == one.shot.field)
-        byte, _ = msgspec.structs.replace(field, length=target.sent.size_of(field)).locate(
-            one.shot.bit
-        )
-        places[field.at + byte].append(one)
+def _count_findings(flips: Sequence[FlipEntry]) -> int:
+    return sum(is_finding(flip.repetition) for flip in flips)
+
+
+def _pieces(message: MessageEntry, flips: Sequence[FlipEntry]) -> Iterator[_Piece]:
+    """Yield the message in pieces. Each flipped byte is a piece of its own."""
+    text = "".join(message.parts)
+    by_position: dict[int, list[Repetition]] = defaultdict(list)
+    for flip in flips:
+        if flip.position is not None and flip.position < len(text):
+            by_position[flip.position].append(flip.repetition)
+
     start = 0
-    for place in sorted(place for place in places if place < len(data)):
-        if place > start:
-            yield Piece(_text(data[start:place]))
-        bad = any(is_finding(one) for one in places[place])
-        words = "; ".join(f"bit {one.shot.bit % 8}: {one.ending.value}" for one in places[place])
-        yield Piece(
-            _text(data[place : place + 1]),
-            "bad" if bad else "good",
-            f"{places[place][0].shot.field}: {words}",
-        )
-        start = place + 1
-    if start < len(data):
-        yield Piece(_text(data[start:]))
+    for position, repetitions in sorted(by_position.items()):
+        yield from map(_Piece, split_at_line_ends(text[start:position]))
+        yield _flipped_piece(text[position], repetitions)
+        start = position + 1
+    yield from map(_Piece, split_at_line_ends(text[start:]))
 
 
-def _without_credentials(sent: CapturedMessage) -> bytes:
-    """Return the message with `*` for each byte of headers such as Authorization."""
-    data = bytearray(sent.data)
-    for field in sent.fields:
-        if (
-            field.name.startswith("header.")
-            and field.length
-            and header_class(field.name) is not FieldClass.PAYLOAD
-        ):
-            data[field.at : field.at + field.length] = b"*" * field.length
-    return bytes(data)
-
-
-def _text(data: bytes) -> str:
-    """Return ASCII characters unchanged, a line end as `␍␊`, and all other bytes as `·`."""
-    return "".join(
-        {13: "␍", 10: "␊"}.get(byte) or (chr(byte) if 32 <= byte < 127 else "·") for byte in data
-    )
+def _flipped_piece(character: str, repetitions: Sequence[Repetition]) -> _Piece:
+    css = "bad" if any(map(is_finding, repetitions)) else "good"
+    results = [
+        f"bit {repetition.shot.bit % 8}: {repetition.ending.value}" for repetition in repetitions
+    ]
+    field = repetitions[0].shot.field
+    return _Piece(character, css, f"{field}: {'; '.join(results)}")

@@ -1,85 +1,119 @@
-"""The result of a check for a terminal of 80 columns, readable without colour; pure."""
+"""The result of a check for a terminal of 80 columns, readable without colour."""
 
 from __future__ import annotations
 
 import textwrap
 from collections.abc import Iterator, Sequence
 
-from straybit.check.report.coverage import MEANING, MessageCoverage, coverage_of, headline, names_of
-from straybit.check.report.findings import remedies, sentence, worst
-from straybit.check.report.notes import notes
-from straybit.check.result import Result
+from straybit.check.report.coverage import (
+    VERDICT_WORDS,
+    Coverage,
+    MessageCoverage,
+    headline,
+    names_of,
+)
+from straybit.check.report.findings import remedies, sentence
+from straybit.check.report.reader import RecordedCheck
+from straybit.quoting.gate import quote
 
-WIDTH = 79
-NAME = 36
-ROWS = 30
-"""Number of kinds of messages in the table, those with the lowest coverage; the report has all."""
-NAMES = 8
-"""Number of messages whose unprotected values are named."""
+LINE_WIDTH = 79
+NAME_WIDTH = 36
+COLUMN_WIDTH = 6
 COLUMNS = ("flips", "check", "luck", "wrong", "hung", "pass", "cover")
 
+MAX_ROWS = 30
+"""Number of kinds of messages in the table, those with the lowest coverage; the report has all."""
 
-def result_lines(result: Result) -> Iterator[str]:
-    """Yield the verdict in a sentence, a table like a coverage report, the worst findings,
-    and what was left out.
-    """
-    coverage = coverage_of(result.repetitions)
+MAX_NAMED_MESSAGES = 8
+"""Number of messages whose unprotected values are named."""
+
+
+def result_lines(check: RecordedCheck) -> Iterator[str]:
+    """Yield the verdict, a table like a coverage report, the worst findings, notes and gates."""
+    coverage = check.coverage
     if not coverage.rows:
         return
-    yield from _wrap(headline(result, coverage))
+    yield from _wrap(headline(check.repetitions, coverage))
     yield ""
-    yield f"{'message':<{NAME}}" + "".join(f"{name:>6}" for name in COLUMNS)
-    yield "-" * WIDTH
-    names = shorten([row.name for row in coverage.rows[:ROWS]])
-    yield from map(_line, coverage.rows, names)
-    if len(coverage.rows) > ROWS:
-        yield (
-            f"(the {ROWS} kinds of messages with the lowest coverage; "
-            f"the report has all {len(coverage.rows)})"
-        )
-    yield "-" * WIDTH
-    yield _line(coverage.total, coverage.total.name)
+    yield from _table(coverage)
     yield ""
-    for verdict, meaning in MEANING.items():
-        names = list(names_of(coverage, verdict))
-        if names:
-            more = f"; and {len(names) - NAMES} more" if len(names) > NAMES else ""
-            yield from _wrap(
-                f"{meaning.capitalize()}: {'; '.join(names[:NAMES])}{more}.", indent="  "
-            )
-    found = worst(result.repetitions)
-    for number, one in enumerate(found, 1):
-        yield from _wrap(f"{number}. {sentence(one)}", indent="   ")
-    for text in remedies(found):
-        yield from _wrap(f"What helps: {text}.")
-    for text in notes(result):
-        yield from _wrap(f"- {text}", indent="  ")
+    yield from _unprotected_values(coverage)
+    findings = check.worst
+    for number, finding in enumerate(findings, 1):
+        yield from _wrap(f"{number}. {sentence(finding)}", indent="   ")
+    for remedy in remedies(findings):
+        yield from _wrap(f"What helps: {remedy}.")
+    for note in check.notes:
+        yield from _wrap(f"- {note}", indent="  ")
+    for expectation in check.run.expectations:
+        status = "ok" if expectation.met else "FAILED"
+        detail = f": {expectation.detail}" if expectation.detail else ""
+        yield quote(f"{status}: {expectation.text}{detail}")
 
 
 def shorten(names: Sequence[str]) -> list[str]:
     """Return names that fit into the table and stay distinguishable.
 
-    They are cut where most of them agree.
+    The middle of a long name is left out. If names then look the same, more of the end is kept.
     """
-    for end in range(NAME // 2, NAME - 5):
-        short = [
-            name if len(name) < NAME else f"{name[: NAME - 4 - end]}...{name[-end:]}"
-            for name in names
-        ]
-        if len(set(short)) == len(set(names)):
-            return short
-    return [
-        name if len(name) < NAME else f"{name[: NAME - 10]}... {number}"
-        for number, name in enumerate(names, 1)
-    ]
+    for kept_at_end in range(NAME_WIDTH // 2, NAME_WIDTH - 5):
+        short_names = [_without_middle(name, kept_at_end) for name in names]
+        if len(set(short_names)) == len(set(names)):
+            return short_names
+    return [_numbered(name, number) for number, name in enumerate(names, 1)]
 
 
-def _line(row: MessageCoverage, name: str) -> str:
-    flips, by_check, by_luck, returned, stored, hung, passed = row.counts
-    counts = (flips, by_check, by_luck, returned + stored, hung, passed)
-    cover = f"{row.percent:>5}%" if row.values else f"{'-':>6}"
-    return f"{name:<{NAME}}" + "".join(f"{count:>6}" for count in counts) + cover
+def _without_middle(name: str, kept_at_end: int) -> str:
+    if len(name) < NAME_WIDTH:
+        return name
+    kept_at_start = NAME_WIDTH - 1 - len("...") - kept_at_end
+    return f"{name[:kept_at_start]}...{name[-kept_at_end:]}"
+
+
+def _numbered(name: str, number: int) -> str:
+    if len(name) < NAME_WIDTH:
+        return name
+    return f"{name[: NAME_WIDTH - 10]}... {number}"
+
+
+def _table(coverage: Coverage) -> Iterator[str]:
+    rows = coverage.rows[:MAX_ROWS]
+    names = shorten([quote(row.name) for row in rows])
+    yield _table_line("message", COLUMNS)
+    yield "-" * LINE_WIDTH
+    for name, row in zip(names, rows, strict=True):
+        yield _table_line(name, _cells(row))
+    if len(coverage.rows) > MAX_ROWS:
+        yield (
+            f"(the {MAX_ROWS} kinds of messages with the lowest coverage; "
+            f"the report has all {len(coverage.rows)})"
+        )
+    yield "-" * LINE_WIDTH
+    yield _table_line(coverage.total.name, _cells(coverage.total))
+
+
+def _cells(row: MessageCoverage) -> tuple[int | str, ...]:
+    flips, by_check, by_luck, failed, stored, unnoticed, hung, passed = row.shown_counts
+    wrong = failed + stored + unnoticed
+    return (flips, by_check, by_luck, wrong, hung, passed, row.percent_text)
+
+
+def _table_line(name: str, cells: Sequence[int | str]) -> str:
+    return name.ljust(NAME_WIDTH) + "".join(str(cell).rjust(COLUMN_WIDTH) for cell in cells)
+
+
+def _unprotected_values(coverage: Coverage) -> Iterator[str]:
+    for verdict, words in VERDICT_WORDS.items():
+        names = list(names_of(coverage, verdict))
+        if not names:
+            continue
+        listed = "; ".join(names[:MAX_NAMED_MESSAGES])
+        if len(names) > MAX_NAMED_MESSAGES:
+            listed += f"; and {len(names) - MAX_NAMED_MESSAGES} more"
+        yield from _wrap(f"{words.capitalize()}: {listed}.", indent="  ")
 
 
 def _wrap(text: str, indent: str = "") -> list[str]:
-    return textwrap.wrap(text, WIDTH, subsequent_indent=indent, break_on_hyphens=False)
+    """Quote a paragraph, and break it into lines. A break must not split a secret from its name."""
+    quoted = quote(" ".join(text.splitlines()))
+    return textwrap.wrap(quoted, LINE_WIDTH, subsequent_indent=indent, break_on_hyphens=False)

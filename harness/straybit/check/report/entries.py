@@ -1,0 +1,64 @@
+"""What a check writes into its journal for its own pages, as `Detail` records."""
+
+from __future__ import annotations
+
+import msgspec
+
+from straybit.check.result import Repetition
+from straybit.journal.records import Detail
+
+DETAIL_OF = "check"
+
+
+class Entry(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="type"):
+    """The content of a `Detail`."""
+
+
+class NotesEntry(Entry, frozen=True, tag="notes"):
+    """The notes below the result. They replace those of any earlier entry."""
+
+    notes: tuple[str, ...] = ()
+
+
+class MessageEntry(Entry, frozen=True, tag="message"):
+    """The beginning of a message in which a bit was flipped, as the page shows it.
+
+    Line ends are parts of their own, so that masking a header cannot swallow the next line.
+    """
+
+    number: int
+    parts: tuple[str, ...]
+    is_cut: bool = False
+
+
+class FlipEntry(Entry, frozen=True, tag="flip"):
+    """One flip. `id` is that of its `Trial`, which has the receipt and the command to repeat it.
+
+    `message` is the number of a `MessageEntry`, and `position` the flipped character in it.
+    """
+
+    id: str
+    repetition: Repetition
+    message: int | None = None
+    position: int | None = None
+
+
+class UnconfirmedEntry(Entry, frozen=True, tag="unconfirmed"):
+    """An earlier flip that had another result when it was repeated."""
+
+    id: str
+
+
+AnyEntry = NotesEntry | MessageEntry | FlipEntry | UnconfirmedEntry
+
+
+def to_detail(entry: Entry) -> Detail:
+    """Return the journal record for an entry."""
+    # Not converted to built-in types first: the gate would take enums for text, and may mask them.
+    return Detail(of=DETAIL_OF, data={"entry": entry})
+
+
+def from_detail(detail: Detail) -> AnyEntry:
+    """Return the entry in a record that was read from a journal. Raises msgspec.ValidationError."""
+    entry: AnyEntry = msgspec.convert(detail.data.get("entry"), AnyEntry)
+    return entry

@@ -1,0 +1,134 @@
+"""Read the journal of a check back: everything that its reports show."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+import msgspec
+
+from straybit.check.report.coverage import Coverage, coverage_of, row_name
+from straybit.check.report.entries import (
+    DETAIL_OF,
+    AnyEntry,
+    FlipEntry,
+    MessageEntry,
+    NotesEntry,
+    UnconfirmedEntry,
+    from_detail,
+)
+from straybit.check.report.findings import describe_flip, worst
+from straybit.check.result import Repetition
+from straybit.journal.file import JOURNAL, JournalError, read_journal
+from straybit.journal.records import Detail, Error, JournalRecord, Table, Trial
+from straybit.journal.result import RunResult, fold
+
+NO_FLIP_DELIVERED = "no flip was delivered"
+
+_COVERAGE_COLUMNS = (
+    "message",
+    "flips",
+    "noticed by a check",
+    "by luck",
+    "returned",
+    "stored",
+    "hung",
+    "pass",
+)
+_VALUE_COLUMNS = ("message", "value", "verdict", "flips", "noticed by")
+
+
+@dataclass(frozen=True, kw_only=True)
+class RecordedCheck:
+    """A check as its journal has it. `run` is the content of result.json."""
+
+    run: RunResult
+    flips: tuple[FlipEntry, ...]
+    messages: dict[int, MessageEntry]
+    coverage: Coverage
+    notes: tuple[str, ...]
+
+    @property
+    def repetitions(self) -> list[Repetition]:
+        """The result of each flip."""
+        return [flip.repetition for flip in self.flips]
+
+    @property
+    def worst(self) -> tuple[Repetition, ...]:
+        """The findings that summaries show."""
+        return worst(self.repetitions)
+
+    def repeat_command(self, repetition: Repetition) -> str:
+        """Return the command that repeats one of the delivered flips."""
+        flip_id = next(flip.id for flip in self.flips if flip.repetition is repetition)
+        return next(trial.replay for trial in self.run.trials if trial.id == flip_id)
+
+
+def read_check(folder: Path) -> RecordedCheck:
+    """Read the journal in `folder`. Raises OSError.
+
+    Of a journal that is damaged or has no end, return what is intact, without a verdict.
+    """
+    records, entries, damage = _read_intact(folder / JOURNAL)
+    trials = {record.id: record for record in records if isinstance(record, Trial)}
+    flips: dict[str, FlipEntry] = {}
+    messages: dict[int, MessageEntry] = {}
+    notes: tuple[str, ...] = ()
+    for entry in entries:
+        match entry:
+            case NotesEntry():
+                notes = entry.notes
+            case MessageEntry():
+                messages[entry.number] = entry
+            case FlipEntry():
+                # The run may have been killed between a flip's entry and its trial.
+                if entry.id in trials or not entry.repetition.evidence.delivered:
+                    flips[entry.id] = entry
+            case UnconfirmedEntry():
+                repetition = msgspec.structs.replace(flips[entry.id].repetition, confirmed=False)
+                flips[entry.id] = msgspec.structs.replace(flips[entry.id], repetition=repetition)
+                why = describe_flip(repetition)
+                trials[entry.id] = msgspec.structs.replace(trials[entry.id], why=why)
+
+    coverage = coverage_of([flip.repetition for flip in flips.values()])
+    others = [record for record in records if not isinstance(record, Trial)]
+    if not coverage.total.flips and not _has_error(others):
+        others.append(Error(what=NO_FLIP_DELIVERED))
+    run = fold([*others, *trials.values(), *_tables(coverage)], damage=damage)
+    return RecordedCheck(
+        run=run, flips=tuple(flips.values()), messages=messages, coverage=coverage, notes=notes
+    )
+
+
+def _read_intact(path: Path) -> tuple[list[JournalRecord], list[AnyEntry], str]:
+    """Return the common records, the check's own entries, and what is wrong with the journal."""
+    records: list[JournalRecord] = []
+    entries: list[AnyEntry] = []
+    try:
+        for record in read_journal(path):
+            if isinstance(record, Detail) and record.of == DETAIL_OF:
+                entries.append(from_detail(record))
+            else:
+                records.append(record)
+    except JournalError as error:
+        return records, entries, str(error)
+    except msgspec.ValidationError as error:
+        advice = "read it with the straybit that wrote it"
+        return records, entries, f"{path.name} has an unknown entry ({error}); {advice}"
+    return records, entries, ""
+
+
+def _has_error(records: Sequence[JournalRecord]) -> bool:
+    return any(isinstance(record, Error) for record in records)
+
+
+def _tables(coverage: Coverage) -> Iterator[Table]:
+    """Yield the tables of result.json."""
+    message_rows = [(row.name, *row.counts) for row in (*coverage.rows, coverage.total)]
+    yield Table(name="integrity coverage", columns=_COVERAGE_COLUMNS, rows=tuple(message_rows))
+    value_rows = [
+        (row_name(value.shot), value.name, value.verdict.value, value.flips, value.noticed_by)
+        for value in coverage.values
+    ]
+    yield Table(name="values", columns=_VALUE_COLUMNS, rows=tuple(value_rows))
