@@ -4,33 +4,44 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
-from itertools import chain
 
 import msgspec
 
-LONGEST = 160
+from straybit.quoting import gate
+from straybit.quoting.tracebacks import exception_in
+
+MAX_REASON_LENGTH = 160
 """Maximum length of a message in reports."""
 
-NEAR = 30
+MAX_LINES_PER_TEST = 30
 """Maximum number of lines about a failed test that are read."""
 
-_FAILED = re.compile(
+_FAILED_TEST = re.compile(
     r"""\s*(?:
-        ---\ FAIL:\ (\S+).*                                                     # go test
-      | not\ ok\ \d+\ (?:-\ )?([^#]+?)\s*(?:\#.*)?                              # node --test, tap, bats
-      | [✖✗×✕]\ ((?!failing\ tests).+?)(?:\ \([\d.,]+\ ?m?s\))?                 # node --test, vitest
-      | ●\ (.+\S)                                                               # jest
-      | \d+\)\ (\S.*?):?                                                        # mocha, PHPUnit, RSpec
-      | \[ERROR\]\ +([\w$.]+(?:[(\[].*?[)\]])*)\ .*<<<\ (?:FAILURE|ERROR)!       # mvn test
-      | (\S+\ >\ .+)\ FAILED                                                    # gradle test
-      | ----\ (\S+)\ stdout\ ----                                               # cargo test
-      | FAILED\ (\S+).*                                                         # pytest
+        # go test
+        ---\ FAIL:\ (\S+).*
+        # node --test, tap, bats
+      | not\ ok\ \d+\ (?:-\ )?([^#]+?)\s*(?:\#.*)?
+        # node --test, vitest
+      | [✖✗×✕]\ ((?!failing\ tests).+?)(?:\ \([\d.,]+\ ?m?s\))?
+        # jest
+      | ●\ (.+\S)
+        # mocha, PHPUnit, RSpec
+      | \d+\)\ (\S.*?):?
+        # mvn test
+      | \[ERROR\]\ +([\w$.]+(?:[(\[].*?[)\]])*)\ .*<<<\ (?:FAILURE|ERROR)!
+        # gradle test
+      | (\S+\ >\ .+)\ FAILED
+        # cargo test
+      | ----\ (\S+)\ stdout\ ----
+        # pytest
+      | FAILED\ (\S+).*
     )\s*""",
     re.VERBOSE,
 )
 """A line that names a failed test."""
 
-_NEXT = re.compile(
+_NEXT_TEST = re.compile(
     r"\s*(?:=== RUN|--- PASS|ok \d+|[✔✓√] |# Subtest|1\.\.\d|failures:|FAIL\b|\[INFO\])"
 )
 """A line at which another test begins, or a summary."""
@@ -42,9 +53,10 @@ _NOISE = re.compile(
 )
 """Lines that say nothing about the reason."""
 
-_MARK = re.compile(r"^(?:[\w/.-]+\.go:\d+: |error: '?)|'$")
+_DECORATION = re.compile(r"^(?:[\w/.-]+\.go:\d+: |error: '?)|'$")
+"""What test runners put around the reason."""
 
-_COMPARED = re.compile(
+_COMPARISON = re.compile(
     r"\bassert|ERR_ASSERTION|Comparison(?:Failure|Exception)|<<< FAILURE!|expect\(|"
     r"\bgot\b.*\bwant|\bwant\b.*\bgot\b"
     # a driver's own errors begin with its name
@@ -57,7 +69,7 @@ Then the test noticed, and not the program under test.
 """
 
 
-_ERROR = re.compile(
+_ERROR_MESSAGE = re.compile(
     r"\s*(?:Uncaught |Unhandled |Exception in thread \S+ )?[\w.$]*(?:Error|Exception)\b[^:]*: \S.*"
 )
 """The message of an error, in the output of programs that do not name their tests."""
@@ -80,46 +92,58 @@ class FailedTest(msgspec.Struct, frozen=True):
 
 def is_comparison(text: str) -> bool:
     """Return whether a message says that a test compared a result."""
-    return _COMPARED.search(text) is not None
+    return _COMPARISON.search(text) is not None
 
 
 def first_failure(lines: Sequence[str]) -> FailedTest | None:
     """Return the first failed test with a reason.
 
-    If none has one, the first error in the output is the reason.
+    If no test has one, the reason is the exception of a traceback, or else the first error.
     """
     lines = [_COLOUR.sub("", line) for line in lines]
-    failed = [*failed_tests(lines)]
-    name = failed[0].name if failed else ""
-    errors = filter(
-        _ERROR.fullmatch, (line.removeprefix("# ").strip() for line in lines)
-    )  # TAP quotes them
-    by_error = (FailedTest(name, one[:LONGEST], compared=is_comparison(one)) for one in errors)
-    return next(chain((one for one in failed if one.why), by_error, failed), None)
+    tests = list(failed_tests(lines))
+    for test in tests:
+        if test.why:
+            return test
+
+    first_test = tests[0] if tests else None
+    messages = (line.removeprefix("# ").strip() for line in lines)  # TAP quotes them with "# "
+    error = next(filter(_ERROR_MESSAGE.fullmatch, messages), None)
+    if error is None:
+        return first_test
+    name = first_test.name if first_test else ""
+    reason = exception_in(lines) or error
+    return FailedTest(name, _shorten(reason), compared=is_comparison(error))
 
 
 def failed_tests(lines: Sequence[str]) -> Iterator[FailedTest]:
     """Yield the failed tests that the output of a test runner names."""
-    is_verbose = any(
-        line.startswith("=== RUN") for line in lines
-    )  # `go test -v` prints the reason before the name
+    # `go test -v` prints the reason before the name.
+    is_verbose_go = any(line.startswith("=== RUN") for line in lines)
     for number, line in enumerate(lines):
-        found = _FAILED.fullmatch(line)
-        if found is not None:
-            about = _about(lines[number + 1 : number + NEAR])
-            if is_verbose and not any(map(_is_reason, about)):
-                about = _about(lines[max(0, number - NEAR) : number][::-1])[::-1]
-            why = _MARK.sub("", next(filter(_is_reason, about), "").strip())
-            name = next(filter(None, found.groups()))
-            yield FailedTest(name, why[:LONGEST], compared=is_comparison("\n".join((line, *about))))
+        match = _FAILED_TEST.fullmatch(line)
+        if match is None:
+            continue
+        details = _until_next_test(lines[number + 1 : number + MAX_LINES_PER_TEST])
+        if is_verbose_go and not any(map(_is_reason, details)):
+            preceding = lines[max(0, number - MAX_LINES_PER_TEST) : number]
+            details = _until_next_test(preceding[::-1])[::-1]
+        name = next(filter(None, match.groups()))
+        reason_line = next(filter(_is_reason, details), "")
+        reason = _DECORATION.sub("", reason_line.strip())
+        compared = is_comparison("\n".join((line, *details)))
+        yield FailedTest(name, _shorten(reason), compared=compared)
 
 
-def _about(lines: Sequence[str]) -> list[str]:
-    """Return the lines before the next test."""
-    ends = (
-        place for place, line in enumerate(lines) if _FAILED.fullmatch(line) or _NEXT.match(line)
-    )
-    return list(lines[: next(ends, None)])
+def _until_next_test(lines: Sequence[str]) -> Sequence[str]:
+    for number, line in enumerate(lines):
+        if _FAILED_TEST.fullmatch(line) or _NEXT_TEST.match(line):
+            return lines[:number]
+    return lines
+
+
+def _shorten(reason: str) -> str:
+    return gate.mask(reason)[:MAX_REASON_LENGTH]
 
 
 def _is_reason(line: str) -> bool:

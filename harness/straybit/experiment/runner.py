@@ -14,13 +14,12 @@ BASELINE_RUNS = 3
 
 
 class Failure(msgspec.Struct, frozen=True, kw_only=True):
-    """Why a test, or a command, did not pass.
+    """Why a test or a command did not pass.
 
-    `notices` tells whether this counts as noticing the corruption.
-    A test's failure doesn't: it knows the right values.
-    `by_check` means that a checksum or a signature complained, and not luck.
-    `silent` means that the subject reported success,
-    and only a comparison with other runs shows the failure.
+    `notices` is true if this counts as noticing the corruption.
+    A failed assertion does not count, because a test knows the right values.
+    `by_check` means that a checksum or a signature failed, so noticing was not luck.
+    `silent` means that the subject reported success, but its result differs from baseline runs.
     """
 
     what: str
@@ -41,9 +40,9 @@ class Runner(Protocol):
 
     @property
     def is_impartial(self) -> bool:
-        """Return whether subjects do not know the right values.
+        """Whether subjects do not know the right values.
 
-        Tests do, so that they fail without any check.
+        Tests know them, and so fail even if the system under test checks nothing.
         """
 
     def prepare(self, subject: str) -> Failure | None:
@@ -55,14 +54,13 @@ class Runner(Protocol):
     def call(self, limit_s: float, cut: Callable[[], None]) -> Failure | None:
         """Run the observed part. Return None if it passed.
 
-        If it hangs, call `cut` to close its connections, so that it stops waiting for an answer.
-        `limit_s` is
-        how long it may take, unless the runner knows better.
-        If it still continues for long, kill it.
+        It may take `limit_s`, unless the runner has a limit of its own.
+        If it hangs, call `cut` to close its connections, so that it stops waiting for a reply.
+        If it still does not return, kill it.
         """
 
     def state(self) -> StoredFacts | None:
-        """Return what the subject left behind; None if that cannot be known. Raises StateError."""
+        """Return the data that the subject stored; None if unknown. Raises StateError."""
 
     def finish(self, limit_s: float, cut: Callable[[], None]) -> Failure | None:
         """Clean up after the observed part, within the same limits as `call`.

@@ -1,4 +1,4 @@
-"""Find what the links showed during a repetition but not during unharmed runs; pure."""
+"""Find signs on the links that a flip was noticed, by comparison with baseline runs; pure."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ from straybit_faults.identity import matches
 from straybit_faults.values import about_wire
 from straybit_faults.wire import Direction
 
-SLACK_BYTES = 32
-"""By how much a complete conversation in an unknown protocol may be shorter than usual.
+MAX_SHORTFALL_BYTES = 32
+"""How much shorter than in baseline runs a complete conversation in an unknown protocol may be.
 
 A client need not wait for a goodbye,
 and timing decides into how many frames rsync cuts the same data.
@@ -35,142 +35,152 @@ class Located(NamedTuple):
         return None if self.message is None else (self.message.link, self.message.connection)
 
 
-def wire_evidence(shot: PlannedFlip, seen: Located, unharmed: Sequence[Located]) -> tuple[str, ...]:
-    """Return error replies, lost connections and repeated requests
-    that no unharmed run had, in words.
-    """
+def wire_evidence(flip: PlannedFlip, run: Located, baselines: Sequence[Located]) -> tuple[str, ...]:
+    """Describe the error replies, lost connections and retries that no baseline run had."""
     return (
-        *_new_errors(seen, unharmed),
-        *_lost_connection(shot, seen, unharmed),
-        *_sent_again(seen, unharmed),
+        *_new_errors(run, baselines),
+        *_lost_connection(flip, run, baselines),
+        *_retries(run, baselines),
     )
 
 
-def locate(shot: PlannedFlip, exchange: Capture) -> Located:
-    """Find the message that `shot` names, as its sender sent it."""
-    equals = [
+def locate(flip: PlannedFlip, capture: Capture) -> Located:
+    """Find the message that a flip is aimed at, as its sender sent it."""
+    wanted = (flip.link, flip.direction, flip.message)
+    candidates = [
         message
-        for message in exchange.messages
-        if (message.link, message.direction, message.kind)
-        == (shot.link, shot.direction, shot.message)
-        and matches(shot.kind, message.identity)
+        for message in capture.messages
+        if (message.link, message.direction, message.kind) == wanted
+        and matches(flip.kind, message.identity)
     ]
-    return Located(exchange, equals[shot.ordinal] if shot.ordinal < len(equals) else None)
+    if flip.ordinal >= len(candidates):
+        return Located(capture, None)
+    return Located(capture, candidates[flip.ordinal])
 
 
 # -- error replies ---------------------------------------------------------------------------------
 
 
 def error_in(message: CapturedMessage) -> str:
-    """Return the error code of a reply, `alert` for a TLS alert from either side,
-    or an empty string.
-    """
+    """Return the error code of a reply, `alert` for any TLS alert, or an empty string."""
     if message.kind == "alert":
         return "alert"
-    return (
-        ""
-        if message.direction is Direction.UP
-        else message.error or about_wire(message.wire).error(message)
-    )
+    if message.direction is Direction.UP:
+        return ""
+    return message.error or about_wire(message.wire).error(message)
 
 
-def _new_errors(seen: Located, unharmed: Sequence[Located]) -> Iterator[str]:
-    known: Counter[tuple[str, str]] = Counter()
-    for run in unharmed:
-        known |= _errors(run.exchange)
-    for link, code in sorted(_errors(seen.exchange) - known):
-        yield (
-            f"{display_name(link)} {ANSWERED} {code}"
-            if code != "alert"
-            else f"a TLS alert on {display_name(link)}"
-        )
+def _new_errors(run: Located, baselines: Sequence[Located]) -> Iterator[str]:
+    baseline_errors: Counter[tuple[str, str]] = Counter()
+    for baseline in baselines:
+        baseline_errors |= _count_errors(baseline.exchange)
+    for link, code in sorted(_count_errors(run.exchange) - baseline_errors):
+        if code == "alert":
+            yield f"a TLS alert on {display_name(link)}"
+        else:
+            yield f"{display_name(link)} {ANSWERED} {code}"
 
 
-def _errors(exchange: Capture) -> Counter[tuple[str, str]]:
-    """Count errors by link and code, except for set-up messages:
-    clients use these to ask what a server can do.
-    """
-    codes = ((message, error_in(message)) for message in exchange.messages)
-    return Counter(
-        (message.link, code) for message, code in codes if code and not is_setup(message)
-    )
+def _count_errors(capture: Capture) -> Counter[tuple[str, str]]:
+    """Count error replies by link and code."""
+    counts: Counter[tuple[str, str]] = Counter()
+    for message in capture.messages:
+        code = error_in(message)
+        # Clients use set-up messages to ask what a server can do, so errors are expected there.
+        if code and not is_setup(message):
+            counts[message.link, code] += 1
+    return counts
 
 
 # -- lost connections ------------------------------------------------------------------------------
 
 
 def _lost_connection(
-    shot: PlannedFlip, seen: Located, unharmed: Sequence[Located]
+    flip: PlannedFlip, run: Located, baselines: Sequence[Located]
 ) -> Iterator[str]:
-    """Report a lost connection only if it carried the flipped message: others may end at any time.
-
-    After the last message, chance decides who closes it first,
-    and whether the server closes it before the test ends.
-    """
-    by, before = _closer(seen), set(map(_closer, unharmed))
-    if by is None or by in before:
+    """Report the loss of the flipped message's connection. Others may close at any time."""
+    closer = _closer(run)
+    baseline_closers = {_closer(baseline) for baseline in baselines}
+    if closer is None or closer in baseline_closers:
         return
-    by_chance = by == "server" or (by == "client" and before != {None})
-    may_be_complete = by == "client" or _last_words(seen) in map(_last_words, unharmed)
-    slack = SLACK_BYTES if may_be_complete and shot.wire == "turns" else 0
-    if by_chance and _carried(shot, seen) + slack >= min(_carried(shot, run) for run in unharmed):
+    # After the last message, chance decides who closes first,
+    # and whether the server closes before the test ends.
+    may_be_chance = closer == "server" or (closer == "client" and baseline_closers != {None})
+    if may_be_chance and _is_complete(flip, run, baselines):
         return
-    who = {
-        "client": "the client closed",
-        "server": f"{display_name(shot.link)} closed",
-        "reset": "somebody reset",
-    }[by]
-    yield f"{who} the {'TLS ' * shot.is_encrypted}connection"
+
+    connection = "the TLS connection" if flip.is_encrypted else "the connection"
+    if closer == "reset":
+        yield f"{connection} was reset"
+    elif closer == "client":
+        yield f"the client closed {connection}"
+    else:
+        yield f"{display_name(flip.link)} closed {connection}"
 
 
-def _carried(shot: PlannedFlip, run: Located) -> int:
-    """Count messages on the flipped message's connection,
-    or bytes if the messages cannot be told apart reliably.
-    """
+def _is_complete(flip: PlannedFlip, run: Located, baselines: Sequence[Located]) -> bool:
+    """Return whether the connection carried as much as in a baseline run."""
+    shortest = min(_conversation_length(flip, baseline) for baseline in baselines)
+    ends_as_baseline = _last_message(run) in map(_last_message, baselines)
+    if flip.wire == "turns" and (_closer(run) == "client" or ends_as_baseline):
+        shortest -= MAX_SHORTFALL_BYTES
+    return _conversation_length(flip, run) >= shortest
+
+
+def _conversation_length(flip: PlannedFlip, run: Located) -> int:
+    """Count the conversation's messages, or its bytes if messages cannot be told apart."""
     return sum(
-        len(one.data) if shot.is_encrypted or one.wire == "turns" else 1
-        for one in _conversation(run)
+        len(message.data) if flip.is_encrypted or message.wire == "turns" else 1
+        for message in _conversation(run)
     )
 
 
-def _last_words(run: Located) -> list[tuple[Direction, bytes]]:
-    return [(one.direction, one.data) for one in _conversation(run)[-1:]]
+def _last_message(run: Located) -> tuple[Direction, bytes] | None:
+    messages = _conversation(run)
+    if not messages:
+        return None
+    return messages[-1].direction, messages[-1].data
 
 
 def _conversation(run: Located) -> list[CapturedMessage]:
     """Return the messages on the flipped message's connection."""
-    return [one for one in run.exchange.messages if (one.link, one.connection) == run.connection]
+    messages = run.exchange.messages
+    return [message for message in messages if (message.link, message.connection) == run.connection]
 
 
 def _closer(run: Located) -> str | None:
     """Return who closed the flipped message's connection; see `Closed`."""
-    return next(
-        (end.by for end in run.exchange.closed if (end.link, end.connection) == run.connection),
-        None,
-    )
+    for closed in run.exchange.closed:
+        if (closed.link, closed.connection) == run.connection:
+            return closed.by
+    return None
 
 
 # -- requests sent again ---------------------------------------------------------------------------
 
 
-def _sent_again(seen: Located, unharmed: Sequence[Located]) -> Iterator[str]:
-    message = seen.message
-    if message is None or (message.wire == "turns" and message.direction is Direction.DOWN):
+def _retries(run: Located, baselines: Sequence[Located]) -> Iterator[str]:
+    message = run.message
+    if message is None:
+        return
+    if message.wire == "turns" and message.direction is Direction.DOWN:
         return  # in an unknown protocol, timing decides how bytes are split into messages
-    usual = max(
-        (_requests(one, exchange) for exchange, one in unharmed if one is not None), default=0
-    )
-    if _requests(message, seen.exchange) > usual:
+    baseline_counts = [
+        _count_requests(baseline.message, baseline.exchange)
+        for baseline in baselines
+        if baseline.message is not None
+    ]
+    if _count_requests(message, run.exchange) > max(baseline_counts, default=0):
         yield f"the client sent {message.identity} again"
 
 
-def _requests(about: CapturedMessage, exchange: Capture) -> int:
-    """Count the requests equal to `about` or,
-    if that is a reply, those with the identity of its request.
-    """
+def _count_requests(flipped: CapturedMessage, capture: Capture) -> int:
+    """Count the requests that equal a flipped request, or have the identity of a flipped reply."""
     requests = [
-        one for one in exchange.messages if one.direction is Direction.UP and one.link == about.link
+        message
+        for message in capture.messages
+        if message.direction is Direction.UP and message.link == flipped.link
     ]
-    if about.direction is Direction.UP:
-        return sum(one.data == about.data for one in requests)
-    return sum(one.identity == about.identity for one in requests)
+    if flipped.direction is Direction.UP:
+        return sum(request.data == flipped.data for request in requests)
+    return sum(request.identity == flipped.identity for request in requests)

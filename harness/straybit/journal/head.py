@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import os
 import platform
-import shlex
 import sys
 from datetime import UTC, datetime
 from importlib.metadata import version
 from typing import Any
 
 from straybit.journal import records
+from straybit.quoting import gate
 
 
 def machine() -> dict[str, str]:
@@ -24,16 +24,15 @@ def machine() -> dict[str, str]:
 
 
 def run_id(name: str, seed: int, *more: str) -> str:
-    """Return the id of a new run, by default also its folder's name:
-    what was run, how, and when.
-    """
-    when = f"{datetime.now(UTC):%Y%m%dT%H%M%S%f}"[:-3]
-    return "-".join((name, *(word.replace(",", "+") for word in more), str(seed), when))
+    """Return the id of a new run, which is also the default name of its folder."""
+    settings = [word.replace(",", "+") for word in more]
+    time_in_ms = f"{datetime.now(UTC):%Y%m%dT%H%M%S%f}"[:-3]
+    return "-".join((name, *settings, str(seed), time_in_ms))
 
 
 def command_line() -> str:
-    """Return the command line of this process."""
-    return shlex.join(["straybit", *sys.argv[1:]])
+    """Return the command line of this process, with secrets masked."""
+    return gate.quote_command(["straybit", *sys.argv[1:]])
 
 
 def describe_run(

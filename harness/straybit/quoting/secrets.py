@@ -21,6 +21,9 @@ from straybit.quoting.patterns import (
 MIN_SECRET_LENGTH = 4
 """Shorter secrets are masked only beside their name: they occur in too many other texts."""
 
+MAX_WEAK_LENGTH = 11
+"""A secret of only letters or only digits, up to this length, may also be an ordinary word."""
+
 FRAGMENT_LENGTH = 8
 """Length of the parts by which a generated secret is recognised if it was cut or flipped."""
 
@@ -196,11 +199,11 @@ def _is_distinctive(secret: str) -> bool:
 
 
 def _is_part_of_a_word(text: str, start: int, end: int) -> bool:
-    """Return whether a secret of only letters, or only digits, is just a part of a longer word."""
+    """Return whether a weak secret is just a part of a word, a path or a flip id."""
     secret = text[start:end]
-    if len(secret) >= 12 or not (secret.isalpha() or secret.isdigit()):
-        return False
-    return text[start - 1 : start].isalnum() or text[end : end + 1].isalnum()
+    is_weak = len(secret) <= MAX_WEAK_LENGTH and (secret.isalpha() or secret.isdigit())
+    neighbours = text[start - 1 : start] + text[end : end + 1]
+    return is_weak and re.search(r"[\w/-]", neighbours) is not None
 
 
 def _spellings(secret: str) -> set[str]:

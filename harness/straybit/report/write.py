@@ -9,6 +9,7 @@ import msgspec
 from straybit.journal.file import JOURNAL, JournalDamaged, JournalRefused, read_journal
 from straybit.journal.records import JournalRecord, LogLine, SubRun
 from straybit.journal.result import RunResult, fold
+from straybit.quoting import gate
 from straybit.report.ci import junit_xml, summary_md
 from straybit.report.page import ROWS_LIMIT, report_html
 
@@ -30,56 +31,68 @@ def load_result(folder: Path) -> RunResult:
 
 
 def write_reports(folder: Path, *, events_limit: int = EVENTS_LIMIT) -> RunResult:
-    """Write result.json, report.html, summary.md and junit.xml from the folder's journal,
-    and return the result.
+    """Write the four reports from the folder's journal, and return the result.
 
     A run that contains other runs gets one page for all of them,
     and each inner folder gets its own four files.
     A journal with more than `events_limit` events has no verdict.
     Raises FileNotFoundError if there is no journal, and OSError if the folder cannot be written.
     """
-    runs = _load(folder, events_limit)
-    for place, result in reversed(runs.items()):
-        _write(place / "result.json", msgspec.json.format(msgspec.json.encode(result), indent=2))
-        _write(place / "report.html", report_html(result).encode())
-        _write(place / "summary.md", summary_md(result).encode())
-        _write(place / "junit.xml", junit_xml(result))
-    return runs[folder]
+    results = _load(folder, events_limit)
+    for run_folder, result in reversed(results.items()):
+        write_result(result, run_folder)
+    return results[folder]
+
+
+def write_result(result: RunResult, folder: Path) -> None:
+    """Write result.json, report.html, summary.md and junit.xml. Raises OSError."""
+    # The journal has passed the gate, but more secrets may have become known since.
+    result = gate.mask_data(result)
+    _write(folder / "result.json", msgspec.json.format(msgspec.json.encode(result), indent=2))
+    _write(folder / "report.html", report_html(result).encode())
+    _write(folder / "summary.md", summary_md(result).encode())
+    _write(folder / "junit.xml", junit_xml(result))
 
 
 def _load(folder: Path, events_limit: int) -> dict[Path, RunResult]:
-    """Return the results of a run and of its inner runs, by folder,
-    in the order in which result.json has them.
-    """
+    """Return the results of a run and of its inner runs by folder, the outermost first."""
+    records, damage = _read_records(folder, events_limit)
+    inner_results: dict[Path, RunResult] = {}
+    runs = []
+    for sub_run in (record for record in records if isinstance(record, SubRun)):
+        name = sub_run.folder
+        is_inside = name not in ("", "..") and Path(name).name == name
+        if is_inside and (folder / name / JOURNAL).is_file():
+            inner_results |= _load(folder / name, events_limit)
+            result = inner_results[folder / name]
+        else:
+            result = fold([], damage=f"there is no journal in the folder {name!r}")
+        runs.append((sub_run, result))
+    return {folder: fold(records, damage=damage, runs=runs), **inner_results}
+
+
+def _read_records(folder: Path, events_limit: int) -> tuple[list[JournalRecord], str]:
+    """Return the readable records of a journal, and what is wrong with it, if anything."""
     records: list[JournalRecord] = []
-    damage = ""
-    lines = 0
+    log_lines = 0
     try:
         for record in read_journal(folder / JOURNAL):
-            lines += isinstance(record, LogLine)
-            if lines <= ROWS_LIMIT + 1 or not isinstance(record, LogLine):
-                records.append(record)
+            if isinstance(record, LogLine):
+                log_lines += 1
+                # One line more than the page shows tells it that the log goes on.
+                if log_lines > ROWS_LIMIT + 1:
+                    continue
+            records.append(record)
             if len(records) > events_limit:
-                damage = (
+                return records, (
                     f"{JOURNAL} has more than {events_limit:,} events; "
                     "a report needs a run with fewer trials"
                 )
-                break
     except JournalDamaged as error:
-        damage = str(error)
+        return records, str(error)
     except JournalRefused as error:
-        records, damage = [], str(error)
-    inner: dict[Path, RunResult] = {}
-    runs = []
-    for sub in (record for record in records if isinstance(record, SubRun)):
-        path = folder / sub.folder
-        is_inside = sub.folder not in ("", "..") and Path(sub.folder).name == sub.folder
-        if is_inside and (path / JOURNAL).is_file():
-            inner |= _load(path, events_limit)
-            runs.append((sub, inner[path]))
-        else:
-            runs.append((sub, fold([], damage=f"there is no journal in the folder {sub.folder!r}")))
-    return {folder: fold(records, damage=damage, runs=runs), **inner}
+        return [], str(error)
+    return records, ""
 
 
 def _write(path: Path, data: bytes) -> None:

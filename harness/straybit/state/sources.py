@@ -29,7 +29,7 @@ from urllib.parse import parse_qs, urlsplit
 
 import msgspec
 
-from straybit.passwords import without_password
+from straybit.quoting import gate
 from straybit.state.facts import StateError, StoredFacts
 from straybit.state.lines import number_lines
 from straybit_faults.values import about_wire, known_schemes
@@ -64,16 +64,15 @@ def source_of(where: str | Path | Callable[[], Mapping[Any, object]]) -> Source:
     """
     if callable(where):
         return lambda: {str(name): _text(value) for name, value in where().items()}
-    shown = without_password(str(where))
+    gate.learn_from_text(str(where))
+    shown = gate.quote_address(str(where))
 
     def state() -> StoredFacts:
         try:
             facts = dict(islice(_read(where), MAX_FACTS))
         except Exception as error:  # of three client libraries
             why = " ".join(str(error).split()) or type(error).__name__
-            raise StateError(
-                f"cannot read the state from {shown}: {without_password(why)}"
-            ) from error
+            raise StateError(f"cannot read the state from {shown}: {gate.quote(why)}") from error
         if len(facts) == MAX_FACTS:
             raise StateError(f"{shown} has more than {MAX_FACTS} facts; name a smaller part of it")
         return facts

@@ -11,11 +11,12 @@ import pytest
 
 from straybit.capture.addresses import address_in, addresses_of, with_address
 from straybit.check.command.ignore import suggest_patterns
-from straybit.experiment.command import CommandRunner, Output, UsualOutput, compare
+from straybit.experiment.command import CommandRunner
+from straybit.experiment.command_output import BaselineOutput, Output, compare
 
 TABLE = " id | name\n----+-----\n  1 | ann\n"
-MODEL = UsualOutput.of([Output(0, TABLE)])
-PROGRESS = UsualOutput.of([Output(0, TABLE, ("12% done",)), Output(0, TABLE, ("7% done",))])
+MODEL = BaselineOutput.of([Output(0, TABLE)])
+PROGRESS = BaselineOutput.of([Output(0, TABLE, ("12% done",)), Output(0, TABLE, ("7% done",))])
 
 
 @pytest.fixture(autouse=True)
@@ -47,10 +48,10 @@ def runner(code, **options):
         (Output(0, " id | name\n----+-----\n"), "printed '' instead of '  1 | ann'", False),
         (
             Output(0, TABLE, ("warning: checksum mismatch",)),
-            "said 'warning: checksum mismatch'",
+            "reported 'warning: checksum mismatch'",
             True,
         ),
-        (Output(0, "", ("cannot read row 1", "")), "said 'cannot read row 1'", True),
+        (Output(0, "", ("cannot read row 1", "")), "reported 'cannot read row 1'", True),
     ],
 )
 def test_a_run_is_compared_with_unharmed_runs(output, what, notices):
@@ -63,7 +64,7 @@ def test_a_usual_warning_that_quotes_the_damage_is_no_error_message():
     """A usual warning that quotes the damaged value is not an error,
     or every flip would count as noticed.
     """
-    usual = UsualOutput.of([Output(0, "apples", ("warning: apples are old", ""))])
+    usual = BaselineOutput.of([Output(0, "apples", ("warning: apples are old", ""))])
     assert compare(usual, Output(0, "arples", ("warning: arples are old", ""))).silent
 
 
@@ -71,7 +72,7 @@ def test_anything_that_a_quiet_command_says_is_an_error_message():
     """If a command is usually quiet, any text on standard error is an error message,
     in any language.
     """
-    usual = UsualOutput.of([runner("")._run(10, pytest.fail)])
+    usual = BaselineOutput.of([runner("")._run(10, pytest.fail)])
     assert compare(usual, Output(0, "", ("Zeile 7 ist kaputt", ""))).notices
 
 
@@ -178,15 +179,15 @@ def test_a_line_end_that_became_another_character_is_seen():
     at which Python splits lines as well.
     """
     outputs = [runner(f"print('a{end}b')")._run(10, pytest.fail) for end in (r"\n", r"\x0b")]
-    assert compare(UsualOutput.of(outputs[:1]), outputs[1]) is not None
+    assert compare(BaselineOutput.of(outputs[:1]), outputs[1]) is not None
 
 
 def test_output_beyond_what_is_kept_is_compared_as_well():
     """Output beyond the limit is compared by its digest."""
     one, other = (runner(f"print('aaaa{end}')", max_output=4)._run(10, pytest.fail) for end in "bc")
     assert one.text.startswith("aaaa\nthe rest has SHA-256 ")
-    assert compare(UsualOutput.of([one]), one) is None
-    assert compare(UsualOutput.of([one]), other) is not None
+    assert compare(BaselineOutput.of([one]), one) is None
+    assert compare(BaselineOutput.of([one]), other) is not None
 
 
 def test_a_folder_that_a_flip_closed_is_emptied_as_well(tmp_path):
@@ -221,7 +222,7 @@ def test_a_command_that_goes_on_is_killed_with_all_it_started():
     cut = []
     code = "import signal, subprocess; subprocess.Popen(['sleep', '1000']); signal.pause()"
     slow = runner(code, patience_s=0.1, grace_s=0)
-    assert slow.call(0.5, lambda: cut.append("once")).what == "did not end"
+    assert slow.call(0.5, lambda: cut.append("once")).what == "did not exit"
     assert cut == ["once"]
 
 
@@ -239,13 +240,11 @@ def test_a_command_may_take_as_long_as_its_own_timeout(tmp_path):
     wait.touch()
     for _ in range(2):
         one.prepare("it")
-        assert one.call(60, lambda: None).what == "did not end"
+        assert one.call(60, lambda: None).what == "did not exit"
     slow = runner("import signal; signal.pause()", patience_s=60, spare_s=0, grace_s=0)
-    slow.usual_s, slow.runs = 0, 9
-    slow.model, slow.command = (
-        UsualOutput.of([Output(0)]),
-        [sys.executable, "-c", "import sys; sys.exit('timed out')"],
-    )
+    slow._run_count = 9
+    slow._baseline = BaselineOutput.of([Output(0)])
+    slow.command = [sys.executable, "-c", "import sys; sys.exit('timed out')"]
     assert slow.call(60, pytest.fail).what == "ended with exit code 1: timed out"
     assert slow.limit_s > 0
 

@@ -12,7 +12,7 @@ import servers
 
 from straybit.capture.proxy_links import ProxyLinks, ProxyProcess
 from straybit.check.pytest.fixture import OwnLink
-from straybit.experiment.command import Output, UsualOutput, compare
+from straybit.experiment.command_output import BaselineOutput, Output, compare
 
 pytestmark = [pytest.mark.fetched, pytest.mark.timeout(1800)]
 
@@ -168,6 +168,6 @@ def test_a_failed_test_is_named(command, shop):
         assert unharmed.code == 0, unharmed
         with link.flip("GET /price", field="body", bit=1, reply=True):
             flipped = run(command.split(), link.url)
-    failure = compare(UsualOutput.of([unharmed]), flipped, is_test=True)
+    failure = compare(BaselineOutput.of([unharmed]), flipped, is_test=True)
     assert "TestPrice failed: " in failure.what
     assert not failure.notices

@@ -4,42 +4,56 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from dataclasses import dataclass
 from pathlib import Path
 
-LONGEST = 300
-"""Number of characters of a line that are kept."""
-MOST = 100
-"""Maximum number of different errors of one trial."""
+from straybit.quoting import gate
+from straybit.quoting.complaints import PROCESS_LOGS, Complaint, Detector, KnownComplaints
 
-_VARYING = re.compile(r"[0-9a-f]*\d[0-9a-f]*", re.IGNORECASE)
+MAX_LINE_LENGTH = 300
+"""Number of characters of a line that are kept."""
+MAX_ERRORS_PER_TRIAL = 100
+"""Number of different errors that are reported in one trial."""
+
+
+@dataclass
+class _LogFile:
+    path: Path
+    detector: Detector
+    offset: int = 0
 
 
 class ErrorLog:
-    """Follows the output of services, and reports each kind of error once in a trial.
+    """Follows the output of services, and reports each kind of error once per trial.
 
-    Two kinds of errors say nothing about a flip, and are left out:
-    those that a service already wrote before
-    the first trial, and all that follow when a service is stopped on purpose.
+    Two kinds of errors say nothing about a flip, and are skipped: those that a service already
+    wrote before the first trial, and those that follow when a service is stopped on purpose.
     """
 
     def __init__(self) -> None:
-        self._files: dict[str, tuple[Path, re.Pattern[str]]] = {}
-        self._at: dict[str, int] = {}
-        self._usual: set[str] | None = None
-        self._known: set[tuple[str, str]] = set()
-        self._new: list[tuple[str, str]] = []
+        self._files: dict[str, _LogFile] = {}
+        self._baseline: KnownComplaints | None = None
+        self._seen_in_trial = KnownComplaints()
+        self._unreported: list[Complaint] = []
         self._is_muted = True
-        self._ignore = ""
+        self._ignored_pattern = ""
 
     def follow(self, service: str, path: Path, pattern: str) -> None:
         """Treat the lines of a file that match `pattern` as errors of `service`."""
-        self._files[service] = path, re.compile(pattern)
+        # A service that is started again appends to the same file.
+        offset = self._files[service].offset if service in self._files else 0
+        self._files[service] = _LogFile(path, PROCESS_LOGS.with_pattern(pattern), offset)
 
     def begin(self) -> None:
         """Begin a trial: ignore everything that was written so far."""
-        before = {_kind_of(line) for _, line in self._read()}
-        self._usual = before if self._usual is None else self._usual
-        self._known, self._new, self._is_muted, self._ignore = set(), [], False, ""
+        # Replicas write the same errors, so one replica's errors are a baseline for all.
+        earlier = KnownComplaints(self._read(), per_service=False)
+        if self._baseline is None:
+            self._baseline = earlier
+        self._seen_in_trial = KnownComplaints()
+        self._unreported = []
+        self._is_muted = False
+        self._ignored_pattern = ""
 
     def mute(self) -> None:
         """Ignore what is written from now until `resume` or the next trial."""
@@ -47,41 +61,44 @@ class ErrorLog:
         self._is_muted = True
 
     def resume(self, ignore: str = "") -> None:
-        """Report errors again, except those that match `ignore` and the kinds
-        that were written since `mute`.
-        """
-        self._known |= {(service, _kind_of(line)) for service, line in self._read()}
-        self._is_muted, self._ignore = False, ignore
+        """Report errors again, except kinds written since `mute` and lines matching `ignore`."""
+        self._seen_in_trial.add(self._read())
+        self._is_muted = False
+        self._ignored_pattern = ignore
 
     def take(self) -> list[tuple[str, str]]:
         """Return the service and the line of each error since the last call."""
         self._collect()
-        new, self._new = self._new, []
-        return new
+        errors = [(complaint.service, _shorten(complaint.words)) for complaint in self._unreported]
+        self._unreported = []
+        return errors
 
     def _collect(self) -> None:
-        for service, line in () if self._is_muted else self._read():
-            kind = _kind_of(line)
-            is_usual = kind in (self._usual or ()) or (
-                self._ignore and re.search(self._ignore, line)
-            )
-            if not is_usual and (service, kind) not in self._known and len(self._known) < MOST:
-                self._known.add((service, kind))
-                self._new.append((service, line[:LONGEST]))
+        if self._is_muted:
+            return
+        for complaint in self._read():
+            if self._is_new(complaint) and len(self._seen_in_trial) < MAX_ERRORS_PER_TRIAL:
+                self._seen_in_trial.add([complaint])
+                self._unreported.append(complaint)
 
-    def _read(self) -> Iterator[tuple[str, str]]:
-        for service, (path, pattern) in self._files.items():
-            with path.open("rb") as file:
-                file.seek(self._at.setdefault(service, 0))
+    def _is_new(self, complaint: Complaint) -> bool:
+        if self._baseline is not None and complaint in self._baseline:
+            return False
+        if self._ignored_pattern and re.search(self._ignored_pattern, complaint.words):
+            return False
+        return complaint not in self._seen_in_trial
+
+    def _read(self) -> Iterator[Complaint]:
+        for service, log in self._files.items():
+            with log.path.open("rb") as file:
+                file.seek(log.offset)
+                # A line without its end is still being written.
                 while (line := file.readline()).endswith(b"\n"):
-                    self._at[service] += len(line)
-                    if pattern.search(text := line.decode(errors="replace").strip()):
-                        yield service, text
+                    log.offset += len(line)
+                    text = line.decode(errors="replace").strip()
+                    if complaint := log.detector.detect(text, service):
+                        yield complaint
 
 
-def _kind_of(line: str) -> str:
-    """Return the beginning of a line without its numbers.
-
-    It is cut last, since numbers differ in length.
-    """
-    return _VARYING.sub("0", line[: 4 * LONGEST])[:LONGEST]
+def _shorten(line: str) -> str:
+    return gate.mask(line)[:MAX_LINE_LENGTH]

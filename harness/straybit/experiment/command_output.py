@@ -1,0 +1,148 @@
+"""Compare what a command printed, and its exit code, with baseline runs; pure."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Sequence
+from itertools import zip_longest
+
+import msgspec
+
+from straybit.experiment.failed_tests import first_failure, is_comparison
+from straybit.experiment.runner import Failure
+from straybit.quoting import gate
+from straybit.quoting.complaints import COMMAND_ERRORS, Complaint, KnownComplaints, names_a_check
+from straybit.quoting.tracebacks import exception_in
+from straybit.state import facts
+from straybit.state.facts import Difference, UsualFacts
+
+OUTPUT_FACT = "output"
+"""The name of a command's standard output among the facts that are compared."""
+
+_TABLE_LAYOUT = re.compile(r"[\s+-]+")
+
+
+class Output(msgspec.Struct, frozen=True):
+    """A command's exit code, its standard output, and the lines of its standard error."""
+
+    code: int
+    text: str = ""
+    errors: tuple[str, ...] = ()
+
+    @property
+    def complaints(self) -> list[Complaint]:
+        """The lines of standard error. There, any line may be a complaint, whatever its words."""
+        lines = (line.strip() for line in self.errors)
+        return [Complaint("", line, detector=COMMAND_ERRORS) for line in lines if line]
+
+
+class BaselineOutput(msgspec.Struct, frozen=True):
+    """What baseline runs have in common.
+
+    `error_words` has the highest count, in any of them, of each word that indicates an error.
+    """
+
+    code: int
+    printed: UsualFacts
+    complaints: KnownComplaints
+    error_words: Counter[str]
+
+    @classmethod
+    def of(cls, outputs: Sequence[Output]) -> BaselineOutput:
+        """Summarise one or more baseline runs."""
+        printed = facts.expect([{OUTPUT_FACT: output.text} for output in outputs])
+        assert printed is not None
+        complaints = KnownComplaints()
+        error_words: Counter[str] = Counter()
+        for output in outputs:
+            complaints.add(output.complaints)
+            error_words |= COMMAND_ERRORS.count_words(output.errors)
+        return cls(outputs[-1].code, printed, complaints, error_words)
+
+
+def compare(baseline: BaselineOutput, output: Output, *, is_test: bool = False) -> Failure | None:
+    """Return how `output` differs from baseline runs; None if it does not.
+
+    A command noticed the corruption if it has another exit code, or reports a new error.
+    Of a test, only the exit code matters, and it may have failed just because it compared a result.
+    """
+    if is_test:
+        return None if output.code == baseline.code else _describe_failed_suite(baseline, output)
+
+    complaint = _find_complaint(baseline, output)
+    reason = _reason_to_quote(complaint, output)
+    by_check = names_a_check(complaint)
+    if output.code != baseline.code:
+        what = _with_reason(_describe_exit(output), reason)
+        return Failure(what=what, notices=True, by_check=by_check)
+    if complaint:
+        return Failure(what=f"reported {reason!r}", notices=True, by_check=by_check)
+
+    difference = next(facts.compare(baseline.printed, {OUTPUT_FACT: output.text}), None)
+    if difference is None:
+        return None
+    actual, expected = facts.near(*_first_changed_line(difference))
+    return Failure(what=f"printed {actual} instead of {expected}", silent=True)
+
+
+def _describe_failed_suite(baseline: BaselineOutput, output: Output) -> Failure:
+    """Describe a failed test suite by its first failed test, or else by its error message."""
+    test = first_failure([*output.text.split("\n"), *output.errors])
+    if test is not None:
+        what = f"{test.name} failed" if test.name else _describe_exit(output)
+        return Failure(what=_with_reason(what, test.why), notices=not test.compared)
+    complaint = _find_complaint(baseline, output)
+    return Failure(
+        what=_with_reason(_describe_exit(output), _reason_to_quote(complaint, output)),
+        notices=bool(complaint) and not is_comparison(complaint),
+    )
+
+
+def _describe_exit(output: Output) -> str:
+    return f"ended with exit code {output.code}"
+
+
+def _with_reason(what: str, reason: str) -> str:
+    return f"{what}: {reason}" if reason else what
+
+
+def _find_complaint(baseline: BaselineOutput, output: Output) -> str:
+    """Return the most informative error line that baseline runs do not print, if there is one."""
+    # If baseline runs write to standard error too, such as progress, a new line proves little:
+    # it may quote the flipped value or a temporary file. Then only more words about errors count.
+    has_more_error_words = COMMAND_ERRORS.count_words(output.errors) - baseline.error_words
+    if baseline.complaints and output.code == baseline.code and not has_more_error_words:
+        return ""
+    new_lines = [complaint.words for complaint in baseline.complaints.new_among(output.complaints)]
+    about_checks = filter(names_a_check, new_lines)
+    about_errors = filter(COMMAND_ERRORS.detect, new_lines)
+    return next(about_checks, None) or next(about_errors, None) or next(iter(new_lines), "")
+
+
+def _reason_to_quote(complaint: str, output: Output) -> str:
+    """Return the complaint, or the exception if there is a traceback, with secrets masked."""
+    if not complaint:
+        return ""
+    exception = exception_in(output.errors)
+    # A message about a checksum says more than the exception that follows it.
+    # Lines of source code in a traceback are indented, and so do not count.
+    is_message_of_check = names_a_check(complaint) and complaint in output.errors
+    if not exception or (is_message_of_check and not names_a_check(exception)):
+        return gate.mask(complaint)
+    return gate.mask(exception)
+
+
+def _first_changed_line(difference: Difference) -> tuple[str, str]:
+    """Return the first line that differs, as it is and as it should be.
+
+    One wider value changes the layout of every line of a table, so such lines come last.
+    """
+    actual = difference.found if isinstance(difference.found, str) else ""
+    expected = difference.right if isinstance(difference.right, str) else ""
+    pairs = zip_longest(actual.split("\n"), expected.split("\n"), fillvalue="")
+    changed = [(line, expected_line) for line, expected_line in pairs if line != expected_line]
+    for line, expected_line in changed:
+        if _TABLE_LAYOUT.sub("", line) != _TABLE_LAYOUT.sub("", expected_line):
+            return line, expected_line
+    return changed[0] if changed else (actual, expected)

@@ -1,0 +1,93 @@
+"""Run a command so that it does not outlive straybit, even if straybit is killed.
+
+The command gets a session of its own. A second process, the guard, runs this file as a script
+and waits for the end of a pipe. The kernel closes that pipe however straybit exits,
+and the guard then kills the command's processes.
+
+The guard starts without site-packages, so this file imports only the standard library.
+"""
+
+from __future__ import annotations
+
+import os
+import signal
+import subprocess
+import sys
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import IO
+
+
+@contextmanager
+def guarded_process(
+    command: Sequence[str], environment: Mapping[str, str], *, stdout: IO[bytes], stderr: IO[bytes]
+) -> Iterator[subprocess.Popen[bytes]]:
+    """Start a command, and kill it with its children when the block ends or straybit exits."""
+    with subprocess.Popen(
+        [sys.executable, "-I", "-S", __file__],
+        stdin=subprocess.PIPE,
+        stdout=subprocess.DEVNULL,
+        stderr=subprocess.DEVNULL,
+        bufsize=0,
+        start_new_session=True,  # signals for straybit's process group must not reach the guard
+    ) as guard:
+        assert guard.stdin is not None
+        process = subprocess.Popen(
+            command,
+            env=environment,
+            stdin=subprocess.DEVNULL,
+            stdout=stdout,
+            stderr=stderr,
+            start_new_session=True,
+        )
+        try:
+            guard.stdin.write(b"%d" % process.pid)
+            yield process
+        finally:
+            kill_session(process.pid)
+            guard.kill()
+            process.wait()
+
+
+def kill_session(leader: int) -> None:
+    """Kill the process group of a session's leader.
+
+    On Linux, also kill the session's other groups, such as one that `timeout` has made,
+    and all descendants of its processes.
+    """
+    members = _session_and_descendants(leader)
+    with suppress(ProcessLookupError, PermissionError):
+        os.killpg(leader, signal.SIGKILL)
+    for pid in members:
+        with suppress(ProcessLookupError, PermissionError):
+            os.kill(pid, signal.SIGKILL)
+
+
+def _session_and_descendants(leader: int) -> set[int]:
+    members = set()
+    parents = {}
+    for pid, parent, session in _list_processes():
+        parents[pid] = parent
+        if session == leader:
+            members.add(pid)
+    while children := {pid for pid, parent in parents.items() if parent in members} - members:
+        members |= children
+    return members
+
+
+def _list_processes() -> Iterator[tuple[int, int, int]]:
+    """Yield the id, the parent and the session of each process; nothing without Linux's /proc."""
+    for folder in Path("/proc").glob("[0-9]*"):
+        try:
+            status = (folder / "stat").read_bytes()
+            # The program's name comes first, in brackets, and may contain anything: proc(5).
+            _state, parent, _group, session, *_ = status.rpartition(b")")[2].split()
+        except (OSError, ValueError):  # the process has just exited
+            continue
+        yield int(folder.name), int(parent), int(session)
+
+
+if __name__ == "__main__":
+    if leader_id := sys.stdin.buffer.read():
+        kill_session(int(leader_id))
