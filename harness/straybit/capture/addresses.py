@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from straybit.passwords import without_password
+from straybit.quoting.gate import quote_address
 from straybit_faults.values import known_schemes
 
 _NAME = r"(?:\w[\w.-]*|\[[\da-fA-F:.]+\])"
@@ -232,7 +232,7 @@ def _parse(text: str) -> _Server:
         if server is not None and _is_valid_port(server.port):
             return server
     raise ValueError(
-        f"{without_password(text)!r} is neither HOST:PORT nor a URL or connection string with one "
+        f"{quote_address(text)!r} is neither HOST:PORT nor a URL or connection string with one "
         "host and a port"
     )
 

@@ -12,6 +12,7 @@ import click
 from straybit.backends.signals import raise_on_termination
 from straybit.cli._exit import NO_VERDICT, exit_code_after, report_error
 from straybit.cli._pipe import ignore_closed_output
+from straybit.quoting.gate import learn_command
 from straybit_faults.names import suggest_alternatives
 
 __all__ = ["main"]
@@ -109,6 +110,7 @@ def main() -> None:
     if sys.__stderr__ is not None and not faulthandler.is_enabled():
         faulthandler.enable(sys.__stderr__)
     ignore_closed_output()
+    learn_command(sys.argv[1:])  # an error may quote a password from the command line
     with raise_on_termination() as stop_requests:
         code = _run(stop_requests)
     sys.exit(code)

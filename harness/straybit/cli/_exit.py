@@ -11,7 +11,7 @@ import click
 
 from straybit.backends import BackendError
 from straybit.backends.signals import Terminated, TimeLimitReached, chain, interruption
-from straybit.quoting.gate import quote
+from straybit.quoting.gate import mask, quote, quote_lines
 
 NO_VERDICT = 2
 _SWEEP_ADVICE = "`straybit sweep` removes containers, and processes exit by themselves"
@@ -32,7 +32,8 @@ def report_error(error: BaseException, stop_requests: Sequence[KeyboardInterrupt
         if os.environ.get("STRAYBIT_DEBUG"):
             _print_traceback(error)
         line = f"straybit: {_describe_error(error)}"
-    click.echo(quote(" ".join(line.split())), err=True)
+    # Mask first: a secret that contains white space is no longer recognised in the joined line.
+    click.echo(quote(" ".join(mask(line).split())), err=True)
     return exit_code_after(interrupt)
 
 
@@ -46,8 +47,8 @@ def exit_code_after(interrupt: KeyboardInterrupt | None) -> int:
 
 
 def _print_traceback(error: BaseException) -> None:
-    for line in "".join(traceback.format_exception(error)).splitlines():
-        click.echo(quote(line), err=True)
+    text = "".join(traceback.format_exception(error))
+    click.echo(quote_lines(text.rstrip()), err=True)
 
 
 def _describe_error(error: BaseException) -> str:
